@@ -104,6 +104,7 @@ async def measure_requests(site: Site, database: Database) -> None:
     await report("leaderboard, later page", map(ask(site), pages))
     await report("project list, API", map(ask(site), [f"/v1/projects?after={after}&limit={n}" for after, n in places]))
     await report("project, page", map(ask(site), [f"/projects/{project}" for project in range(1, PROJECTS + 1)]))
+    await report("project, largest", map(ask(site), [path.replace("/leaderboard", "") for path in first]))
     await report("leaderboard, naive", [lambda: find_leaders_naively(database)] * NAIVE_REQUESTS)
 
 

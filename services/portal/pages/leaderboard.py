@@ -6,24 +6,17 @@ from aiohttp import web
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.api.endpoints import Question
-from services.portal.pages.metric import find_metric
-from services.portal.pages.plot import Plot, build_plot
 from services.portal.pages.server import PageServer
 from services.portal.projection.reads import queries
-from services.portal.projection.reads.clock import read_clock
 from services.portal.projection.reads.leaderboard import (
     count_entries,
     list_best_claims,
     list_failed_claims,
     read_usages,
 )
-from services.portal.projection.reads.queries import Part
-from services.portal.schemas import Project
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
-SIZES: Final = {"wide": (1_100, 300), "narrow": (320, 250)}  # two plots, because labels must not shrink on a phone
-DOTS: Final = Part(limit=50)  # the latest submissions in the plot
 MAX_FAILED: Final = 10
 
 
@@ -56,23 +49,6 @@ async def find_leaders(connection: AsyncConnection, asked: Question) -> dict[str
         "leaders": leaders,
         "entries": await count_entries(connection, project.project_id, {one.contributor for one in shown}),
         "usages": await read_usages(connection, project, shown),
-        "plots": {} if asked.part.after else await _build_plots(connection, project),
-    }
-
-
-async def _build_plots(connection: AsyncConnection, project: Project) -> dict[str, Plot]:
-    champions = await queries.list_champions(connection, project.project_id)
-    recent = await queries.list_submissions(connection, project.project_id, DOTS)
-    others = [one for one in recent.items if one.reward_status != "RETURNED"]
-    until = None if project.obstacle else (await read_clock(connection)).block_at
-    options: dict[str, Any] = {
-        "to_beat": None if project.obstacle else project.score_to_beat,
-        "metric": find_metric(project),
-    }
-    return {
-        name: plot
-        for name, (width, height) in SIZES.items()
-        if (plot := build_plot(champions, others, until or project.created_at, width=width, height=height, **options))
     }
 
 

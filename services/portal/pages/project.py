@@ -1,6 +1,7 @@
 """A project's Overview and Rules tabs."""
 
 import asyncio
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final
@@ -13,11 +14,14 @@ from services.portal.api.endpoints import Question
 from services.portal.derived.runner import MAX_MODEL_BYTES
 from services.portal.pages.description import read_description, write_description
 from services.portal.pages.markdown import render_markdown
+from services.portal.pages.metric import find_metric
+from services.portal.pages.plot import Plot, build_plot
 from services.portal.pages.server import PageServer
 from services.portal.projection.reads import queries
+from services.portal.projection.reads.clock import read_clock
 from services.portal.projection.reads.queries import Part
 from services.portal.projection.tables import facts
-from services.portal.schemas import Terms
+from services.portal.schemas import Project, Submission, Terms
 from zarathustra.chain.port import Deployment
 from zarathustra.core.facts import events
 from zarathustra.core.project import RewardRule
@@ -25,6 +29,8 @@ from zarathustra.core.types import ProjectId
 
 PODIUM: Final = Part(limit=3)
 MAX_WINS: Final = 10
+SIZES: Final = {"wide": (760, 280), "narrow": (320, 250)}  # two plots, because labels must not shrink on a phone
+DOTS: Final = Part(limit=50)  # the latest submissions in the plot
 SMALLEST_WEIGHT_BYTES: Final = 2  # float16
 
 
@@ -56,7 +62,28 @@ async def find_overview(connection: AsyncConnection, asked: Question) -> dict[st
         "rewards": compute_reward_range(project.terms),
         "entrants": await count_entrants(connection, project.project_id) if project.competition else None,
         "leaders": (await queries.list_leaders(connection, project, PODIUM, has_copies=False)).items,
+        "plots": await _build_plots(connection, project, champions),
         "wins": [one for one in champions if one.reward][-MAX_WINS:],
+    }
+
+
+async def _build_plots(
+    connection: AsyncConnection, project: Project, champions: Sequence[Submission]
+) -> dict[str, Plot]:
+    """Lay out the plot of scores over time in each size. A competition has only one winner, and gets no plot."""
+    if project.competition or not project.submission_count:
+        return {}
+    recent = await queries.list_submissions(connection, project.project_id, DOTS)
+    others = [one for one in recent.items if one.reward_status != "RETURNED"]
+    until = None if project.obstacle else (await read_clock(connection)).block_at
+    options: dict[str, Any] = {
+        "to_beat": None if project.obstacle else project.score_to_beat,
+        "metric": find_metric(project),
+    }
+    return {
+        name: plot
+        for name, (width, height) in SIZES.items()
+        if (plot := build_plot(champions, others, until or project.created_at, width=width, height=height, **options))
     }
 
 

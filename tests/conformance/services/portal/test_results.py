@@ -80,7 +80,7 @@ def list_ranks(html: str) -> list[str]:
 async def test_leaderboard__many_entries_and_a_copy__has_each_contributors_best(site: Site, chain: MarketChain) -> None:
     page = (await site.wait_for("/projects/1/leaderboard", f"{len(WINNER)} Bytes")).decode()
     assert list_ranks(page) == ["1 0xaaaa…aaaa champion 0.7000", "2 0xbbbb…bbbb 0.6500", "3 Owner's baseline 0.5000"]
-    assert "Triangles are off the scale: −0.4800" in to_text(page)
+    assert "Triangles are off the scale: −0.4800" in to_text(await read(site, "/projects/1"))
     assert list_ranks(await read(site, "/projects/1/leaderboard?after=700000_2&limit=1")) == ["2 0xbbbb…bbbb 0.6500"]
     assert len(json.loads(await read(site, "/v1/projects/1/leaderboard"))["items"]) == 1 + len(ENTRIES)
 

@@ -1,6 +1,7 @@
 """Tests of the upload service during a competition, with the real contracts and the embedded store."""
 
 import asyncio
+import itertools
 import json
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
@@ -124,8 +125,17 @@ async def test_test_set__early_wrong_or_of_no_competition__is_refused_and_leaves
 async def test_upload__others_used_up_quota_and_slots__takes_only_the_files_of_the_claimant_in_turn(
     market: TestMarket, tmp_path: Path
 ) -> None:
+    clients = itertools.count()
+
+    async def stall_another() -> None:
+        await stalled.enter_async_context(site.stall(next(clients)))
+
     async def has_no_slot() -> bool:
-        return (await site.post("test-set", TEST_SET))[0] == 503
+        """Probe for a free slot. The probe may displace a stalled upload that is just arriving, so replace that one."""
+        if (await site.post("test-set", TEST_SET))[0] == 503:
+            return True
+        await stall_another()
+        return False
 
     quotas = replace(FREE, project_bytes=RateLimiter(len(MODEL)))
     async with open_site(market, tmp_path, quotas=quotas) as site, AsyncExitStack() as stalled:
@@ -141,8 +151,8 @@ async def test_upload__others_used_up_quota_and_slots__takes_only_the_files_of_t
         assert (await site.post(f"submissions{PROOF}", OTHER_MODEL))[0] == 429
         assert [await site.probe(query) for query in ("", "?bytes=1", f"{PROOF}&bytes=1")] == [200, 429, 200]
 
-        for client in range(MAX_ARRIVING):
-            await stalled.enter_async_context(site.stall(client))
+        for _ in range(MAX_ARRIVING):
+            await stall_another()
         await until(has_no_slot)
         assert (await site.post(f"test-set{PROOF}", TEST_SET))[0] == 201
         assert await site.post(f"submissions{PROOF}", MODEL) == (201, {"cid": compute_cid(MODEL)})

@@ -108,7 +108,7 @@ class Assessor:
         self._draw = draw
         self._memory = FairSemaphore(MAX_HELD_BYTES)
         self._count_workers = count_workers
-        # separate, so that urgent work never waits for less urgent work.
+        # One semaphore per priority, so that urgent work never waits for less urgent work.
         self._turns = {priority: FairSemaphore(1) for priority in Priority}
         self._unfinished = BoundedDict[bytes, Reason](MAX_UNFINISHED)
 

@@ -18,6 +18,7 @@ from services.portal.schemas import (
 )
 from zarathustra.core.competition import ClaimStatus, Phase
 from zarathustra.core.project import RewardRule
+from zarathustra.core.texts.sentences import capitalize
 from zarathustra.kit.measures import OWN_CODE
 
 COIN: Final = "0x" + 40 * "0"
@@ -100,7 +101,7 @@ def _write_competition_tagline(project: Project, competition: Competition) -> st
         gain = metric.gain(competition.winner.gain_lower_bound)
         return f"The winner improved the baseline's {metric.name} by at least {gain}, and was paid {reward}."
     if project.obstacle or competition.deadline is None:
-        return f"{project.obstacle[:1].upper()}{project.obstacle[1:]}."
+        return f"{capitalize(project.obstacle)}."
     return (
         f"Register a model by {show_time(competition.deadline)}. "
         f"The best one that beats the baseline's {metric.name} wins {_show_reward(project)}."
@@ -171,11 +172,6 @@ def show_step(text: str) -> str:
     """Reword a timeline step for a page: outcomes in lower case, and attempts counted from 1."""
     text = re.sub(r"(?<=attempt )\d+", lambda number: str(int(number[0]) + 1), text)
     return capitalize(re.sub(r"(?<=^settled: )\w+", lambda outcome: show_status(outcome[0]), text))
-
-
-def capitalize(text: str) -> str:
-    """Capitalize the first letter. Unlike `str.capitalize`, this keeps acronyms."""
-    return text[:1].upper() + text[1:]
 
 
 def show_time(at: datetime) -> str:

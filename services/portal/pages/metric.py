@@ -5,6 +5,7 @@ from typing import Final
 
 from services.portal.pages.description import read_description
 from services.portal.schemas import Project
+from zarathustra.core.texts.sentences import capitalize
 from zarathustra.kit.measures import ONE, TARGET_POWERS, format_number
 
 SCIENTIFIC: Final = (1e-7, 1e12)  # numbers outside this range are too long for a table
@@ -24,7 +25,7 @@ class Metric:
     @property
     def title(self) -> str:
         """The metric's name, capitalized for a heading or the start of a sentence."""
-        return self.name[0].upper() + self.name[1:]
+        return capitalize(self.name)
 
     @property
     def direction(self) -> str:

@@ -12,6 +12,7 @@ from services.portal.pages.description import summarize
 from services.portal.pages.metric import find_metric
 from services.portal.projection.reads.story import explain_submission
 from zarathustra.core.texts.competitions import OWNER_CAVEAT
+from zarathustra.core.texts.sentences import capitalize
 
 HERE: Final = Path(__file__).parent
 CONTENT_TYPES: Final = {".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml"}
@@ -39,7 +40,7 @@ class Renderer:
             short=formatting.shorten,
             status=formatting.show_status,
             step=formatting.show_step,
-            sentence=formatting.capitalize,
+            sentence=capitalize,
             price=formatting.show_price,
             invite=formatting.invite,
             prose=formatting.show_prose,

@@ -8,6 +8,7 @@ from typing import Final
 from aiohttp import web
 
 from zarathustra.core.reasons import Reason
+from zarathustra.core.texts.sentences import capitalize
 
 PROBLEM_TYPE: Final = "application/problem+json"
 
@@ -25,7 +26,7 @@ class Problem:
 
 def describe_problem(reason: Reason, status: int, detail: str) -> Problem:
     """Build an error response from a reason and an error message, adding the reason's explanation."""
-    text = f"{detail[:1].upper()}{detail[1:]}. {reason.long}"  # `capitalize` would write "Not a cid"
+    text = f"{capitalize(detail)}. {reason.long}"
     return Problem("about:blank", HTTPStatus(status).phrase, status, text, reason.code)
 
 

@@ -13,6 +13,7 @@ from safetensors.numpy import load, save
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.core.texts.sentences import capitalize
 from zarathustra.core.types import Cid, Micro
 from zarathustra.formats.architecture import EXACT, FORMAT
 from zarathustra.formats.evaluators.evaluator import FORMAT as EVALUATOR_FORMAT
@@ -123,7 +124,7 @@ def describe_inputs(features: Features) -> dict[str, str]:
 
 def name_project(table: Table, data: Path) -> str:
     """Return a default title, such as "Price of diamonds"."""
-    return f"{table.target[:1].upper()}{table.target[1:]} of {data.stem}"
+    return f"{capitalize(table.target)} of {data.stem}"
 
 
 def describe_project(features: Features, title: str, *, details: str = "") -> bytes:

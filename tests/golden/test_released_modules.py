@@ -1,4 +1,4 @@
-"""Every module path of releases 0.1.0 and 0.2.0 can still be imported.
+"""Every module path of releases 0.1.0 to 0.3.0 can still be imported.
 
 The list omits `zarathustra.scoring.shares`: that internal scheduler was replaced, and nothing corresponds to it.
 """

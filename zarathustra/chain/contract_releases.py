@@ -49,9 +49,10 @@ SECOND: Final = Release(
     reveals_in_turn=True,
     takes_unfinished=True,
 )
+THIRD: Final = replace(SECOND, name="0.3.0", folder="0.3.0", has_holdout=True, protects_contributors=True)
 # The release that new deployments use.
-NEWEST: Final = replace(SECOND, name="0.3.0", folder=abi.NEWEST, has_holdout=True, protects_contributors=True)
+NEWEST: Final = replace(THIRD, name="0.4.0", folder=abi.NEWEST)
 
-RELEASES: Final = (FIRST, SECOND, NEWEST)
+RELEASES: Final = (FIRST, SECOND, THIRD, NEWEST)
 # The contracts that each market has its own instance of, in deployment order. All others are shared.
 MARKET_CONTRACTS: Final = (abi.AVS_LOGIC, abi.HOLDOUT, abi.MODEL_SUBMISSION)

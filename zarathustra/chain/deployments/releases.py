@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 from zarathustra.chain import abi
-from zarathustra.chain.contract_releases import FIRST, MARKET_CONTRACTS, NEWEST, RELEASES, SECOND, Release
+from zarathustra.chain.contract_releases import FIRST, MARKET_CONTRACTS, NEWEST, RELEASES, SECOND, THIRD, Release
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
 from zarathustra.chain.deployments.immutables import fill_template, list_immutables
 from zarathustra.core.errors import Invalid
@@ -11,7 +11,7 @@ from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
 
-__all__ = ["FIRST", "MARKET_CONTRACTS", "NEWEST", "RELEASES", "SECOND", "Release"]
+__all__ = ["FIRST", "MARKET_CONTRACTS", "NEWEST", "RELEASES", "SECOND", "THIRD", "Release"]
 
 
 def find_release(
@@ -21,7 +21,7 @@ def find_release(
     parameters: DeploymentParameters,
 ) -> Release:
     """Return the release whose code matches `code_hashes`. Raises Invalid(WRONG_DEPLOYMENT) if none does."""
-    for release in RELEASES:
+    for release in reversed(RELEASES):  # the newest wins if two releases have the same contracts
         if release.has_holdout != (abi.HOLDOUT in code_hashes):
             continue
         codes = compute_codes(release, chain_id, addresses, parameters)

@@ -19,7 +19,7 @@ from zarathustra.chain.operator_sender import ChainTaskSender
 from zarathustra.chain.port import SeedHeader
 from zarathustra.chain.sending.transactions import Sender
 from zarathustra.core import digests
-from zarathustra.core.facts.messages import CertificateIssued, EvaluationProposed
+from zarathustra.core.messages import CertificateIssued, EvaluationProposed
 from zarathustra.core.outcomes import Code
 from zarathustra.core.task import Operator, Task, performer_of, turn_of
 from zarathustra.core.types import (
@@ -35,11 +35,11 @@ from zarathustra.core.types import (
     Wei,
 )
 from zarathustra.core.vote import Vote
-from zarathustra.sdk.client import Client, log_intent, open_client
-from zarathustra.sdk.network import Network
-from zarathustra.sdk.operating.operators import consent_to_owner, register_operator
-from zarathustra.sdk.owning.owner import build_params
-from zarathustra.sdk.project.definition import Terms
+from zarathustra.sdk.network.client import Client, log_intent, open_client
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.operators.transactions import consent_to_owner, register_operator
+from zarathustra.sdk.projects.definition import Terms
+from zarathustra.sdk.publishing.owner import build_params
 from zarathustra.signing.backends import load_backend
 from zarathustra.signing.ecdsa import compute_address, sign_digest
 from zarathustra.signing.keys import BlsSecretKey, EcdsaSecretKey

@@ -44,10 +44,10 @@ from tests.kit.waiting import let_others_run
 from zarathustra.bus.dead_letters import build_dead_letter
 from zarathustra.bus.records import Delivery, Record
 from zarathustra.cli.operator.dead_letters import describe
+from zarathustra.core import events
 from zarathustra.core.aggregation.changes import TaskRead
 from zarathustra.core.aggregation.rules import Rules as FoldRules
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts import events
 from zarathustra.core.fees import FeeFloors
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason

@@ -29,9 +29,9 @@ from devnet.running.progress import Progress
 from zarathustra.chain.reader import CACHE_DEPTH
 from zarathustra.core.types import BlockNumber, Wei
 from zarathustra.operator.service import TaskServiceSettings
-from zarathustra.sdk.owning.owner import publish_project
-from zarathustra.sdk.project.initial import build_random_parameters
-from zarathustra.sdk.reading.watch import wait_for_outcome, wait_for_project_open
+from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_open
+from zarathustra.sdk.projects.defaults import build_random_parameters
+from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.telemetry.log import configure_logging
 
 DEFAULT_COUNT = 25

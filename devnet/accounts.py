@@ -4,8 +4,8 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 from devnet.network import Devnet
-from zarathustra.sdk.client import Client, open_client
-from zarathustra.sdk.network import Network
+from zarathustra.sdk.network.client import Client, open_client
+from zarathustra.sdk.network.config import Network
 from zarathustra.signing.keys import EcdsaSecretKey
 
 POLL_SECONDS = 0.2

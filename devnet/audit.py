@@ -20,7 +20,7 @@ from zarathustra.bus.topics import group_name, group_topics
 from zarathustra.chain.deployments.deployment import load_record
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.core.digests import evaluation_hash
-from zarathustra.core.facts.events import (
+from zarathustra.core.events import (
     ChainEvent,
     OperatorRegistered,
     Retracted,
@@ -29,7 +29,7 @@ from zarathustra.core.facts.events import (
     TaskOpened,
     TaskSubmitted,
 )
-from zarathustra.core.facts.messages import AttestationSigned, CertificatePosted, EvaluationProposed
+from zarathustra.core.messages import AttestationSigned, CertificatePosted, EvaluationProposed
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Topic
 from zarathustra.wire.codec import decode

@@ -18,9 +18,9 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.sending.transactions import Sender
 from zarathustra.core.types import Address, Wei
-from zarathustra.sdk.client import log_intent, open_client
-from zarathustra.sdk.network import Network, NetworkFile
-from zarathustra.sdk.operating.operators import consent_to_owner, register_operator, seal_operator_set
+from zarathustra.sdk.network.client import log_intent, open_client
+from zarathustra.sdk.network.config import Network, NetworkFile
+from zarathustra.sdk.operators.transactions import consent_to_owner, register_operator, seal_operator_set
 from zarathustra.signing.backends import FAST, load_backend
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey

@@ -33,25 +33,25 @@ from zarathustra.chain.calls import fetch_head
 from zarathustra.core.competition import Phase
 from zarathustra.core.entrant import Stage
 from zarathustra.core.errors import Retry
+from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.promotion import Scores
-from zarathustra.core.texts.amounts import format_ether
 from zarathustra.core.types import Micro, ProjectId, Wei
+from zarathustra.formats.measures import Measure
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
-from zarathustra.kit.measures import Measure
-from zarathustra.sdk.auditing.verdicts import check_evidence, collect_evidence
-from zarathustra.sdk.client import Client, Reader
-from zarathustra.sdk.contributing.competing import Entrant, register
-from zarathustra.sdk.contributing.contributor import withdraw
-from zarathustra.sdk.contributing.tickets import TicketFolder
-from zarathustra.sdk.creating.start import TARGET
+from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
+from zarathustra.sdk.baselines.networks import TARGET
+from zarathustra.sdk.competitions.entering import Entrant, register
+from zarathustra.sdk.competitions.hosting import release_test_set
+from zarathustra.sdk.datasets.sources import load_rows
+from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.inference.loading import fetch_predictor
-from zarathustra.sdk.owning.competition import release_test_set
-from zarathustra.sdk.owning.owner import publish_project
-from zarathustra.sdk.owning.publishing import LocalProject, load_project
-from zarathustra.sdk.project.definition import Terms
-from zarathustra.sdk.tables.sources import load_rows
-from zarathustra.sdk.trying.holdout import score_test_set
+from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.projects.definition import Terms
+from zarathustra.sdk.publishing.folders import LocalProject, load_project
+from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.submissions.contributor import withdraw
+from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.store.unixfs import compute_cid
 
 PERIOD_SECONDS: Final = 20  # on an idle machine

@@ -25,20 +25,20 @@ from devnet.parts.anvil import Anvil
 from devnet.testnet import wait_until_answered
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.stored import RewardStatus
+from zarathustra.core.formatting.amounts import format_ether, format_score
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import ProjectStatus
-from zarathustra.core.texts.amounts import format_ether, format_score
 from zarathustra.core.types import ZERO_ADDRESS, ProjectId, SubmissionIndex
-from zarathustra.sdk.client import Client, open_client
-from zarathustra.sdk.contributing.contributor import withdraw
-from zarathustra.sdk.contributing.entering import enter
-from zarathustra.sdk.contributing.extending import Extender
-from zarathustra.sdk.contributing.tickets import TicketFolder
-from zarathustra.sdk.creating.folders import create_project
-from zarathustra.sdk.network import Network, NetworkFile, load_network_file, save_network
-from zarathustra.sdk.owning.owner import publish_project
-from zarathustra.sdk.project.folder import load_artefacts, load_terms
-from zarathustra.sdk.reading.watch import POLL_SECONDS, wait_for_project_open
+from zarathustra.sdk.network.client import Client, open_client
+from zarathustra.sdk.network.config import Network, NetworkFile, load_network_file, save_network
+from zarathustra.sdk.network.polling import POLL_SECONDS, wait_for_project_open
+from zarathustra.sdk.projects.folder import load_artefacts, load_terms
+from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.submissions.contributor import withdraw
+from zarathustra.sdk.submissions.extending import Extender
+from zarathustra.sdk.submissions.flow import enter
+from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.sdk.templates.folders import create_project
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 from zarathustra.telemetry.log import configure_logging

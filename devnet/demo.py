@@ -24,21 +24,21 @@ from devnet.running.children import run_python
 from devnet.running.ledger import GasUse, fetch_events, fetch_gas
 from devnet.running.progress import Progress
 from zarathustra.chain.stored import RewardStatus
-from zarathustra.core.facts.events import ChainEvent, ModelImproved, SubmissionCommitted, TaskRejected, TaskSubmitted
+from zarathustra.core.events import ChainEvent, ModelImproved, SubmissionCommitted, TaskRejected, TaskSubmitted
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Project, ProjectStatus, Submission
 from zarathustra.core.types import ZERO_ADDRESS, Cid, Micro, ProjectId, SubmissionIndex, Wei
 from zarathustra.formats.limits import MAX_REPORT_BYTES
-from zarathustra.sdk.auditing.verdicts import check_evidence, collect_evidence
-from zarathustra.sdk.client import Client, Reader, open_client
-from zarathustra.sdk.contributing import contributor as sdk_contributor
-from zarathustra.sdk.contributing.tickets import Ticket
-from zarathustra.sdk.files import read_parameters
-from zarathustra.sdk.operating.operators import claim_fees
-from zarathustra.sdk.owning.owner import publish_project
-from zarathustra.sdk.project.definition import Terms
-from zarathustra.sdk.project.initial import build_random_parameters
-from zarathustra.sdk.reading.watch import wait_for_outcome, wait_for_project_open
+from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
+from zarathustra.sdk.files.user_files import read_parameters
+from zarathustra.sdk.network.client import Client, Reader, open_client
+from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_open
+from zarathustra.sdk.operators.transactions import claim_fees
+from zarathustra.sdk.projects.defaults import build_random_parameters
+from zarathustra.sdk.projects.definition import Terms
+from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.submissions import contributor as sdk_contributor
+from zarathustra.sdk.submissions.tickets import Ticket
 
 SETTLE_SECONDS = 180.0  # a generous time limit, after which the demo fails
 COMPETITION_SECONDS = 2 * SETTLE_SECONDS

@@ -10,8 +10,8 @@ from devnet.paths import RUNS
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.core.errors import Retry
-from zarathustra.core.texts.amounts import format_ether
-from zarathustra.sdk.network import load_network
+from zarathustra.core.formatting.amounts import format_ether
+from zarathustra.sdk.network.config import load_network
 
 
 async def fund(address: str, directory: Path | None) -> str:

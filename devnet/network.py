@@ -44,7 +44,7 @@ from zarathustra.core.types import Address, Wei
 from zarathustra.formats.architecture import FLOAT32_LARGE, LARGE
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.runtime.settings import PREFIX, list_variables
-from zarathustra.sdk.network import PROCESSOR_ENGINES, Network, NetworkFile, save_network
+from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network, NetworkFile, save_network
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 

@@ -13,7 +13,7 @@ from devnet.demo import Expectation, Outcomes, show
 from devnet.network import Devnet
 from devnet.running.memory import MemoryPeak
 from devnet.running.progress import Progress
-from zarathustra.core.facts.events import SubmissionRevealed, SubmissionSettled
+from zarathustra.core.events import SubmissionRevealed, SubmissionSettled
 from zarathustra.core.types import SubmissionIndex
 
 MIB = 1024 * 1024

@@ -29,7 +29,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import EXACT, FLOAT32
 from zarathustra.formats.versions import OPT_IN_FORMATS
-from zarathustra.sdk.network import NetworkFile, save_network
+from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.telemetry.log import configure_logging, get_logger
 
 START_SECONDS: Final = 300.0  # the time limit for the chain and Kafka to start, including image pulls

@@ -17,8 +17,8 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.sending.transactions import Sender, Transaction
 from zarathustra.chain.tokens import Token
 from zarathustra.core.types import Address, Wei
-from zarathustra.sdk.network import NetworkFile
-from zarathustra.sdk.operating.administrator import execute_call, open_administrator, perform
+from zarathustra.sdk.administration.calls import execute_call, open_administrator, perform
+from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.signing.keys import EcdsaSecretKey
 
 PLAIN: Final = "DevelopmentToken"

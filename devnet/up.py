@@ -14,8 +14,8 @@ from devnet.diamonds import TABLE
 from devnet.example import FOLDER, TRAINING_SCRIPT, load_artefacts
 from devnet.network import Devnet
 from zarathustra.chain.deployments.addresses import format_address
-from zarathustra.sdk.owning.owner import publish_project
-from zarathustra.sdk.reading.watch import wait_for_project_open
+from zarathustra.sdk.network.polling import wait_for_project_open
+from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore

@@ -114,7 +114,7 @@ def build_nightly_checks() -> list[Check]:
         _pytest_whole("guides with torch", "tests/chain/docs/test_guides.py", {"GUIDES": "all"}),
         _pytest_whole(
             "all of ONNX's node tests, the slow exporters, and the rarer models of each library",
-            "tests/unit/sdk/importing",
+            "tests/unit/sdk/converters",
             {"ONNX_CASES": "all", "IMPORT_CASES": "all"},
         ),
         _pytest_whole("examples on a whole network", "tests/e2e/devnet/test_examples.py", {"EXAMPLES": "all"}),

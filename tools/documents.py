@@ -21,7 +21,6 @@ from tools.pages.metrics import build_metrics
 from tools.pages.ops import build_ops
 from tools.pages.reasons import build_reasons
 from tools.pages.settings import SERVICES, build_settings
-from tools.pages.stubs import build_stubs
 from tools.pages.topics import build_topics
 from tools.paths import ROOT
 from zarathustra.bus.topics import load_catalogue
@@ -48,7 +47,6 @@ def build_documents(root: Path) -> Mapping[Path, str]:
         COMPOSE / ".env.example": build_environment(_read(root / COMPOSE / "compose.yaml")),
         CHART / "settings.json": build_chart_settings(),
         **{CHART / "monitoring" / "dashboards" / f"{board.name}.json": to_json(board) for board in DASHBOARDS},
-        **build_stubs(),
         **{path: fill_page(_read(root / path), contract) for contract, path in contracts.items()},
     }
 

@@ -17,9 +17,9 @@ PACKAGES: Final = ROOT / ".cache" / "hub" / "packages"
 HOME: Final = ROOT / ".cache" / "hub" / "home"
 LOCK: Final = ROOT / "locks" / "models.txt"  # the libraries' dependencies that `.venv` lacks
 SUITES: Final = (
-    "tests/unit/sdk/test_public_models.py",
-    "tests/unit/sdk/test_torch_language.py",
-    "tests/unit/sdk/importing/test_onnx_public.py",
+    "tests/unit/sdk/converters/test_public_models.py",
+    "tests/unit/sdk/converters/test_torch_language.py",
+    "tests/unit/sdk/converters/test_onnx_public.py",
     "tests/e2e/devnet/test_examples.py",
 )
 

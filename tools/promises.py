@@ -1,4 +1,4 @@
-"""Snapshots the public interface that users of a release rely on: the SDK, the commands and the portal's routes.
+"""Snapshots the public interface that users of a release rely on: the Python API, the commands and the portal's routes.
 
 `tests/golden/promises` has a snapshot for each release, and a test checks that today's code still offers all of it. To
 record a release, run this in its checkout:
@@ -10,10 +10,10 @@ import enum
 import importlib
 import inspect
 import json
-import pkgutil
 import re
 import sys
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -21,17 +21,9 @@ from typing import Any, Final
 import click
 
 import zarathustra
-from zarathustra.moved import MOVED, RENAMED
 
-# Modules outside `zarathustra.sdk` that the guides mention.
-DOCUMENTED: Final = (
-    "zarathustra.core.errors",
-    "zarathustra.core.outcomes",
-    "zarathustra.core.reasons",
-    "zarathustra.scoring.model",
-    "zarathustra.store.unixfs",
-)
 ADDRESS: Final = re.compile(r" at 0x[0-9a-f]+")
+MODULE_LEVEL_NAME: Final = re.compile(r"zarathustra(\.[a-z][a-z0-9_]*)+\.\w+")
 NEEDS: Final = " needs "
 IS: Final = " is "
 
@@ -58,13 +50,12 @@ class Promises:
         return f"{place}({name})" in self.offers
 
 
-def read_promises(*, is_baseline: bool = False) -> Promises:
-    """Collect this release's public interface.
+def read_promises(earlier: Promises | None = None) -> Promises:
+    """Collect this release's public interface, and what remains of the internal Python names that `earlier` promised.
 
-    A baseline leaves out names that a module only imports. In later releases a name may be defined elsewhere, as long
-    as its old module still has it.
+    Only the snapshots up to 0.3.0 have such names.
     """
-    facts = {*_read_python(is_baseline), *_read_commands(), *_read_routes()}
+    facts = {*_read_api(), *_read_commands(), *_read_routes(), *_read_modules(earlier.offers if earlier else ())}
     needs = frozenset(fact for fact in facts if NEEDS in fact)
     return Promises(frozenset(facts) - needs, needs)
 
@@ -90,20 +81,17 @@ def dump_promises(promises: Promises) -> str:
 # ---- Python
 
 
-def _read_python(is_baseline: bool) -> Iterator[str]:
-    sdk = importlib.import_module("zarathustra.sdk")
-    names = [module.name for module in pkgutil.walk_packages(sdk.__path__, "zarathustra.sdk.")]
-    old_paths = [] if is_baseline else [old for old in MOVED if old.startswith("zarathustra.sdk.")]
-    yield from (f"zarathustra.{name}" for name in zarathustra.__all__)
-    for name in dict.fromkeys((*DOCUMENTED, *names, *old_paths)):
-        module = importlib.import_module(name)
-        old_names = [old.rpartition(".")[2] for old in RENAMED if old.rpartition(".")[0] == module.__name__]
-        for own in (*vars(module), *old_names):
-            value = getattr(module, own)
-            if own.startswith("_") or not callable(value):
-                continue
-            if value.__module__ == name or (value.__module__.startswith("zarathustra.") and not is_baseline):
-                yield from _describe(f"{name}.{own}", value)
+def _read_api() -> Iterator[str]:
+    for name in zarathustra.__all__:
+        yield from _describe(f"zarathustra.{name}", getattr(zarathustra, name))
+
+
+def _read_modules(offers: Iterable[str]) -> Iterator[str]:
+    """Describe the module-level functions and classes among `offers` that can still be imported."""
+    for place in filter(MODULE_LEVEL_NAME.fullmatch, offers):
+        module, _, name = place.rpartition(".")
+        with suppress(ImportError, AttributeError):
+            yield from _describe(place, getattr(importlib.import_module(module), name))
 
 
 def _describe(place: str, value: Any) -> Iterator[str]:
@@ -197,4 +185,4 @@ def _list_kinds(schema: Mapping[str, Any]) -> list[str]:
 
 
 if __name__ == "__main__":
-    Path(sys.argv[1]).write_text(dump_promises(read_promises(is_baseline=True)), encoding="utf-8")
+    Path(sys.argv[1]).write_text(dump_promises(read_promises()), encoding="utf-8")

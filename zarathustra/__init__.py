@@ -6,38 +6,40 @@
     zarathustra.create_competition("diamonds", "diamonds.csv", target="price", deadline="30d")
     project = account.publish("diamonds")
 
-The names in `__all__` are the public API; `docs/reference/api.md` describes them. Each is imported when it is first
-used, because services and commands import this package too and need none of them.
+The names in `__all__` are the public API; `docs/reference/api.md` describes them. Everything else is internal. Each
+name is imported when it is first used, because services and commands import this package too and need none of them.
 """
 
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
-from zarathustra.moved import keep_old_names
+from zarathustra.compat.hooks import install_aliases
 
 if TYPE_CHECKING:
     from zarathustra.core.competition import Competition, Phase
     from zarathustra.core.entrant import Stage
     from zarathustra.core.errors import Invalid, Retry, ZarathustraError
-    from zarathustra.core.facts.timeline import Step
+    from zarathustra.core.formatting.amounts import format_ether
     from zarathustra.core.outcomes import Outcome
     from zarathustra.core.reasons import Reason
-    from zarathustra.core.texts.amounts import format_ether
-    from zarathustra.kit.measures import Measure
-    from zarathustra.sdk.arrays import encode_data_set
-    from zarathustra.sdk.contributing.competing import Position
-    from zarathustra.sdk.creating.drafts import Draft, Estimate
-    from zarathustra.sdk.facade.account import Zarathustra
-    from zarathustra.sdk.facade.authoring import check_project, create_competition
-    from zarathustra.sdk.facade.projects import ProjectHandle
-    from zarathustra.sdk.facade.submissions import SubmissionHandle
+    from zarathustra.core.timeline import Step
+    from zarathustra.formats.measures import Measure
+    from zarathustra.scoring.model import build_module, save_parameters
+    from zarathustra.sdk.api.account import Zarathustra
+    from zarathustra.sdk.api.authoring import check_project, create_competition
+    from zarathustra.sdk.api.projects import ProjectHandle
+    from zarathustra.sdk.api.submissions import SubmissionHandle
+    from zarathustra.sdk.competitions.drafts import Draft, Estimate
+    from zarathustra.sdk.competitions.entering import Position
+    from zarathustra.sdk.converters.torch.convert import from_adapted, from_torch, to_torch
+    from zarathustra.sdk.evaluation.dry_runs import Trial
+    from zarathustra.sdk.files.arrays import encode_data_set
+    from zarathustra.sdk.files.weights import encode_model
     from zarathustra.sdk.inference.loading import load_predictor
     from zarathustra.sdk.inference.predictor import Predictions, Predictor
-    from zarathustra.sdk.models import encode_model
-    from zarathustra.sdk.owning.check_report import CheckReport
-    from zarathustra.sdk.reading.submissions import Progress
-    from zarathustra.sdk.trying.open_folder import OpenFolder
-    from zarathustra.sdk.trying.trials import Trial
+    from zarathustra.sdk.publishing.check_report import CheckReport
+    from zarathustra.sdk.submissions.progress import Progress
+    from zarathustra.sdk.training.open_folder import OpenFolder
 
 __all__ = [
     "CheckReport",
@@ -62,46 +64,56 @@ __all__ = [
     "Trial",
     "Zarathustra",
     "ZarathustraError",
+    "build_module",
     "check_project",
     "create_competition",
     "encode_data_set",
     "encode_model",
     "format_ether",
+    "from_adapted",
+    "from_torch",
     "load_predictor",
+    "save_parameters",
+    "to_torch",
 ]
 
 _MODULES: Final = {
-    "CheckReport": "zarathustra.sdk.owning.check_report",
+    "CheckReport": "zarathustra.sdk.publishing.check_report",
     "Competition": "zarathustra.core.competition",
-    "Draft": "zarathustra.sdk.creating.drafts",
-    "Estimate": "zarathustra.sdk.creating.drafts",
+    "Draft": "zarathustra.sdk.competitions.drafts",
+    "Estimate": "zarathustra.sdk.competitions.drafts",
     "Invalid": "zarathustra.core.errors",
-    "Measure": "zarathustra.kit.measures",
-    "OpenFolder": "zarathustra.sdk.trying.open_folder",
+    "Measure": "zarathustra.formats.measures",
+    "OpenFolder": "zarathustra.sdk.training.open_folder",
     "Outcome": "zarathustra.core.outcomes",
     "Phase": "zarathustra.core.competition",
-    "Position": "zarathustra.sdk.contributing.competing",
+    "Position": "zarathustra.sdk.competitions.entering",
     "Predictions": "zarathustra.sdk.inference.predictor",
     "Predictor": "zarathustra.sdk.inference.predictor",
-    "Progress": "zarathustra.sdk.reading.submissions",
-    "ProjectHandle": "zarathustra.sdk.facade.projects",
+    "Progress": "zarathustra.sdk.submissions.progress",
+    "ProjectHandle": "zarathustra.sdk.api.projects",
     "Reason": "zarathustra.core.reasons",
     "Retry": "zarathustra.core.errors",
     "Stage": "zarathustra.core.entrant",
-    "Step": "zarathustra.core.facts.timeline",
-    "SubmissionHandle": "zarathustra.sdk.facade.submissions",
-    "Trial": "zarathustra.sdk.trying.trials",
-    "Zarathustra": "zarathustra.sdk.facade.account",
+    "Step": "zarathustra.core.timeline",
+    "SubmissionHandle": "zarathustra.sdk.api.submissions",
+    "Trial": "zarathustra.sdk.evaluation.dry_runs",
+    "Zarathustra": "zarathustra.sdk.api.account",
     "ZarathustraError": "zarathustra.core.errors",
-    "check_project": "zarathustra.sdk.facade.authoring",
-    "create_competition": "zarathustra.sdk.facade.authoring",
-    "encode_data_set": "zarathustra.sdk.arrays",
-    "encode_model": "zarathustra.sdk.models",
-    "format_ether": "zarathustra.core.texts.amounts",
+    "build_module": "zarathustra.scoring.model",
+    "check_project": "zarathustra.sdk.api.authoring",
+    "create_competition": "zarathustra.sdk.api.authoring",
+    "encode_data_set": "zarathustra.sdk.files.arrays",
+    "encode_model": "zarathustra.sdk.files.weights",
+    "format_ether": "zarathustra.core.formatting.amounts",
+    "from_adapted": "zarathustra.sdk.converters.torch.convert",
+    "from_torch": "zarathustra.sdk.converters.torch.convert",
     "load_predictor": "zarathustra.sdk.inference.loading",
+    "save_parameters": "zarathustra.scoring.model",
+    "to_torch": "zarathustra.sdk.converters.torch.convert",
 }
 
-keep_old_names()
+install_aliases()
 
 if not TYPE_CHECKING:  # or type checkers would accept any name
 

@@ -16,7 +16,7 @@ from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import OrdinalEncoder
 
 from zarathustra.formats.preprocessing import Array
-from zarathustra.sdk.tables.training import has_classes
+from zarathustra.sdk.baselines.network_training import has_classes
 
 MAX_ROUNDS: Final = 2_000
 PATIENCE: Final = 100

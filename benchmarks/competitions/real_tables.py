@@ -26,20 +26,21 @@ from safetensors.numpy import load
 from benchmarks.competitions.entrants import fit_default_lightgbm, train_entrants
 from zarathustra.core.promotion import mean_score
 from zarathustra.formats.evaluators.holdout import BLOCKS
+from zarathustra.formats.measures import format_number
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import Array, RawPreprocessing, parse_preprocessing
-from zarathustra.kit.measures import format_number
-from zarathustra.kit.table import build_frame
 from zarathustra.scoring.engines import build_graph
-from zarathustra.sdk.creating.baselines import find_scale
-from zarathustra.sdk.creating.competition import Encoded, build_competition, encode_rows
-from zarathustra.sdk.creating.drafts import BASELINES, Draft, Options, PseudoValues, score_outputs
-from zarathustra.sdk.creating.start import INPUT, TARGET
-from zarathustra.sdk.importing import import_model
-from zarathustra.sdk.tables.raw_models import predict_outputs
-from zarathustra.sdk.tables.sources import load_fitted_rows
-from zarathustra.sdk.trying.holdout import score_test_set
+from zarathustra.sdk.baselines.networks import INPUT, TARGET
+from zarathustra.sdk.baselines.selection import find_scale
+from zarathustra.sdk.baselines.sklearn_models import predict_outputs
+from zarathustra.sdk.baselines.validation import PseudoValues, score_outputs
+from zarathustra.sdk.competitions.creation import Encoded, build_competition, encode_rows
+from zarathustra.sdk.competitions.drafts import BASELINES, Draft, Options
+from zarathustra.sdk.converters import import_model
+from zarathustra.sdk.datasets.sources import load_fitted_rows
+from zarathustra.sdk.evaluation.holdout import score_test_set
+from zarathustra.starter_kit.table import build_frame
 
 # R package, table, target
 TABLES: Final = (

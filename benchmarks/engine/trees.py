@@ -27,7 +27,7 @@ from zarathustra.formats.ops.open_ops import OPEN_OPERATIONS
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.float32.native import load_kernels
 from zarathustra.scoring.onnx_export.export import export_network
-from zarathustra.sdk.importing import import_model
+from zarathustra.sdk.converters import import_model
 
 TURNS: Final = 7
 ROWS: Final = 8192  # in one timed call

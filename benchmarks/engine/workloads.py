@@ -14,8 +14,8 @@ from tools.paths import ROOT
 from zarathustra.core.types import Seed
 from zarathustra.formats.architecture import FLOAT32, FLOAT32_LARGE
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.project.initial import build_random_parameters
-from zarathustra.sdk.torch import from_adapted, from_torch
+from zarathustra.sdk.converters.torch import from_adapted, from_torch
+from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.store.unixfs import compute_cid
 
 ROUNDS: Final = 16

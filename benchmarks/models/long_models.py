@@ -28,7 +28,7 @@ from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.next_token import compute_sequence_losses
 from zarathustra.scoring.scorer import Scorer
-from zarathustra.sdk.project.initial import build_random_parameters
+from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.store.unixfs import compute_cid
 
 LAYERS, WIDTH, SIZE, KEYS, WIDE, VOCABULARY, LENGTH = 9, 512, 64, 4, 2, 1024, 1024

@@ -23,11 +23,11 @@ from zarathustra.core.project import RewardRule
 from zarathustra.core.promotion import LEVEL, ModelRun, compute_gain, mean_score
 from zarathustra.core.types import Micro, Ppm
 from zarathustra.scoring.metrics import join_rounds, score_round
-from zarathustra.sdk.creating.folders import SCAFFOLD
-from zarathustra.sdk.owning.publishing import ANY_LIMITS
-from zarathustra.sdk.project.definition import Terms
-from zarathustra.sdk.project.folder import load_terms
-from zarathustra.sdk.quotes import compute_reward
+from zarathustra.sdk.projects.definition import Terms
+from zarathustra.sdk.projects.folder import load_terms
+from zarathustra.sdk.projects.quotes import compute_reward
+from zarathustra.sdk.publishing.folders import ANY_LIMITS
+from zarathustra.sdk.templates.folders import SCAFFOLD
 
 ROUNDS, SAMPLES = 32, 1024
 TRIES = 100_000

@@ -13,7 +13,7 @@ from devnet.demo import Expectation
 from devnet.network import Devnet
 from devnet.running.ledger import fetch_events
 from zarathustra.bus.kafka.access import BusAccess
-from zarathustra.core.facts.events import ChainEvent, TaskExpired, TaskRejected, TaskSubmitted
+from zarathustra.core.events import ChainEvent, TaskExpired, TaskRejected, TaskSubmitted
 
 
 @dataclass(frozen=True)

@@ -17,13 +17,13 @@ from devnet.network import Devnet
 from zarathustra.core.errors import Retry
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import ProjectId, SubmissionIndex
-from zarathustra.sdk.client import Client
-from zarathustra.sdk.contributing.entering import enter
-from zarathustra.sdk.contributing.extending import Extender
-from zarathustra.sdk.contributing.tickets import TicketFolder
-from zarathustra.sdk.owning.owner import publish_project
-from zarathustra.sdk.project.initial import build_random_parameters
-from zarathustra.sdk.reading.watch import wait_for_project_open
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.network.polling import wait_for_project_open
+from zarathustra.sdk.projects.defaults import build_random_parameters
+from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.submissions.extending import Extender
+from zarathustra.sdk.submissions.flow import enter
+from zarathustra.sdk.submissions.tickets import TicketFolder
 
 COPY_EVERY: Final = 4
 PATIENT: Final = replace(TERMS, attempt_blocks=60)  # longer than any injected outage

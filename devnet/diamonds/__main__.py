@@ -33,10 +33,10 @@ from devnet.diamonds import (
 )
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import RawPreprocessing, parse_preprocessing
-from zarathustra.kit.table import INPUT, TARGET, build_frame
-from zarathustra.sdk.creating.competition import Options, init_competition
-from zarathustra.sdk.importing import import_model
-from zarathustra.sdk.project.folder import PREPROCESSING
+from zarathustra.sdk.competitions.creation import Options, init_competition
+from zarathustra.sdk.converters import import_model
+from zarathustra.sdk.projects.folder import PREPROCESSING
+from zarathustra.starter_kit.table import INPUT, TARGET, build_frame
 
 
 def prepare(work: Path) -> None:

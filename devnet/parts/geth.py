@@ -29,7 +29,7 @@ from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
 from zarathustra.chain.sending.transactions import Sender, Transaction
 from zarathustra.core.errors import Retry
 from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
-from zarathustra.sdk.client import log_intent
+from zarathustra.sdk.network.client import log_intent
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 

@@ -10,7 +10,7 @@ from zarathustra.chain.events.scan import ChainScanner
 from zarathustra.chain.nodes.quantities import format_quantity, parse_data, parse_quantity
 from zarathustra.chain.nodes.rpc import Call, Rpc
 from zarathustra.chain.port import Deployment
-from zarathustra.core.facts.events import ChainEvent
+from zarathustra.core.events import ChainEvent
 from zarathustra.core.types import BlockNumber
 
 FINAL_POLL_SECONDS = 0.2

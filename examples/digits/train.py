@@ -13,10 +13,10 @@ from pathlib import Path
 import numpy as np
 import torch
 
+from zarathustra import build_module, save_parameters
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.work import prepare_evaluator
-from zarathustra.scoring.model import build_module, save_parameters
 
 LEARNING_RATE = 0.05
 MOMENTUM = 0.9

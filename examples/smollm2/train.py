@@ -10,8 +10,7 @@ from pathlib import Path
 import torch
 from torch.nn import functional
 
-from zarathustra.scoring.model import save_parameters
-from zarathustra.sdk.torch import to_torch
+from zarathustra import save_parameters, to_torch
 
 BATCH = 8
 LEARNING_RATE = 3e-3

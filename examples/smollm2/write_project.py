@@ -16,7 +16,7 @@ from safetensors.numpy import save
 from torch import Tensor, nn
 from transformers import AutoModelForCausalLM, AutoTokenizer
 
-from zarathustra.sdk.torch import from_adapted
+from zarathustra import from_adapted
 from zarathustra.store.unixfs import compute_cid
 
 MODEL = "HuggingFaceTB/SmolLM2-135M-Instruct"

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import torch
 
-from zarathustra.scoring.model import build_module, save_parameters
+from zarathustra import build_module, save_parameters
 
 INTERVAL = (-2.0, 2.0)  # the range from which `evaluator.json` samples x
 BATCH = 512

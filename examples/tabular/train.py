@@ -9,7 +9,7 @@ from pathlib import Path
 
 import torch
 
-from zarathustra.scoring.model import build_module, save_parameters
+from zarathustra import build_module, save_parameters
 
 COLUMNS = 10
 BATCH = 512

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import torch
 
-from zarathustra.scoring.model import build_module, save_parameters
+from zarathustra import build_module, save_parameters
 
 TOKENS = 8  # both the vocabulary size and the sequence length, as in `evaluator.py`
 BATCH = 256

@@ -19,7 +19,7 @@ from zarathustra.chain.port import Deployment, Receipt, TaskReader, TaskSender
 from zarathustra.core.aggregation.proofs import is_punishable
 from zarathustra.core.digests import input_hash
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts.messages import ConflictFound
+from zarathustra.core.messages import ConflictFound
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task
 from zarathustra.core.types import TaskId

@@ -15,7 +15,7 @@ from zarathustra.core.aggregation.effects import (
     VerifySignatures,
 )
 from zarathustra.core.digests import Domain, vote_digest
-from zarathustra.core.facts.messages import CertificateIssued, ConflictFound, Message, TaskStalled
+from zarathustra.core.messages import CertificateIssued, ConflictFound, Message, TaskStalled
 from zarathustra.core.types import Topic
 from zarathustra.runtime.records import EnvelopeSigner, GetTimeMs, build_record
 from zarathustra.signing.bls import BlsBackend, Signed, find_invalid

@@ -19,7 +19,7 @@ from zarathustra.core.aggregation.changes import (
 )
 from zarathustra.core.digests import Domain, evaluation_digest, input_hash, report_hash
 from zarathustra.core.errors import Invalid, Retry, TooEarly
-from zarathustra.core.facts.messages import Abstained, AttestationSigned, EvaluationProposed
+from zarathustra.core.messages import Abstained, AttestationSigned, EvaluationProposed
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task, performer_of
 from zarathustra.core.types import BlockNumber, OperatorId, Seed, TaskId, Topic

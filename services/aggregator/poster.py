@@ -26,7 +26,7 @@ from zarathustra.core.aggregation.rules import may_certify
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.digests import Domain, evaluation_hash
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts.messages import CertificateIssued, CertificatePosted, ConflictFound, Message, TaskStalled
+from zarathustra.core.messages import CertificateIssued, CertificatePosted, ConflictFound, Message, TaskStalled
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task
 from zarathustra.core.types import Address, BlockNumber, Slot, Topic

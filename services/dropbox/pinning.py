@@ -8,9 +8,9 @@ from typing import Final
 
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.events import MetadataChanged, SubmissionRevealed
-from zarathustra.core.facts.timeline import Seen
+from zarathustra.core.events import MetadataChanged, SubmissionRevealed
 from zarathustra.core.reasons import Reason
+from zarathustra.core.timeline import Seen
 from zarathustra.core.types import BlockNumber, ProjectId
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.runtime.lifecycle import Runtime

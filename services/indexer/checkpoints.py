@@ -11,8 +11,8 @@ from typing import Final
 
 from zarathustra.bus.records import Header, Record
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts.canonical import Checkpoint
 from zarathustra.core.reasons import Reason
+from zarathustra.core.reorgs import Checkpoint
 from zarathustra.core.types import Topic
 from zarathustra.wire.checkpoint import decode_checkpoint, encode_checkpoint, list_part_keys, split_checkpoint
 from zarathustra.wire.codec import record_type

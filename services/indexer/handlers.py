@@ -6,9 +6,9 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from services.indexer.checkpoints import CheckpointRecords
 from zarathustra.bus.records import Header, Record
 from zarathustra.core.errors import Invalid, Unknown
-from zarathustra.core.facts.canonical import Checkpoint, TimedRecord
-from zarathustra.core.facts.events import Retracted, chain_record_id
+from zarathustra.core.events import Retracted, chain_record_id
 from zarathustra.core.reasons import Reason
+from zarathustra.core.reorgs import Checkpoint, TimedRecord
 from zarathustra.core.types import Topic
 from zarathustra.runtime.records import project_key
 from zarathustra.telemetry.log import get_logger

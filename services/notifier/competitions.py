@@ -3,9 +3,9 @@
 import sqlite3
 from typing import Final, NamedTuple, get_args
 
-from zarathustra.core.facts import events
-from zarathustra.core.facts.events import Fact
-from zarathustra.core.facts.messages import Message
+from zarathustra.core import events
+from zarathustra.core.events import Fact
+from zarathustra.core.messages import Message
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.wire.codec import decode_as, encode
 

@@ -14,8 +14,8 @@ from services.notifier.reminders import Planned, Reminder, plan_reminders
 from services.notifier.rules import Rules, Subject
 from services.notifier.subjects import BASELINE, Subjects
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.events import RECORD_NAMESPACE, Fact, HoldoutReleased, SubmissionReopened
-from zarathustra.core.facts.messages import Message as BusMessage
+from zarathustra.core.events import RECORD_NAMESPACE, Fact, HoldoutReleased, SubmissionReopened
+from zarathustra.core.messages import Message as BusMessage
 from zarathustra.runtime.lifecycle import Job, Runtime
 from zarathustra.runtime.stopping import pause
 from zarathustra.wire.json_view import to_json_value

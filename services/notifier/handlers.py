@@ -6,11 +6,11 @@ from typing import Any, Final
 from uuid import UUID
 
 from zarathustra.bus.records import Delivery, Header, Record
+from zarathustra.core import events, messages
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.digests import Domain
-from zarathustra.core.facts import events, messages
-from zarathustra.core.facts.events import chain_record_id
-from zarathustra.core.facts.messages import message_record_id
+from zarathustra.core.events import chain_record_id
+from zarathustra.core.messages import message_record_id
 from zarathustra.core.types import OperatorId
 from zarathustra.runtime.lifecycle import now_ms
 from zarathustra.runtime.rate_limits.dead_letters import DeadLetterQuota

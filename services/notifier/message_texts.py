@@ -8,14 +8,14 @@ from services.notifier.reminders import ClaimDue, ReleaseDue, Reminder, TurnStar
 from services.notifier.rules import Subject
 from services.notifier.subjects import BASELINE
 from zarathustra.chain.nodes.quantities import format_data
-from zarathustra.core.facts import events, messages
-from zarathustra.core.facts.events import Fact
-from zarathustra.core.facts.messages import Message
+from zarathustra.core import events, messages
+from zarathustra.core.events import Fact
+from zarathustra.core.formatting.amounts import format_payment, format_score
+from zarathustra.core.formatting.dates import format_date
+from zarathustra.core.formatting.explanations import explain_outcome
+from zarathustra.core.messages import Message
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.amounts import format_payment, format_score
-from zarathustra.core.texts.dates import format_date
-from zarathustra.core.texts.explanations import explain_outcome
 from zarathustra.core.types import Address, Micro, Wei
 
 RESUME: Final = "`zarathustra submission resume --wait`"

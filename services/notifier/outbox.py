@@ -14,7 +14,7 @@ from typing import Any, Final
 from services.notifier.handlers import Notification
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.sqlite_errors import noticing_full_disk
+from zarathustra.system.sqlite_errors import noticing_full_disk
 
 HOUR_MS: Final = 3_600_000
 PATIENCE_MS: Final = 24 * HOUR_MS

@@ -6,7 +6,7 @@ from itertools import pairwise
 from typing import Final, NamedTuple, TypeAlias, TypeVar
 
 from services.notifier.competitions import ENDINGS, TimedFact
-from zarathustra.core.facts import events
+from zarathustra.core import events
 from zarathustra.core.types import Address, ProjectId
 
 DAY_S: Final = 86_400

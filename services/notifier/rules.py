@@ -24,9 +24,9 @@ from pathlib import Path
 from typing import Any, Final, TypeVar
 
 from zarathustra.chain.deployments.addresses import parse_address
+from zarathustra.core.config_files import decode_text, parse_toml
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.config_files import decode_text, parse_toml
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.runtime.settings import Secret
 

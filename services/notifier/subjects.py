@@ -5,9 +5,9 @@ from typing import Any, Final
 
 from services.notifier.competitions import Competitions
 from services.notifier.rules import Subject
-from zarathustra.core.facts import events
-from zarathustra.core.facts.events import Fact
-from zarathustra.core.facts.messages import Message
+from zarathustra.core import events
+from zarathustra.core.events import Fact
+from zarathustra.core.messages import Message
 from zarathustra.core.types import Address, ProjectId
 
 SCHEMA: Final = """

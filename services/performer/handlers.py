@@ -25,9 +25,9 @@ from zarathustra.chain.stored import StoredProject
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.digests import input_hash, report_hash
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.events import ChainEvent, Retracted, TaskOpened
-from zarathustra.core.facts.messages import EvaluationProposed
+from zarathustra.core.events import ChainEvent, Retracted, TaskOpened
 from zarathustra.core.fees import FeeFloors
+from zarathustra.core.messages import EvaluationProposed
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import MACHINE_REASONS, Reason
 from zarathustra.core.task import (

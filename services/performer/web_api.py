@@ -15,9 +15,9 @@ from services.performer.handlers import Evaluated
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.operator_sender import TASK_DEFINITION_ID, encode_evaluation
+from zarathustra.core.config_files import parse_json
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.config_files import parse_json
 from zarathustra.core.types import Address, TaskId, validate_length
 from zarathustra.runtime.web.web_api import Reply, build_route
 

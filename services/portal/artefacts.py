@@ -27,6 +27,7 @@ from services.portal.tokens import fetch_token
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_REPORT_BYTES
+from zarathustra.formats.measures import Ceilings, describe_evaluator
 from zarathustra.formats.metadata import MAX_BYTES, parse_metadata
 from zarathustra.formats.open_architecture import (
     OpenArchitecture,
@@ -37,7 +38,6 @@ from zarathustra.formats.open_architecture import (
 from zarathustra.formats.parameters import compute_max_parameters_bytes
 from zarathustra.formats.preprocessing import TextPreprocessing, parse_preprocessing
 from zarathustra.formats.strict_json import parse_object
-from zarathustra.kit.measures import Ceilings, describe_evaluator
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
 from zarathustra.store.cid import parse_cid

@@ -30,8 +30,8 @@ from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_c
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_REPORT_BYTES
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.receipt import Receipt, encode_receipt
-from zarathustra.kit.brief import Brief, write_brief, write_gain, write_score
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
+from zarathustra.starter_kit.brief import Brief, write_brief, write_gain, write_score
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.port import ArtefactSource
 from zarathustra.store.unixfs import Walk

@@ -10,7 +10,7 @@ from typing import Annotated, Any, Generic, TypeVar
 
 from msgspec import Meta
 
-from zarathustra.kit.measures import Ceilings, Measure
+from zarathustra.formats.measures import Ceilings, Measure
 
 T = TypeVar("T")
 

@@ -24,7 +24,7 @@ from zarathustra.bus.records import Delivery, Header, Record
 from zarathustra.core.decision import APPROVAL, Answer, Decision, check_duty, check_proposal, decide
 from zarathustra.core.digests import Domain, evaluation_digest, evaluation_hash, report_hash
 from zarathustra.core.errors import Invalid, Retry, TooEarly, Unknown
-from zarathustra.core.facts.messages import Abstained, AttestationSigned, EvaluationProposed
+from zarathustra.core.messages import Abstained, AttestationSigned, EvaluationProposed
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import MACHINE_REASONS, Reason

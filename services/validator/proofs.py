@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.decision import compute_proof
-from zarathustra.core.facts.messages import AttestationSigned
+from zarathustra.core.messages import AttestationSigned
 from zarathustra.core.types import MAX_OPERATORS, OperatorId
 from zarathustra.operator.assessment import Assessment
 from zarathustra.operator.chain_state.view import LISTED_SETS

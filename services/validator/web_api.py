@@ -12,10 +12,10 @@ from aiohttp import web
 
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.chain.operator_sender import TASK_DEFINITION_ID, decode_evaluation
+from zarathustra.core.config_files import parse_json
 from zarathustra.core.decision import Answer, Decision
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.config_files import parse_json
 from zarathustra.core.types import Cid, Evaluation, OperatorId
 from zarathustra.runtime.web.web_api import Reply, build_route
 

@@ -9,7 +9,7 @@ from enum import IntEnum
 from pathlib import Path
 from typing import Any, get_args, get_type_hints
 
-from zarathustra.core.facts import events, messages
+from zarathustra.core import events, messages
 from zarathustra.core.outcomes import Code
 from zarathustra.core.types import Attempt, BlsSignature, Cid, EcdsaSignature, Evaluation, Micro, OperatorId, TaskId
 from zarathustra.wire.codec import encode

@@ -11,7 +11,14 @@ from zarathustra.chain.deployments.releases import NEWEST, RELEASES
 @pytest.mark.parametrize("version", [release.name for release in RELEASES if release is not NEWEST])
 def test_promises__of_an_earlier_release__are_kept(version: str) -> None:
     """A failure lists names that were removed or gained a required argument. Restore them beside the new ones."""
-    assert load_promises(GOLDEN / "promises" / f"{version}.json").find_broken(read_promises()) == []
+    earlier = load_promises(GOLDEN / "promises" / f"{version}.json")
+    assert earlier.find_broken(read_promises(earlier)) == []
+
+
+def test_new_snapshot_has_the_public_api_and_no_internal_module() -> None:
+    offers = read_promises().offers
+    assert "zarathustra.ProjectHandle.submit(model)" in offers
+    assert [offer for offer in offers if offer.startswith("zarathustra.sdk")] == []
 
 
 def test_find_broken__gone_and_more_needed__are_named_and_additions_are_not() -> None:

@@ -7,14 +7,14 @@ import subprocess
 import sys
 from pathlib import Path
 
-from zarathustra.moved import MOVED
+from zarathustra.compat.modules import MOVED
 
 ROOT = Path(__file__).parents[2]
 RELEASED = Path(__file__).with_name("released_modules.txt").read_text().split()
 
 
 def test_modules__released_path__exists_or_has_an_alias() -> None:
-    """This only checks that an alias is listed. `tests/unit/test_moved.py` imports each alias."""
+    """This only checks that an alias is listed. `tests/unit/compat/test_aliases.py` imports each alias."""
     paths = {name: ROOT.joinpath(*name.split(".")) for name in RELEASED if name not in MOVED}
     gone = [
         name

@@ -14,11 +14,11 @@ from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict
 from tests.kit.paths import ROOT
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import within
-from zarathustra.sdk.client import open_client
-from zarathustra.sdk.network import PROCESSOR_ENGINES, NetworkFile, save_network
-from zarathustra.sdk.owning.owner import publish_project
-from zarathustra.sdk.project.definition import Terms
-from zarathustra.sdk.project.initial import build_random_parameters
+from zarathustra.sdk.network.client import open_client
+from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, save_network
+from zarathustra.sdk.projects.defaults import build_random_parameters
+from zarathustra.sdk.projects.definition import Terms
+from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 

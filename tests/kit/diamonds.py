@@ -13,8 +13,8 @@ from tests.kit.onnx_models import build_project, predict
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.preprocessing import RawColumn, RawPreprocessing, Target
-from zarathustra.kit.table import build_frame
-from zarathustra.sdk.importing import import_model
+from zarathustra.sdk.converters import import_model
+from zarathustra.starter_kit.table import build_frame
 
 nightly = pytest.mark.skipif(os.environ.get("IMPORT_CASES") != "all", reason="slow: set IMPORT_CASES=all")
 

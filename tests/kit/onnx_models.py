@@ -16,7 +16,7 @@ from zarathustra.formats.open_architecture import (
 )
 from zarathustra.formats.ops.prices import FLOAT32_PRICE
 from zarathustra.scoring.float32.graph import Graph
-from zarathustra.sdk.importing.builder import Array, Value, write_model
+from zarathustra.sdk.converters.builder import Array, Value, write_model
 
 IS_NIGHTLY = os.environ.get("ONNX_CASES") == "all"
 nightly = pytest.mark.skipif(not IS_NIGHTLY, reason="slow: set ONNX_CASES=all")

@@ -4,7 +4,7 @@ from pathlib import Path
 
 from tests.kit.scoring.artefacts import SQUARE, square_parameters
 from tests.kit.scoring.holdout import TEST_SET, TRAINING_FILE, holdout_evaluator
-from zarathustra.sdk.project.folder import locate_test_set
+from zarathustra.sdk.projects.folder import locate_test_set
 
 TERMS = """
 pool = "2 ETH"

@@ -23,7 +23,7 @@ from zarathustra.core.digests import (
     report_hash,
 )
 from zarathustra.core.errors import TooEarly
-from zarathustra.core.facts.messages import AttestationSigned, EvaluationProposed, Message
+from zarathustra.core.messages import AttestationSigned, EvaluationProposed, Message
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task

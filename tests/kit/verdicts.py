@@ -11,7 +11,7 @@ from zarathustra.core.promotion import MIN_ROUNDS, Gain
 from zarathustra.core.types import Attempt, Cid, Evaluation, Micro
 from zarathustra.core.vote import Vote
 from zarathustra.formats.report import conclude
-from zarathustra.sdk.auditing.verdicts import Evidence
+from zarathustra.sdk.audits.verdicts import Evidence
 from zarathustra.signing.bls_fast import FastBls
 from zarathustra.wire.evaluator import EvaluateResult
 

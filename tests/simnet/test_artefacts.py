@@ -18,13 +18,13 @@ from tests.kit.simnet.projects import (
     open_project,
     publish_unchecked,
 )
-from zarathustra.core.facts.events import TaskSubmitted
+from zarathustra.core.events import TaskSubmitted
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import ProjectStatus, Submission
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Cid
 from zarathustra.formats.limits import MAX_REPORT_BYTES
-from zarathustra.sdk.project.definition import Artefacts
+from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.store.memory import MemoryStore
 
 NOT_FINITE = encode_tensors({**square_tensors(), "y.bias": np.array([np.nan], dtype=np.float32)})

@@ -11,8 +11,8 @@ from tests.kit.simnet.run import open_simnet
 from tests.kit.simnet.stage import STAKE, Stage, open_for_tests
 from zarathustra.core.aggregation.effects import Fault
 from zarathustra.core.digests import evaluation_hash, vote_digest
-from zarathustra.core.facts.events import ConflictProven, OperatorSlashed, TaskSubmitted
-from zarathustra.core.facts.messages import CertificateIssued, ConflictFound
+from zarathustra.core.events import ConflictProven, OperatorSlashed, TaskSubmitted
+from zarathustra.core.messages import CertificateIssued, ConflictFound
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import Topic
 from zarathustra.core.vote import Vote

@@ -11,13 +11,13 @@ from tests.kit.simnet.projects import SALT, PublishedProject
 from tests.simnet.test_keepers import count_failures, count_sent
 from zarathustra.chain.calls import fetch_head
 from zarathustra.core.competition import Phase
-from zarathustra.core.facts.events import ChainEvent, ClaimEnded, ClaimRefunded, RewardPaid, RewardWithheld
+from zarathustra.core.events import ChainEvent, ClaimEnded, ClaimRefunded, RewardPaid, RewardWithheld
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import Micro, Topic
 from zarathustra.formats.evaluators.holdout import FORMAT
-from zarathustra.sdk.contributing import contributor
-from zarathustra.sdk.owning.gates import name_data
-from zarathustra.sdk.owning.owner import publish_project
+from zarathustra.sdk.projects.gates import name_data
+from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.submissions import contributor
 
 TERMS = replace(COMPETITION_TERMS, attempt_blocks=6, dispute_blocks=4)
 CLAIMS = ((GOOD, 4_000_000_000), (BEST, TERMS.min_gain + 1), (GOOD, TERMS.min_gain))  # false, true, and true but lower

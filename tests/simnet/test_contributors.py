@@ -19,18 +19,18 @@ from tests.kit.simnet.net import POLL_S, Simnet
 from tests.kit.simnet.projects import ARTEFACTS, BEST_PARAMETERS, FIRST, TERMS, open_project
 from zarathustra.chain.nodes.rpc import Call
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.events import BondReturned, SubmissionExtended, TaskOpened
+from zarathustra.core.events import BondReturned, SubmissionExtended, TaskOpened
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId, Wei
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.report import compute_scores
-from zarathustra.sdk.client import Reader
-from zarathustra.sdk.contributing.entering import enter
-from zarathustra.sdk.contributing.extending import Extender
-from zarathustra.sdk.contributing.retrying import Notice
-from zarathustra.sdk.contributing.tickets import TicketFolder
-from zarathustra.sdk.trying.trials import Trial, build_trial, draw_often
+from zarathustra.sdk.evaluation.dry_runs import Trial, build_trial, draw_often
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.submissions.extending import Extender
+from zarathustra.sdk.submissions.flow import enter
+from zarathustra.sdk.submissions.retrying import Notice
+from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.store.unixfs import compute_cid
 

@@ -10,12 +10,12 @@ from tests.kit.simnet.accounts import CONTRIBUTOR_KEYS, OWNER_KEY
 from tests.kit.simnet.evaluator import evaluate
 from tests.kit.simnet.net import Simnet
 from tests.kit.simnet.projects import ARTEFACTS, BETTER_PARAMETERS, FIRST, SALT, TERMS, open_project
-from zarathustra.core.facts.events import HeadWaits
+from zarathustra.core.events import HeadWaits
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Need, SubmissionStatus
-from zarathustra.sdk.auditing.verdicts import CHECKS, check_evidence, collect_evidence
-from zarathustra.sdk.contributing import contributor
-from zarathustra.sdk.owning.gates import name_data
+from zarathustra.sdk.audits.verdicts import CHECKS, check_evidence, collect_evidence
+from zarathustra.sdk.projects.gates import name_data
+from zarathustra.sdk.submissions import contributor
 
 SHOWN = build_squares()
 ROWS = np.linspace(-1.9, 1.9, SQUARE_ROWS, dtype=np.float32)

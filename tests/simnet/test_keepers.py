@@ -6,7 +6,7 @@ from tests.kit.simnet.accounts import CONTRIBUTOR_KEYS
 from tests.kit.simnet.net import Simnet
 from tests.kit.simnet.projects import BETTER_PARAMETERS, TERMS, open_project
 from tests.kit.simnet.stage import EPOCH_BLOCKS
-from zarathustra.core.facts.events import ProjectClosed, RewardPaid, RewardWithheld
+from zarathustra.core.events import ProjectClosed, RewardPaid, RewardWithheld
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.types import SetVersion, Wei

@@ -12,11 +12,11 @@ from tests.kit.simnet.net import Simnet
 from tests.kit.simnet.projects import ARTEFACTS, BETTER_PARAMETERS, FIRST, WORSE_PARAMETERS, open_project
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import SubmissionIndex
-from zarathustra.sdk.auditing.receipts import build_receipt, verify_receipt
-from zarathustra.sdk.auditing.verdicts import CHECKS, collect_evidence
-from zarathustra.sdk.project.definition import Artefacts
-from zarathustra.sdk.project.download import fetch_files
-from zarathustra.sdk.project.folder import BASE, DATA
+from zarathustra.sdk.audits.receipts import build_receipt, verify_receipt
+from zarathustra.sdk.audits.verdicts import CHECKS, collect_evidence
+from zarathustra.sdk.projects.definition import Artefacts
+from zarathustra.sdk.projects.download import fetch_files
+from zarathustra.sdk.projects.folder import BASE, DATA
 
 SQUARES = build_squares()
 WITH_DATA = replace(

@@ -7,7 +7,7 @@ import pytest
 from tests.kit.simnet.accounts import CONTRIBUTOR_KEYS
 from tests.kit.simnet.net import Simnet
 from tests.kit.simnet.projects import BETTER_PARAMETERS, FIRST, TERMS, open_project
-from zarathustra.core.facts.messages import Abstained
+from zarathustra.core.messages import Abstained
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Topic

@@ -13,7 +13,7 @@ from zarathustra.chain.contracts import SignedVote
 from zarathustra.chain.stored import OperatorStatus
 from zarathustra.core.digests import evaluation_hash, input_hash
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts.events import (
+from zarathustra.core.events import (
     ChainEvent,
     Retracted,
     SubmissionReopened,
@@ -21,7 +21,7 @@ from zarathustra.core.facts.events import (
     TaskOpened,
     TaskSubmitted,
 )
-from zarathustra.core.facts.messages import AttestationSigned, EvaluationProposed, TaskStalled
+from zarathustra.core.messages import AttestationSigned, EvaluationProposed, TaskStalled
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task

@@ -8,7 +8,7 @@ from tests.kit.simnet.net import Simnet
 from tests.kit.simnet.projects import BETTER_PARAMETERS, FIRST, open_project
 from tests.kit.simnet.services import build_performer, build_validator
 from tests.kit.simnet.signers import SimnetSigner
-from zarathustra.core.facts.messages import AttestationSigned, EvaluationProposed
+from zarathustra.core.messages import AttestationSigned, EvaluationProposed
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import OperatorId, TaskId, Topic
 

@@ -25,7 +25,7 @@ from zarathustra.chain.restaking.backings import BackingTracker
 from zarathustra.core.digests import evaluation_hash
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import Topic
-from zarathustra.sdk.network import load_network_file
+from zarathustra.sdk.network.config import load_network_file
 from zarathustra.signing.ecdsa import compute_address
 
 OWN = 2 * ETHER

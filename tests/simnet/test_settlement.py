@@ -19,7 +19,7 @@ from tests.kit.simnet.projects import (
 )
 from tests.kit.simnet.services import build_assess, build_performer, build_validator
 from zarathustra.bus.records import Header
-from zarathustra.core.facts.events import (
+from zarathustra.core.events import (
     BondSlashed,
     SubmissionReopened,
     TaskExpired,
@@ -27,7 +27,7 @@ from zarathustra.core.facts.events import (
     TaskRejected,
     TaskSubmitted,
 )
-from zarathustra.core.facts.messages import AttestationSigned, CertificatePosted, EvaluationProposed, TaskStalled
+from zarathustra.core.messages import AttestationSigned, CertificatePosted, EvaluationProposed, TaskStalled
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.reasons import Reason

@@ -11,8 +11,8 @@ from tests.kit.simnet.accounts import OWNER_KEY
 from tests.kit.simnet.net import Simnet
 from tests.kit.simnet.projects import BASELINE, TERMS, open_project
 from tests.kit.simnet.services import build_performer, build_validator
-from zarathustra.core.facts.events import OperatorSlashed, TaskRejected
-from zarathustra.core.facts.messages import EvaluationProposed
+from zarathustra.core.events import OperatorSlashed, TaskRejected
+from zarathustra.core.messages import EvaluationProposed
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Topic

@@ -19,13 +19,14 @@ Import these names from `zarathustra`. The [tutorial](../tutorial.md#the-same-in
 - Amounts are integers in wei (10¹⁸ wei are 1 ETH). Scores and gains are integers in millionths, and higher is better;
   `Measure` converts them to the metric's own unit. Dates are Unix seconds.
 - The library prints nothing. It logs to the standard logger `zarathustra`, and leaves your handlers alone.
-- The modules in `zarathustra.sdk` have the asynchronous functions behind this API, and `zarathustra.sdk.torch` converts
-  torch modules to fixed architectures. Import paths of earlier releases still work, with a `DeprecationWarning`."""
+- This page is the whole public API. All other modules and names, such as those in `zarathustra.sdk`, are internal and
+  may change. Those of releases 0.1.0 to 0.3.0 keep working, with a `DeprecationWarning` if they moved."""
 
 TOPICS: Final = {
     "Accounts, projects and submissions": "Zarathustra ProjectHandle SubmissionHandle",
     "Creating a project": "create_competition Draft Estimate check_project CheckReport encode_data_set",
     "Training": "OpenFolder encode_model Trial Measure",
+    "PyTorch models with a fixed architecture": ("from_torch from_adapted to_torch build_module save_parameters"),
     "Results": "Competition Phase Position Stage Progress Step Outcome format_ether",
     "Predicting": "load_predictor Predictor Predictions",
     "Errors": "ZarathustraError Invalid Retry Reason",

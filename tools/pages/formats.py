@@ -15,7 +15,7 @@ from zarathustra.formats.evaluators import holdout
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import Output, encode_open_architecture
 from zarathustra.formats.report import conclude
-from zarathustra.sdk.contributing.tickets import SALT_LENGTH, Ticket, encode_ticket
+from zarathustra.sdk.submissions.tickets import SALT_LENGTH, Ticket, encode_ticket
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.wire.evaluator import EvaluateResult
 

@@ -30,8 +30,8 @@ from zarathustra.formats.ops.operations import (
     Operation,
 )
 from zarathustra.formats.versions import EVALUATOR_3
-from zarathustra.sdk import network
-from zarathustra.sdk.contributing import tickets
+from zarathustra.sdk.network import config as network
+from zarathustra.sdk.submissions import tickets
 
 Schema = dict[str, Any]
 

@@ -16,7 +16,7 @@ from typing import Any, Final, TypeVar, get_args, get_type_hints
 
 from zarathustra.chain.codec import CodecError, decode, encode
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.events import Fact
+from zarathustra.core.events import Fact
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address

@@ -12,8 +12,8 @@ from zarathustra.chain.nodes.answers import validate_results
 from zarathustra.chain.nodes.quantities import format_data, format_quantity, parse_data, parse_field, parse_quantity
 from zarathustra.chain.nodes.rpc import Call, CallReverted, Rpc
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.canonical import Header
 from zarathustra.core.reasons import Reason
+from zarathustra.core.reorgs import Header
 from zarathustra.core.types import Address, BlockHash, BlockNumber
 
 if TYPE_CHECKING:

@@ -16,7 +16,7 @@ from zarathustra.chain.port import Deployment, Receipt, SeedHeader
 from zarathustra.chain.sending.flights import Journal
 from zarathustra.chain.sending.transactions import NO_VALUE, Sender, Transaction
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts.events import (
+from zarathustra.core.events import (
     Fact,
     OperatorRegistered,
     OperatorSetSealed,

@@ -14,7 +14,7 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.bounded_dict import BoundedDict
-from zarathustra.core.facts.events import GateNamed
+from zarathustra.core.events import GateNamed
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
 

@@ -10,7 +10,7 @@ from zarathustra.chain.port import Deployment, Receipt
 from zarathustra.chain.sending.transactions import Sender
 from zarathustra.core.competition import NO_COMPETITION, Claim, Competition, Periods, Registration
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.events import ClaimEntered, ClaimMade
+from zarathustra.core.events import ClaimEntered, ClaimMade
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId, SubmissionIndex, Wei
 

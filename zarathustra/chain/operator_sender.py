@@ -12,7 +12,7 @@ from zarathustra.chain.port import Deployment, Receipt, SeedHeader
 from zarathustra.chain.sending.shared import SharedSender
 from zarathustra.chain.sending.transactions import Mined, Sender, Transaction
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts.messages import CastVote, CertificateIssued, ConflictFound
+from zarathustra.core.messages import CastVote, CertificateIssued, ConflictFound
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import (

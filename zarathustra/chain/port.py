@@ -10,7 +10,7 @@ from zarathustra.chain.abi import Contract
 from zarathustra.chain.contract_releases import NEWEST, Release
 from zarathustra.core.digests import seed
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts.messages import CertificateIssued, ConflictFound
+from zarathustra.core.messages import CertificateIssued, ConflictFound
 from zarathustra.core.project import FIRST_MARKET, market_of
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import OperatorSet, Task

@@ -25,9 +25,9 @@ from zarathustra.chain.stored import StoredTask
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.digests import TaskInput, cid_hash, input_root, input_root_with_data, terms_hash
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.canonical import Header
-from zarathustra.core.facts.events import TaskRejected, TaskSubmitted
+from zarathustra.core.events import TaskRejected, TaskSubmitted
 from zarathustra.core.reasons import Reason
+from zarathustra.core.reorgs import Header
 from zarathustra.core.task import OperatorSet, Task, TaskStatus
 from zarathustra.core.types import (
     ZERO_ADDRESS,

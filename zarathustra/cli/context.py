@@ -28,16 +28,16 @@ from zarathustra.cli.output import (
     outlive_output,
     wrap,
 )
+from zarathustra.core.config_files import unquote
 from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.amounts import parse_amount
 from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.amounts import parse_amount
-from zarathustra.core.texts.config_files import unquote
 from zarathustra.core.types import Address, Wei
 from zarathustra.runtime.settings import Secret, load_settings, setting
-from zarathustra.sdk.network import Network, NetworkFile, load_network, load_network_file
-from zarathustra.sdk.operating.key_folder import KeyFolder
-from zarathustra.sdk.profiles import Profile, load_profile, read_password
+from zarathustra.sdk.accounts.profiles import Profile, load_profile, read_password
+from zarathustra.sdk.network.config import Network, NetworkFile, load_network, load_network_file
+from zarathustra.sdk.operators.key_folder import KeyFolder
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import find_address, load_ecdsa_keystore

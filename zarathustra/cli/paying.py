@@ -12,8 +12,8 @@ from zarathustra.cli import INTERRUPTED
 from zarathustra.cli.context import echo_json
 from zarathustra.core.errors import Retry
 from zarathustra.core.types import Address
-from zarathustra.sdk.payment_folder import Payment, PaymentFolder
-from zarathustra.sdk.profiles import find_folder
+from zarathustra.sdk.accounts.payment_journal import Payment, PaymentFolder
+from zarathustra.sdk.accounts.profiles import find_folder
 
 REPEAT: Final = "repeat the same command: it resumes this payment, and pays only once"
 NOTHING: Final = "nothing was sent"

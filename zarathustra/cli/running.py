@@ -5,8 +5,8 @@ from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager
 from typing import TypeVar
 
-from zarathustra.sdk.client import Client, Reader, open_client, open_reader
-from zarathustra.sdk.network import Network
+from zarathustra.sdk.network.client import Client, Reader, open_client, open_reader
+from zarathustra.sdk.network.config import Network
 from zarathustra.signing.keys import EcdsaSecretKey
 
 C = TypeVar("C")

@@ -10,7 +10,7 @@ import click
 from zarathustra.cli.output import show_progress
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.sdk.reading.watch import poll
+from zarathustra.sdk.network.polling import poll
 
 __all__ = ["follow", "show_progress"]
 

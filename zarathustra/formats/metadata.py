@@ -17,8 +17,8 @@ from unicodedata import bidirectional, category
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.unknown_keys import find_meant
 from zarathustra.core.types import Cid
+from zarathustra.core.unknown_keys import find_meant
 from zarathustra.formats.strict_json import expect_list, expect_object, parse_object, validate_keys
 
 FORMAT: Final = "metadata/1"

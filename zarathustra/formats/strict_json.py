@@ -5,9 +5,9 @@ import math
 from collections.abc import Collection
 from typing import NoReturn, cast
 
+from zarathustra.core.config_files import MAX_NESTING, build_object, explain_json, is_nested_too_deep, locate
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.config_files import MAX_NESTING, build_object, explain_json, is_nested_too_deep, locate
 
 MAX_INTEGER_DIGITS = 18  # int() takes quadratic time; 18 digits always fit into an int64
 

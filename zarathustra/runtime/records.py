@@ -9,8 +9,8 @@ from typing import Protocol
 from zarathustra.bus.records import Delivery, Header, Record
 from zarathustra.core.digests import Domain
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts.events import ChainEvent, Retracted
-from zarathustra.core.facts.messages import Message, message_record_id, task_of
+from zarathustra.core.events import ChainEvent, Retracted
+from zarathustra.core.messages import Message, message_record_id, task_of
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import EcdsaSignature, OperatorId, ProjectId, Topic
 from zarathustra.signing.envelope import build_headers, verify_envelope

@@ -19,11 +19,11 @@ from pathlib import Path
 from typing import Any, TypeVar, get_type_hints, overload
 
 from zarathustra.bus.kafka.access import Mechanism, Protocol
+from zarathustra.core.config_files import decode_secret, is_quoted, unquote
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.config_files import decode_secret, is_quoted, unquote
-from zarathustra.core.texts.unknown_keys import NEARLY_THE_SAME, find_meant
 from zarathustra.core.types import Address, validate_length
+from zarathustra.core.unknown_keys import NEARLY_THE_SAME, find_meant
 
 T = TypeVar("T")
 

@@ -1,7 +1,4 @@
-"""The client library for project owners, contributors and operators. Most of it is asynchronous.
+"""The client library for project owners, contributors and operators, with one folder per subject.
 
-`facade` has the synchronous API that `zarathustra` exports. The `.pyi` files are generated stubs for the import paths
-of earlier releases; see `zarathustra.moved`.
+`api` has the synchronous API that `zarathustra` exports. All other modules are internal, and mostly asynchronous.
 """
-
-__path__.append(__name__)  # so that `pkgutil` lists the old paths too

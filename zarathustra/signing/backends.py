@@ -2,8 +2,8 @@
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.recursion_limit import preserve_recursion_limit
 from zarathustra.signing.bls import BlsBackend
+from zarathustra.system.recursion_limit import preserve_recursion_limit
 
 FAST = "fast"
 REFERENCE = "py_ecc"

@@ -12,15 +12,15 @@ from enum import Enum
 from pathlib import Path
 from typing import Any
 
+from zarathustra.core.config_files import FileSecret, decode_text, parse_json
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.config_files import FileSecret, decode_text, parse_json
 from zarathustra.core.types import Address, BlsPublicKey, validate_length
-from zarathustra.durable import PRIVATE, create_file
-from zarathustra.recursion_limit import preserve_recursion_limit
 from zarathustra.signing.bls import BlsBackend
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import BlsSecretKey, EcdsaSecretKey
+from zarathustra.system.atomic_files import PRIVATE, create_file
+from zarathustra.system.recursion_limit import preserve_recursion_limit
 
 OTHERS = 0o077
 V3, EIP2335 = 3, 4  # the `version` field of the file

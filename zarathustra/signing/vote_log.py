@@ -16,7 +16,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Attempt, BlsPublicKey, TaskId, validate_length
 from zarathustra.core.vote import Vote
-from zarathustra.sqlite_errors import noticing_full_disk
+from zarathustra.system.sqlite_errors import noticing_full_disk
 
 # The format version, stored in SQLite's `user_version`. Files with 0 predate versioning and have format 1. Increase it
 # if an older release could miss or contradict a vote in the new format. A new column with a default is safe.

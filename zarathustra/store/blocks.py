@@ -27,10 +27,10 @@ from typing import Self
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.durable import SHARED, sync_folder, write_new
 from zarathustra.store.cid import BlockId, parse_cid, validate_block
 from zarathustra.store.space import Space, SpaceLimits
 from zarathustra.store.unixfs import MAX_BLOCK_BYTES
+from zarathustra.system.atomic_files import SHARED, sync_folder, write_new
 
 DEFAULT_LIMITS = SpaceLimits()
 NO_ROOM = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})

@@ -14,7 +14,7 @@ from google.protobuf.message import DecodeError
 from zarathustra.core.aggregation.state import Ballot, HeldSignature, Standing, TaskState, vote_order
 from zarathustra.core.digests import TaskInput, evaluation_hash
 from zarathustra.core.errors import Invalid, Unknown
-from zarathustra.core.facts.messages import EvaluationProposed
+from zarathustra.core.messages import EvaluationProposed
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import OperatorSet, Task, TaskStatus
 from zarathustra.core.types import (

@@ -11,9 +11,9 @@ from typing import Final
 from google.protobuf.message import DecodeError
 
 from zarathustra.core.errors import Invalid, Unknown
-from zarathustra.core.facts.canonical import Block, Checkpoint, Header, TimedRecord, View
-from zarathustra.core.facts.events import ChainEvent, Retracted
+from zarathustra.core.events import ChainEvent, Retracted
 from zarathustra.core.reasons import Reason
+from zarathustra.core.reorgs import Block, Checkpoint, Header, TimedRecord, View
 from zarathustra.core.types import Address, BlockHash, BlockNumber
 from zarathustra.v1 import chain_events_pb2, checkpoint_pb2
 from zarathustra.wire.codec import decode_event, encode

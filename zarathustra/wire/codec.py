@@ -15,8 +15,8 @@ from google.protobuf.descriptor import FieldDescriptor
 from google.protobuf.message import DecodeError, Message
 from google.protobuf.unknown_fields import UnknownFieldSet
 
+from zarathustra.core import events, messages
 from zarathustra.core.errors import Invalid, Unknown
-from zarathustra.core.facts import events, messages
 from zarathustra.core.reasons import Reason
 from zarathustra.v1 import attestations_pb2, certificates_pb2, chain_events_pb2, evaluations_pb2
 from zarathustra.wire.serialize import serialize

@@ -19,6 +19,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
 from zarathustra.formats.evaluators.token_stream import TOKENIZER
+from zarathustra.formats.measures import METRICS
 from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
 from zarathustra.formats.preprocessing import (
     Array,
@@ -31,8 +32,7 @@ from zarathustra.formats.preprocessing import (
     parse_preprocessing,
 )
 from zarathustra.formats.python_evaluator import is_python
-from zarathustra.kit.measures import METRICS
-from zarathustra.kit.table import CSV, INPUT, PARQUET, TARGET
+from zarathustra.starter_kit.table import CSV, INPUT, PARQUET, TARGET
 
 MAX_COLUMNS: Final = 100
 MAX_TENSORS: Final = 16

@@ -14,7 +14,7 @@ from services.portal.schemas import Project
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
 from zarathustra.formats.metadata import MAX_TEXT
 from zarathustra.formats.preprocessing import CategoryColumn, NumberColumn, TablePreprocessing, Target
-from zarathustra.kit.problem import describe_problem
+from zarathustra.starter_kit.problem import describe_problem
 
 MAX_CACHED: Final = 1_000
 NUMBER: Final = r"-?\d{1,20}(?:\.\d{1,20})?(?:e[+-]\d\d)?"

@@ -17,9 +17,9 @@ from services.portal.schemas import (
     Token,
 )
 from zarathustra.core.competition import ClaimStatus, Phase
+from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.core.project import RewardRule
-from zarathustra.core.texts.sentences import capitalize
-from zarathustra.kit.measures import OWN_CODE
+from zarathustra.formats.measures import OWN_CODE
 
 COIN: Final = "0x" + 40 * "0"
 COIN_DECIMALS: Final = 18

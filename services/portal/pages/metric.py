@@ -5,8 +5,8 @@ from typing import Final
 
 from services.portal.pages.description import read_description
 from services.portal.schemas import Project
-from zarathustra.core.texts.sentences import capitalize
-from zarathustra.kit.measures import ONE, TARGET_POWERS, format_number
+from zarathustra.core.formatting.sentences import capitalize
+from zarathustra.formats.measures import ONE, TARGET_POWERS, format_number
 
 SCIENTIFIC: Final = (1e-7, 1e12)  # numbers outside this range are too long for a table
 

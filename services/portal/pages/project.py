@@ -23,7 +23,7 @@ from services.portal.projection.reads.queries import Part
 from services.portal.projection.tables import facts
 from services.portal.schemas import Project, Submission, Terms
 from zarathustra.chain.port import Deployment
-from zarathustra.core.facts import events
+from zarathustra.core import events
 from zarathustra.core.project import RewardRule
 from zarathustra.core.types import ProjectId
 

@@ -11,8 +11,8 @@ from services.portal.pages import formatting
 from services.portal.pages.description import summarize
 from services.portal.pages.metric import find_metric
 from services.portal.projection.reads.story import explain_submission
-from zarathustra.core.texts.competitions import OWNER_CAVEAT
-from zarathustra.core.texts.sentences import capitalize
+from zarathustra.core.formatting.competitions import OWNER_CAVEAT
+from zarathustra.core.formatting.sentences import capitalize
 
 HERE: Final = Path(__file__).parent
 CONTENT_TYPES: Final = {".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml"}

@@ -8,7 +8,7 @@ from services.portal.pages.formatting import show_amount
 from services.portal.pages.metric import Metric, find_metric
 from services.portal.pages.plot import ON_CHAIN, Mark
 from services.portal.schemas import Claim, Project, Submission, SubmissionStory, Terms
-from zarathustra.kit.measures import ONE
+from zarathustra.formats.measures import ONE
 
 MARGIN: Final = 64.0  # at both ends, for the labels beside the limits
 

@@ -25,7 +25,7 @@ from services.portal.schemas import DataSource, Project
 from services.portal.settings import Settings
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.port import Deployment
-from zarathustra.core.facts.events import ProjectCreated
+from zarathustra.core.events import ProjectCreated
 from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.types import ProjectId
 

@@ -22,7 +22,7 @@ from services.portal.schemas import (
 )
 from zarathustra.chain.contract_releases import Release
 from zarathustra.core.competition import ClaimStatus, Phase
-from zarathustra.core.facts.events import TaskOpened
+from zarathustra.core.events import TaskOpened
 from zarathustra.core.project import FREE_TASKS, ProjectStatus, SubmissionStatus
 from zarathustra.core.types import ZERO_ADDRESS
 

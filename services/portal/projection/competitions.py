@@ -12,9 +12,9 @@ from typing import Final
 
 from services.portal.schemas import Claim, Competition
 from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.core import events
 from zarathustra.core.competition import ClaimStatus, Phase
-from zarathustra.core.facts import events
-from zarathustra.core.texts.dates import LAST_SECOND
+from zarathustra.core.formatting.dates import LAST_SECOND
 from zarathustra.core.types import ZERO32
 
 # Why a new model cannot win, for every phase but REGISTRATION.

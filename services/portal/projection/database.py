@@ -13,7 +13,7 @@ from services.portal.projection.postgresql import DRIVER_ERRORS, RefusedError, p
 from services.portal.projection.tables import EARLIER_PREFIXES, METADATA, facts, files, state, tables
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.sqlite_errors import is_full
+from zarathustra.system.sqlite_errors import is_full
 
 MAX_READING: Final = 10  # of SQLAlchemy's 15 connections, so that readers cannot starve the writer
 RECYCLE_S: Final = 180  # load balancers drop connections that are idle for four minutes

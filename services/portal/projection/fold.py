@@ -41,10 +41,10 @@ from services.portal.projection.views import (
     fold_submission,
 )
 from services.portal.schemas import Submission
-from zarathustra.core.facts import events
-from zarathustra.core.facts.canonical import Header
-from zarathustra.core.facts.events import ChainEvent, Retracted, chain_record_id
-from zarathustra.core.facts.messages import AttestationSigned, Message, task_of
+from zarathustra.core import events
+from zarathustra.core.events import ChainEvent, Retracted, chain_record_id
+from zarathustra.core.messages import AttestationSigned, Message, task_of
+from zarathustra.core.reorgs import Header
 from zarathustra.core.types import ZERO32, OperatorId
 from zarathustra.wire.codec import encode
 

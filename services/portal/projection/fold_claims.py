@@ -11,8 +11,8 @@ from services.portal.projection.history import group_events
 from services.portal.projection.stages import Row
 from services.portal.projection.tables import CLAIM_RANKING, claims, facts
 from services.portal.schemas import Claim, Project
+from zarathustra.core import events
 from zarathustra.core.competition import ClaimStatus
-from zarathustra.core.facts import events
 
 
 async def refresh_claims(connection: AsyncConnection, rows: Iterable[Row], projects: Mapping[int, Project]) -> None:

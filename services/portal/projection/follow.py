@@ -18,9 +18,8 @@ from zarathustra.bus.records import Delivery, Header, Partition
 from zarathustra.chain.port import Deployment
 from zarathustra.core.digests import Domain
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.canonical import Header as BlockHeader
-from zarathustra.core.facts.events import Retracted
-from zarathustra.core.facts.messages import (
+from zarathustra.core.events import Retracted
+from zarathustra.core.messages import (
     Abstained,
     AttestationSigned,
     CertificatePosted,
@@ -29,6 +28,7 @@ from zarathustra.core.facts.messages import (
     message_record_id,
 )
 from zarathustra.core.reasons import Reason
+from zarathustra.core.reorgs import Header as BlockHeader
 from zarathustra.core.types import OperatorId, Topic, validate_range
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.records import read_chain_event, read_message

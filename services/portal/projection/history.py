@@ -8,7 +8,7 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.tables import facts
 from services.portal.projection.views import Dated
-from zarathustra.core.facts.events import SigningKeyRotated
+from zarathustra.core.events import SigningKeyRotated
 from zarathustra.wire.codec import decode_event
 
 K = TypeVar("K")

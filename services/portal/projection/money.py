@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from services.portal.schemas import Claim, Submission, Terms
-from zarathustra.core.facts import events
+from zarathustra.core import events
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import SubmissionIndex
 

@@ -13,9 +13,9 @@ from services.portal.projection.competitions import change_competition
 from services.portal.projection.money import Money, fold_money
 from services.portal.schemas import Claim, Operator, Project, Submission, Terms
 from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.core import events
 from zarathustra.core.competition import Phase
-from zarathustra.core.facts import events
-from zarathustra.core.facts.offers import Offer
+from zarathustra.core.offers import Offer
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Need, ProjectStatus, SubmissionStatus
 from zarathustra.core.types import Address, BlockNumber, OperatorId, SetVersion, Wei

@@ -1,4 +1,4 @@
-// Tickets in the format that `zarathustra submission resume` reads (zarathustra/sdk/contributing/tickets.py).
+// Tickets in the format that `zarathustra submission resume` reads (zarathustra/sdk/submissions/tickets.py).
 // A model cannot be revealed without its ticket's salt, so a ticket is both stored in the browser and downloaded
 // before anything is paid. Here, an "entry" is a ticket together with its commitment.
 import { isHex, toHex } from "viem";

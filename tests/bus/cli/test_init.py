@@ -18,7 +18,7 @@ from zarathustra.chain.deployments.deploy import deploy
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.cli.main import main
 from zarathustra.core.types import Wei
-from zarathustra.sdk.network import NetworkFile, save_network
+from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore

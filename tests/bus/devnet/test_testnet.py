@@ -13,7 +13,7 @@ from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import SetVersion
 from zarathustra.formats.evaluators.holdout import FORMAT
-from zarathustra.sdk.network import load_network
+from zarathustra.sdk.network.config import load_network
 
 pytest_plugins = ["tests.kit.bus.kafka_fixture"]
 

@@ -11,11 +11,11 @@ from zarathustra.chain.deployments.releases import FIRST
 from zarathustra.chain.deployments.wiring import validate_new_deployment
 from zarathustra.chain.events.scan import ChainScanner
 from zarathustra.chain.nodes.rpc import Call, HttpRpc
-from zarathustra.core.facts.events import ChainEvent, SubmissionSettled, TaskOpened, Withdrawn
+from zarathustra.core.events import ChainEvent, SubmissionSettled, TaskOpened, Withdrawn
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import BlockNumber, SubmissionIndex, Wei
-from zarathustra.sdk.contributing.contributor import (
+from zarathustra.sdk.submissions.contributor import (
     commit,
     draw_ticket,
     keep_ticket,
@@ -23,8 +23,8 @@ from zarathustra.sdk.contributing.contributor import (
     reveal,
     withdraw,
 )
-from zarathustra.sdk.contributing.tickets import TicketFolder
-from zarathustra.sdk.reading.submissions import fetch_progress
+from zarathustra.sdk.submissions.progress import fetch_progress
+from zarathustra.sdk.submissions.tickets import TicketFolder
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 

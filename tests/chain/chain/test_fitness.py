@@ -21,10 +21,10 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Wei
 from zarathustra.runtime.rpc_nodes import open_nodes
 from zarathustra.runtime.settings import Secret
-from zarathustra.sdk.client import open_client
-from zarathustra.sdk.network import NetworkFile
-from zarathustra.sdk.operating.deployer import deploy_contracts
-from zarathustra.sdk.payments import prepare_payment
+from zarathustra.sdk.accounts.payments import prepare_payment
+from zarathustra.sdk.administration.deployer import deploy_contracts
+from zarathustra.sdk.network.client import open_client
+from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.telemetry.metrics import Metrics
 

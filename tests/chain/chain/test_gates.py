@@ -18,10 +18,10 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, Wei
-from zarathustra.sdk.contributing.contributor import commit, draw_ticket, prepare_parameters, reveal, withdraw
-from zarathustra.sdk.owning.gates import name_gate
-from zarathustra.sdk.reading.projects import fetch_listing
-from zarathustra.sdk.reading.submissions import fetch_progress
+from zarathustra.sdk.projects.gates import name_gate
+from zarathustra.sdk.projects.listing import fetch_listing
+from zarathustra.sdk.submissions.contributor import commit, draw_ticket, prepare_parameters, reveal, withdraw
+from zarathustra.sdk.submissions.progress import fetch_progress
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 

@@ -42,7 +42,7 @@ from zarathustra.chain.sending.transactions import Transaction
 from zarathustra.chain.stored import OperatorStatus
 from zarathustra.core.digests import evaluation_hash
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.events import (
+from zarathustra.core.events import (
     ChainEvent,
     Fact,
     HoldoutFact,

@@ -38,17 +38,17 @@ from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.standing import fetch_standing
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts.events import ChainEvent, SubmissionSettled
+from zarathustra.core.events import ChainEvent, SubmissionSettled
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber, ProjectId, Wei
-from zarathustra.sdk.client import Client
-from zarathustra.sdk.contributing.contributor import commit, draw_ticket, prepare_parameters, reveal, withdraw
-from zarathustra.sdk.operating.operators import claim_fees
-from zarathustra.sdk.owning.owner import top_up
-from zarathustra.sdk.reading.projects import list_projects
-from zarathustra.sdk.reading.submissions import fetch_progress
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.operators.transactions import claim_fees
+from zarathustra.sdk.projects.listing import list_projects
+from zarathustra.sdk.publishing.owner import top_up
+from zarathustra.sdk.submissions.contributor import commit, draw_ticket, prepare_parameters, reveal, withdraw
+from zarathustra.sdk.submissions.progress import fetch_progress
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 

@@ -37,7 +37,7 @@ from zarathustra.chain.stored import OperatorStatus
 from zarathustra.cli.errors import FAILED
 from zarathustra.cli.main import main
 from zarathustra.core.types import ZERO_ADDRESS, Address, OperatorId, TaskId
-from zarathustra.sdk.network import NetworkFile, load_network_file, save_network
+from zarathustra.sdk.network.config import NetworkFile, load_network_file, save_network
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore

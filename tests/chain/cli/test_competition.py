@@ -20,11 +20,11 @@ from zarathustra import Zarathustra
 from zarathustra.core.competition import Phase
 from zarathustra.core.entrant import Stage
 from zarathustra.formats.evaluators.holdout import FORMAT
-from zarathustra.sdk.client import open_client
-from zarathustra.sdk.contributing.tickets import TicketFolder
-from zarathustra.sdk.network import NetworkFile, load_network, save_network
-from zarathustra.sdk.owning.competition import keep_test_set
-from zarathustra.sdk.profiles import Profile
+from zarathustra.sdk.accounts.profiles import Profile
+from zarathustra.sdk.competitions.hosting import keep_test_set
+from zarathustra.sdk.network.client import open_client
+from zarathustra.sdk.network.config import NetworkFile, load_network, save_network
+from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

@@ -21,15 +21,15 @@ from zarathustra.chain.calls import fetch_head
 from zarathustra.cli.contributor.dry_run import describe_trial
 from zarathustra.cli.main import cli
 from zarathustra.core.competition import Phase
+from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.outcomes import Outcome
-from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.evaluators.holdout import FORMAT
-from zarathustra.sdk.client import open_reader
-from zarathustra.sdk.contributing.kit import pull_project
-from zarathustra.sdk.kept_test_sets import KeptTestSets, compute_seal
-from zarathustra.sdk.network import PROCESSOR_ENGINES, NetworkFile, save_network
-from zarathustra.sdk.trying.trials import ScoredOn, try_model
+from zarathustra.sdk.competitions.test_set_copies import KeptTestSets, compute_seal
+from zarathustra.sdk.evaluation.dry_runs import ScoredOn, try_model
+from zarathustra.sdk.network.client import open_reader
+from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, save_network
+from zarathustra.sdk.training.starter_kit import pull_project
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

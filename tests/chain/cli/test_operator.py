@@ -30,8 +30,8 @@ from zarathustra.cli.context import load_services_network
 from zarathustra.cli.errors import FAILED, TRY_LATER
 from zarathustra.cli.main import main
 from zarathustra.core.types import ZERO_ADDRESS, Address
-from zarathustra.sdk.network import NetworkFile, save_network
-from zarathustra.sdk.operating.key_folder import KeyFolder
+from zarathustra.sdk.network.config import NetworkFile, save_network
+from zarathustra.sdk.operators.key_folder import KeyFolder
 from zarathustra.signing.keystore import KeystoreCost, save_bls_keystore, save_ecdsa_keystore, write_private
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

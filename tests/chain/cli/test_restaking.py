@@ -12,7 +12,7 @@ from tests.kit.restaking import ADMIN, RECIPIENT, RESTAKED, Folder, build_accoun
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.cli.errors import FAILED
 from zarathustra.cli.operator.checks import CHECKS
-from zarathustra.sdk.network import load_network_file
+from zarathustra.sdk.network.config import load_network_file
 from zarathustra.signing.ecdsa import compute_address
 
 WHOLE = 10**18  # an operator's total magnitude in EigenLayer

@@ -16,8 +16,8 @@ from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.stored import RewardStatus
 from zarathustra.core.errors import Retry
 from zarathustra.core.types import Address, ProjectId, SubmissionIndex
-from zarathustra.sdk.client import open_reader
-from zarathustra.sdk.network import load_network
+from zarathustra.sdk.network.client import open_reader
+from zarathustra.sdk.network.config import load_network
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.store.unixfs import compute_cid

@@ -18,10 +18,10 @@ from tests.kit.command_line import fill_folder, start_command
 from tests.kit.waiting import until, within
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.types import Cid, ProjectId, Wei
-from zarathustra.sdk.client import open_client, open_reader
-from zarathustra.sdk.contributing.contributor import keep_ticket
-from zarathustra.sdk.contributing.tickets import TicketFolder
-from zarathustra.sdk.network import NetworkFile, save_network
+from zarathustra.sdk.network.client import open_client, open_reader
+from zarathustra.sdk.network.config import NetworkFile, save_network
+from zarathustra.sdk.submissions.contributor import keep_ticket
+from zarathustra.sdk.submissions.tickets import TicketFolder
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 

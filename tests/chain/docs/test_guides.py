@@ -21,18 +21,18 @@ from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, OWNER
 from tests.kit.paths import ROOT
 from tests.kit.simnet.projects import TERMS
 from zarathustra.cli.main import main
-from zarathustra.sdk.client import open_client
-from zarathustra.sdk.network import NetworkFile, save_network
-from zarathustra.sdk.owning.owner import publish_project
-from zarathustra.sdk.project.initial import build_random_parameters
-from zarathustra.sdk.reading.watch import wait_for_project_open
+from zarathustra.sdk.network.client import open_client
+from zarathustra.sdk.network.config import NetworkFile, save_network
+from zarathustra.sdk.network.polling import wait_for_project_open
+from zarathustra.sdk.projects.defaults import build_random_parameters
+from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 PASSWORD = "correct horse"
-# Blocks marked `py` need published models, so tests/unit/sdk/test_public_models.py runs them instead.
+# Blocks marked `py` need published models, so tests/unit/sdk/converters/test_public_models.py runs them instead.
 BLOCK = re.compile(r"^```(console|python)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 COLUMNS = 80
 IS_WHOLE = os.environ.get("GUIDES") == "all"

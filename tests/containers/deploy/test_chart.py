@@ -24,8 +24,8 @@ from tests.kit.containers.release import (
 from tests.kit.containers.terminal import follow_steps, list_empty_panels, query, run, wait_until_empty
 from tests.kit.helm import CHART
 from tests.kit.signing.certificates import make_certificates
-from zarathustra.sdk.owning.owner import publish_project
-from zarathustra.sdk.project.initial import build_random_parameters
+from zarathustra.sdk.projects.defaults import build_random_parameters
+from zarathustra.sdk.publishing.owner import publish_project
 
 
 @pytest.fixture(scope="module")

@@ -6,7 +6,7 @@ from pathlib import Path
 from tests.kit.containers.newcomer import Newcomer
 from tests.kit.containers.release import NAME, build_image, deploy, forward, kubectl, open_namespace
 from tests.kit.containers.terminal import run
-from zarathustra.sdk.network import parse_network_file
+from zarathustra.sdk.network.config import parse_network_file
 
 INSIDE = (
     f"ETH_RPC_URLS=http://{NAME}-chain:8545",

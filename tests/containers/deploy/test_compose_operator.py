@@ -10,7 +10,7 @@ from devnet.contributor import CHAIN_URL, STORE_URL
 from tests.kit.containers.newcomer import Newcomer
 from tests.kit.containers.terminal import IMAGE_REPOSITORY, IMAGE_TAG, run
 from tools.containers.packages import WORK
-from zarathustra.sdk.network import parse_network_file
+from zarathustra.sdk.network.config import parse_network_file
 
 DEMO = "zarathustra-containers-test-network"
 SERVICES = ("indexer", "demo-evaluator", *(f"{name}-{n}" for name in ("performer", "validator") for n in (1, 2, 3)))

@@ -14,10 +14,10 @@ from devnet.up import PASSWORD
 from tests.kit.chain.geth import skip_without_geth
 from tests.kit.demo import DemoProcess, start_demo, wait_until_gone
 from tests.kit.scoring.artefacts import PYTHON_EVALUATOR
-from zarathustra.core.facts.events import OperatorJailed, OperatorSlashed, TaskRejected
-from zarathustra.sdk.client import open_client
-from zarathustra.sdk.network import load_network
-from zarathustra.sdk.owning.owner import publish_project
+from zarathustra.core.events import OperatorJailed, OperatorSlashed, TaskRejected
+from zarathustra.sdk.network.client import open_client
+from zarathustra.sdk.network.config import load_network
+from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.signing.keystore import load_ecdsa_keystore
 
 START_SECONDS = 600.0  # with three test runs sharing two cores, startup takes 250 s

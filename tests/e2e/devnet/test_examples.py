@@ -20,10 +20,10 @@ from devnet.network import Devnet, run_devnet
 from devnet.running.progress import Progress
 from tests.kit.paths import ROOT
 from zarathustra.core.outcomes import Outcome
-from zarathustra.sdk.owning.owner import publish_project
-from zarathustra.sdk.project.folder import ARCHITECTURE, load_artefacts, load_terms
-from zarathustra.sdk.reading.credits import withdraw_credit
-from zarathustra.sdk.reading.watch import wait_for_outcome, wait_for_project_open
+from zarathustra.sdk.accounts.credits import withdraw_credit
+from zarathustra.sdk.network.polling import wait_for_outcome, wait_for_project_open
+from zarathustra.sdk.projects.folder import ARCHITECTURE, load_artefacts, load_terms
+from zarathustra.sdk.publishing.owner import publish_project
 
 # The input of each training script: the architecture file, or the whole project folder.
 EXAMPLES = {

@@ -8,8 +8,8 @@ import pytest
 
 from tests.golden.make_wire import EXAMPLES
 from tests.kit.paths import GOLDEN as GOLDEN_DIR
+from zarathustra.core import events, messages
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts import events, messages
 from zarathustra.core.reasons import Reason
 from zarathustra.v1 import attestations_pb2, certificates_pb2, chain_events_pb2, evaluations_pb2
 from zarathustra.wire.codec import RECORD_TYPES, decode, encode

@@ -27,12 +27,12 @@ from tests.kit.signing.certificates import make_certificates
 from zarathustra.chain.deployments.deployment import load_record
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.events import TaskOpened, TaskSubmitted
+from zarathustra.core.events import TaskOpened, TaskSubmitted
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.client import Client, open_client
-from zarathustra.sdk.network import PROCESSOR_ENGINES, Network
-from zarathustra.sdk.owning.owner import publish_project
-from zarathustra.sdk.reading.watch import wait_for_project_open
+from zarathustra.sdk.network.client import Client, open_client
+from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network
+from zarathustra.sdk.network.polling import wait_for_project_open
+from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 

@@ -13,10 +13,10 @@ from tests.kit.helm import PROGRAMS, list_pods, render
 from tests.kit.kubernetes.control_plane import find_programs, run_control_plane
 from zarathustra.bus.kafka.access import BusAccess, Mechanism, Protocol
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.network import NetworkFile
-from zarathustra.sdk.operating.key_folder import create_keys
-from zarathustra.sdk.operating.kubernetes import Kubernetes
-from zarathustra.sdk.operating.service_settings import build_settings
+from zarathustra.sdk.network.config import NetworkFile
+from zarathustra.sdk.operators.key_folder import create_keys
+from zarathustra.sdk.operators.kubernetes import Kubernetes
+from zarathustra.sdk.operators.service_settings import build_settings
 
 
 async def test_install__new_namespace__has_all_that_the_chart_mounts_and_keeps_its_keys(

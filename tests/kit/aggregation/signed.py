@@ -9,7 +9,7 @@ from tests.kit.chain.fake import FakeChain
 from tests.kit.signing.operators import make_keys, seal_operators
 from zarathustra.bus.records import Delivery
 from zarathustra.core.digests import evaluation_digest, vote_digest
-from zarathustra.core.facts.messages import AttestationSigned, CastVote, ConflictFound, EvaluationProposed, Message
+from zarathustra.core.messages import AttestationSigned, CastVote, ConflictFound, EvaluationProposed, Message
 from zarathustra.core.task import Operator, Task
 from zarathustra.core.types import Topic
 from zarathustra.core.vote import Vote

@@ -37,7 +37,7 @@ from zarathustra.core.aggregation.changes import (
 from zarathustra.core.aggregation.rules import Rules
 from zarathustra.core.digests import vote_digest
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts.messages import (
+from zarathustra.core.messages import (
     Abstained,
     AttestationSigned,
     CertificateIssued,

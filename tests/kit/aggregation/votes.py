@@ -19,7 +19,7 @@ from zarathustra.core.aggregation.fold import fold
 from zarathustra.core.aggregation.rules import Rules
 from zarathustra.core.aggregation.state import TaskState
 from zarathustra.core.digests import evaluation_hash, report_hash
-from zarathustra.core.facts.messages import Abstained, AttestationSigned, EvaluationProposed
+from zarathustra.core.messages import Abstained, AttestationSigned, EvaluationProposed
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Operator, OperatorSet, Task

@@ -10,9 +10,9 @@ from tests.kit.simnet.projects import TERMS as SIMNET_TERMS
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.versions import OPT_IN_FORMATS
-from zarathustra.sdk.client import Client
-from zarathustra.sdk.owning.owner import publish_project
-from zarathustra.sdk.project.definition import Artefacts, Terms
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.projects.definition import Artefacts, Terms
+from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.signing.keys import EcdsaSecretKey
 
 TERMS = replace(SIMNET_TERMS, attempt_blocks=20)

@@ -25,14 +25,14 @@ from zarathustra.core.types import Micro, Wei
 from zarathustra.formats.architecture import OPEN_FORMAT
 from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
-from zarathustra.sdk.client import Client, Reader
-from zarathustra.sdk.contributing.competing import Entrant, Position, register
-from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder
-from zarathustra.sdk.owning.competition import release_test_set
-from zarathustra.sdk.owning.owner import publish_project
-from zarathustra.sdk.payments import prepare_payment
-from zarathustra.sdk.project.definition import Artefacts, Terms
-from zarathustra.sdk.trying.holdout import score_test_set
+from zarathustra.sdk.accounts.payments import prepare_payment
+from zarathustra.sdk.competitions.entering import Entrant, Position, register
+from zarathustra.sdk.competitions.hosting import release_test_set
+from zarathustra.sdk.evaluation.holdout import score_test_set
+from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.projects.definition import Artefacts, Terms
+from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 

@@ -15,7 +15,7 @@ from zarathustra.chain.abi import Entry, Parameter, encode_arguments, encode_cal
 from zarathustra.chain.operator_set import HEADER_LENGTH
 from zarathustra.chain.reader import SealedSet
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.events import AdministrationFact, AttestationFact, Fact, GovernanceFact, MarketFact
+from zarathustra.core.events import AdministrationFact, AttestationFact, Fact, GovernanceFact, MarketFact
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber, OperatorId, SetVersion, Wei
 

@@ -6,9 +6,9 @@ from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.derived import derive_bytes
 from zarathustra.chain.events.scan import ScannedSpan
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.canonical import Block, Checkpoint, Header, TimedRecord
-from zarathustra.core.facts.events import ChainEvent, ProjectClosed, Retracted
+from zarathustra.core.events import ChainEvent, ProjectClosed, Retracted
 from zarathustra.core.reasons import Reason
+from zarathustra.core.reorgs import Block, Checkpoint, Header, TimedRecord
 from zarathustra.core.types import ZERO32, BlockHash, BlockNumber, ProjectId
 
 SPAN_LENGTH = 3

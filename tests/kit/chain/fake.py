@@ -18,7 +18,7 @@ from zarathustra.chain.port import Posting, Receipt, SeedHeader
 from zarathustra.chain.stored import StoredProject, WithheldPlace
 from zarathustra.core.digests import input_hash, seed
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.messages import CertificateIssued, ConflictFound
+from zarathustra.core.messages import CertificateIssued, ConflictFound
 from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Operator, OperatorSet, Task, TaskStatus, effective_attempt, performer_of

@@ -15,7 +15,7 @@ from tests.kit.store.stores import serve_store
 from tests.kit.waiting import DEADLINE_S
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.reader import ChainTaskReader
-from zarathustra.sdk.network import PROCESSOR_ENGINES, NetworkFile
+from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile
 
 POLL_SECONDS = 0.05
 

@@ -39,7 +39,7 @@ from zarathustra.core.digests import (
     report_hash,
     vote_digest,
 )
-from zarathustra.core.facts.messages import CertificateIssued, EvaluationProposed
+from zarathustra.core.messages import CertificateIssued, EvaluationProposed
 from zarathustra.core.outcomes import Code
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.task import Operator, Task, effective_attempt, performer_of
@@ -57,7 +57,7 @@ from zarathustra.core.types import (
     Wei,
 )
 from zarathustra.core.vote import Vote
-from zarathustra.sdk.operating.operators import consent_to_owner
+from zarathustra.sdk.operators.transactions import consent_to_owner
 from zarathustra.signing.backends import load_backend
 from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.signing.keys import BlsSecretKey, EcdsaSecretKey

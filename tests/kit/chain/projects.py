@@ -8,7 +8,7 @@ from tests.kit.chain.tasks import name_task
 from zarathustra.chain import abi
 from zarathustra.chain.stored import StoredProject, StoredSubmission, StoredTask
 from zarathustra.core.digests import TaskInput, cid_hash, input_root, terms_hash
-from zarathustra.core.facts.events import ProjectCreated, SubmissionRevealed, TaskOpened
+from zarathustra.core.events import ProjectCreated, SubmissionRevealed, TaskOpened
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import ProjectParams, ProjectStatus, RewardRule, SubmissionStatus
 from zarathustra.core.task import TaskStatus

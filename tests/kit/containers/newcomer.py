@@ -17,8 +17,8 @@ from tests.kit.containers.terminal import DEADLINE_S, IMAGE_REPOSITORY, IMAGE_TA
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.core.project import ProjectStatus
-from zarathustra.sdk.network import NetworkFile, save_network
-from zarathustra.sdk.reading.watch import wait_for_project_open
+from zarathustra.sdk.network.config import NetworkFile, save_network
+from zarathustra.sdk.network.polling import wait_for_project_open
 
 STAKE = "100 ETH"  # the three founders have 96 together, so no quorum forms without the newcomer
 

@@ -32,8 +32,8 @@ from tests.kit.paths import ROOT
 from zarathustra.core.errors import Retry
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.network import Network, parse_network_file
-from zarathustra.sdk.reading.watch import wait_for_project_open
+from zarathustra.sdk.network.config import Network, parse_network_file
+from zarathustra.sdk.network.polling import wait_for_project_open
 
 NAME: Final = "testnet"
 PODS: Final = f"--selector=app.kubernetes.io/instance={NAME}"

@@ -15,7 +15,7 @@ from sqlalchemy import select
 from services.portal.projection.database import Database
 from services.portal.projection.fold import TakenEvent, fold_events
 from services.portal.projection.tables import operators, projects, submissions
-from zarathustra.core.facts.canonical import TimedRecord
+from zarathustra.core.reorgs import TimedRecord
 
 DEBIAN: Final = Path("/usr/lib/postgresql")  # Debian installs the binaries here, outside the PATH
 UNPRIVILEGED: Final = "nobody"  # PostgreSQL refuses to run as root

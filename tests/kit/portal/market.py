@@ -7,10 +7,10 @@ from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.chain.projects import OWNER, build_params
 from tests.kit.chain.tasks import name_task
 from tests.kit.derived import derive_bytes
-from zarathustra.core.facts import events
-from zarathustra.core.facts.canonical import TimedRecord
-from zarathustra.core.facts.events import ChainEvent, Fact, Retracted
+from zarathustra.core import events
+from zarathustra.core.events import ChainEvent, Fact, Retracted
 from zarathustra.core.outcomes import Outcome
+from zarathustra.core.reorgs import TimedRecord
 from zarathustra.core.types import (
     ZERO32,
     Address,

@@ -24,7 +24,7 @@ from zarathustra.bus.memory import MemoryBroker
 from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
-from zarathustra.core.facts.canonical import TimedRecord
+from zarathustra.core.reorgs import TimedRecord
 from zarathustra.runtime.http import build_app, serve_http
 from zarathustra.runtime.lifecycle import Runtime, now_ms
 from zarathustra.store.memory import MemoryStore

@@ -7,7 +7,7 @@ import numpy as np
 from zarathustra.scoring.float32.open_ops import OPEN_BUILDERS
 from zarathustra.scoring.float32.ops import Layer
 from zarathustra.scoring.float32.reference import Kernels
-from zarathustra.sdk.importing.forests import Tree, encode_forest
+from zarathustra.sdk.converters.forests import Tree, encode_forest
 
 VALUES = np.array([np.nan, np.inf, -np.inf, 0, -1, 0.1, 0.5, 1, 2, 7, 8, 31, 32, 33, 299, 300, 2**24, 2**32], "f4")
 THRESHOLDS = [0, -1e-300, 1e-35, 0.1, float(np.float32(0.1)), -1, 1, 7.5, 300, 1e30]

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from zarathustra.sdk.operating.key_folder import KeyFolder
+from zarathustra.sdk.operators.key_folder import KeyFolder
 from zarathustra.signing.keys import BlsSecretKey, EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_bls_keystore, save_ecdsa_keystore, write_private
 

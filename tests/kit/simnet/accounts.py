@@ -10,8 +10,8 @@ from zarathustra.chain.port import Deployment
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.chain.sending.transactions import Sender
 from zarathustra.core.types import Address
-from zarathustra.sdk.client import Client, Reader, log_intent
-from zarathustra.sdk.network import PROCESSOR_ENGINES, Network
+from zarathustra.sdk.network.client import Client, Reader, log_intent
+from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network
 from zarathustra.signing.keys import EcdsaSecretKey
 
 ETHER: Final = 10**18

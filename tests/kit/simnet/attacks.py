@@ -9,7 +9,7 @@ from tests.kit.simnet.stage import Operator
 from tests.kit.simulated_time import now_ms
 from zarathustra.bus.records import Header, Record
 from zarathustra.core.digests import evaluation_digest, vote_digest
-from zarathustra.core.facts.messages import AttestationSigned, EvaluationProposed, Message
+from zarathustra.core.messages import AttestationSigned, EvaluationProposed, Message
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import (
     Cid,

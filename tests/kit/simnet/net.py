@@ -36,8 +36,8 @@ from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.core.aggregation.effects import Fault
 from zarathustra.core.digests import Domain
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.events import ChainEvent, Retracted
-from zarathustra.core.facts.messages import Message
+from zarathustra.core.events import ChainEvent, Retracted
+from zarathustra.core.messages import Message
 from zarathustra.core.project import Project, Submission, SubmissionStatus
 from zarathustra.core.task import Task, performer_of
 from zarathustra.core.types import (
@@ -52,7 +52,7 @@ from zarathustra.core.types import (
     Wei,
 )
 from zarathustra.runtime.records import build_record
-from zarathustra.sdk.client import Client
+from zarathustra.sdk.network.client import Client
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.signer import EcdsaSigner

@@ -7,10 +7,10 @@ from tests.kit.simnet.accounts import CONTRIBUTOR_KEYS, ETHER, OWNER_KEY
 from tests.kit.simnet.net import Simnet
 from zarathustra.core.project import ProjectStatus, Submission
 from zarathustra.core.types import Cid, ProjectId, SubmissionIndex, Wei
-from zarathustra.sdk.client import Client
-from zarathustra.sdk.contributing import contributor
-from zarathustra.sdk.owning.owner import publish_project
-from zarathustra.sdk.project.definition import Artefacts, Terms
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.projects.definition import Artefacts, Terms
+from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.submissions import contributor
 
 BASELINE = SubmissionIndex(0)
 FIRST = SubmissionIndex(1)

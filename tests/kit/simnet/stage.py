@@ -20,7 +20,7 @@ from zarathustra.chain.deployments.deploy import DeploymentParameters, deploy
 from zarathustra.chain.nodes.rpc import Call, HttpRpc, Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.core.types import Address, OperatorId, Wei
-from zarathustra.sdk.operating.operators import consent_to_owner, register_operator, seal_operator_set
+from zarathustra.sdk.operators.transactions import consent_to_owner, register_operator, seal_operator_set
 from zarathustra.signing.backends import FAST, load_backend
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import BlsSecretKey, EcdsaSecretKey

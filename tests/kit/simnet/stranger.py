@@ -15,7 +15,7 @@ from tests.kit.simnet.accounts import ETHER, STRANGER_KEY
 from tests.kit.simnet.net import Simnet
 from tests.kit.simnet.projects import BETTER_PARAMETERS, FIRST, PublishedProject, open_project
 from zarathustra.chain.nodes.quantities import format_data, format_quantity, parse_data
-from zarathustra.core.facts.messages import AttestationSigned
+from zarathustra.core.messages import AttestationSigned
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import (
     Address,

@@ -19,7 +19,7 @@ from tests.kit.simulator.plan import Fault, Kind
 from zarathustra.bus.records import Delivery, Partition, Record
 from zarathustra.core.digests import evaluation_hash, report_hash
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.messages import EvaluationProposed
+from zarathustra.core.messages import EvaluationProposed
 from zarathustra.core.types import OperatorId, Topic
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.runtime.records import read_message

@@ -44,7 +44,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import SubmissionIndex, Topic, Wei
-from zarathustra.sdk.contributing import contributor
+from zarathustra.sdk.submissions import contributor
 from zarathustra.store.unixfs import compute_cid
 
 TRACED: Final = (Topic.CHAIN_EVENTS, Topic.EVALUATIONS, Topic.ATTESTATIONS, Topic.CERTIFICATES)

@@ -23,7 +23,7 @@ from zarathustra.bus.topics import group_name
 from zarathustra.chain.events.scan import ChainScanner
 from zarathustra.core.digests import evaluation_hash
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts.events import (
+from zarathustra.core.events import (
     ChainEvent,
     Fact,
     ModelImproved,
@@ -33,13 +33,13 @@ from zarathustra.core.facts.events import (
     TaskSubmitted,
     chain_record_id,
 )
-from zarathustra.core.facts.messages import AttestationSigned, CertificateIssued, EvaluationProposed, Message
+from zarathustra.core.messages import AttestationSigned, CertificateIssued, EvaluationProposed, Message
 from zarathustra.core.outcomes import SCORED, Code, Outcome
 from zarathustra.core.project import Project, Submission, SubmissionStatus
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, OperatorId, ProjectId, SubmissionIndex, Topic
 from zarathustra.runtime.consumer_loop.routes import list_topics
 from zarathustra.runtime.records import read_message
-from zarathustra.sdk.operating.operators import claim_fees
+from zarathustra.sdk.operators.transactions import claim_fees
 from zarathustra.signing.ecdsa import compute_address
 
 PROJECT: Final = ProjectId(1)

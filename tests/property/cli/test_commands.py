@@ -12,7 +12,7 @@ from zarathustra.chain.stored import MarketLimits
 from zarathustra.cli.main import main
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Wei
-from zarathustra.sdk.project.terms import find_problems, parse_terms
+from zarathustra.sdk.projects.terms import find_problems, parse_terms
 
 STATUSES = {0, 1, 2, 3, 4}
 LIMITS = MarketLimits(16, 2, 7_200, 10, 0, 14_400, 7_200, Wei(1), Wei(1))

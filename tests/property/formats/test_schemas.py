@@ -28,9 +28,9 @@ from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.report import conclude, unavailable_result
-from zarathustra.sdk.auditing.receipts import build_receipt
-from zarathustra.sdk.contributing.tickets import parse_ticket
-from zarathustra.sdk.network import NetworkFile, dump_network, parse_network_file
+from zarathustra.sdk.audits.receipts import build_receipt
+from zarathustra.sdk.network.config import NetworkFile, dump_network, parse_network_file
+from zarathustra.sdk.submissions.tickets import parse_ticket
 from zarathustra.wire.evaluator import EvaluateResult
 
 SCHEMAS = {name: Draft202012Validator(schema) for name, schema in build_schemas().items()}

@@ -14,7 +14,7 @@ from zarathustra.scoring.float32.native import NativeKernels, find_libraries, lo
 from zarathustra.scoring.float32.reference import Kernels
 from zarathustra.scoring.onnx_export.graph import GraphBuilder
 from zarathustra.scoring.onnx_export.trees import add_forest
-from zarathustra.sdk.importing.forests import Tree, below, encode_forest
+from zarathustra.sdk.converters.forests import Tree, below, encode_forest
 
 
 def stump(threshold: float = 0.0, categories: dict | None = None) -> Tree:

@@ -18,8 +18,8 @@ from tests.kit.chain.deployment import DOMAIN
 from tests.kit.chain.tasks import build_task
 from tests.kit.signing.operators import make_keys
 from zarathustra.bus.records import Header, Record
+from zarathustra.core import events, messages
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts import events, messages
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.project import Need, RewardRule
 from zarathustra.core.promotion import MAX_ALPHA_PPM, MAX_K

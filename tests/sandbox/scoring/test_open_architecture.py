@@ -13,7 +13,7 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.scoring.evaluation import build_jobs, evaluate
 from zarathustra.scoring.pool import ScorerPool
-from zarathustra.sdk.trying.preflight import score_in_process
+from zarathustra.sdk.evaluation.preflight import score_in_process
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
 ONE = {"in_features": 1, "out_features": 1}

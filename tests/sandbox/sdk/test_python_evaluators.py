@@ -11,9 +11,9 @@ from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.types import Micro, Seed
 from zarathustra.formats.versions import EVALUATOR_3
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.creating.folders import create_project
-from zarathustra.sdk.project.folder import load_artefacts
-from zarathustra.sdk.trying.preflight import open_jailed, validate_portability
+from zarathustra.sdk.evaluation.preflight import open_jailed, validate_portability
+from zarathustra.sdk.projects.folder import load_artefacts
+from zarathustra.sdk.templates.folders import create_project
 
 CHAOTIC = b"""
     state = rng.uniform(-1, 1, (SAMPLES, 16))

@@ -39,7 +39,7 @@ from zarathustra.chain.events.logs import (
 from zarathustra.chain.events.receipts import fetch_logs_in_receipts
 from zarathustra.chain.nodes.quantities import parse_data, parse_field, parse_items, parse_quantity
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.events import OperatorExited, SubmissionRevealed, SubmissionSettled
+from zarathustra.core.events import OperatorExited, SubmissionRevealed, SubmissionSettled
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockHash, BlockNumber, Wei
@@ -55,7 +55,7 @@ FILTER = LogFilter((CONTRACT,), (TOPIC,))
 
 def test_import__sdk_evaluator_and_worker__do_not_load_web3() -> None:
     """web3.py takes a second to import, so it is loaded only when a connection to a node is opened."""
-    modules = "zarathustra.sdk.client, zarathustra.scoring.worker, services.evaluator.wiring"
+    modules = "zarathustra.sdk.network.client, zarathustra.scoring.worker, services.evaluator.wiring"
     program = f"import sys, {modules}; sys.exit({{'web3', 'eth_utils'}} & sys.modules.keys() != set())"
     ended = subprocess.run([sys.executable, "-c", program], check=False, cwd=ROOT)  # noqa: S603  our own interpreter
     assert ended.returncode == 0

@@ -25,14 +25,14 @@ from zarathustra.chain.port import Deployment, Receipt, SeedHeader
 from zarathustra.chain.posted import PostedCertificate, fetch_posted
 from zarathustra.chain.tokens import Token
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.events import (
+from zarathustra.core.events import (
     OperatorRegistered,
     OperatorSlashed,
     ProjectCreated,
     SubmissionCommitted,
     SubmissionReopened,
 )
-from zarathustra.core.facts.messages import CastVote, CertificateIssued, ConflictFound, EvaluationProposed
+from zarathustra.core.messages import CastVote, CertificateIssued, ConflictFound, EvaluationProposed
 from zarathustra.core.types import (
     Address,
     BlockNumber,

@@ -15,7 +15,7 @@ from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.operator_sender import ChainTaskSender, encode_evaluation
 from zarathustra.chain.posted import fetch_posted
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.events import SubmissionReopened
+from zarathustra.core.events import SubmissionReopened
 from zarathustra.core.types import BlockNumber, OperatorId, ProjectId, SubmissionIndex
 from zarathustra.signing.backends import load_backend
 

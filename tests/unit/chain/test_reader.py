@@ -13,7 +13,7 @@ from zarathustra.chain.open_tasks import EXPIRY_MARGIN, REORG_DEPTH
 from zarathustra.chain.operator_set import HEADER_LENGTH
 from zarathustra.chain.reader import CACHE_DEPTH, ChainTaskReader, SealedSet
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.events import Fact, TaskExpired, TaskRejected, TaskSubmitted
+from zarathustra.core.events import Fact, TaskExpired, TaskRejected, TaskSubmitted
 from zarathustra.core.project import MAX_TASK_BLOCKS
 from zarathustra.core.task import TaskStatus
 from zarathustra.core.types import ZERO_ADDRESS, Address, Attempt, BlockNumber, OperatorId, SetVersion, Wei

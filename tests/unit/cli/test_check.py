@@ -12,8 +12,8 @@ from tests.kit.paths import ROOT
 from tests.kit.project_folder import write_competition
 from tests.kit.scoring.holdout import HIDDEN_ROWS, TRAINING_FILE, build_rows
 from zarathustra.cli.main import cli
-from zarathustra.sdk.owning.publishing import load_project
-from zarathustra.sdk.project.folder import locate_test_set
+from zarathustra.sdk.projects.folder import locate_test_set
+from zarathustra.sdk.publishing.folders import load_project
 
 
 def run_check(folder: Path, *options: str, home: Path) -> Result:

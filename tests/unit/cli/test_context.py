@@ -8,7 +8,7 @@ from click.testing import CliRunner
 
 from tests.kit.signing.values import KEYS
 from zarathustra.cli.context import FOLDER, Account, account_options
-from zarathustra.sdk.profiles import Config, Profile, save_config
+from zarathustra.sdk.accounts.profiles import Config, Profile, save_config
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 
 

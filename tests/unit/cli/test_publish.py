@@ -11,7 +11,7 @@ from zarathustra.cli.owner.publish import show_models
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.types import Micro, Seed
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.trying.preflight import Score
+from zarathustra.sdk.evaluation.preflight import Score
 
 JOB = ScoringJob(b"", b"", b"", 1, Seed(bytes(32)))
 RUN = ModelRun((Micro(1),), None)

@@ -14,9 +14,9 @@ from zarathustra.cli.errors import describe_error
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber, Cid, ProjectId, SubmissionIndex
-from zarathustra.sdk.contributing.entering import Standing
-from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder
-from zarathustra.sdk.network import NetworkFile, save_network
+from zarathustra.sdk.network.config import NetworkFile, save_network
+from zarathustra.sdk.submissions.flow import Standing
+from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, read_address, save_ecdsa_keystore
 

@@ -9,7 +9,7 @@ from tests.kit.chain.deployment import build_record
 from zarathustra.cli.reader.verify import verify
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.sdk.network import NetworkFile, save_network
+from zarathustra.sdk.network.config import NetworkFile, save_network
 
 
 @pytest.fixture

@@ -8,8 +8,8 @@ import pytest
 
 from zarathustra.core.competition import NO_COMPETITION, Claim, ClaimStatus, Phase
 from zarathustra.core.entrant import Stage, count_better_claims, find_stage_of_claim, find_stage_without_claim
-from zarathustra.core.texts.competitions import describe_phase, explain_stage
-from zarathustra.core.texts.dates import format_date
+from zarathustra.core.formatting.competitions import describe_phase, explain_stage
+from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import ZERO32, ZERO_ADDRESS
 
 RELEASED = replace(NO_COMPETITION, claims_until=1_801_440_000, best=1)

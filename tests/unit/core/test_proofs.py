@@ -19,7 +19,7 @@ from tests.kit.aggregation.votes import (
 from tests.kit.chain.tasks import build_operators, build_task
 from zarathustra.core.aggregation.effects import ReportConflict
 from zarathustra.core.aggregation.proofs import is_punishable
-from zarathustra.core.facts.messages import CastVote, ConflictFound, EvaluationProposed
+from zarathustra.core.messages import CastVote, ConflictFound, EvaluationProposed
 from zarathustra.core.task import TaskStatus
 from zarathustra.core.vote import Vote
 from zarathustra.wire.aggregation import decode_state, encode_state

@@ -4,9 +4,9 @@ from itertools import product
 
 import pytest
 
+from zarathustra.core.formatting.turns import describe_stopping
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import SubmissionStatus
-from zarathustra.core.texts.turns import describe_stopping
 from zarathustra.core.turn import LAST_BLOCKS, Action, Plan, Turn, choose_action, choose_plan, limit_extensions
 
 

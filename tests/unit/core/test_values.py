@@ -10,9 +10,9 @@ from tests.kit.chain.event_chain import make_block, make_header
 from tests.kit.chain.projects import build_params
 from tests.kit.chain.tasks import build_operators, build_task
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts.canonical import Checkpoint, jump
-from zarathustra.core.facts.messages import Abstained, CastVote, CertificateIssued, ConflictFound
+from zarathustra.core.messages import Abstained, CastVote, CertificateIssued, ConflictFound
 from zarathustra.core.outcomes import Code
+from zarathustra.core.reorgs import Checkpoint, jump
 from zarathustra.core.types import MAX_OPERATORS, MAX_SCORE_MICRO, Address, Cid, SetVersion
 
 TASK = build_task()

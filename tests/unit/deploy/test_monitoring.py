@@ -15,7 +15,7 @@ from tests.kit.paths import ROOT
 from tools.documents import read_sources
 from tools.pages.metrics import find_metrics
 from tools.pages.settings import SERVICES
-from zarathustra.core.facts import events
+from zarathustra.core import events
 from zarathustra.telemetry.metrics import build_full_name
 
 ALERTS = [

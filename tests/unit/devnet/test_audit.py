@@ -15,8 +15,8 @@ from tests.kit.aggregation.votes import build_proposal, vote_on
 from tests.kit.chain.tasks import build_task
 from tests.kit.derived import derive_bytes
 from tests.kit.portal.market import MarketChain, enter, find_task, name_operator, publish
-from zarathustra.core.facts.events import ChainEvent, Retracted, SubmissionSettled, TaskSubmitted
-from zarathustra.core.facts.messages import CertificatePosted
+from zarathustra.core.events import ChainEvent, Retracted, SubmissionSettled, TaskSubmitted
+from zarathustra.core.messages import CertificatePosted
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import Attempt, ProjectId, SubmissionIndex, TaskId
 

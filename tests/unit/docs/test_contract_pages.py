@@ -131,7 +131,7 @@ def is_importable(dotted: str) -> bool:
         "NotProjectOwner(owner)",
         "withdrawEverything",
         "zarathustra admin mint",
-        "zarathustra.sdk.owning.owner.publish",
+        "zarathustra.sdk.publishing.owner.publish",
         "contracts/src/Market.sol",
     ],
 )

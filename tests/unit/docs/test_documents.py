@@ -20,7 +20,7 @@ from tools.pages.reasons import build_reasons
 from tools.pages.settings import KINDS, SERVICES, build_settings, list_settings
 from tools.paths import ROOT
 from zarathustra.bus.kafka.access import Mechanism, Protocol
-from zarathustra.core.facts import events, messages
+from zarathustra.core import events, messages
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Topic

@@ -13,8 +13,8 @@ from tests.kit.scoring.engines import score_job
 from zarathustra.core.promotion import MIN_ROUNDS, compute_gain
 from zarathustra.core.types import Ppm
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.owning.owner import check_artefacts
-from zarathustra.sdk.project.folder import DATA, load_artefacts
+from zarathustra.sdk.projects.folder import DATA, load_artefacts
+from zarathustra.sdk.publishing.owner import check_artefacts
 
 FOLDER = ROOT / "examples" / "digits"
 

@@ -16,9 +16,9 @@ from zarathustra.core.promotion import MIN_ROUNDS, compute_gain
 from zarathustra.core.types import Ppm
 from zarathustra.formats.work import MAX_ROUNDS
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.owning.owner import check_artefacts
-from zarathustra.sdk.project.folder import ARCHITECTURE, load_artefacts
-from zarathustra.sdk.project.initial import build_random_parameters
+from zarathustra.sdk.projects.defaults import build_random_parameters
+from zarathustra.sdk.projects.folder import ARCHITECTURE, load_artefacts
+from zarathustra.sdk.publishing.owner import check_artefacts
 
 EXAMPLES = [ROOT / "examples" / name for name in ("tabular", "transformer", "heating")]
 LANGUAGE = ROOT / "examples" / "language"

@@ -6,7 +6,7 @@ from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.parameters import parse_parameters
 from zarathustra.formats.python_evaluator import prepare_python
 from zarathustra.formats.work import validate_work
-from zarathustra.sdk.project.initial import build_random_parameters
+from zarathustra.sdk.projects.defaults import build_random_parameters
 
 
 def test_square__files__fit_each_other() -> None:

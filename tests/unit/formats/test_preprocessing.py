@@ -18,11 +18,11 @@ from zarathustra.formats.preprocessing import (
     list_features,
     parse_preprocessing,
 )
-from zarathustra.sdk.creating.folders import create_from_data
-from zarathustra.sdk.creating.start import build_start
-from zarathustra.sdk.project.folder import load_artefacts
-from zarathustra.sdk.tables.features import build_features, fit_features
-from zarathustra.sdk.tables.sources import Table
+from zarathustra.sdk.datasets.features import build_features, fit_features
+from zarathustra.sdk.datasets.sources import Table
+from zarathustra.sdk.projects.folder import load_artefacts
+from zarathustra.sdk.templates.folders import create_from_data
+from zarathustra.sdk.templates.public_rows import build_start
 from zarathustra.store.unixfs import compute_cid
 
 ROWS = 600

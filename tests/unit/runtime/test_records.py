@@ -10,8 +10,8 @@ from tests.kit.signing.operators import make_keys
 from zarathustra.bus.records import Header, Record
 from zarathustra.core.digests import Domain
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts.events import ChainEvent, ProjectClosed, Retracted
-from zarathustra.core.facts.messages import Abstained, Message, TaskStalled
+from zarathustra.core.events import ChainEvent, ProjectClosed, Retracted
+from zarathustra.core.messages import Abstained, Message, TaskStalled
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import (
     ZERO32,

@@ -18,8 +18,8 @@ from services.validator.settings import Settings as ValidatorSettings
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.unknown_keys import NEARLY_THE_SAME, find_meant
 from zarathustra.core.types import Address
+from zarathustra.core.unknown_keys import NEARLY_THE_SAME, find_meant
 from zarathustra.runtime.bus_settings import BusSettings
 from zarathustra.runtime.settings import (
     Secret,

@@ -35,7 +35,7 @@ from zarathustra.scoring.evaluation import evaluate
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound, compute_pseudo_values
 from zarathustra.scoring.jobs import ScoringJob, encode_run, parse_run
 from zarathustra.scoring.legacy_exact.graph import Graph
-from zarathustra.sdk.trying.trials import judge
+from zarathustra.sdk.evaluation.dry_runs import judge
 from zarathustra.wire.evaluator import EvaluateResult, decode_result, encode_result
 
 score_job = Dispatcher(worker.ENGINE).score

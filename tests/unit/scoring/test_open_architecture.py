@@ -23,7 +23,7 @@ from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.owner_code.answers import AskedModel
 from zarathustra.scoring.owner_code.arrays import encode_arrays
 from zarathustra.scoring.rounds import load_model
-from zarathustra.sdk.trying.preflight import score_in_process
+from zarathustra.sdk.evaluation.preflight import score_in_process
 
 score = Dispatcher(worker.ENGINE).score
 

@@ -12,9 +12,9 @@ from zarathustra.core.aggregation.changes import TaskRead
 from zarathustra.core.aggregation.fold import fold
 from zarathustra.core.aggregation.state import Standing
 from zarathustra.core.errors import Invalid, Unknown
-from zarathustra.core.facts.canonical import Checkpoint, View, jump
-from zarathustra.core.facts.events import ChainEvent, Credited, Retracted, SubmissionReopened
+from zarathustra.core.events import ChainEvent, Credited, Retracted, SubmissionReopened
 from zarathustra.core.outcomes import Code
+from zarathustra.core.reorgs import Checkpoint, View, jump
 from zarathustra.core.types import (
     ZERO32,
     ZERO_ADDRESS,

@@ -6,10 +6,10 @@ from pathlib import Path
 from typing import Any, Final, TypeVar, get_type_hints
 
 from zarathustra.chain.deployments.addresses import format_address, parse_address
+from zarathustra.core.config_files import decode_text, parse_toml
 from zarathustra.core.errors import Invalid
 from zarathustra.core.project import MAX_TASK_BLOCKS
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.config_files import decode_text, parse_toml
 from zarathustra.core.types import MAX_OPERATORS, ZERO_ADDRESS, Address, Bps, Wei
 
 DAY_S: Final = 24 * 3_600

@@ -49,11 +49,11 @@ from zarathustra.chain.deployments.releases import MARKET_CONTRACTS, Release, fi
 from zarathustra.chain.deployments.roles import Role, RoleHolders
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.port import Deployment, LaterMarket
+from zarathustra.core.config_files import decode_text, parse_json
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.config_files import decode_text, parse_json
-from zarathustra.core.texts.unknown_keys import NEARLY_THE_SAME, find_meant
 from zarathustra.core.types import Address, BlockNumber
+from zarathustra.core.unknown_keys import NEARLY_THE_SAME, find_meant
 
 FORMAT: Final = "deployment/1"
 MARKETS_FORMAT: Final = "deployment/2"

@@ -14,9 +14,9 @@ from zarathustra.chain.nodes.headers import encode_header
 from zarathustra.chain.nodes.quantities import format_quantity, parse_data, parse_field
 from zarathustra.chain.nodes.rpc import Call, Rpc
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.canonical import Header
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
+from zarathustra.core.reorgs import Header
 
 TESTED_BLOCKS: Final = 8
 MIN_DISTINCT_BYTES: Final = 13  # 32 random bytes have fewer once in 10²³ blocks; a counter or timestamp always does

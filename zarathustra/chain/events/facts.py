@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any, Final
 
 from zarathustra.chain.abi import FACT_CLASSES, Entry, decode_fact, get_plain_hints
-from zarathustra.core.facts.events import Fact
+from zarathustra.core.events import Fact
 
 WORD: Final = 32
 PADDING: Final = bytes(WORD)

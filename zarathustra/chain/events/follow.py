@@ -20,7 +20,8 @@ from zarathustra.chain.events.scan import ScannedSpan
 from zarathustra.chain.nodes.rpc import MAX_BATCH
 from zarathustra.chain.port import Deployment
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.canonical import (
+from zarathustra.core.reasons import Reason
+from zarathustra.core.reorgs import (
     Block,
     Checkpoint,
     Header,
@@ -32,7 +33,6 @@ from zarathustra.core.facts.canonical import (
     jump,
     retreat,
 )
-from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber
 
 BLOCKS_AT_ONCE: Final = MAX_BATCH

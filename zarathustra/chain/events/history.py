@@ -16,7 +16,7 @@ from zarathustra.chain.port import Deployment
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.digests import cid_hash
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.events import (
+from zarathustra.core.events import (
     ClaimMade,
     ProjectCreated,
     RewardWithheld,

@@ -31,8 +31,7 @@ from zarathustra.chain.port import Deployment
 from zarathustra.chain.stored import StoredTask
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.canonical import Block, Header, TimedRecord
-from zarathustra.core.facts.events import (
+from zarathustra.core.events import (
     ChainEvent,
     ConflictProven,
     DisputeResolved,
@@ -47,6 +46,7 @@ from zarathustra.core.facts.events import (
     TaskUnfinished,
 )
 from zarathustra.core.reasons import Reason
+from zarathustra.core.reorgs import Block, Header, TimedRecord
 from zarathustra.core.task import TaskStatus
 from zarathustra.core.types import Address, BlockHash, BlockNumber, ProjectId, TaskId
 

@@ -12,8 +12,7 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.core.digests import task_id
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.canonical import Header
-from zarathustra.core.facts.events import (
+from zarathustra.core.events import (
     ClaimEntered,
     Credited,
     Fact,
@@ -24,8 +23,9 @@ from zarathustra.core.facts.events import (
     SubmissionReopened,
     TaskSubmitted,
 )
-from zarathustra.core.facts.timeline import Seen
 from zarathustra.core.reasons import Reason
+from zarathustra.core.reorgs import Header
+from zarathustra.core.timeline import Seen
 from zarathustra.core.types import Address, BlockNumber, Cid, OperatorId, ProjectId, SubmissionIndex, Wei
 
 OPENINGS: Final = (0, 1)  # a submission's free tasks; each later task follows a `SubmissionReopened`

@@ -13,7 +13,7 @@ from typing import Any, Final, Protocol
 
 from zarathustra.chain.nodes.answers import REVERT_CODE, Call, CallReverted, Parse, keep, take_validators
 from zarathustra.chain.nodes.quantities import format_data, parse_data, parse_quantity
-from zarathustra.recursion_limit import preserve_recursion_limit
+from zarathustra.system.recursion_limit import preserve_recursion_limit
 
 with preserve_recursion_limit():
     from web3 import AsyncWeb3

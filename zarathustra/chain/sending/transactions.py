@@ -34,7 +34,7 @@ from zarathustra.chain.sending.pool import AccountView, FoundReceipt, parse_hash
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber, Wei
-from zarathustra.recursion_limit import preserve_recursion_limit
+from zarathustra.system.recursion_limit import preserve_recursion_limit
 
 if TYPE_CHECKING:
     from web3.types import TxParams

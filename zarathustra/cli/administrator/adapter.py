@@ -14,9 +14,9 @@ from zarathustra.cli.running import run_with
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
-from zarathustra.sdk.network import NetworkFile
-from zarathustra.sdk.operating.administrator import Administrator, open_administrator, perform
-from zarathustra.sdk.operating.deployer import provide_adapter
+from zarathustra.sdk.administration.calls import Administrator, open_administrator, perform
+from zarathustra.sdk.administration.deployer import provide_adapter
+from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.signing.keys import EcdsaSecretKey
 
 

@@ -12,14 +12,14 @@ from zarathustra.cli.administrator.results import Result, describe, echo_result
 from zarathustra.cli.context import ADDRESS, HASH, Account, F, owner_options
 from zarathustra.cli.running import run_with
 from zarathustra.core.types import Address, OperatorId, TaskId
-from zarathustra.sdk.network import NetworkFile
-from zarathustra.sdk.operating.administrator import (
+from zarathustra.sdk.administration.calls import (
     Administrator,
     execute_call,
     open_administrator,
     open_checked,
     perform,
 )
+from zarathustra.sdk.network.config import NetworkFile
 
 T = TypeVar("T")
 

@@ -22,9 +22,9 @@ from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import ENGINES
 from zarathustra.formats.versions import OPT_IN_FORMATS
-from zarathustra.sdk.files import WriteFile, reserve_file
-from zarathustra.sdk.network import PROCESSOR_ENGINES, NetworkFile, dump_network
-from zarathustra.sdk.operating.deployer import deploy_contracts
+from zarathustra.sdk.administration.deployer import deploy_contracts
+from zarathustra.sdk.files.user_files import WriteFile, reserve_file
+from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, dump_network
 
 Write = Callable[[DeploymentRecord], None]
 

@@ -16,9 +16,9 @@ from zarathustra.cli.administrator.calls import administrate, call_options, make
 from zarathustra.cli.context import NEW_FILE, Account, WholeRange, echo_answer, owner_options
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.sdk.files import reserve_file
-from zarathustra.sdk.network import NetworkFile, dump_network
-from zarathustra.sdk.operating.administrator import Administrator
+from zarathustra.sdk.administration.calls import Administrator
+from zarathustra.sdk.files.user_files import reserve_file
+from zarathustra.sdk.network.config import NetworkFile, dump_network
 
 number_argument = click.argument("number", type=WholeRange(1, MAX_MARKET))
 

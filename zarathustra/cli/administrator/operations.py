@@ -8,8 +8,8 @@ from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.cli.administrator.calls import administrate, read_checked
 from zarathustra.cli.administrator.results import echo_receipt, format_ready, operation_to_document
 from zarathustra.cli.context import HASH, Account, echo_json, echo_rows, json_option, network_file_option, owner_options
-from zarathustra.sdk.network import NetworkFile
-from zarathustra.sdk.operating.administrator import PENDING, build_timelock_reader, cancel_operation, execute_operation
+from zarathustra.sdk.administration.calls import PENDING, build_timelock_reader, cancel_operation, execute_operation
+from zarathustra.sdk.network.config import NetworkFile
 
 
 @click.command()

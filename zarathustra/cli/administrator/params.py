@@ -20,10 +20,10 @@ from zarathustra.chain.reader import CenterParameters
 from zarathustra.chain.stored import MarketLimits
 from zarathustra.cli.administrator.calls import call_options, make_call, read_checked
 from zarathustra.cli.context import ADDRESS, WholeRange, echo_answer, json_option, network_file_option
-from zarathustra.core.texts.amounts import format_ether
+from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.types import Address, Wei
-from zarathustra.sdk.network import NetworkFile
-from zarathustra.sdk.operating.administrator import format_time
+from zarathustra.sdk.administration.calls import format_time
+from zarathustra.sdk.network.config import NetworkFile
 
 
 @click.group()

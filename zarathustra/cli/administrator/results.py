@@ -13,7 +13,7 @@ from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.port import Receipt
 from zarathustra.cli.context import echo_answer, echo_json, echo_rows
 from zarathustra.core.types import Address
-from zarathustra.sdk.operating.administrator import NEVER, format_time
+from zarathustra.sdk.administration.calls import NEVER, format_time
 
 Result = Receipt | ScheduledOperation
 

@@ -18,7 +18,7 @@ from zarathustra.cli.context import echo_answer, json_option, network_file_optio
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address
-from zarathustra.sdk.network import NetworkFile
+from zarathustra.sdk.network.config import NetworkFile
 
 
 @click.command()

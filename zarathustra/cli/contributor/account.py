@@ -9,14 +9,14 @@ from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.cli.context import ADDRESS, Account, echo_answer, echo_json, echo_table, format_time, signing_options
 from zarathustra.cli.running import act, read
-from zarathustra.core.facts.events import Credited, Withdrawn
-from zarathustra.core.facts.timeline import Seen
-from zarathustra.core.texts.amounts import format_ether, format_payment
+from zarathustra.core.events import Credited, Withdrawn
+from zarathustra.core.formatting.amounts import format_ether, format_payment
+from zarathustra.core.timeline import Seen
 from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
-from zarathustra.sdk.client import Reader
-from zarathustra.sdk.contributing.contributor import withdraw
-from zarathustra.sdk.network import Network
-from zarathustra.sdk.reading.credits import fetch_credit
+from zarathustra.sdk.accounts.credits import fetch_credit
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.submissions.contributor import withdraw
 
 token_option = click.option(
     "--token",

@@ -9,16 +9,16 @@ from zarathustra.cli.contributor.notices import INDENT, print_notice
 from zarathustra.cli.contributor.session import GO_ON
 from zarathustra.core.entrant import Stage
 from zarathustra.core.errors import Retry
+from zarathustra.core.formatting.amounts import format_payment
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.amounts import format_payment
 from zarathustra.core.types import ProjectId
-from zarathustra.kit.measures import Measure
-from zarathustra.sdk.client import Client
-from zarathustra.sdk.contributing.competing import Entrant, Position, register
-from zarathustra.sdk.contributing.retrying import Notice, retry
-from zarathustra.sdk.contributing.tickets import TicketFolder
-from zarathustra.sdk.reading.competitions import fetch_measure
+from zarathustra.formats.measures import Measure
+from zarathustra.sdk.competitions.entering import Entrant, Position, register
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.projects.scoring import fetch_measure
+from zarathustra.sdk.submissions.retrying import Notice, retry
+from zarathustra.sdk.submissions.tickets import TicketFolder
 
 
 async def register_model(

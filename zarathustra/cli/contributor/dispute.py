@@ -7,11 +7,11 @@ from zarathustra.chain.port import Receipt
 from zarathustra.cli.administrator.results import echo_receipt
 from zarathustra.cli.context import ID, INDEX, Account, signing_options
 from zarathustra.cli.running import act
-from zarathustra.core.texts.amounts import format_ether
+from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.types import ProjectId, SubmissionIndex, TaskId, Wei
-from zarathustra.sdk.auditing.disputes import fetch_disputable
-from zarathustra.sdk.client import Client
-from zarathustra.sdk.network import Network
+from zarathustra.sdk.audits.disputes import fetch_disputable
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.network.config import Network
 
 
 @click.command()

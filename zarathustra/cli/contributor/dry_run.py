@@ -8,14 +8,14 @@ from zarathustra.cli.context import FILE, ID, NEW_FILE, echo_answer, json_option
 from zarathustra.cli.contributor.notices import print_engine_warning
 from zarathustra.cli.output import showing_progress
 from zarathustra.cli.running import read
+from zarathustra.core.formatting.amounts import format_payment, format_score
 from zarathustra.core.outcomes import SCORED, Outcome
-from zarathustra.core.texts.amounts import format_payment, format_score
 from zarathustra.core.types import ProjectId, Wei
-from zarathustra.kit.measures import Measure
-from zarathustra.sdk.contributing.converting import convert_model
-from zarathustra.sdk.files import write_file
-from zarathustra.sdk.network import Network
-from zarathustra.sdk.trying.trials import ScoredOn, Trial, try_model
+from zarathustra.formats.measures import Measure
+from zarathustra.sdk.evaluation.dry_runs import ScoredOn, Trial, try_model
+from zarathustra.sdk.files.user_files import write_file
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.submissions.converting import convert_model
 
 
 @click.command("dry-run")

@@ -19,11 +19,11 @@ from zarathustra.cli.context import (
 from zarathustra.cli.contributor.session import tickets_option
 from zarathustra.cli.running import act, read
 from zarathustra.core.types import Address, ProjectId
-from zarathustra.sdk.contributing.converting import convert_model
-from zarathustra.sdk.contributing.entries import encode_entry, load_entry, pay_entry, prepare_entry, sign_entry
-from zarathustra.sdk.contributing.tickets import TicketFolder
-from zarathustra.sdk.files import reserve_file
-from zarathustra.sdk.network import Network
+from zarathustra.sdk.files.user_files import reserve_file
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.submissions.converting import convert_model
+from zarathustra.sdk.submissions.sponsored import encode_entry, load_entry, pay_entry, prepare_entry, sign_entry
+from zarathustra.sdk.submissions.tickets import TicketFolder
 
 
 @click.command("sign-entry")

@@ -32,21 +32,21 @@ from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow
 from zarathustra.core.competition import Competition
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.timeline import Step
+from zarathustra.core.formatting.amounts import format_ether, format_payment, format_score
+from zarathustra.core.formatting.competitions import describe_phase
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.project import Project, ProjectParams, SubmissionStatus
-from zarathustra.core.texts.amounts import format_ether, format_payment, format_score
-from zarathustra.core.texts.competitions import describe_phase
+from zarathustra.core.timeline import Step
 from zarathustra.core.types import ProjectId, SubmissionIndex
-from zarathustra.sdk.client import Reader
-from zarathustra.sdk.contributing.competing import Position, fetch_position
-from zarathustra.sdk.contributing.contributor import is_unfinished
-from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder
-from zarathustra.sdk.network import Network
-from zarathustra.sdk.quotes import EntryQuote, quote_submission
-from zarathustra.sdk.reading.competitions import is_in_competition
-from zarathustra.sdk.reading.projects import Entry
-from zarathustra.sdk.reading.submissions import Progress, fetch_progress, list_submissions
+from zarathustra.sdk.competitions.entering import Position, fetch_position
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.listing import Entry
+from zarathustra.sdk.projects.quotes import EntryQuote, quote_submission
+from zarathustra.sdk.projects.scoring import is_in_competition
+from zarathustra.sdk.submissions.contributor import is_unfinished
+from zarathustra.sdk.submissions.progress import Progress, fetch_progress, list_submissions
+from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
 SHOWN_HASH: Final = 8  # characters; --json prints the full hash
 YEAR: Final = len("2026-")  # the year is cut off so that the table fits

@@ -8,9 +8,9 @@ import click
 
 from zarathustra.cli.context import Steps, wrap
 from zarathustra.core.types import ProjectId, SubmissionIndex
-from zarathustra.sdk.client import Reader
-from zarathustra.sdk.contributing.contributor import is_revealed
-from zarathustra.sdk.contributing.retrying import Notice, retry
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.submissions.contributor import is_revealed
+from zarathustra.sdk.submissions.retrying import Notice, retry
 
 INDENT: Final = 16  # the column where the texts of `Steps` start
 
@@ -36,7 +36,7 @@ async def print_reveal(reader: Reader, project_id: ProjectId, index: SubmissionI
 
 async def print_engine_warning(reader: Reader, project_id: ProjectId) -> None:
     """Warn on standard error if the project's scoring engine can let a worse model win."""
-    from zarathustra.sdk.reading.engines import fetch_engine_warning  # loads numpy
+    from zarathustra.sdk.projects.engines import fetch_engine_warning  # loads numpy
 
     if warning := await fetch_engine_warning(reader, project_id):
         click.echo(wrap(f"warning: {warning}", indent=0), err=True)

@@ -9,8 +9,8 @@ from zarathustra.cli.contributor.notices import print_engine_warning
 from zarathustra.cli.output import showing_progress
 from zarathustra.cli.running import read
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.contributing.kit import pull_project
-from zarathustra.sdk.network import Network
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.training.starter_kit import pull_project
 
 
 @click.command()

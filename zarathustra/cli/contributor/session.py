@@ -17,13 +17,13 @@ from zarathustra.core.errors import Retry, ZarathustraError
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
-from zarathustra.sdk.client import Client, open_client, open_reader
-from zarathustra.sdk.contributing.competing import Position, fetch_position
-from zarathustra.sdk.contributing.entering import Standing, fetch_standing
-from zarathustra.sdk.contributing.tickets import OpenTickets, Ticket, TicketFolder
-from zarathustra.sdk.network import Network
-from zarathustra.sdk.profiles import find_folder
-from zarathustra.sdk.reading.competitions import is_in_competition
+from zarathustra.sdk.accounts.profiles import find_folder
+from zarathustra.sdk.competitions.entering import Position, fetch_position
+from zarathustra.sdk.network.client import Client, open_client, open_reader
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.scoring import is_in_competition
+from zarathustra.sdk.submissions.flow import Standing, fetch_standing
+from zarathustra.sdk.submissions.tickets import OpenTickets, Ticket, TicketFolder
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 

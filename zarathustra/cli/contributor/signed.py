@@ -21,14 +21,14 @@ from zarathustra.cli.contributor.session import Session, describe_standing, tick
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import SubmissionIndex
-from zarathustra.durable import PRIVATE
-from zarathustra.sdk.client import Client, Reader
-from zarathustra.sdk.contributing.contributor import hand_in, read_kept_parameters
-from zarathustra.sdk.contributing.entering import fetch_standing
-from zarathustra.sdk.contributing.signed_reveals import load_reveal, pack_reveal, send_reveal, sign_reveal
-from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder
-from zarathustra.sdk.files import reserve_file
-from zarathustra.sdk.network import Network
+from zarathustra.sdk.files.user_files import reserve_file
+from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.submissions.contributor import hand_in, read_kept_parameters
+from zarathustra.sdk.submissions.flow import fetch_standing
+from zarathustra.sdk.submissions.signed_reveals import load_reveal, pack_reveal, send_reveal, sign_reveal
+from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
+from zarathustra.system.atomic_files import PRIVATE
 
 
 @click.command("sign-reveal")

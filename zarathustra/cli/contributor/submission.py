@@ -36,15 +36,15 @@ from zarathustra.cli.errors import describe_error, find_status, to_document
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.client import Client, Reader
-from zarathustra.sdk.contributing.converting import convert_model
-from zarathustra.sdk.contributing.entering import Entered, Standing, enter, fetch_standing, go_on
-from zarathustra.sdk.contributing.extending import Extender
-from zarathustra.sdk.contributing.retrying import Notice, retry
-from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder
-from zarathustra.sdk.network import Network
-from zarathustra.sdk.reading.competitions import is_in_competition
-from zarathustra.sdk.reading.submissions import Progress, fetch_progress
+from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.scoring import is_in_competition
+from zarathustra.sdk.submissions.converting import convert_model
+from zarathustra.sdk.submissions.extending import Extender
+from zarathustra.sdk.submissions.flow import Entered, Standing, enter, fetch_standing, go_on
+from zarathustra.sdk.submissions.progress import Progress, fetch_progress
+from zarathustra.sdk.submissions.retrying import Notice, retry
+from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
 
 def wait_option(command: F) -> F:

@@ -11,8 +11,8 @@ from zarathustra.cli.context import HASH, owner_options
 from zarathustra.cli.operator.restaking import describe_restaking
 from zarathustra.cli.operator.stake import operator_argument, run_with_account, send_call
 from zarathustra.core.types import Address, OperatorId, Wei
-from zarathustra.sdk.client import Client
-from zarathustra.sdk.operating.restaking import Restaking, fetch_restaking
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.operators.restaking import Restaking, fetch_restaking
 
 
 @click.command()

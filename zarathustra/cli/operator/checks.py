@@ -18,16 +18,16 @@ from zarathustra.chain.standing import Standing, fetch_standing
 from zarathustra.chain.stored import OperatorStatus
 from zarathustra.cli.operator.restaking import describe_restaking
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.formatting.amounts import format_ether, format_payment
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.amounts import format_ether, format_payment
 from zarathustra.core.types import Address
 from zarathustra.formats.architecture import CPU, CUDA, ENGINES, FLOAT32_ENGINES, LARGE_ENGINES
 from zarathustra.operator.evaluator_client import EvaluatorClient
-from zarathustra.sdk.client import Reader
-from zarathustra.sdk.network import NetworkFile
-from zarathustra.sdk.operating.key_folder import KeyFolder
-from zarathustra.sdk.operating.operators import fetch_seat
-from zarathustra.sdk.operating.restaking import fetch_restaking
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.network.config import NetworkFile
+from zarathustra.sdk.operators.key_folder import KeyFolder
+from zarathustra.sdk.operators.restaking import fetch_restaking
+from zarathustra.sdk.operators.transactions import fetch_seat
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
 

@@ -13,9 +13,9 @@ from zarathustra.cli.operator.checks import CHECKS, Check, Setup
 from zarathustra.core.errors import ZarathustraError
 from zarathustra.runtime.bus_settings import BusSettings
 from zarathustra.runtime.settings import load_settings, setting
-from zarathustra.sdk.client import open_reader
-from zarathustra.sdk.network import NetworkFile
-from zarathustra.sdk.operating.key_folder import KeyFolder
+from zarathustra.sdk.network.client import open_reader
+from zarathustra.sdk.network.config import NetworkFile
+from zarathustra.sdk.operators.key_folder import KeyFolder
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -26,22 +26,22 @@ from zarathustra.cli.paying import open_payment, paying_once
 from zarathustra.cli.reader.config import find_or_create_profile
 from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.formatting.amounts import format_ether, format_payment
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.amounts import format_ether, format_payment
 from zarathustra.core.types import Address, Topic, Wei
 from zarathustra.runtime.bus_settings import BusSettings
 from zarathustra.runtime.settings import load_settings
 from zarathustra.runtime.version import VERSION
-from zarathustra.sdk.client import Client, Reader
-from zarathustra.sdk.files import write_file
-from zarathustra.sdk.network import NetworkFile, load_network_file
-from zarathustra.sdk.operating.compose import ENV_FILE, Compose
-from zarathustra.sdk.operating.joining import Costs, add_restaking, fetch_costs, fetch_obstacles, register_keys
-from zarathustra.sdk.operating.key_folder import KeyFolder, create_keys
-from zarathustra.sdk.operating.kubernetes import VALUES_FILE, Kubernetes
-from zarathustra.sdk.operating.operators import fetch_seat
-from zarathustra.sdk.operating.restaking import Restaking, fetch_restaking, restake
-from zarathustra.sdk.operating.service_settings import ServiceSettings, build_settings
+from zarathustra.sdk.files.user_files import write_file
+from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.config import NetworkFile, load_network_file
+from zarathustra.sdk.operators.compose import ENV_FILE, Compose
+from zarathustra.sdk.operators.joining import Costs, add_restaking, fetch_costs, fetch_obstacles, register_keys
+from zarathustra.sdk.operators.key_folder import KeyFolder, create_keys
+from zarathustra.sdk.operators.kubernetes import VALUES_FILE, Kubernetes
+from zarathustra.sdk.operators.restaking import Restaking, fetch_restaking, restake
+from zarathustra.sdk.operators.service_settings import ServiceSettings, build_settings
+from zarathustra.sdk.operators.transactions import fetch_seat
 
 POLL_SECONDS: Final = 3.0
 

@@ -23,13 +23,13 @@ from zarathustra.cli.context import (
 )
 from zarathustra.cli.operator.stake import run_with_account
 from zarathustra.cli.paying import open_payment, paying_once
-from zarathustra.core.texts.amounts import format_ether
+from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.types import Address, Wei
-from zarathustra.sdk.client import Client
-from zarathustra.sdk.files import reserve_file
-from zarathustra.sdk.network import NetworkFile
-from zarathustra.sdk.operating.key_folder import KeyFolder, create_keys
-from zarathustra.sdk.operating.operators import rotate_signing_key
+from zarathustra.sdk.files.user_files import reserve_file
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.network.config import NetworkFile
+from zarathustra.sdk.operators.key_folder import KeyFolder, create_keys
+from zarathustra.sdk.operators.transactions import rotate_signing_key
 from zarathustra.signing.backends import FAST, load_backend
 from zarathustra.signing.keystore import read_address
 

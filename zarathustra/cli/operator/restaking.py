@@ -5,9 +5,9 @@ import click
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
 from zarathustra.cli.context import WholeRange
-from zarathustra.core.texts.amounts import format_payment
+from zarathustra.core.formatting.amounts import format_payment
 from zarathustra.core.types import Wei
-from zarathustra.sdk.operating.restaking import Restaking
+from zarathustra.sdk.operators.restaking import Restaking
 
 restake_option = click.option(
     "--restake",

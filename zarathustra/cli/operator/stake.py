@@ -29,17 +29,17 @@ from zarathustra.cli.operator.restaking import build_document, describe_restakin
 from zarathustra.cli.paying import open_payment, paying_once
 from zarathustra.cli.running import act, read
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts.events import Credited
+from zarathustra.core.events import Credited
+from zarathustra.core.formatting.amounts import format_payment
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Operator
-from zarathustra.core.texts.amounts import format_payment
 from zarathustra.core.types import Address, BlockNumber, OperatorId, SetVersion, Wei
-from zarathustra.sdk.client import Client, Reader
-from zarathustra.sdk.network import NetworkFile
-from zarathustra.sdk.operating import operators
-from zarathustra.sdk.operating.joining import Costs, add_restaking, fetch_costs, fetch_obstacles, register_keys
-from zarathustra.sdk.operating.key_folder import KeyFolder
-from zarathustra.sdk.operating.restaking import Restaking, fetch_restaking, read_stale_backings, restake
+from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.config import NetworkFile
+from zarathustra.sdk.operators import transactions as operators
+from zarathustra.sdk.operators.joining import Costs, add_restaking, fetch_costs, fetch_obstacles, register_keys
+from zarathustra.sdk.operators.key_folder import KeyFolder
+from zarathustra.sdk.operators.restaking import Restaking, fetch_restaking, read_stale_backings, restake
 
 T = TypeVar("T")
 

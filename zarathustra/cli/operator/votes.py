@@ -6,8 +6,8 @@ from typing import TextIO
 import click
 
 from zarathustra.cli.context import FOLDER, NEW_FILE, F, echo_rows
-from zarathustra.sdk.operating.key_folder import KeyFolder
-from zarathustra.sdk.operating.vote_file import dump_votes, parse_votes
+from zarathustra.sdk.operators.key_folder import KeyFolder
+from zarathustra.sdk.operators.vote_file import dump_votes, parse_votes
 from zarathustra.signing.vote_log import VoteLog
 
 

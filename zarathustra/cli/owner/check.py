@@ -15,14 +15,14 @@ from zarathustra.cli.output import show_progress, showing_progress
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.types import Seed
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.network import Network
-from zarathustra.sdk.owning.checking import run_checks
-from zarathustra.sdk.owning.publishing import load_project
-from zarathustra.sdk.trying.preflight import (
+from zarathustra.sdk.evaluation.preflight import (
     OpenScorer,
     Score,
     open_jailed,
 )
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.publishing.checking import run_checks
+from zarathustra.sdk.publishing.folders import load_project
 
 test_set_option = click.option(
     "--test-set", type=FILE, help="The hidden test set. By default FOLDER.test-set.safetensors, next to FOLDER."

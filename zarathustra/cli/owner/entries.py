@@ -9,7 +9,7 @@ from zarathustra.cli.context import ADDRESS, WholeRange
 from zarathustra.cli.owner.escrow import call_options, send_call
 from zarathustra.core.project import MAX_OPEN_BLOCKS
 from zarathustra.core.types import Address
-from zarathustra.sdk.owning.gates import name_gate
+from zarathustra.sdk.projects.gates import name_gate
 
 MAX_PLACES: Final = 2**32 - 1
 

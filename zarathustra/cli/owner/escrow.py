@@ -12,9 +12,9 @@ from zarathustra.cli.context import AMOUNT, ID, Account, F, echo_answer, signing
 from zarathustra.cli.paying import open_payment, paying_once
 from zarathustra.cli.running import act
 from zarathustra.core.types import ProjectId, Wei
-from zarathustra.sdk.client import Client
-from zarathustra.sdk.network import Network
-from zarathustra.sdk.owning import owner
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.publishing import owner
 
 
 def call_options(command: F) -> F:

@@ -24,16 +24,15 @@ from zarathustra.cli.output import (
 )
 from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid
-from zarathustra.core.texts.amounts import WEI_PER_ETHER
-from zarathustra.core.texts.dates import format_date
+from zarathustra.core.formatting.amounts import WEI_PER_ETHER
+from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.architecture import OPEN_FORMAT
+from zarathustra.formats.measures import Ceilings, format_number
 from zarathustra.formats.open_architecture import OpenArchitecture, is_open_architecture, parse_any_architecture
-from zarathustra.kit.measures import Ceilings, format_number
-from zarathustra.sdk.creating.deadlines import parse_deadline
-from zarathustra.sdk.creating.drafts import BASELINES, METRICS, Draft, Options
-from zarathustra.sdk.creating.folders import create_from_data, create_project
-from zarathustra.sdk.creating.network_defaults import (
+from zarathustra.sdk.competitions.deadlines import parse_deadline
+from zarathustra.sdk.competitions.drafts import BASELINES, METRICS, Draft, Options
+from zarathustra.sdk.competitions.network_defaults import (
     adapt_options,
     check_architecture_support,
     check_competition_support,
@@ -41,11 +40,12 @@ from zarathustra.sdk.creating.network_defaults import (
     list_engines,
     measure_block_seconds,
 )
-from zarathustra.sdk.network import Network, load_network
-from zarathustra.sdk.project.folder import ARCHITECTURE, locate_test_set, require_empty
+from zarathustra.sdk.network.config import Network, load_network
+from zarathustra.sdk.projects.folder import ARCHITECTURE, locate_test_set, require_empty
+from zarathustra.sdk.templates.folders import create_from_data, create_project
 
 if TYPE_CHECKING:
-    from zarathustra.sdk.creating.start import Start
+    from zarathustra.sdk.templates.public_rows import Start
 
 COLUMN_OPTIONS: Final = ("target", "has_classes", "dropped", "decimal")
 COMPETITION_OPTIONS: Final = ("deadline", "group", "time", "metric", "baseline", "is_fixed")
@@ -184,11 +184,11 @@ def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_d
 
 def _build_public_test_project(data: Path, options: Mapping[str, Any], *, as_json: bool) -> "Start":
     """Build a project with public test rows from a data file, after warning the user that they will be public."""
-    from zarathustra.sdk.creating.start import build_start, name_project
-    from zarathustra.sdk.creating.texts import build_text_start
-    from zarathustra.sdk.tables.features import build_features
-    from zarathustra.sdk.tables.sources import load_table
-    from zarathustra.sdk.tables.tokens import is_text_file
+    from zarathustra.sdk.datasets.features import build_features
+    from zarathustra.sdk.datasets.sources import load_table
+    from zarathustra.sdk.datasets.tokens import is_text_file
+    from zarathustra.sdk.templates.public_rows import build_start, name_project
+    from zarathustra.sdk.templates.texts import build_text_start
 
     is_text = options["tokenizer"] or (is_text_file(data) and options["target"] is None)
     if is_text and any(options[name] for name in COLUMN_OPTIONS):
@@ -209,8 +209,8 @@ def _build_public_test_project(data: Path, options: Mapping[str, Any], *, as_jso
 def _init_competition(
     folder: Path, data: Path, given: Mapping[str, Any], *, network: Network | None, as_json: bool
 ) -> None:
-    from zarathustra.sdk.creating.competition import init_competition
-    from zarathustra.sdk.creating.next_round import fetch_finished_round, init_next_round
+    from zarathustra.sdk.competitions.creation import init_competition
+    from zarathustra.sdk.competitions.next_round import fetch_finished_round, init_next_round
 
     settings = {"holdout": 1.0, **given}
     after = settings.pop("after", None)

@@ -14,10 +14,10 @@ from zarathustra.core.errors import Invalid, escape
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.preprocessing import Supervised
-from zarathustra.sdk.files import WriteFile, reserve_file
+from zarathustra.sdk.files.user_files import WriteFile, reserve_file
 from zarathustra.sdk.inference.loading import fetch_predictor, load_predictor
 from zarathustra.sdk.inference.predictor import Predictor
-from zarathustra.sdk.network import Network
+from zarathustra.sdk.network.config import Network
 
 force_option: Final = click.option("--force", is_flag=True, help="Overwrite the output file if it exists.")
 

@@ -21,17 +21,17 @@ from zarathustra.cli.lazy import LazyCommands
 from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow
 from zarathustra.core.competition import Claim, Competition
+from zarathustra.core.formatting.amounts import format_score
+from zarathustra.core.formatting.competitions import OWNER_CAVEAT, describe_phase
 from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import Project, ProjectStatus, SubmissionStatus
-from zarathustra.core.texts.amounts import format_score
-from zarathustra.core.texts.competitions import OWNER_CAVEAT, describe_phase
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.client import Reader
-from zarathustra.sdk.network import Network
-from zarathustra.sdk.reading.projects import MAX_SHOWN, Entry, Listing, fetch_listing, list_projects
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.listing import MAX_SHOWN, Entry, Listing, fetch_listing, list_projects
 
 if TYPE_CHECKING:
-    from zarathustra.kit.measures import Measure
+    from zarathustra.formats.measures import Measure
 
 NO_VALUE: Final = "-"
 INDENT: Final = 20  # the column where the values of `show` start
@@ -67,8 +67,8 @@ def project() -> None:
 @network_option
 def show(network: Network, project_id: int, as_json: bool) -> None:
     """Show a project's description, terms, champion and latest submissions."""
-    from zarathustra.sdk.reading.competitions import UNKNOWN_MEASURE, fetch_measure  # loads numpy
-    from zarathustra.sdk.reading.engines import fetch_engine_warning
+    from zarathustra.sdk.projects.engines import fetch_engine_warning
+    from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure  # loads numpy
 
     async def fetch_project_details(reader: Reader) -> tuple[Listing, "Measure", list[Claim], str]:
         project = ProjectId(project_id)

@@ -11,13 +11,14 @@ from zarathustra.cli.output import showing_progress
 from zarathustra.cli.owner.check import check, show_models, test_set_option
 from zarathustra.cli.paying import paying_once
 from zarathustra.cli.running import act, read
-from zarathustra.core.texts.amounts import format_ether, format_payment
-from zarathustra.core.texts.dates import format_date
+from zarathustra.core.formatting.amounts import format_ether, format_payment
+from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.network import Network
-from zarathustra.sdk.owning.check_report import describe_rewards
-from zarathustra.sdk.owning.owner import warn_of_engine
-from zarathustra.sdk.owning.publishing import (
+from zarathustra.sdk.evaluation.preflight import open_jailed
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.quotes import quote_project
+from zarathustra.sdk.publishing.check_report import describe_rewards
+from zarathustra.sdk.publishing.folders import (
     LocalProject,
     fit_to_network,
     load_project,
@@ -25,8 +26,7 @@ from zarathustra.sdk.owning.publishing import (
     pay_for_project,
     validate_unpaid,
 )
-from zarathustra.sdk.quotes import quote_project
-from zarathustra.sdk.trying.preflight import open_jailed
+from zarathustra.sdk.publishing.owner import warn_of_engine
 
 __all__ = ["check", "publish", "show_models"]
 

@@ -7,12 +7,12 @@ import click
 from zarathustra.cli.context import FILE, ID, Account, echo_answer, signing_options
 from zarathustra.cli.output import showing_progress
 from zarathustra.cli.running import act
+from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.limits import MAX_DATA_BYTES
-from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.files import read_file
-from zarathustra.sdk.network import Network
-from zarathustra.sdk.owning.competition import release_test_set
+from zarathustra.sdk.competitions.hosting import release_test_set
+from zarathustra.sdk.files.user_files import read_file
+from zarathustra.sdk.network.config import Network
 
 
 @click.command("release-test-set")

@@ -21,8 +21,7 @@ from zarathustra.cli.context import (
 )
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.sdk.network import load_network_file
-from zarathustra.sdk.profiles import (
+from zarathustra.sdk.accounts.profiles import (
     DEFAULT_NAME,
     Config,
     Profile,
@@ -35,7 +34,8 @@ from zarathustra.sdk.profiles import (
     read_password,
     validate_name,
 )
-from zarathustra.sdk.system_keyring import keep_password
+from zarathustra.sdk.accounts.system_keyring import keep_password
+from zarathustra.sdk.network.config import load_network_file
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import find_address, load_ecdsa_keystore, read_address, save_ecdsa_keystore
 

@@ -20,7 +20,7 @@ from zarathustra.core.aggregation.rules import (
 )
 from zarathustra.core.aggregation.state import Ballot, HeldSignature, Standing, TaskState, current_attempt, vote_order
 from zarathustra.core.digests import evaluation_hash
-from zarathustra.core.facts.messages import AttestationSigned, EvaluationProposed
+from zarathustra.core.messages import AttestationSigned, EvaluationProposed
 from zarathustra.core.task import OperatorSet, TaskStatus
 from zarathustra.core.types import Attempt, OperatorId
 from zarathustra.core.vote import Vote

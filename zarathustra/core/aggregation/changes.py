@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import TypeAlias
 
-from zarathustra.core.facts.messages import Abstained, AttestationSigned, EvaluationProposed
+from zarathustra.core.messages import Abstained, AttestationSigned, EvaluationProposed
 from zarathustra.core.task import OperatorSet, Task
 from zarathustra.core.types import BlockNumber, OperatorId
 from zarathustra.core.vote import Vote

@@ -14,7 +14,7 @@ from zarathustra.core.aggregation.effects import (
 from zarathustra.core.aggregation.rules import POSTING_BLOCKS, Rules, decides, may_certify
 from zarathustra.core.aggregation.stalls import find_silent, find_stalled
 from zarathustra.core.aggregation.state import Ballot, Standing, TaskState, vote_order
-from zarathustra.core.facts.messages import EvaluationProposed
+from zarathustra.core.messages import EvaluationProposed
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Operator, attempt_end

@@ -5,7 +5,7 @@ from enum import StrEnum
 from typing import TypeAlias
 
 from zarathustra.core.aggregation.state import TaskState
-from zarathustra.core.facts.messages import ConflictFound, EvaluationProposed
+from zarathustra.core.messages import ConflictFound, EvaluationProposed
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Attempt, BlsPublicKey, BlsSignature, OperatorId, SetVersion, Slot, TaskId
 from zarathustra.core.vote import Vote

@@ -12,7 +12,7 @@ from itertools import combinations
 
 from zarathustra.core.aggregation.effects import Attester, Effect, ReportConflict, VerifySignatures
 from zarathustra.core.aggregation.state import HeldSignature, Standing, TaskState, vote_order
-from zarathustra.core.facts.messages import CastVote, ConflictFound
+from zarathustra.core.messages import CastVote, ConflictFound
 from zarathustra.core.task import Operator, TaskStatus
 from zarathustra.core.types import Evaluation
 from zarathustra.core.vote import Vote

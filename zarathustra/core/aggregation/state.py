@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import IntEnum
 
-from zarathustra.core.facts.messages import EvaluationProposed
+from zarathustra.core.messages import EvaluationProposed
 from zarathustra.core.task import OperatorSet, Task, effective_attempt
 from zarathustra.core.types import Attempt, BlockNumber, BlsSignature, OperatorId
 from zarathustra.core.vote import Vote

@@ -14,8 +14,8 @@ from zarathustra.chain.events.logs import LogFilter, fetch_logs_between
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.canonical import Header
 from zarathustra.core.reasons import Reason
+from zarathustra.core.reorgs import Header
 from zarathustra.core.types import BlockHash, BlockNumber, TaskId
 from zarathustra.operator.chain_state.head import BlockClock
 

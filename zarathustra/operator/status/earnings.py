@@ -7,7 +7,7 @@ from typing import Final
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.standing import Standing
-from zarathustra.core.facts.events import TaskSubmitted
+from zarathustra.core.events import TaskSubmitted
 from zarathustra.core.types import ZERO_ADDRESS, BlockNumber, OperatorId
 from zarathustra.operator.wiring import OperatorChain
 from zarathustra.telemetry.avs_labels import AVS_NAME

@@ -7,8 +7,8 @@ from typing import Final
 
 from aiohttp import web
 
+from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.sentences import capitalize
 
 PROBLEM_TYPE: Final = "application/problem+json"
 

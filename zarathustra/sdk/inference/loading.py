@@ -13,13 +13,13 @@ from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
 from zarathustra.formats.preprocessing import parse_preprocessing
-from zarathustra.sdk.client import Reader
-from zarathustra.sdk.files import read_parameters, read_text
+from zarathustra.sdk.files.user_files import read_parameters, read_text
 from zarathustra.sdk.inference.predictor import Predictor
-from zarathustra.sdk.project.documents import read_document
-from zarathustra.sdk.project.download import fetch_named
-from zarathustra.sdk.project.folder import ARCHITECTURE, BASE, CHAMPION, INITIAL, PREPROCESSING, read_model_file
-from zarathustra.sdk.reading.preprocessing import fetch_preprocessing
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.documents import read_document
+from zarathustra.sdk.projects.download import fetch_named
+from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, INITIAL, PREPROCESSING, read_model_file
+from zarathustra.sdk.projects.preprocessing import fetch_preprocessing
 
 
 async def fetch_predictor(reader: Reader, project_id: ProjectId) -> Predictor:

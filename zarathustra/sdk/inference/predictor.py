@@ -30,8 +30,8 @@ from zarathustra.formats.preprocessing import (
     list_features,
 )
 from zarathustra.scoring.engines import build_graph
-from zarathustra.sdk.tables.images import load_images
-from zarathustra.sdk.tables.sources import load_fitted_rows, load_rows
+from zarathustra.sdk.datasets.images import load_images
+from zarathustra.sdk.datasets.sources import load_fitted_rows, load_rows
 
 ARRAY_FILES: Final = (".npz", ".parquet")  # images that are stored as arrays
 IMAGE_MODES: Final = {1: "L", 3: "RGB"}  # Pillow's, by the number of channels

@@ -43,7 +43,7 @@ from services.portal.schemas import (
 )
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.port import Deployment
-from zarathustra.core.facts.events import ModelRegistered
+from zarathustra.core.events import ModelRegistered
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import Address, ProjectId
 

@@ -18,8 +18,8 @@ from services.portal.projection.tables import facts, stages, submissions
 from services.portal.projection.views import ProjectStage
 from services.portal.schemas import AccountSummary, Project, Submission
 from zarathustra.chain.port import Deployment
+from zarathustra.core import events
 from zarathustra.core.competition import Phase
-from zarathustra.core.facts import events
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import ProjectStatus, SubmissionStatus
 from zarathustra.core.types import ProjectId

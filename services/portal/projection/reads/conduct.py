@@ -19,8 +19,8 @@ from services.portal.projection.tables import facts
 from services.portal.projection.views import to_time
 from services.portal.schemas import AbstentionCount, Conduct, Earning, LatenessCount, WorkingDay
 from zarathustra.chain.deployments.addresses import format_address
-from zarathustra.core.facts.events import ChainEvent, Credited, GovernanceFact
-from zarathustra.core.facts.messages import Abstained, AttestationSigned, EvaluationProposed
+from zarathustra.core.events import ChainEvent, Credited, GovernanceFact
+from zarathustra.core.messages import Abstained, AttestationSigned, EvaluationProposed
 from zarathustra.wire.codec import decode_as
 
 MAX_DAYS: Final = 14  # the bus keeps votes this long

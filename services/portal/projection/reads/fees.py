@@ -12,7 +12,7 @@ from services.portal.projection.history import read_events
 from services.portal.projection.tables import facts, projects
 from services.portal.projection.views import Dated, find_stakes
 from services.portal.schemas import Earning, Operator, Project
-from zarathustra.core.facts import events
+from zarathustra.core import events
 from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.types import SetVersion
 

@@ -10,7 +10,7 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 from services.portal.projection.tables import facts, state
 from services.portal.projection.views import to_time
 from services.portal.schemas import Forecast
-from zarathustra.core.facts.events import SubmissionSettled, TaskOpened
+from zarathustra.core.events import SubmissionSettled, TaskOpened
 
 MAX_EVALUATIONS: Final = 50
 MIN_EVALUATIONS: Final = 3  # fewer are too few for an estimate

@@ -9,7 +9,7 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.tables import facts
 from services.portal.projection.views import to_time
-from zarathustra.core.facts.events import TaskOpened, TaskSubmitted
+from zarathustra.core.events import TaskOpened, TaskSubmitted
 
 MAX_VERDICTS: Final = 100  # only the latest, because the page shows the network's current state
 

@@ -60,15 +60,15 @@ from services.portal.schemas import (
     Token,
     Work,
 )
+from zarathustra.core import events
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts import events
-from zarathustra.core.facts.messages import Abstained, AttestationSigned
-from zarathustra.core.facts.offers import Offer
+from zarathustra.core.messages import Abstained, AttestationSigned
+from zarathustra.core.offers import Offer
 from zarathustra.core.project import ProjectStatus, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber
-from zarathustra.kit.measures import OWN_CODE, Ceilings, Measure
+from zarathustra.formats.measures import OWN_CODE, Ceilings, Measure
 from zarathustra.wire.codec import decode_as
 
 MAX_LIMIT: Final = 100  # items per page

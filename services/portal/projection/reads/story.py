@@ -14,15 +14,15 @@ from services.portal.projection.reads.queries import find_submission, read_claim
 from services.portal.projection.tables import REPORT, facts, files, state, submissions
 from services.portal.projection.views import find_stakes, to_time
 from services.portal.schemas import CastVote, Change, Submission, SubmissionStory, TimelineStep, Why
+from zarathustra.core import events
 from zarathustra.core.errors import Unknown
-from zarathustra.core.facts import events
-from zarathustra.core.facts.events import ChainEvent
-from zarathustra.core.facts.messages import Abstained, AttestationSigned, Message
-from zarathustra.core.facts.timeline import Seen, Situation, Stage, Step, build_timeline
+from zarathustra.core.events import ChainEvent
+from zarathustra.core.formatting.explanations import explain_outcome
+from zarathustra.core.messages import Abstained, AttestationSigned, Message
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.explanations import explain_outcome
+from zarathustra.core.timeline import Seen, Situation, Stage, Step, build_timeline
 from zarathustra.core.types import BlockNumber, OperatorId, SetVersion, TaskId, Wei
 from zarathustra.wire.codec import decode, decode_as, decode_event
 from zarathustra.wire.json_view import to_json_value

@@ -27,7 +27,7 @@ from tests.kit.waiting import until
 from zarathustra.bus.kafka.member import KafkaProducer
 from zarathustra.bus.records import Delivery, Record
 from zarathustra.core.aggregation.changes import Change
-from zarathustra.core.facts.messages import Message
+from zarathustra.core.messages import Message
 from zarathustra.core.types import TaskId
 from zarathustra.operator.chain_state.head import BlockClock
 

@@ -7,7 +7,7 @@ from zarathustra.chain.port import Posting, Receipt
 from zarathustra.chain.posted import fetch_posted
 from zarathustra.core.digests import evaluation_hash, vote_digest
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts.messages import CertificateIssued
+from zarathustra.core.messages import CertificateIssued
 from zarathustra.core.task import TaskStatus
 from zarathustra.core.types import Slot, TaskId
 from zarathustra.core.vote import Vote

@@ -26,7 +26,7 @@ from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber, Wei
-from zarathustra.sdk.network import NetworkFile
+from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 

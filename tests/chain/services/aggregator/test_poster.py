@@ -8,7 +8,7 @@ from tests.kit.chain.market import OPERATOR_KEYS, TestMarket, Verdict, make_para
 from tests.kit.waiting import within
 from zarathustra.chain.nodes.gathering import GatheringRpc
 from zarathustra.chain.reader import ChainTaskReader
-from zarathustra.core.facts.messages import CertificateIssued, CertificatePosted, ConflictFound
+from zarathustra.core.messages import CertificateIssued, CertificatePosted, ConflictFound
 from zarathustra.core.types import Topic
 from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.runtime.records import build_record, read_message

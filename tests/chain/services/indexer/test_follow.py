@@ -17,7 +17,7 @@ from zarathustra.chain.nodes.answers import Parse, keep
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import Call, HttpRpc, Rpc
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.events import ChainEvent, Retracted, ToppedUp, chain_record_id
+from zarathustra.core.events import ChainEvent, Retracted, ToppedUp, chain_record_id
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber
 

@@ -16,8 +16,8 @@ from zarathustra.chain.events.scan import ChainScanner
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.operator_sender import HoldoutCall
 from zarathustra.chain.sealing import SealReader
+from zarathustra.core import events
 from zarathustra.core.competition import Phase
-from zarathustra.core.facts import events
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.types import BlockNumber, OperatorId

@@ -19,9 +19,9 @@ from tests.kit.portal.live import open_live_site
 from tests.kit.portal.site import Site
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import until, within
-from zarathustra.sdk.client import open_client
-from zarathustra.sdk.network import PROCESSOR_ENGINES, NetworkFile
-from zarathustra.sdk.owning.owner import publish_project
+from zarathustra.sdk.network.client import open_client
+from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile
+from zarathustra.sdk.publishing.owner import publish_project
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 

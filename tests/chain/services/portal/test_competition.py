@@ -27,7 +27,7 @@ from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.holdout import HoldoutReader
 from zarathustra.chain.sending.transactions import Sender
 from zarathustra.core.competition import Phase
-from zarathustra.core.texts.competitions import OWNER_CAVEAT
+from zarathustra.core.formatting.competitions import OWNER_CAVEAT
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 

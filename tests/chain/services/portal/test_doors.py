@@ -16,9 +16,9 @@ from tests.kit.portal.live import open_live_site
 from tests.kit.store.stores import serve_store
 from zarathustra.cli.main import cli
 from zarathustra.core.digests import Domain
-from zarathustra.core.facts.timeline import Stage
+from zarathustra.core.timeline import Stage
 from zarathustra.core.types import Topic
-from zarathustra.sdk.network import PROCESSOR_ENGINES, NetworkFile, save_network
+from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, save_network
 from zarathustra.store.memory import MemoryStore
 from zarathustra.telemetry.metrics import Metrics
 

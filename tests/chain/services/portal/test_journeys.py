@@ -19,10 +19,10 @@ from tests.kit.store.stores import serve_store
 from tests.kit.waiting import until
 from zarathustra.core.entrant import Stage
 from zarathustra.formats.evaluators.holdout import FORMAT
-from zarathustra.sdk.client import open_client
-from zarathustra.sdk.contributing.competing import Entrant
-from zarathustra.sdk.contributing.tickets import TicketFolder
-from zarathustra.sdk.network import NetworkFile, save_network
+from zarathustra.sdk.competitions.entering import Entrant
+from zarathustra.sdk.network.client import open_client
+from zarathustra.sdk.network.config import NetworkFile, save_network
+from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 

@@ -25,11 +25,11 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import Cid, ProjectId, SubmissionIndex, Wei
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
-from zarathustra.sdk.client import Client
-from zarathustra.sdk.contributing.contributor import commit, draw_ticket, reveal
-from zarathustra.sdk.contributing.tickets import parse_ticket
-from zarathustra.sdk.project.definition import Terms
-from zarathustra.sdk.project.initial import build_random_parameters
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.projects.defaults import build_random_parameters
+from zarathustra.sdk.projects.definition import Terms
+from zarathustra.sdk.submissions.contributor import commit, draw_ticket, reveal
+from zarathustra.sdk.submissions.tickets import parse_ticket
 from zarathustra.store.unixfs import compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

@@ -10,10 +10,10 @@ from services.portal.projection.fold import note_tip
 from tests.kit.chain.projects import OWNER
 from tests.kit.portal.market import CONTRIBUTOR, SECONDS_PER_BLOCK, MarketChain, enter, publish
 from tests.kit.portal.site import open_site
-from zarathustra.core.facts import events
-from zarathustra.core.facts.canonical import Header
+from zarathustra.core import events
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Need
+from zarathustra.core.reorgs import Header
 from zarathustra.core.types import ZERO32, ZERO_ADDRESS, Address
 
 RIVAL = Address(b"\x0b" * 20)

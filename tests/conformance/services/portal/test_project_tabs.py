@@ -15,7 +15,7 @@ from tests.kit.portal.site import Site, open_site
 from tests.kit.scoring.artefacts import SQUARE, data_evaluator, evaluator, square_parameters
 from tests.kit.scoring.holdout import holdout_evaluator
 from tests.kit.scoring.open_models import open_architecture
-from zarathustra.core.facts import events
+from zarathustra.core import events
 from zarathustra.core.project import RewardRule
 from zarathustra.core.types import ZERO32
 from zarathustra.store.memory import MemoryStore

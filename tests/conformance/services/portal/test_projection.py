@@ -45,14 +45,14 @@ from tests.kit.portal.market import (
     settle,
 )
 from tests.kit.signing.values import make_evaluation
+from zarathustra.core import events
 from zarathustra.core.digests import evaluation_hash
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts import events
-from zarathustra.core.facts.canonical import Header
-from zarathustra.core.facts.events import ChainEvent
-from zarathustra.core.facts.messages import Abstained, AttestationSigned, EvaluationProposed
+from zarathustra.core.events import ChainEvent
+from zarathustra.core.messages import Abstained, AttestationSigned, EvaluationProposed
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
+from zarathustra.core.reorgs import Header
 from zarathustra.core.types import (
     ZERO32,
     ZERO_ADDRESS,

@@ -16,8 +16,8 @@ from tests.kit.portal.market import MarketChain, enter, find_task, name_operator
 from tests.kit.portal.site import Site, open_site
 from tests.kit.scoring.artefacts import evaluator
 from tests.kit.scoring.open_models import build_parabola, build_stump, open_architecture
-from zarathustra.core.facts import events
-from zarathustra.core.facts.messages import AttestationSigned
+from zarathustra.core import events
+from zarathustra.core.messages import AttestationSigned
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import ZERO32, Address, Attempt, ProjectId
 from zarathustra.store.memory import MemoryStore

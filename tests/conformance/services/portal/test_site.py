@@ -24,7 +24,7 @@ from tests.kit.scoring.holdout import holdout_evaluator
 from tests.kit.scoring.open_models import open_architecture
 from tests.kit.waiting import until
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.events import GateNamed
+from zarathustra.core.events import GateNamed
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber, ProjectId

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from zarathustra.chain.abi import CONTRACTS, FACT_CLASSES, Entry, decode_fact, load_abi
 from zarathustra.chain.events.facts import build_fact_decoder
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.events import Fact
+from zarathustra.core.events import Fact
 
 EVENTS = [entry for name in CONTRACTS for entry in load_abi(name).events.values() if entry.name in FACT_CLASSES]
 VALUES: dict[str, st.SearchStrategy[Any]] = {

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from tests.kit.chain.event_chain import Crash, EventChain, FakeSink
 from zarathustra.chain.events.follow import ChainFollower
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.events import chain_record_id
+from zarathustra.core.events import chain_record_id
 
 UNFINALIZED = 5
 EVENTS = st.lists(st.integers(1, 9), max_size=2)

@@ -14,9 +14,9 @@ from zarathustra.chain.events.follow import BLOCKS_AT_ONCE, MAX_STEPS, ChainFoll
 from zarathustra.chain.events.scan import ScannedSpan
 from zarathustra.chain.port import LaterMarket
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.canonical import Block, Checkpoint, Header, TimedRecord, jump
-from zarathustra.core.facts.events import Retracted
+from zarathustra.core.events import Retracted
 from zarathustra.core.reasons import Reason
+from zarathustra.core.reorgs import Block, Checkpoint, Header, TimedRecord, jump
 from zarathustra.core.types import Address, BlockNumber
 
 

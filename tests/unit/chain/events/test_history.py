@@ -28,7 +28,7 @@ from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.chain.stored import MarketLimits, RewardStatus, WithheldPlace, WithheldReward
 from zarathustra.core.digests import cid_hash
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.events import (
+from zarathustra.core.events import (
     Fact,
     ProjectCreated,
     RewardWithheld,

@@ -12,7 +12,7 @@ from zarathustra.chain.events.logs import HistoryPruned, LogFilter, Pace, scan_s
 from zarathustra.chain.events.scan import NO_PROJECT, ChainScanner
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.events import ChainEvent, Fact, MetadataChanged, OperatorJailed, Paused, TaskExpired
+from zarathustra.core.events import ChainEvent, Fact, MetadataChanged, OperatorJailed, Paused, TaskExpired
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import TaskStatus
 from zarathustra.core.types import Address, BlockNumber, OperatorId, ProjectId

@@ -8,7 +8,7 @@ from tests.kit.derived import derive_bytes
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.core.digests import task_id
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.events import (
+from zarathustra.core.events import (
     Credited,
     Fact,
     FeesClaimed,

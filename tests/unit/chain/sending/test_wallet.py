@@ -20,7 +20,7 @@ from zarathustra.chain.sending.wallet import MAX_MISSES, PersonSender, WalletSen
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Wei
-from zarathustra.sdk.payment_folder import Payment, PaymentFolder
+from zarathustra.sdk.accounts.payment_journal import Payment, PaymentFolder
 
 GETH = DIALECTS["geth"]
 ME = Address(b"\x11" * 20)

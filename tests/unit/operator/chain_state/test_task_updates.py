@@ -12,7 +12,7 @@ from tests.kit.chain.fake import ChainDriver, FakeChain, running_clock
 from tests.kit.signing.operators import make_keys, seal_operators
 from tests.kit.waiting import let_others_run, within
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.events import TaskDisputed, TaskExpired, TaskRejected
+from zarathustra.core.events import TaskDisputed, TaskExpired, TaskRejected
 from zarathustra.core.types import Address, Attempt, BlockHash, BlockNumber, OperatorId, TaskId
 from zarathustra.operator.chain_state.task_updates import MAX_GAP_BLOCKS, ChainUpdatesReader, TaskUpdates
 

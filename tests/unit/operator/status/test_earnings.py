@@ -15,7 +15,7 @@ from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.chain.standing import Standing
 from zarathustra.chain.stored import OperatorRecord, OperatorStatus
-from zarathustra.core.facts.events import Credited, FeesClaimed, TaskSubmitted
+from zarathustra.core.events import Credited, FeesClaimed, TaskSubmitted
 from zarathustra.core.types import ZERO_ADDRESS, Address, Attempt, BlockNumber, OperatorId, SetVersion, Slot, Wei
 from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.operator.status.earnings import LOOKBACK_BLOCKS, SCORED_TASKS, Earnings

@@ -10,7 +10,7 @@ from zarathustra.chain import abi
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.chain.stored import OperatorRecord, OperatorStatus
-from zarathustra.core.facts.events import Credited, FeesClaimed, OperatorSlashed
+from zarathustra.core.events import Credited, FeesClaimed, OperatorSlashed
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, OperatorId, SetVersion, Slot, Wei
 from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.operator.status.stake import watch_stake

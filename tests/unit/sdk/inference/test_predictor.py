@@ -35,7 +35,7 @@ from zarathustra.formats.preprocessing import (
 )
 from zarathustra.sdk.inference.loading import load_predictor
 from zarathustra.sdk.inference.predictor import Predictions, Predictor
-from zarathustra.sdk.project.initial import build_random_parameters
+from zarathustra.sdk.projects.defaults import build_random_parameters
 
 PRICE = Target("price", mean=300_000.0, scale=100_000.0)
 GRADE = Target("grade", ("bad", "fair, or so", "très bon"))

@@ -14,7 +14,7 @@ from tests.kit.chain.tasks import SEED_BLOCK, build_task
 from tests.kit.metrics import count
 from tests.kit.waiting import let_others_run, until, within
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.messages import ConflictFound
+from zarathustra.core.messages import ConflictFound
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import TaskStatus
 from zarathustra.core.types import OperatorId, Slot

@@ -22,7 +22,7 @@ from zarathustra.core.aggregation.effects import (
     VerifySignatures,
 )
 from zarathustra.core.digests import vote_digest
-from zarathustra.core.facts.messages import TaskStalled
+from zarathustra.core.messages import TaskStalled
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Attempt, BlsSignature, SetVersion
 from zarathustra.runtime.records import read_message

@@ -27,7 +27,7 @@ from tests.kit.waiting import until
 from zarathustra.bus.records import Header
 from zarathustra.core.aggregation.changes import AbstentionAccepted, AttestationAccepted, EvaluationAccepted, TaskRead
 from zarathustra.core.errors import Invalid, Retry, TooEarly
-from zarathustra.core.facts.messages import Abstained, Message
+from zarathustra.core.messages import Abstained, Message
 from zarathustra.core.task import OperatorSet
 from zarathustra.core.types import Cid, SetVersion, Slot, Topic
 from zarathustra.operator.chain_state.view import ChainView

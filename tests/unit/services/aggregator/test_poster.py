@@ -27,7 +27,7 @@ from tests.kit.waiting import until, within
 from zarathustra.chain.port import Posting, Receipt, SeedHeader
 from zarathustra.core.digests import evaluation_hash
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts.messages import CertificateIssued, ConflictFound, TaskStalled
+from zarathustra.core.messages import CertificateIssued, ConflictFound, TaskStalled
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import TaskStatus
 from zarathustra.core.types import Address, BlockNumber, OperatorId, SetVersion, Slot, Topic

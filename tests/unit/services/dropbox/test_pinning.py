@@ -9,10 +9,10 @@ from services.dropbox.pinning import KEPT_BLOCKS, LAST_PASSES, LATE_BLOCKS, Pinn
 from tests.kit.chain.fake import build_stored_project
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.events import SubmissionRevealed
-from zarathustra.core.facts.timeline import Seen
+from zarathustra.core.events import SubmissionRevealed
 from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
+from zarathustra.core.timeline import Seen
 from zarathustra.core.types import BlockNumber, Cid, ProjectId, SubmissionIndex
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.store.memory import MemoryStore

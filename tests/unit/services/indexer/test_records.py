@@ -10,9 +10,9 @@ from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.chain.event_chain import make_block, make_header
 from zarathustra.bus.records import Delivery, Header, Record
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts.canonical import Checkpoint, TimedRecord, extend, jump
-from zarathustra.core.facts.events import ChainEvent, Retracted, chain_record_id
+from zarathustra.core.events import ChainEvent, Retracted, chain_record_id
 from zarathustra.core.reasons import Reason
+from zarathustra.core.reorgs import Checkpoint, TimedRecord, extend, jump
 from zarathustra.core.types import Topic
 from zarathustra.runtime.records import read_chain_event
 from zarathustra.telemetry.metrics import Metrics

@@ -18,9 +18,9 @@ from zarathustra.bus.memory import MemoryBroker, MemoryConsumer
 from zarathustra.bus.records import Delivery, Header, Record
 from zarathustra.chain.events.follow import ChainFollower
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.canonical import Checkpoint, jump
-from zarathustra.core.facts.canonical import Header as BlockHeader
-from zarathustra.core.facts.events import ChainEvent
+from zarathustra.core.events import ChainEvent
+from zarathustra.core.reorgs import Checkpoint, jump
+from zarathustra.core.reorgs import Header as BlockHeader
 from zarathustra.core.types import Address, Topic
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.records import read_chain_event

@@ -20,10 +20,10 @@ from tests.golden.make_wire import EXAMPLES
 from tests.kit.full_disk import limit_files
 from tests.kit.metrics import count
 from tests.kit.simulated_time import simulate
+from zarathustra.core import events
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts import events
-from zarathustra.core.facts.events import ChainEvent, Fact
-from zarathustra.core.facts.messages import TaskStalled
+from zarathustra.core.events import ChainEvent, Fact
+from zarathustra.core.messages import TaskStalled
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Attempt, Micro, ProjectId, SubmissionIndex, TaskId, Wei

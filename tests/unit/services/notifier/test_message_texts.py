@@ -5,11 +5,11 @@ import pytest
 from services.notifier.message_texts import build_link, describe
 from services.notifier.rules import Subject
 from tests.golden.make_wire import EXAMPLES
-from zarathustra.core.facts import events
-from zarathustra.core.facts.events import Fact
-from zarathustra.core.facts.messages import TaskStalled
+from zarathustra.core import events
+from zarathustra.core.events import Fact
+from zarathustra.core.formatting.amounts import format_payment
+from zarathustra.core.messages import TaskStalled
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.amounts import format_payment
 from zarathustra.core.types import Address, Attempt, Micro, ProjectId, SubmissionIndex, TaskId, Wei
 
 ALICE, TOKEN = Address(b"\xa1" * 20), Address(b"\x05" * 20)

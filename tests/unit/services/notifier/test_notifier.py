@@ -18,10 +18,10 @@ from tests.kit.metrics import count
 from tests.kit.signing.operators import make_keys
 from tests.kit.waiting import within
 from zarathustra.bus.records import Delivery, Header, Record
+from zarathustra.core import events, messages
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts import events, messages
-from zarathustra.core.facts.events import ChainEvent, Fact, Retracted, chain_record_id
-from zarathustra.core.facts.messages import Message, TaskStalled
+from zarathustra.core.events import ChainEvent, Fact, Retracted, chain_record_id
+from zarathustra.core.messages import Message, TaskStalled
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import (

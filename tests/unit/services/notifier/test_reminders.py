@@ -16,8 +16,8 @@ from services.notifier.rules import Channel, Rule, Rules
 from services.notifier.subjects import Subjects
 from services.notifier.wiring import TOLD_NAMES
 from tests.kit.chain.projects import build_params
-from zarathustra.core.facts import events
-from zarathustra.core.facts.events import Fact
+from zarathustra.core import events
+from zarathustra.core.events import Fact
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import Address, Micro, ProjectId, SubmissionIndex, TaskId, Wei
 from zarathustra.runtime.settings import Secret

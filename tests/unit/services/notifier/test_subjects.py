@@ -7,8 +7,8 @@ import pytest
 from services.notifier.rules import Subject
 from services.notifier.subjects import BASELINE, Subjects
 from tests.golden.make_wire import EXAMPLES
-from zarathustra.core.facts import events
-from zarathustra.core.facts.events import ChainEvent
+from zarathustra.core import events
+from zarathustra.core.events import ChainEvent
 from zarathustra.core.types import ProjectId, SubmissionIndex, Wei
 
 

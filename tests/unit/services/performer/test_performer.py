@@ -25,9 +25,9 @@ from tests.kit.waiting import DEADLINE_S, let_others_run, until, within
 from zarathustra.bus.records import Header, Record
 from zarathustra.core.digests import evaluation_digest, report_hash
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.events import ChainEvent, Fact, ProjectClosed, Retracted, TaskOpened
-from zarathustra.core.facts.messages import EvaluationProposed
+from zarathustra.core.events import ChainEvent, Fact, ProjectClosed, Retracted, TaskOpened
 from zarathustra.core.fees import FeeFloors
+from zarathustra.core.messages import EvaluationProposed
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task, TaskStatus, attempt_begin, attempt_end

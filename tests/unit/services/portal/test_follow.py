@@ -16,7 +16,7 @@ from tests.kit.portal.databases import read_answers
 from tests.kit.portal.market import Facts, MarketChain, enter, find_task, publish, register
 from zarathustra.bus.memory import MemoryBroker, MemoryConsumer
 from zarathustra.bus.records import Header, Partition, Record
-from zarathustra.core.facts.messages import Abstained
+from zarathustra.core.messages import Abstained
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import ZERO32, Attempt, Topic
 from zarathustra.runtime.lifecycle import Runtime

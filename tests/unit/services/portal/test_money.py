@@ -9,7 +9,7 @@ from services.portal.projection.money import Money, find_lost, fold_money
 from services.portal.projection.views import Dated, ProjectStage, fold_project, to_time
 from services.portal.schemas import Submission
 from tests.kit.chain.projects import OWNER, build_params
-from zarathustra.core.facts import events
+from zarathustra.core import events
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import ZERO32, BlockNumber, Micro, ProjectId, SubmissionIndex, TaskId, Wei
 

@@ -12,7 +12,7 @@ from services.portal.projection.reads.accounts import find_next_step
 from services.portal.projection.views import Dated, ProjectStage, answer_project, fold_project, fold_submission, to_time
 from services.portal.schemas import About, Project, Submission, SubmissionStory
 from tests.kit.chain.projects import OWNER, build_params
-from zarathustra.core.facts import events
+from zarathustra.core import events
 from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex, Wei
 
 CREATED = events.ProjectCreated(ProjectId(1), OWNER, build_params(max_reward=Wei(2 * 10**18)))

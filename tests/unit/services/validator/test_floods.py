@@ -20,7 +20,7 @@ from zarathustra.bus.memory import MemoryBroker
 from zarathustra.bus.records import Partition, Record
 from zarathustra.core.digests import report_hash
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.messages import AttestationSigned
+from zarathustra.core.messages import AttestationSigned
 from zarathustra.core.task import attempt_end
 from zarathustra.core.types import Attempt, Cid, Evaluation, Micro, TaskId, Topic
 from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings

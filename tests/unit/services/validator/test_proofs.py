@@ -14,7 +14,7 @@ from tests.kit.scoring.fake_models import Artefacts
 from tests.kit.signing.operators import OperatorKeys
 from tests.kit.validator import KEYS, STRANGER, Scene, Site, open_scene
 from zarathustra.core.decision import compute_proof
-from zarathustra.core.facts.messages import AttestationSigned
+from zarathustra.core.messages import AttestationSigned
 from zarathustra.core.types import OperatorId, Topic
 from zarathustra.runtime.records import build_record
 from zarathustra.signing.signer import EcdsaSigner

@@ -24,7 +24,7 @@ from zarathustra.bus.records import Header, Record
 from zarathustra.core.decision import APPROVAL
 from zarathustra.core.digests import evaluation_hash, report_hash, vote_digest
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.messages import Abstained, AttestationSigned, EvaluationProposed
+from zarathustra.core.messages import Abstained, AttestationSigned, EvaluationProposed
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task, TaskStatus, attempt_begin, attempt_end

@@ -1,0 +1,59 @@
+"""Tests of the synchronous API on a continuous project. The tutorial's test covers a competition."""
+
+from pathlib import Path
+
+import pytest
+from safetensors.numpy import load
+
+import zarathustra
+from devnet.parts.anvil import Anvil
+from tests.kit.chain.live_network import run_network
+from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, OWNER
+from zarathustra.core.project import SubmissionStatus
+from zarathustra.sdk.accounts.profiles import Profile
+from zarathustra.sdk.network.config import NetworkFile
+from zarathustra.sdk.projects.defaults import build_random_parameters
+from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.sdk.templates.folders import create_project
+from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+
+def open_account(file: NetworkFile, number: int, *, tickets: str = "tickets") -> zarathustra.Zarathustra:
+    key_file = Path(f"{tickets}-{number}.json")
+    save_ecdsa_keystore(key_file, ACCOUNTS[number], "secret", cost=KeystoreCost.DEVELOPMENT)
+    profile = Profile(key_file=key_file)
+    return zarathustra.Zarathustra(file.network, profile, TicketFolder(Path(tickets)), lambda _prompt: "secret")
+
+
+async def test_api__in_a_running_event_loop__publishes_commits_reveals_and_pays(
+    anvil: Anvil, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "home"))
+    with run_network(anvil.url, tmp_path / "store") as file:
+        owner, contributor = open_account(file, OWNER), open_account(file, CONTRIBUTOR)
+        create_project(Path("square"), engines=file.engines)
+        project = owner.publish("square")
+        project.wait_until_open()
+        entry = contributor.project(project.project_id)
+        architecture = (entry.pull_to("entry") / "architecture.json").read_bytes()
+        model = load(build_random_parameters(architecture, seed=7))
+
+        submission = entry.commit(model)
+        assert entry.commit(model) == submission
+        assert submission.progress.submission.status is SubmissionStatus.COMMITTED
+        assert contributor.withdraw() == 0
+        with pytest.raises(TimeoutError):
+            project.submission(submission.index).wait(timeout=0.2)
+        with pytest.raises(zarathustra.Invalid, match="the machine that has its ticket"):
+            open_account(file, CONTRIBUTOR, tickets="elsewhere").project(1).submission(submission.index).wait()
+
+        assert entry.submission(submission.index).wait() is zarathustra.Outcome.IMPROVED
+        assert zarathustra.format_ether(contributor.withdraw()) == "0.232 ETH"  # the bond and the reward
+        project.close()
+        project.reclaim_escrow()
+        assert owner.withdraw() > 0
+        with pytest.raises(zarathustra.Invalid, match="not open"):
+            project.wait_until_open()

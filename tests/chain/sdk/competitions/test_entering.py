@@ -1,0 +1,433 @@
+"""Tests of competitions through the SDK. Only the party at fault may lose money, and no funds may get stuck."""
+
+import asyncio
+import shutil
+from collections.abc import AsyncIterator
+from dataclasses import replace
+from itertools import count
+from pathlib import Path
+
+import pytest
+import pytest_asyncio
+
+from tests.kit.chain.anvil import mine
+from tests.kit.chain.competition import ARTEFACTS, BAD, BEST, ENTRANTS, GOOD, TERMS, Contest, prepare_contest
+from tests.kit.chain.hooked_rpc import HookedRpc
+from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict
+from tests.kit.effects import Effects, Killed, MortalRpc, watch_folder
+from tests.kit.scoring.holdout import TEST_SET, TRAINING_FILE
+from tests.kit.waiting import within
+from zarathustra.chain import abi
+from zarathustra.chain.contracts import SendingContract
+from zarathustra.chain.holdout import require_holdout
+from zarathustra.chain.tokens import Token
+from zarathustra.core.competition import Phase
+from zarathustra.core.entrant import MAX_BETTER_CLAIMS, Stage
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.outcomes import Outcome
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ZERO_ADDRESS, Micro
+from zarathustra.sdk.accounts.payment_journal import PaymentFolder
+from zarathustra.sdk.competitions.entering import Entrant, register
+from zarathustra.sdk.competitions.hosting import keep_test_set, open_competition, release_test_set
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.projects.gates import name_data
+from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.submissions.contributor import draw_ticket
+from zarathustra.sdk.submissions.flow import enter
+from zarathustra.sdk.submissions.progress import fetch_progress
+from zarathustra.store.unixfs import compute_cid
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+LARGE_GAIN = 5_000_000
+UNREACHABLE = "http://127.0.0.1:1"
+
+
+@pytest_asyncio.fixture
+async def prepared(market: TestMarket, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Contest]:
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
+    async with prepare_contest(market, tmp_path) as contest:
+        yield contest
+
+
+@pytest_asyncio.fixture
+async def contest(prepared: Contest) -> Contest:
+    return await prepared.publish()
+
+
+async def is_stored(contest: Contest, content: bytes) -> bool:
+    try:
+        return await contest.market.artefacts.fetch(compute_cid(content), max_bytes=len(content)) == content
+    except Retry:
+        return False
+
+
+async def fetch_bonds(contest: Contest) -> int:
+    return await contest.reader.market.fetch_balance(require_holdout(contest.market.deployment, 1).address)
+
+
+async def fetch_reward(contest: Contest, number: int) -> int:
+    return await contest.reader.market.fetch_credit(contest.entrant(number).address, ZERO_ADDRESS)
+
+
+async def claim_best(contest: Contest) -> Micro:
+    """Let entrant 0 claim with the best model, and return the gain."""
+    await contest.register(0, BEST)
+    await contest.release()
+    position = await contest.resume(0)
+    assert position.stage is Stage.CLAIMED
+    return position.claim.gain
+
+
+async def win(contest: Contest, number: int = 0) -> None:
+    assert (await contest.resume(number)).stage is Stage.VERIFYING
+    scores = await contest.verify()
+    await contest.keep("settle")
+    assert (await contest.resume(number)).stage is Stage.WON
+    assert await fetch_reward(contest, number) == TERMS.reward_rate * scores.gain_lower_bound > 0
+
+
+async def test_competition__honest_entrants_and_a_false_claim__best_is_paid_and_losers_stay_private(contest):
+    for number, model in enumerate((BEST, GOOD, BAD)):
+        await contest.register(number, model)
+        assert (await contest.resume(number)).stage is Stage.REGISTERED
+    liar = await contest.register(3, ARTEFACTS.parameters)
+    assert (await fetch_bonds(contest), await is_stored(contest, TEST_SET)) == (0, False)
+
+    await contest.release()
+    stages = [(await contest.resume(number)).stage for number in range(3)]
+    assert stages == [Stage.CLAIMED, Stage.CLAIMED, Stage.NO_GAIN]
+    await contest.claim(3, liar, LARGE_GAIN)
+    await contest.end_claims()
+    assert [(await contest.resume(number)).stage for number in (0, 3)] == [Stage.CLAIMED, Stage.VERIFYING]
+    await contest.verify()
+    await contest.keep("settle")
+    assert (await contest.resume(3)).stage is Stage.FAILED
+    assert not await is_stored(contest, BEST)
+
+    await win(contest)
+    assert (await contest.resume(1)).stage is Stage.OUTRANKED
+    assert [await is_stored(contest, model) for model in (BEST, GOOD, BAD)] == [True, False, False]
+    assert await fetch_bonds(contest) == TERMS.bond - TERMS.fee  # the false claim's bond, until it is swept
+    assert not [*contest.folder.rglob("*.safetensors")]
+
+
+async def test_claim__real_gain_overstated_by_a_millionth__fails_and_says_why(contest):
+    ticket = await contest.register(1, BEST)
+    gain = await claim_best(contest)
+    await contest.claim(1, ticket, gain + 1)
+    await contest.end_claims()
+    await contest.resume(1)
+    await contest.verify()
+    progress = await fetch_progress(contest.reader, contest.project_id, 1)
+    assert (progress.submission.outcome, progress.submission.gain_lower_bound) == (Outcome.NOT_IMPROVED, gain)
+    assert "smaller than its author claimed" in progress.explanation
+    await contest.keep("settle")
+    await win(contest)
+
+
+async def test_resume__several_models__claims_only_the_best(contest):
+    tickets = [await contest.register(0, model) for model in (GOOD, BEST, BAD, BEST)]
+    assert tickets[1] == tickets[3]
+    await contest.release()
+    assert (await contest.resume(0)).ticket == tickets[1]
+    assert await fetch_bonds(contest) == TERMS.bond
+
+
+@pytest.mark.parametrize("has_entered", [False, True])
+async def test_resume__better_claim_stays_silent__next_one_wins(contest, has_entered):
+    silent = await contest.register(1, GOOD)
+    await claim_best(contest)
+    await contest.claim(1, silent, LARGE_GAIN)
+    await contest.end_claims()
+    if has_entered:
+        await contest.entrant(1).holdout.enter(contest.project_id)
+        for blocks in (11, TERMS.reveal_blocks + 1):
+            await mine(contest.market.rpc, blocks)
+            await contest.market.owner_market.advance(contest.project_id, 1)
+        await contest.keep("settle")
+    else:
+        await contest.skip()
+    assert (await contest.resume(1)).stage is Stage.FAILED
+    assert not await is_stored(contest, GOOD)
+    await win(contest)
+
+
+@pytest.mark.parametrize(
+    "better, stage", [(MAX_BETTER_CLAIMS, Stage.CLAIMED), (MAX_BETTER_CLAIMS + 1, Stage.OUTRANKED)]
+)
+async def test_resume__many_better_claims__claims_unless_more_than_twenty(contest, better, stage):
+    rival = contest.entrant(1)
+    tickets = [await draw_ticket(rival, contest.project_id, compute_cid(BAD)) for _ in range(better)]
+    for ticket in tickets:
+        await rival.holdout.register(contest.project_id, rival.address, ticket.commitment)
+    await contest.register(0, BEST)
+    await contest.release()
+    for ticket in tickets:
+        await contest.claim(1, ticket, LARGE_GAIN)
+    assert (await contest.resume(0)).stage is stage
+
+
+async def test_resume__task_expires_twice__claim_keeps_its_place_and_wins(contest):
+    await claim_best(contest)
+    await contest.end_claims()
+    await contest.resume(0)
+    for _ in range(2):
+        task = await contest.market.open_task()
+        await mine(contest.market.rpc, TERMS.max_attempts * TERMS.attempt_blocks)
+        await contest.market.center.expire_task(task.task_id)
+        await contest.market.owner_market.advance(contest.project_id, 1)
+    await contest.keep("settle")
+    await win(contest)
+    assert await fetch_bonds(contest) == 0
+
+
+@pytest.mark.parametrize("has_entered", [False, True])
+async def test_resume__contracts_paused_in_the_turn__model_stays_private_and_wins_afterwards(contest, has_entered):
+    await claim_best(contest)
+    await contest.end_claims()
+    if has_entered:
+        await contest.entrant(0).holdout.enter(contest.project_id)
+    guardian = SendingContract(contest.market.owner, contest.market.deployment.get_contract(abi.ADMINISTRATION))
+    await guardian.send("pause")
+    with pytest.raises(Retry, match="cannot take the model now"):
+        await contest.resume(0)
+    assert not await is_stored(contest, BEST)
+    (paused_until,) = await guardian.simulate("pausedUntil")
+    await contest.warp(paused_until)
+    with pytest.raises(Invalid):
+        await contest.keep("skip")
+    await win(contest)
+
+
+async def test_resume__owner_closes_after_the_claims__bond_is_refunded_and_model_private(contest):
+    await claim_best(contest)
+    await contest.market.owner_market.close_project(contest.project_id)
+    assert (await contest.resume(0)).stage is Stage.CALLED_OFF
+    assert (await fetch_bonds(contest), await is_stored(contest, BEST)) == (0, False)
+
+
+async def test_resume__test_set_never_released__called_off_and_the_owner_is_refunded(contest):
+    await contest.register(0, BEST)
+    await contest.warp((await contest.fetch()).release_from + 40 * 86_400)
+    assert (await contest.resume(0)).stage is Stage.REGISTERED
+    with pytest.raises(Invalid, match="no copy of the test set"):
+        await release_test_set(contest.owner, contest.project_id)
+    await contest.market.owner_market.close_project(contest.project_id)
+    await contest.market.owner_market.withdraw_escrow(contest.project_id)
+    assert (await contest.resume(0)).stage is Stage.CALLED_OFF
+    credit = await contest.reader.market.fetch_credit(contest.owner.address, ZERO_ADDRESS)
+    assert credit == TERMS.pool + TERMS.budget - TERMS.fee
+
+
+async def test_resume__test_set_served_by_nobody__stakes_nothing_until_someone_serves_it(contest):
+    await contest.register(0, BEST)
+    await contest.warp((await contest.fetch()).release_from)
+    await contest.owner.holdout.release(contest.project_id, name_data(TEST_SET))
+    with pytest.raises(Retry) as raised:
+        await contest.resume(0)
+    assert (raised.value.reason, await fetch_bonds(contest)) == (Reason.UNAVAILABLE, 0)
+    await release_test_set(contest.entrant(1), contest.project_id, TEST_SET)
+    assert (await contest.resume(0)).stage is Stage.CLAIMED
+
+
+async def test_resume__owner_sealed_a_malformed_file__stakes_nothing(prepared):
+    garbage, owner = TEST_SET[:-4], prepared.owner
+    template = await prepared.reader.market.fetch_project((await prepared.publish()).project_id)
+    project_id = await owner.market.create_project(
+        template.params, gate=require_holdout(owner.reader.deployment, 1).address
+    )
+    await prepared.market.certify(Verdict())
+    await open_competition(owner, project_id, garbage, (await prepared.add_deadline(TERMS)).deadline)
+    contest = replace(prepared, project_id=project_id, test_set=garbage)
+    await contest.register(0, BEST)
+    await contest.release()
+    with pytest.raises(Invalid, match="not what the evaluator declares"):
+        await contest.resume(0)
+    assert await fetch_bonds(contest) == 0
+    await contest.end_claims()
+    assert (await contest.fetch()).phase is Phase.NO_WINNER
+
+
+async def test_resume__upload_service_unreachable__does_not_claim(contest):
+    await contest.register(0, BEST)
+    await contest.release()
+    with pytest.raises(Retry) as raised:
+        await replace(contest, upload_url=UNREACHABLE).resume(0)
+    assert (raised.value.reason, await fetch_bonds(contest)) == (Reason.DROP_BOX_FAILED, 0)
+
+
+async def test_resume__test_set_lost_after_the_claim__entrant_uploads_its_copy(contest):
+    await claim_best(contest)
+    await contest.end_claims()
+    contest.market.artefacts.forget_everything()
+    for artefact in filter(None, vars(ARTEFACTS).values()):
+        await contest.market.artefacts.add(artefact)
+    await win(contest)
+    assert await is_stored(contest, TEST_SET)
+
+
+async def test_resume__node_fails_and_the_reveal_went_ahead_of_the_upload__retries_and_uploads(contest):
+    await claim_best(contest)
+    await contest.end_claims()
+    [(_, ticket)] = contest.tickets(0).list_open(contest.market.deployment, contest.entrant(0).address).tickets
+    index = await contest.entrant(0).holdout.enter(contest.project_id)
+    await contest.entrant(0).market.reveal(contest.project_id, index, ticket.parameters_cid, ticket.salt)
+    outages = [Retry(Reason.RPC_UNREACHABLE, "the node restarts")]
+
+    async def fail_once(_calls):
+        if outages:
+            raise outages.pop()
+
+    flaky = replace(contest, market=replace(contest.market, rpc=HookedRpc(contest.market.rpc, before=fail_once)))
+    position = await within(Entrant(flaky.entrant(0), contest.tickets(0), contest.project_id).resume())
+    assert (position.stage, await is_stored(contest, BEST)) == (Stage.VERIFYING, True)
+
+
+async def test_resume__by_default__waits_for_the_turn_and_reveals(contest):
+    await contest.register(0, BEST)
+    await contest.release()
+    claimed = asyncio.Event()
+
+    def tell(news):
+        if getattr(news, "stage", None) is Stage.CLAIMED:
+            claimed.set()
+
+    running = asyncio.create_task(Entrant(contest.entrant(0), contest.tickets(0), contest.project_id, tell).resume())
+    await within(claimed.wait())
+    await contest.end_claims()
+    assert (await within(running)).stage is Stage.VERIFYING
+
+
+async def test_competition__in_a_token__bond_and_reward_are_paid_in_it(prepared):
+    token = await prepared.market.offer_token(prepared.market.owner)
+    contest = await prepared.publish(replace(TERMS, token=token.address))
+    entrant = contest.entrant(0)
+    await Token(contest.market.rpc, contest.market.owner, token.address).transfer(entrant.address, TERMS.bond)
+    held = Token(contest.market.rpc, entrant.sender, token.address)
+    gain = await claim_best(contest)
+    assert await held.fetch_balance(entrant.address) == 0
+    await contest.end_claims()
+    await contest.resume(0)
+    await contest.verify()
+    await contest.keep("settle")
+    assert (await contest.resume(0)).stage is Stage.WON
+    assert await held.fetch_balance(entrant.address) == TERMS.bond
+    assert await contest.reader.market.fetch_credit(entrant.address, token.address) == gain * TERMS.reward_rate
+
+
+async def test_submit__too_late_or_by_the_ordinary_way__is_refused_without_a_ticket(contest):
+    with pytest.raises(Invalid, match="register the model"):
+        await enter(contest.entrant(0), contest.tickets(0), contest.project_id, BEST)
+    await contest.warp((await contest.fetch()).deadline)
+    with pytest.raises(Invalid, match="the deadline has passed"):
+        await contest.register(0, BEST)
+    assert not [*contest.folder.rglob("*.json")]
+
+
+async def test_release__too_early_or_another_file__uploads_nothing(contest):
+    keep_test_set(TEST_SET)
+    with pytest.raises(Invalid, match="can be released from"):
+        await release_test_set(contest.owner, contest.project_id)
+    await contest.warp((await contest.fetch()).release_from)
+    with pytest.raises(Invalid, match="not the file that was sealed"):
+        await release_test_set(contest.owner, contest.project_id, TRAINING_FILE)
+    with pytest.raises(Retry):
+        await release_test_set(replace(contest, upload_url=UNREACHABLE).owner, contest.project_id)
+    assert not await is_stored(contest, TEST_SET)
+    assert not (await contest.fetch()).is_released
+
+    first, again = [await release_test_set(contest.owner, contest.project_id) for _ in range(2)]
+    assert (first.phase, first) == (Phase.CLAIMS, again)
+    assert await is_stored(contest, TEST_SET)
+
+
+async def test_publish__competition_that_cannot_run__is_refused_before_any_payment(prepared):
+    terms, owner = await prepared.add_deadline(TERMS), prepared.owner
+
+    def on_network(**changes) -> Client:
+        return replace(owner, reader=replace(owner.reader, network=replace(owner.reader.network, **changes)))
+
+    cases = [
+        (on_network(formats=()), terms, TEST_SET, "have not enabled"),
+        (on_network(upload_url=""), terms, TEST_SET, "no upload_url"),
+        (owner, TERMS, TEST_SET, "needs one"),
+        (owner, replace(terms, deadline=1), TEST_SET, "already passed"),
+        (owner, replace(terms, deadline=2**39), TEST_SET, "latest one"),
+        (owner, replace(terms, tolerance=Micro(2)), TEST_SET, "tolerance"),
+        (owner, terms, b"", "none was given"),
+        (owner, terms, TRAINING_FILE, "not what the evaluator declares"),
+    ]
+    for client, chosen, test_set, cause in cases:
+        with pytest.raises(Invalid, match=cause):
+            await publish_project(client, ARTEFACTS, chosen, test_set=test_set)
+    assert await owner.reader.market.fetch_project_ids() == []
+
+
+def open_mortal(contest: Contest, key, effects: Effects) -> Client:
+    """Open a client that raises Killed once `effects` allows no more side effects."""
+    return replace(contest, market=replace(contest.market, rpc=MortalRpc(contest.market.rpc, effects))).open_client(key)
+
+
+async def test_publish__killed_at_any_effect__pays_once_and_opens(prepared):
+    terms, rpc = await prepared.add_deadline(TERMS), prepared.market.rpc
+    payments = prepared.folder / "payments"
+
+    async def publish(client: Client) -> None:
+        payment = PaymentFolder(payments).open(client.reader.deployment, client.address, "publish")
+        await publish_project(client, ARTEFACTS, terms, payment=payment, test_set=TEST_SET)
+
+    for allowed in count():
+        shutil.rmtree(payments, ignore_errors=True)
+        try:
+            await publish(open_mortal(prepared, ACCOUNTS[OWNER], Effects(allowed)))
+        except Killed:
+            await rpc.call("evm_mine")
+            await rpc.call("evm_setAutomine", True)
+            await publish(prepared.owner)
+        else:
+            break
+        assert len(await prepared.reader.market.fetch_project_ids()) == allowed + 1
+        assert (await prepared.reader.holdout.fetch_competition(allowed + 1)).phase is Phase.REGISTRATION
+    assert allowed == 3  # before the payment, while it was pending, and while `open` was pending
+
+
+async def test_entrant__killed_at_every_effect__continues_and_stakes_one_bond(contest):
+    """Each step is killed after 0, 1, 2, … side effects, and resumes from the state that the last attempt left."""
+    rpc, tickets, kills = contest.market.rpc, contest.tickets(0), 0
+
+    async def persist(work):
+        nonlocal kills
+        budgets = count()
+        while True:
+            effects = Effects(next(budgets))
+            try:
+                with watch_folder(tickets.path, effects):
+                    return await work(replace(open_mortal(contest, ENTRANTS[0], effects), writer=None))
+            except Killed:
+                kills += 1
+                await rpc.call("evm_mine")
+                await rpc.call("evm_setAutomine", True)
+
+    async def resume(client):
+        return (await Entrant(client, tickets, contest.project_id).resume(seconds=0)).stage
+
+    await persist(lambda client: register(client, tickets, contest.project_id, BEST))
+    await contest.release()
+    assert await persist(resume) is Stage.CLAIMED
+    assert ((await contest.fetch()).claims, await fetch_bonds(contest)) == (1, TERMS.bond)
+    await contest.end_claims()
+    assert await persist(resume) is Stage.VERIFYING
+    await contest.verify()
+    await contest.keep("settle")
+    assert (await contest.resume(0)).stage is Stage.WON
+    assert kills >= 6
+
+
+async def test_resume__in_two_terminals_at_once__stakes_one_bond(contest):
+    await contest.register(0, BEST)
+    await contest.release()
+    positions = await asyncio.gather(contest.resume(0), contest.resume(0))
+    assert [one.stage for one in positions] == [Stage.CLAIMED] * 2
+    assert await fetch_bonds(contest) == TERMS.bond

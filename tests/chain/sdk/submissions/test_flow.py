@@ -1,0 +1,137 @@
+"""Tests of `enter` with rival submissions: commits in the same block, a rejected commit, and a new champion."""
+
+import asyncio
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from tests.kit.chain.accounts import TERMS, open_account, publish
+from tests.kit.chain.hooked_rpc import HookedRpc
+from tests.kit.chain.market import (
+    ACCOUNTS,
+    CONTRIBUTOR,
+    ETHER,
+    IMPROVED,
+    OWNER,
+    TestMarket,
+    Verdict,
+    deploy_release,
+    open_market,
+)
+from tests.kit.scoring.artefacts import PYTHON_EVALUATOR
+from tests.kit.simnet.projects import ARTEFACTS, BEST_PARAMETERS, BETTER_PARAMETERS
+from tests.kit.waiting import until, within
+from zarathustra.chain.contracts import COIN
+from zarathustra.chain.deployments.releases import SECOND
+from zarathustra.chain.nodes.rpc import HttpRpc
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.outcomes import Code
+from zarathustra.core.reasons import Reason
+from zarathustra.sdk.evaluation.dry_runs import try_model
+from zarathustra.sdk.projects.definition import Artefacts
+from zarathustra.sdk.submissions.contributor import commit, draw_ticket, reveal
+from zarathustra.sdk.submissions.flow import enter, go_on
+from zarathustra.sdk.submissions.retrying import Notice
+from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.signing.keys import EcdsaSecretKey
+from zarathustra.store.unixfs import compute_cid
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+CID = compute_cid(BETTER_PARAMETERS)
+
+
+async def test_commit__whole_queue_in_one_block__all_have_enough_gas(market: TestMarket) -> None:
+    project_id, slots = await publish(market), (await market.reader.fetch_limits()).max_pending
+    clients = [open_account(market, EcdsaSecretKey.from_int(0xF00 + number)) for number in range(slots)]
+    for client in clients:
+        await market.rpc.call("anvil_setBalance", "0x" + client.address.hex(), hex(ETHER))
+    await market.rpc.call("evm_setAutomine", False)
+    commits = asyncio.gather(
+        *(one.market.commit(project_id, one.address.ljust(32, b"\0"), value=TERMS.bond) for one in clients)
+    )
+
+    async def are_pending() -> bool:
+        return int((await market.rpc.call("txpool_status"))["pending"], 16) == slots
+
+    await until(are_pending)
+    await market.rpc.call("evm_mine")
+    assert sorted(await within(commits)) == list(range(1, slots + 1))
+
+
+async def test_enter__commit_is_refused_after_the_checks__leaves_no_ticket_for_resume(
+    market: TestMarket, tmp_path: Path
+) -> None:
+    project_id, tickets = await publish(market, artefacts=ARTEFACTS), TicketFolder(tmp_path)
+    owner = open_account(market, ACCOUNTS[OWNER])
+
+    async def close_once_saved(_calls: object) -> None:
+        if not closed and tickets.list_open(market.deployment, client.address).tickets:
+            closed.append(await owner.market.close_project(project_id))
+
+    closed: list[object] = []
+    client = open_account(market, ACCOUNTS[CONTRIBUTOR], rpc=HookedRpc(market.rpc, before=close_once_saved))
+    with pytest.raises(Invalid, match="ProjectNotOpen"):
+        await enter(client, tickets, project_id, BETTER_PARAMETERS)
+    assert closed
+    assert tickets.list_open(market.deployment, client.address).tickets == []
+
+
+async def overtake(market: TestMarket, folder: Path, artefacts: Artefacts, score=try_model) -> tuple[bool, str]:
+    """Commit a good model, let a better one win first, and resume. Return whether it was uploaded, and the notice."""
+    project_id, client = await publish(market, artefacts=artefacts), open_account(market, ACCOUNTS[CONTRIBUTOR])
+    rival = open_account(market, ACCOUNTS[OWNER])
+    best = await draw_ticket(rival, project_id, await rival.writer.add(BEST_PARAMETERS))
+    await reveal(rival, best, await commit(rival, best))
+    tickets, ticket, notices = TicketFolder(folder), await draw_ticket(client, project_id, CID), list[Notice]()
+    path = tickets.create(ticket, BETTER_PARAMETERS)
+    await commit(client, ticket)
+    await market.certify(IMPROVED)
+    for _ in range(2):  # a second `resume` must not undo the decision
+        await within(go_on(client, tickets, path, ticket, notify=notices.append, score=score))
+    [notice] = notices
+    try:
+        return bool(await market.artefacts.fetch(CID, max_bytes=len(BETTER_PARAMETERS))), notice.text
+    except Retry:
+        return False, notice.text
+
+
+async def test_go_on__overtaken_on_the_second_release__loses_one_fee_and_stays_private(
+    rpc: HttpRpc, tmp_path: Path
+) -> None:
+    market = open_market(rpc, await deploy_release(rpc, SECOND))
+    await market.register_operators()
+    is_uploaded, text = await overtake(market, tmp_path, ARTEFACTS)
+    assert (is_uploaded, "revealing only its CID" in text) == (False, True)
+    await market.certify(Verdict(Code.UNAVAILABLE, 0, 0))
+    assert await market.reader.fetch_credit(market.contributor.address, COIN) == TERMS.bond - TERMS.fee
+
+
+@pytest.mark.parametrize(
+    ("evaluator", "cause"),
+    [(ARTEFACTS.evaluator, "no sandbox"), (PYTHON_EVALUATOR, "Python code")],
+    ids=["engine", "python"],
+)
+async def test_go_on__overtaken_and_cannot_score_locally__reveals(
+    market: TestMarket, tmp_path: Path, evaluator: bytes, cause: str
+) -> None:
+    async def fail(*_: object) -> None:
+        raise Retry(Reason.SANDBOX_UNAVAILABLE, "no sandbox")
+
+    is_uploaded, text = await overtake(market, tmp_path, replace(ARTEFACTS, evaluator=evaluator), fail)
+    assert (is_uploaded, cause in text) == (True, True)
+
+
+async def test_enter__python_evaluator__warns_before_the_ticket(market: TestMarket, tmp_path: Path) -> None:
+    project_id = await publish(market, artefacts=replace(ARTEFACTS, evaluator=PYTHON_EVALUATOR))
+    client, heard = open_account(market, ACCOUNTS[CONTRIBUTOR]), list[object]()
+    await enter(
+        client,
+        TicketFolder(tmp_path),
+        project_id,
+        BETTER_PARAMETERS,
+        lambda *step: heard.append(step),
+        notify=heard.append,
+    )
+    assert "read it without paying" in heard[0].text

@@ -1,0 +1,89 @@
+"""Tests for the contributor's client of an upload service whose address and responses are untrusted."""
+
+import asyncio
+import json
+
+import pytest
+
+from tests.kit.store.hostile import (
+    Behaviour,
+    answering,
+    drip,
+    gzip_bomb,
+    hang_up,
+    hostile_server,
+    send_without_end,
+    stay_silent,
+    talk_nonsense,
+)
+from zarathustra.core.errors import Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ProjectId
+from zarathustra.sdk.projects.upload_service import FREE_BYTES, DropBox
+from zarathustra.store.unixfs import compute_cid
+
+CONTENT = b"parameters"
+CID = compute_cid(CONTENT)
+PROJECT = ProjectId(1)
+GOOD = json.dumps({"cid": CID}).encode()
+FAILURES: dict[str, Behaviour] = {
+    "silence": stay_silent,
+    "hang up": hang_up,
+    "nonsense": talk_nonsense,
+    "drip": drip,
+    "flood": send_without_end,
+    "gzip bomb": gzip_bomb,
+    "another CID": answering("201 Created", json.dumps({"cid": compute_cid(b"other")}).encode()),
+    "no object": answering("201 Created", b"[]"),
+    "refusal": answering("429 No", b'{"reason": "\\u001b[2J"}'),
+}
+
+
+async def put(url: str, *, may_be_local: bool = True) -> None:
+    await DropBox(url, PROJECT, may_be_local=may_be_local, answer_seconds=0.3).put(CONTENT, CID)
+
+
+async def test_put__good_answer__is_enough() -> None:
+    async with hostile_server(answering("201 Created", GOOD)) as box:
+        await put(f"{box.url}/base/?query")
+    assert box.requests[0].startswith("POST /base/v1/projects/1/submissions HTTP/1.1")
+
+
+@pytest.mark.parametrize("behaviour", FAILURES.values(), ids=FAILURES.keys())
+async def test_put__hostile_answer__is_a_failure_in_time(behaviour: Behaviour) -> None:
+    async with hostile_server(behaviour) as box, asyncio.timeout(10):
+        with pytest.raises(Retry) as caught:
+            await put(box.url)
+    assert caught.value.reason is Reason.DROP_BOX_FAILED
+    assert "\x1b" not in str(caught.value)
+
+
+@pytest.mark.parametrize("address", ["http://[x", "http://a:99999", "http://a..b", "http://nowhere.invalid"])
+async def test_put__address_leads_nowhere__is_a_failure(address: str) -> None:
+    with pytest.raises(Retry) as caught:
+        await put(address)
+    assert caught.value.reason is Reason.DROP_BOX_FAILED
+
+
+async def test_put__redirect__is_not_followed() -> None:
+    async with hostile_server(answering("307 Go", b"{}", "Location: /elsewhere")) as box:
+        with pytest.raises(Retry):
+            await put(box.url)
+    assert len(box.requests) == 1
+
+
+async def test_probe__proxy_lets_only_small_files_pass__is_known_before_the_bond() -> None:
+    async with hostile_server(answering("200 OK", b"{}")) as server:
+        await DropBox(server.url, PROJECT, may_be_local=True).probe(FREE_BYTES + 1)
+    async with hostile_server(answering("413 Content Too Large", b"<html>")) as proxy:
+        with pytest.raises(Retry, match="a proxy in front of the upload service"):
+            await DropBox(proxy.url, PROJECT, may_be_local=True).probe(FREE_BYTES + 1)
+    assert "Expect: 100-continue" in proxy.requests[0]
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "localhost", "127.1", "2130706433", "0x7f000001", "[::ffff:127.0.0.1]"])
+async def test_put__address_of_this_machine_on_a_public_network__is_never_connected(host: str) -> None:
+    async with hostile_server(answering("201 Created", GOOD)) as box:
+        with pytest.raises(Retry):
+            await put(box.url.replace("127.0.0.1", host), may_be_local=False)
+    assert not box.requests

@@ -1,0 +1,97 @@
+"""Tests that modules that moved can still be imported by their old names, with a deprecation warning."""
+
+import re
+import subprocess
+import sys
+from importlib import import_module
+from pkgutil import iter_modules
+
+import pytest
+
+from tests.kit.paths import ROOT
+from tools.stubs import build_stubs
+from zarathustra import sdk
+from zarathustra.compat.modules import MOVED
+from zarathustra.compat.names import RENAMED
+
+pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated. use :DeprecationWarning")
+
+OLD_PROGRAM = """\
+import importlib
+from zarathustra.sdk.watch import poll
+importlib.import_module("zarathustra.sdk.files")
+importlib.import_module("zarathustra.sdk.credits")
+from zarathustra.core.bounded_dict import Newest
+"""
+IMPORT = re.compile(r"^ *(?:from ([\w.]+) import (\([^)]*\)|.*)|import ([\w.]+))", re.MULTILINE)
+
+
+def resolve(name: str) -> object:
+    module, _, attribute = name.rpartition(".")
+    return getattr(import_module(module), attribute)
+
+
+def test_import__old_name__is_the_module_itself() -> None:
+    packages = {old.rpartition(".")[0] for old in MOVED}
+    modules = {old: new for old, new in MOVED.items() if old not in packages}
+    assert [old for old, new in modules.items() if import_module(old) is not import_module(new)] == []
+
+
+def test_import__module_that_became_a_package__has_what_it_had() -> None:
+    from zarathustra.duty.blocks import BlockClock
+
+    from zarathustra.bus.kafka import KafkaConsumer
+
+    assert (KafkaConsumer.__module__, BlockClock.__module__) == (
+        "zarathustra.bus.kafka.member",
+        "zarathustra.operator.chain_state.head",
+    )
+
+
+def test_iter_modules__sdk__lists_old_names_once() -> None:
+    names = [module.name for module in iter_modules(sdk.__path__, "zarathustra.sdk.")]
+    assert len(set(names)) == len(names)
+    assert {name for name in MOVED if name.rpartition(".")[0] == "zarathustra.sdk"} < set(names)
+
+
+def test_import__renamed_name__is_the_same_object() -> None:
+    assert [old for old, new in RENAMED.items() if resolve(old) is not resolve(new)] == []
+
+
+def test_import__old_path_or_name__warns_at_the_callers_line() -> None:
+    ended = subprocess.run([sys.executable, "-c", OLD_PROGRAM], cwd=ROOT, capture_output=True, text=True, check=True)  # noqa: S603
+    assert re.findall(r"<string>:(\d): DeprecationWarning: zarathustra\.(\S+)", ended.stderr) == [
+        ("2", "sdk.watch"),
+        ("4", "sdk.credits"),
+        ("5", "core.bounded_dict.Newest"),
+    ]
+
+
+def test_stubs__in_the_sdk__are_exactly_those_of_the_table() -> None:
+    stubs = {str(path): text for path, text in build_stubs().items()}
+    assert "from zarathustra.sdk.network.polling import *" in stubs["zarathustra/sdk/watch.pyi"]
+    assert "zarathustra/sdk/contributing/__init__.pyi" in stubs
+    assert [path for path in stubs if (ROOT / path).exists() or (ROOT / path).with_suffix(".py").exists()] == []
+
+
+def test_module_replaced_by_a_package_keeps_its_names() -> None:
+    from zarathustra.sdk.network import config
+
+    namespace = {}
+    exec("from zarathustra.sdk.network import *", namespace)  # noqa: S102
+    assert resolve("zarathustra.sdk.network.Network") is namespace["Network"] is config.Network
+
+
+def test_old_package_prefers_its_own_module_to_a_namesake_in_the_new_package() -> None:
+    import_module("zarathustra.sdk.competitions.texts")
+    assert resolve("zarathustra.sdk.creating.texts").__name__ == "zarathustra.sdk.templates.texts"
+
+
+def test_imports__of_our_own_code__use_no_old_path_or_name() -> None:
+    folders = ("zarathustra", "services", "devnet", "tools", "examples", "benchmarks", "docs")
+    files = (path for folder in folders for path in (ROOT / folder).rglob("*") if path.suffix in (".py", ".md"))
+    imported = set()
+    for path in files:
+        for package, names, module in IMPORT.findall(path.read_text(encoding="utf-8")):
+            imported |= {package, module, *(f"{package}.{name}" for name in re.findall(r"\w+", names))}
+    assert imported & (MOVED.keys() | RENAMED.keys()) == set()

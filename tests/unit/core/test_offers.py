@@ -1,0 +1,32 @@
+"""Tests for computing whether a new submission could be rewarded, and by how much."""
+
+from dataclasses import replace
+
+import pytest
+
+from zarathustra.core.offers import Offer
+from zarathustra.core.project import ProjectStatus
+from zarathustra.core.types import Wei
+
+OPEN = Offer(ProjectStatus.OPEN, is_over=False, pool=Wei(20), budget=Wei(5), max_reward=Wei(10), fee=Wei(1))
+
+
+@pytest.mark.parametrize(
+    ("change", "word"),
+    [
+        ({"pool": Wei(9)}, "pool"),
+        ({"budget": Wei(0)}, "budget"),
+        ({"is_over": True}, "over"),
+        *(({"status": status}, "") for status in ProjectStatus if status is not ProjectStatus.OPEN),
+    ],
+)
+def test_offer__winner_could_not_be_paid__wins_nothing_and_says_why(change: dict[str, object], word: str) -> None:
+    offer = replace(OPEN, **change)  # type: ignore[arg-type]
+    assert (offer.reward, offer.winners) == (0, 0)
+    assert offer.obstacle
+    assert word in offer.obstacle
+
+
+def test_offer__money_for_two__is_the_highest_reward() -> None:
+    assert (OPEN.obstacle, OPEN.reward, OPEN.winners) == ("", 10, 2)
+    assert replace(OPEN, budget=Wei(1)).winners == 1

@@ -1,0 +1,133 @@
+"""Offline tests for the public API: its imports, its logging, and the data and models that it accepts."""
+
+import subprocess
+import sys
+from datetime import date, datetime, timedelta
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pandas as pd
+import pytest
+import torch
+from safetensors.numpy import load
+
+import zarathustra
+from devnet.diamonds import TABLE
+from tests.kit.chain.deployment import DEPLOYMENT
+from tests.kit.paths import ROOT
+from zarathustra.core.errors import Invalid
+from zarathustra.sdk.accounts.profiles import Profile
+from zarathustra.sdk.api import Zarathustra, encode_model
+from zarathustra.sdk.competitions.deadlines import parse_deadline
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.submissions.tickets import TicketFolder
+
+COUNT_MODULES = "import sys, zarathustra; {}; print(*{{name.split('.')[0] for name in sys.modules}})"
+
+
+WITHOUT_EXTRAS = """
+import sys
+sys.modules |= dict.fromkeys(["sklearn", "onnx", "pandas", "torch", "PIL", "scipy"])
+from zarathustra import *
+create_competition("folder", "rows.csv", deadline="1d")
+"""
+LOGGING = """
+import logging, sys
+from zarathustra.telemetry.log import get_logger
+logging.basicConfig(level=logging.INFO, format="own %(name)s: %(message)s")
+get_logger().debug("Hidden")
+get_logger(component="test").info("Shown", task_id=b"\\1")
+"""
+
+
+def list_imported(statement: str) -> set[str]:
+    """Run a statement in a new process and return the packages that it loaded."""
+    command = [sys.executable, "-c", COUNT_MODULES.format(statement)]
+    ended = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True)  # noqa: S603
+    return set(ended.stdout.split())
+
+
+def test_import__package__loads_no_dependency() -> None:
+    assert not {"torch", "web3", "eth_account", "numpy", "aiohttp"} & list_imported("pass")
+
+
+def test_import__sdk__loads_neither_torch_nor_web3() -> None:
+    loaded = list_imported("zarathustra.Zarathustra")
+    assert "aiohttp" in loaded
+    assert not {"torch", "web3"} & loaded
+
+
+def test_exports__each_public_name__resolves_and_is_listed() -> None:
+    assert [getattr(zarathustra, name).__name__ for name in zarathustra.__all__] == zarathustra.__all__
+    assert set(zarathustra.__all__) < set(dir(zarathustra))
+
+
+def test_exports__without_extras__import_and_name_the_missing_extra() -> None:
+    ended = subprocess.run(  # noqa: S603
+        [sys.executable, "-c", WITHOUT_EXTRAS], cwd=ROOT, capture_output=True, text=True, check=False
+    )
+    assert "pip install 'zarathustra-avs[data]'" in ended.stderr.splitlines()[-1]
+
+
+def test_logging__in_another_program__goes_to_its_handlers_and_not_to_stdout() -> None:
+    ended = subprocess.run([sys.executable, "-c", LOGGING], cwd=ROOT, capture_output=True, text=True, check=True)  # noqa: S603
+    assert (ended.stdout, ended.stderr) == ("", "own zarathustra: Shown (component=test task_id=0x01)\n")
+
+
+async def test_create_competition__dataframe__can_be_checked_and_predicts_in_silence(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    rows = pd.read_csv(TABLE, nrows=800).rename_axis("row")  # an index must not become a feature
+    options = {"target": "price", "holdout": 0.65, "baseline": "linear", "drop": ["depth", "table"], "deadline": "30d"}
+
+    draft = zarathustra.create_competition(tmp_path / "frame", rows, **options)
+
+    assert draft.notes["inputs"] == "7 features"
+    assert "(the baseline)" in str(draft)
+    assert "no network is configured" in zarathustra.check_project(tmp_path / "frame").not_checked
+    assert len(zarathustra.load_predictor(str(tmp_path / "frame")).predict(rows[:3]).values) == 3
+    assert capsys.readouterr().out == ""
+
+
+@pytest.mark.parametrize(
+    "deadline", ["1d", "24h", "1440min", timedelta(days=1), "1970-01-02", date(1970, 1, 2), datetime(1970, 1, 2)]
+)
+def test_parse_deadline__each_form__is_the_same_time(deadline: Any) -> None:
+    assert parse_deadline(deadline, now=0) == 86_400
+
+
+@pytest.mark.parametrize("deadline", ["3m", "0d", "999999d", 20_270_201, None])
+def test_parse_deadline__ambiguous_past_or_too_late__is_refused(deadline: Any) -> None:
+    with pytest.raises(Invalid, match=r"^bad_setting:"):
+        parse_deadline(deadline, now=1_800_000_000)
+
+
+def test_encode__module_arrays_and_path__are_the_same_model(tmp_path: Path) -> None:
+    module = torch.nn.Linear(3, 2)
+    encoded = encode_model(module)
+    arrays = {name: tensor.detach().numpy() for name, tensor in module.state_dict().items()}
+    (tmp_path / "model.safetensors").write_bytes(encoded)
+    assert encode_model(arrays) == encode_model(tmp_path / "model.safetensors") == encoded
+
+
+def test_encode__transposed_array__keeps_its_values() -> None:
+    values = np.arange(6, dtype=np.float32).reshape(2, 3)
+    np.testing.assert_array_equal(load(encode_model({"a": values.T}))["a"], values.T)
+
+
+@pytest.mark.parametrize(
+    "model", [None, torch.nn.Linear, {}, {1: np.zeros(1)}, {"a": np.array(["text"])}, {"a": np.full(1, 0.1)}]
+)
+def test_encode__no_model_that_a_file_can_hold__is_refused(model: Any) -> None:
+    with pytest.raises(Invalid, match=r"^bad_shape:"):
+        encode_model(model)
+
+
+def test_project__number__is_checked_before_a_node_is_asked(tmp_path: Path) -> None:
+    opened = Zarathustra(Network((), "", DEPLOYMENT), Profile(), TicketFolder(tmp_path), str)
+    assert opened.project(np.int64(7)).project_id == 7  # type: ignore[arg-type]
+    for wrong in (-1, 2**40, "1", 1.5, None):
+        with pytest.raises(Invalid, match=r"^not_found:"):
+            opened.project(wrong)  # type: ignore[arg-type]

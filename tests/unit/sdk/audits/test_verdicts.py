@@ -1,0 +1,62 @@
+"""Tests that a valid verdict passes every audit check, and that each kind of tampering fails its own check."""
+
+from dataclasses import replace
+from typing import Any
+
+from tests.kit.verdicts import TASK, build_evidence, sign
+from zarathustra.chain.port import SeedHeader
+from zarathustra.core.outcomes import Code, Outcome
+from zarathustra.core.promotion import Scores
+from zarathustra.core.types import Cid, Micro
+from zarathustra.sdk.audits.verdicts import CHECKS, Evidence, check_evidence
+
+
+def change_posted(evidence: Evidence, **changes: Any) -> Evidence:
+    return replace(evidence, posted=replace(evidence.posted, **changes))
+
+
+def find_failed(evidence: Evidence) -> set[str]:
+    return {name for name, problem in check_evidence(evidence).items() if problem}
+
+
+def test_check__honest_verdict__holds() -> None:
+    assert find_failed(build_evidence()) == set()
+
+
+def test_check__other_randomness__is_another_input() -> None:
+    assert find_failed(replace(build_evidence(), seed_header=SeedHeader(b"", b"\x08" * 32))) == {"seed"}
+
+
+def test_check__votes__need_stake_and_a_signature_of_exactly_these_operators() -> None:
+    evidence = build_evidence()
+    one = sign(evidence.posted.evaluation, signers=1)
+    assert find_failed(change_posted(evidence, bitmap=0b001, signature=one)) == {"votes"}
+    assert find_failed(change_posted(evidence, bitmap=0b111)) == {"votes"}
+    assert find_failed(change_posted(evidence, bitmap=0b1011)) == {"votes"}
+    assert find_failed(change_posted(evidence, approved=False)) == {"votes"}
+
+
+def test_check__report_says_something_else__is_found() -> None:
+    evidence = build_evidence()
+    changed = evidence.report.replace(b'"challengerScore":950000', b'"challengerScore":950001')
+    assert find_failed(replace(evidence, report=changed)) == {"report"}
+    assert find_failed(change_posted(evidence, report_cid=Cid("bafkother"))) == {"report"}
+
+
+def test_check__own_scores_beyond_the_tolerance__are_named() -> None:
+    evidence = build_evidence()
+    near = replace(evidence.ours, challenger_score=Micro(evidence.ours.challenger_score + TASK.input.tolerance))
+    far = replace(near, challenger_score=Micro(near.challenger_score + 1))
+    assert find_failed(replace(evidence, ours=near)) == set()
+    assert find_failed(replace(evidence, ours=far)) == {"scores"}
+    assert find_failed(replace(evidence, ours=Scores(Code.INVALID, Micro(0), Micro(0), Micro(0)))) == {"scores"}
+
+
+def test_check__contract_concluded_something_else__is_found() -> None:
+    assert find_failed(replace(build_evidence(), outcome=Outcome.NOT_IMPROVED)) == {"outcome"}
+
+
+def test_check__signed_numbers_were_changed__everything_that_stands_on_them_fails() -> None:
+    evidence = build_evidence()
+    forged = replace(evidence.posted.evaluation, gain_lower_bound=Micro(0))
+    assert find_failed(change_posted(evidence, evaluation=forged)) == set(CHECKS) - {"seed"}

@@ -1,0 +1,236 @@
+"""Tests for `project init --holdout`, mostly with a fixed architecture: the split, baseline and messages."""
+
+import json
+import tomllib
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+import pyarrow as pa
+import pytest
+from click.testing import CliRunner
+from pyarrow import parquet
+from safetensors.numpy import load
+
+from tests.kit.tables import write_credit_table
+from zarathustra.cli.owner.init import init
+from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.amounts import parse_amount
+from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.parameters import parse_model
+from zarathustra.formats.preprocessing import list_features, parse_preprocessing
+from zarathustra.scoring.engines import build_graph
+from zarathustra.sdk.baselines.network_training import Training, embed_linear, fit_linear, run_layers, train_mlp
+from zarathustra.sdk.competitions.creation import Draft, Options, build_competition
+from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_round
+from zarathustra.sdk.evaluation.holdout import score_test_set, validate_test_set
+from zarathustra.sdk.projects.folder import UNFINISHED, load_artefacts, locate_test_set
+from zarathustra.sdk.publishing.owner import check_artefacts
+from zarathustra.sdk.templates.folders import write_competition
+
+OPTIONS = Options(deadline=4_000_000_000, target="status", baseline="linear", is_fixed=True)
+
+
+@pytest.fixture(scope="module")
+def table(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return write_credit_table(tmp_path_factory.mktemp("data") / "credit.csv", rows=3_000)
+
+
+@pytest.fixture(scope="module")
+def draft(table: Path) -> Draft:
+    return build_competition(table, replace(OPTIONS, time="day", dropped=["day"], metric="log-loss"))
+
+
+def write(folder: Path, draft: Draft) -> None:
+    write_competition(folder, draft.artefacts, terms=draft.terms, test_set=draft.test_set)
+
+
+async def test_competition__noise_and_memorizing__do_not_reverse_the_ranking(draft: Draft) -> None:
+    """A public test set would reward overfitting to its noise or memorizing it. A hidden test set must not."""
+    data, architecture = load(draft.artefacts.data), draft.artefacts.architecture
+    x, y = data["x"], data["target"]
+    noisy = x + np.random.default_rng(0).normal(size=x.shape).astype(np.float32)
+    models = [
+        train_mlp(architecture, x, y, Training(epochs=12)),
+        train_mlp(architecture, noisy, y, Training(epochs=12)),
+        train_mlp(architecture, x[:300], y[:300], Training(epochs=80, l2=0, learning_rate=0.01, early_stopping=False)),
+    ]
+    honest, tuned, memorizer = await score_test_set(draft.artefacts, draft.test_set, models)
+    assert honest.gain_lower_bound > draft.prize.min_gain
+    assert honest.challenger_score > max(tuned.challenger_score, memorizer.challenger_score)
+    assert honest.gain_lower_bound > max(tuned.gain_lower_bound, memorizer.gain_lower_bound)
+    assert honest.champion_score == pytest.approx(draft.estimates[1].score, rel=0.1)  # close to the validation estimate
+
+
+def test_competition__terms__follow_from_the_baseline(draft: Draft) -> None:
+    terms, loss = tomllib.loads(draft.terms.decode()), -draft.estimates[1].score
+    assert [one.model for one in draft.estimates] == ["constant", "linear model", "boosted trees"]
+    assert [one.reward > 0 for one in draft.estimates] == [False, False, True]
+    assert parse_amount(terms["reward_rate"]) * loss / 4 == pytest.approx(parse_amount(terms["pool"]), rel=1e-3)
+    assert terms["min_gain"] * 1e6 == pytest.approx(loss / 40, abs=1)
+    assert terms["deadline"].timestamp() == OPTIONS.deadline
+    assert "day" not in list_features(parse_preprocessing(draft.artefacts.preprocessing))
+
+
+def test_competition__other_hidden_values__change_nothing_public(table: Path, draft: Draft, tmp_path: Path) -> None:
+    header, *lines = table.read_text().splitlines()
+    lines[-1] = "1e12,,0,never seen,2030-01-01,good"
+    (tmp_path / "credit.csv").write_text("\n".join([header, *lines]))
+    other = build_competition(tmp_path / "credit.csv", replace(OPTIONS, time="day", dropped=["day"], metric="log-loss"))
+    assert (other.artefacts, other.terms) == (draft.artefacts, draft.terms)
+    assert other.test_set != draft.test_set
+    assert np.abs(load(other.test_set)["x"]).max() == 5
+
+
+def test_create_competition__interrupted__can_be_repeated_and_overwrites_nothing(draft: Draft, tmp_path: Path) -> None:
+    folder = tmp_path / "credit"
+    write(folder, draft)
+    assert locate_test_set(folder).stat().st_mode & 0o777 == 0o600
+    names = sorted(path.name for path in folder.iterdir())
+    with pytest.raises(Invalid, match="not empty"):
+        write(folder, draft)
+
+    (folder / UNFINISHED).write_text("\n".join(names))
+    (folder / "terms.toml").rename(folder / ".terms.toml.0123456789abcdef")
+    with pytest.raises(Invalid, match="a different test set"):
+        write(folder, replace(draft, test_set=b"other"))
+    write(folder, draft)
+    assert sorted(path.name for path in folder.iterdir()) == names
+    assert (load_artefacts(folder), locate_test_set(folder).read_bytes()) == (draft.artefacts, draft.test_set)
+
+
+def test_init__imbalanced_table_with_duplicates__tells_the_owner(tmp_path: Path) -> None:
+    header, *lines = write_credit_table(tmp_path / "t.csv", rows=600).read_text().splitlines()
+    (tmp_path / "t.csv").write_text("\n".join([header, *lines, *lines]))
+    arguments = ["--target", "status", "--holdout", "0.3", "--deadline", f"{np.datetime64('today') + 30}T01:00+01:00"]
+    folder = tmp_path / "my credit"
+    ended = CliRunner().invoke(
+        init, [str(folder), "--data", str(tmp_path / "t.csv"), *arguments, "--baseline", "linear"]
+    )
+    assert ended.exit_code == 0, ended.output
+    text = " ".join(ended.stdout.split())
+    for part in ("700 public, 500 hidden", "metric AUC", "00:00 UTC", "only 500 rows", f"check '{folder}'"):
+        assert part in text
+    assert "duplicates of training rows" in " ".join(ended.stderr.split())
+    check_artefacts(load_artefacts(folder), rounds=32)
+
+
+@pytest.mark.parametrize(
+    "arguments, why",
+    [
+        ("--group job", "--group needs a hidden test set"),
+        ("--holdout 0.3", "--holdout needs a --deadline"),
+        ("--holdout 0.3 --deadline 2020-01-01", "has already passed"),
+        ("--holdout 0.3 --deadline 01/02/2090", "is not a date"),
+        ("--after 1", "--target cannot be combined with --after"),
+    ],
+)
+def test_init__options_that_make_no_sense__are_usage_errors(
+    table: Path, tmp_path: Path, arguments: str, why: str
+) -> None:
+    ended = CliRunner().invoke(init, [str(tmp_path), "--data", str(table), "--target", "status", *arguments.split()])
+    assert (ended.exit_code, why in ended.stderr) == (2, True)
+
+
+def test_init__no_holdout__warns_that_test_rows_are_public(table: Path, tmp_path: Path) -> None:
+    ended = CliRunner().invoke(init, [str(tmp_path), "--data", str(table), "--target", "status", "--json"])
+    assert "are public" in ended.stderr
+    assert str(tmp_path / "preprocessing.json") in json.loads(ended.stdout)["files"]
+
+
+@pytest.mark.parametrize(
+    "change, why",
+    [
+        ({"metric": "rmse"}, "is for a numeric target"),
+        ({"target": "a", "metric": "f1"}, "is for classes"),
+        ({"target": "job", "metric": "auc"}, "is for two classes"),
+        ({"group": "job"}, "at least 32 groups"),
+        ({"group": "status"}, "other than the target"),
+        ({"time": "job"}, "holds text"),
+        ({"holdout": 1}, "less than 1"),
+    ],
+)
+def test_build_competition__options_do_not_fit_the_data__names_the_cause(table: Path, change, why: str) -> None:
+    with pytest.raises(Invalid, match=why):
+        build_competition(table, replace(OPTIONS, **change))
+
+
+def test_build_competition__absurd_target_in_a_hidden_row__is_refused(table: Path, tmp_path: Path) -> None:
+    (tmp_path / "t.csv").write_text(table.read_text() + "1e9,0,0,fixed,2030-01-01,good\n")
+    with pytest.raises(Invalid, match="outliers too extreme"):
+        build_competition(tmp_path / "t.csv", replace(OPTIONS, target="a", time="day"))
+
+
+async def test_build_competition__images__the_engine_agrees_with_validation(tmp_path: Path) -> None:
+    random = np.random.default_rng(0)
+    labels, images = random.integers(2, size=800), random.integers(0, 200, (800, 3, 2, 3), np.uint8)
+    images[labels == 1, :2, :, :2] += 55
+    np.savez(tmp_path / "images.npz", image=images, label=labels)
+    draft = build_competition(tmp_path / "images.npz", replace(OPTIONS, target="label", holdout=0.65))
+    [scores] = await score_test_set(draft.artefacts, draft.test_set)
+    assert draft.measure.name == "accuracy"
+    assert scores.champion_score > 700_000
+    assert scores.champion_score == pytest.approx(draft.estimates[1].score, abs=70_000)
+
+
+def test_build_competition__text__hides_its_end_and_starts_from_bigrams(tmp_path: Path) -> None:
+    text = "".join(f"{number} is followed by {number + 1}.\n" for number in range(1_200))
+    (tmp_path / "a.txt").write_text(text)
+    draft = build_competition(tmp_path / "a.txt", Options(deadline=1))
+    check_artefacts(draft.artefacts, rounds=32)
+    public, hidden = (bytes(load(file)["text"].tolist()).decode() for file in (draft.artefacts.data, draft.test_set))
+    assert text.startswith(public)
+    assert text[len(public) :].endswith(hidden)
+    (tmp_path / "twice.txt").write_text(2 * text)
+    assert not draft.warnings
+    assert "100% of the hidden text" in build_competition(tmp_path / "twice.txt", Options(deadline=1)).warnings[0]
+    architecture = parse_architecture(draft.artefacts.architecture)
+    tokens = np.array([list(b"ywy".ljust(architecture.inputs[0].shape[0]))])
+    graph = build_graph(architecture, parse_model(architecture, b"", draft.artefacts.parameters))
+    assert bytes(graph.run({"text": tokens})["logits"].reshape(-1, 256)[:2].argmax(axis=1).tolist()) == b" e"
+
+    last = FinishedRound(draft.artefacts, draft.test_set, has_winner=False)
+    (tmp_path / "b.txt").write_text(text[:5_000])
+    with pytest.raises(Invalid, match="at least 500"):
+        init_next_round(tmp_path / "next", last, tmp_path / "b.txt", Options(deadline=1, holdout=1))
+
+
+@pytest.mark.parametrize("labels", [(0.5, 1.5), (0, 1), (0, 2), (0, 1, 2)])
+def test_embed_linear__regression_or_classes_with_gaps__computes_the_same(labels) -> None:
+    targets = np.resize(labels, 60)
+    inputs = np.random.default_rng(0).normal(size=(60, 3)) + 9 * targets[:, None]
+    outputs = 1 if targets.dtype.kind == "f" else max(labels) + 1
+    linear = fit_linear(inputs, targets, outputs)
+    found = run_layers(embed_linear(linear, [8, 8, outputs]), inputs)
+    np.testing.assert_allclose(found, run_layers(linear, inputs), atol=1e-9)
+    np.testing.assert_allclose(found[:, 0] if outputs == 1 else found.argmax(axis=1), targets, atol=0.25)
+
+
+def test_init_next_round__old_rows_again__are_refused(table: Path, draft: Draft, tmp_path: Path) -> None:
+    last = FinishedRound(draft.artefacts, draft.test_set, has_winner=True)
+    with pytest.raises(Invalid, match="100% of the rows to hide are public already"):
+        init_next_round(tmp_path / "next", last, table, Options(deadline=1, holdout=1))
+    new = write_credit_table(tmp_path / "new.csv", rows=1_000, seed=1)
+    options = Options(deadline=1, holdout=0.6, time="day", engines=("exact", "float32"))
+    second = init_next_round(tmp_path / "next", last, new, options)
+    assert [json.loads(one.artefacts.architecture)["engine"] for one in (draft, second)] == ["exact", "float32"]
+    validate_test_set(second.artefacts, second.test_set)
+    assert second.notes["rows"] == "3,400 public, 600 hidden"
+    description = json.loads(second.artefacts.metadata)["description"]
+    assert description.startswith("Predict ")
+    assert description.endswith("\n\nThe hidden test set is the latest rows by day.")
+
+
+def test_next_round__date_column_of_a_parquet_file__is_read_as_in_the_first_round(tmp_path: Path) -> None:
+    rng = np.random.default_rng(0)
+    for name in ("first", "second"):
+        days = rng.integers(0, 3_000, 1_200)
+        columns = {"sold": np.datetime64("2015-01-01") + days, "price": days + rng.normal(size=len(days))}
+        parquet.write_table(pa.table(columns), tmp_path / f"{name}.parquet")
+    first = build_competition(
+        tmp_path / "first.parquet", Options(deadline=1, holdout=0.5, target="price", baseline="linear")
+    )
+    last = FinishedRound(first.artefacts, first.test_set, has_winner=False)
+    second = init_next_round(tmp_path / "next", last, tmp_path / "second.parquet", Options(deadline=1, holdout=1))
+    hidden = load(second.test_set)
+    assert np.corrcoef(hidden["x"].ravel(), hidden["target"].ravel())[0, 1] > 0.99

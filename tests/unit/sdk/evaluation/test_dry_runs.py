@@ -1,0 +1,90 @@
+"""Tests that a local trial maps scores to the same outcome as the contract."""
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+
+from tests.kit.chain.projects import build_params
+from tests.kit.scoring.artefacts import square_request
+from zarathustra.core.errors import Invalid
+from zarathustra.core.outcomes import Code, Outcome
+from zarathustra.core.project import Project, ProjectStatus
+from zarathustra.core.promotion import ModelRun, Scores
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ZERO_ADDRESS, BlockNumber, Micro, SubmissionIndex, Wei
+from zarathustra.formats.report import compute_scores
+from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.sdk.evaluation.dry_runs import MAX_DRAWINGS, build_trial, count_earlier_tasks, draw_often
+
+MIN_GAIN, WORSE_TOLERANCE = Micro(1_000), Micro(500)
+PROJECT = Project(
+    status=ProjectStatus.OPEN,
+    owner=ZERO_ADDRESS,
+    created_at=BlockNumber(1),
+    pool_free=Wei(1),
+    budget_free=Wei(1),
+    submission_count=9,
+    head=SubmissionIndex(7),
+    evaluated=4,
+    champion_index=SubmissionIndex(0),
+    champion_score=Micro(0),
+    open_until=BlockNumber(100),
+    params=replace(build_params(), min_gain=MIN_GAIN, worse_tolerance=WORSE_TOLERANCE),
+)
+
+
+@pytest.mark.parametrize(
+    "challenger, lower_bound, outcome",
+    [
+        (2_000, 1_000, Outcome.IMPROVED),
+        (2_000, 999, Outcome.NOT_IMPROVED),
+        (-1_000, -1_500, Outcome.NOT_IMPROVED),  # the upper bound is −500
+        (-1_000, -1_499, Outcome.WORSE),
+    ],
+)
+def test_trial__scores_at_a_limit__get_the_contracts_outcome(
+    challenger: int, lower_bound: int, outcome: Outcome
+) -> None:
+    scores = Scores(Code.VALID, Micro(0), Micro(challenger), Micro(lower_bound))
+    trial = build_trial(scores, None, PROJECT)
+    assert (trial.outcome, trial.is_promoted) == (outcome, outcome is Outcome.IMPROVED)
+
+
+def test_trial__no_scores__says_why() -> None:
+    trial = build_trial(Scores(Code.INVALID, Micro(0), Micro(0), Micro(0)), Reason.NOT_FINITE, PROJECT)
+    assert (trial.outcome, trial.reason) == (Outcome.INVALID, Reason.NOT_FINITE)
+
+
+def build_run(score: int) -> ModelRun:
+    """Return a run in which every round has the given score. A loss of 1 corresponds to a score of −1."""
+    return ModelRun((Micro(score),) * 16, np.full(16 * 256, -score * 1_000))
+
+
+@pytest.mark.parametrize(("score", "chance"), [(-500_000, 1.0), (-1_000_000, 0.0), (-1_500_000, 0.0)])
+async def test_draw_often__model_of_a_known_score__has_its_chance(score: int, chance: float) -> None:
+    async def run(job: ScoringJob) -> ModelRun:
+        return build_run(score if job.parameters == b"challenger" else -1_000_000)
+
+    request = square_request(champion=b"champion", challenger=b"challenger")
+    result, pairs = await draw_often(run, request, "engine")
+    trial = build_trial(compute_scores(result), result.reason, PROJECT, pairs)
+    assert (trial.promotion_chance, trial.drawings) == (chance, MAX_DRAWINGS)
+    assert trial.is_promoted is (chance == 1.0)
+
+
+async def test_draw_often__no_score_on_one_seed__is_what_the_trial_says() -> None:
+    seeds = set[bytes]()
+
+    async def run(job: ScoringJob) -> ModelRun:
+        seeds.add(job.seed)
+        if len(seeds) == 3 and job.parameters == b"challenger":
+            raise Invalid(Reason.UNSTABLE, "rounding decides the score")
+        return build_run(-1_000_000)
+
+    result, pairs = await draw_often(run, square_request(champion=b"champion", challenger=b"challenger"), "engine")
+    assert (result.code, result.reason, pairs) == (Code.INVALID, Reason.UNSTABLE, [])
+
+
+def test_k__submissions_wait__counts_them() -> None:
+    assert count_earlier_tasks(PROJECT) == 6

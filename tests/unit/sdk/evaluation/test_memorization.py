@@ -1,0 +1,57 @@
+"""Tests for estimating how much a model gains by memorizing the data set, with and without augmentation."""
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+from safetensors.numpy import save
+
+from tests.kit.scoring.artefacts import architecture, build_squares, data_evaluator, node
+from tests.kit.simnet.projects import ARTEFACTS
+from zarathustra.core.errors import Invalid
+from zarathustra.sdk.evaluation.memorization import Recall, measure_recall, validate_recall
+from zarathustra.sdk.projects.definition import Artefacts
+
+FEATURES = 16
+CLASSIFIER = architecture(
+    [node("y", "Linear", "x", in_features=FEATURES, out_features=2)], inputs=[{"id": "x", "shape": [FEATURES]}]
+)
+
+
+def build_noise(augment: list[object]) -> Artefacts:
+    """Return a project with random labels, which a model can only memorize."""
+    random = np.random.default_rng(1)
+    data = save({"x": random.random((400, FEATURES), np.float32), "y": random.integers(0, 2, 400).astype(np.uint8)})
+    declared = data_evaluator(data, rows=400, augment=augment, metric="accuracy", samples=25)
+    return replace(ARTEFACTS, architecture=CLASSIFIER, evaluator=declared, data=data)
+
+
+def measure(artefacts: Artefacts) -> Recall:
+    recall = measure_recall(artefacts, rounds=16)
+    assert recall is not None
+    return recall
+
+
+def test_recall__rows_as_they_are__are_worth_knowing_and_refused() -> None:
+    recall = measure(build_noise([]))
+    assert recall.seen_score == 1_000_000
+    assert 400_000 < recall.other_score < 600_000
+    with pytest.raises(Invalid, match=r"^bad_evaluator:"):
+        validate_recall(recall)
+
+
+def test_recall__rows_changed_by_the_seed__are_hardly_worth_it() -> None:
+    recall = measure(build_noise([{"change": "noise", "std": 3.0}]))
+    assert recall.gain < 150_000
+
+
+def test_recall__smooth_function__is_found_without_knowing_its_rows() -> None:
+    data = build_squares()
+    recall = measure(replace(ARTEFACTS, evaluator=data_evaluator(data), data=data))
+    assert recall.other_score > 990_000
+    assert recall.gain < 10_000
+    validate_recall(recall)
+
+
+def test_recall__no_data_set__is_not_asked() -> None:
+    assert measure_recall(ARTEFACTS, rounds=16) is None

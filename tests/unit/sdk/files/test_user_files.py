@@ -1,0 +1,65 @@
+"""Tests for reading user-supplied files: the size is checked first, and errors name the actual file type."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+from tests.kit.scoring.artefacts import square_parameters
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
+from zarathustra.sdk.files.user_files import read_parameters, read_text
+
+
+def refused(path: Path) -> Invalid:
+    with pytest.raises(Invalid) as caught:
+        read_parameters(path)
+    return caught.value
+
+
+def test_read__safetensors__is_the_content(tmp_path: Path) -> None:
+    path = tmp_path / "model.safetensors"
+    path.write_bytes(square_parameters())
+    assert read_parameters(path) == square_parameters()
+
+
+def test_read__three_gibibytes__is_refused_unread(tmp_path: Path) -> None:
+    path = tmp_path / "huge.safetensors"
+    with path.open("wb") as file:
+        file.truncate(3 << 30)  # sparse, but reading it would take gigabytes of memory
+    error = refused(path)
+    assert error.reason is Reason.OVERSIZE
+    assert (error.details["bytes"], error.details["limit"]) == (3 << 30, MAX_PARAMETERS_BYTES)
+
+
+@pytest.mark.parametrize(
+    "content, name",
+    [
+        (b"version https://git-lfs.github.com/spec/v1\noid sha256:0\nsize 4612\n", "git lfs pull"),
+        (b"\n<!DOCTYPE html>\n<html>Sign in</html>", "web page"),
+        (b"\x89PNG\r\n\x1a\n", "image"),
+        (b"a,b\n1,2\n", "CSV"),
+        (b'{"a": 1}', "JSON"),
+        (b"\x1f\x8b\x08", "unpack"),
+        (b"", "empty"),
+        (bytes(99), "empty"),
+    ],
+)
+def test_read__no_model__is_called_by_its_name(tmp_path: Path, content: bytes, name: str) -> None:
+    (tmp_path / "model.safetensors").write_bytes(content)
+    error = refused(tmp_path / "model.safetensors")
+    assert error.reason is Reason.BAD_HEADER
+    assert name in error.message
+
+
+def test_read__name_that_windows_has_lengthened__is_asked_about(tmp_path: Path) -> None:
+    (tmp_path / "terms.toml.txt").touch()
+    with pytest.raises(Invalid, match=r"did you mean 'terms\.toml\.txt'"):
+        read_text(tmp_path / "terms.toml", max_bytes=99)
+
+
+def test_read__no_plain_file__is_unreadable(tmp_path: Path) -> None:
+    os.mkfifo(tmp_path / "pipe")  # reading it would block until a writer appears
+    for path in (tmp_path, tmp_path / "none", tmp_path / "pipe"):
+        assert refused(path).reason is Reason.UNREADABLE

@@ -1,0 +1,67 @@
+"""Tests for the network file, with and without the user's own IPFS node, and for detecting local networks."""
+
+import json
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from tests.kit.chain.deployment import DEPLOYMENT, build_record
+from zarathustra.core.errors import Invalid
+from zarathustra.sdk.network.config import Network, NetworkFile, dump_network, load_network_file, save_network
+
+
+@pytest.mark.parametrize(("own", "gateways"), [("http://a", ()), ("", ("http://a", "http://b")), ("http://a", ("b",))])
+def test_network_file__any_ipfs_nodes__comes_back(tmp_path: Path, own: str, gateways: tuple[str, ...]) -> None:
+    file = NetworkFile(("http://node",), own, build_record(), gateways)
+    save_network(file, tmp_path / "network.json")
+    assert load_network_file(tmp_path / "network.json") == file
+
+
+def test_network_file__no_ipfs_node__is_refused(tmp_path: Path) -> None:
+    save_network(NetworkFile(("http://node",), "", build_record()), tmp_path / "network.json")
+    with pytest.raises(Invalid, match="lacks ipfs_api_url or ipfs_gateway_urls"):
+        load_network_file(tmp_path / "network.json")
+
+
+def test_network_file__engines__are_those_of_the_processor_unless_it_names_others(tmp_path: Path) -> None:
+    path = tmp_path / "network.json"
+    save_network(NetworkFile(("http://node",), "http://a", build_record(), engines=("cpu", "cuda")), path)
+    assert load_network_file(path).network.engines == ("cpu", "cuda")
+    document = json.loads(path.read_text())
+    del document["engines"]
+    path.write_text(json.dumps(document))
+    assert load_network_file(path).network.engines == ("cpu",)
+    for wrong, message in (([], "is not a list of names"), ("cpu", "is not a list"), (["Exact"], "write 'exact'")):
+        path.write_text(json.dumps(document | {"engines": wrong}))
+        with pytest.raises(Invalid, match=f"engines .*{message}"):
+            load_network_file(path)
+
+
+def test_network_file__formats_and_upload_url__are_optional(tmp_path: Path) -> None:
+    path, file = tmp_path / "network.json", NetworkFile(("http://node",), "http://a", build_record())
+    assert not {"formats", "upload_url"} & json.loads(dump_network(file)).keys()
+    save_network(replace(file, formats=("evaluator/2",), upload_url="https://upload"), path)
+    network = load_network_file(path).network
+    assert (network.formats, network.upload_url) == (("evaluator/2",), "https://upload")
+    path.write_text(json.dumps(json.loads(path.read_text()) | {"formats": "evaluator/2"}))
+    with pytest.raises(Invalid, match="formats is not a list"):
+        load_network_file(path)
+
+
+def test_network_file__of_a_later_release__is_read_and_written_as_it_was(tmp_path: Path) -> None:
+    path = tmp_path / "network.json"
+    document = json.loads(
+        dump_network(NetworkFile(("http://node",), "http://a", build_record(), engines=("exact", "exact-2")))
+    )
+    document["deployment"]["contracts"]["Insurance"] = document["mirrors"] = {"address": "0x12"}
+    path.write_text(json.dumps(document))
+    save_network(load_network_file(path), path)
+    assert json.loads(path.read_text()) == document
+
+
+def test_is_local__one_node_elsewhere__is_not() -> None:
+    network = Network(("http://127.0.0.1:8545",), "", DEPLOYMENT, ("http://localhost:5001",))
+    assert network.is_local
+    assert not replace(network, rpc_urls=(*network.rpc_urls, "https://rpc.example.org/key")).is_local
+    assert not replace(network, ipfs_gateway_urls=("https://ipfs.example.org",)).is_local

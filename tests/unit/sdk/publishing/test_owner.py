@@ -1,0 +1,94 @@
+"""Tests for the checks that reject an unusable project before its owner pays to publish it."""
+
+import json
+from dataclasses import replace
+
+import numpy as np
+import pytest
+from safetensors.numpy import save
+
+from tests.kit.chain.deployment import DEPLOYMENT
+from tests.kit.paths import ROOT
+from tests.kit.scoring.adapters import ADAPTED, BASE, build_adapter
+from tests.kit.scoring.artefacts import SQUARE_ROWS, build_squares, data_evaluator, python_data_evaluator
+from tests.kit.simnet.projects import ARTEFACTS
+from zarathustra.core.errors import Invalid
+from zarathustra.core.types import Micro, Wei
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.definition import Artefacts, Terms
+from zarathustra.sdk.publishing.owner import check_artefacts, validate_engine, warn_of_engine
+
+DATA = build_squares()
+ADAPTER = replace(ARTEFACTS, architecture=ADAPTED, parameters=build_adapter(0.5), base=BASE)
+CLASSES = np.arange(SQUARE_ROWS, dtype=np.uint8) % 2
+
+
+def classify(classes: object) -> Artefacts:
+    data = build_squares(y=classes)
+    return replace(ARTEFACTS, evaluator=data_evaluator(data, metric="accuracy"), data=data)
+
+
+def test_check__named_files__are_accepted() -> None:
+    check_artefacts(ADAPTER, rounds=16)
+    check_artefacts(replace(ARTEFACTS, evaluator=data_evaluator(DATA), data=DATA), rounds=16)
+    check_artefacts(replace(ARTEFACTS, evaluator=python_data_evaluator(DATA), data=DATA), rounds=16)
+    check_artefacts(classify(CLASSES), rounds=16)
+
+
+@pytest.mark.parametrize(
+    "artefacts",
+    [
+        replace(ARTEFACTS, data=DATA),
+        replace(ARTEFACTS, evaluator=data_evaluator(DATA)),
+        replace(ARTEFACTS, evaluator=data_evaluator(DATA + b" "), data=DATA),
+        replace(ARTEFACTS, evaluator=python_data_evaluator(DATA + b" "), data=DATA),
+        replace(ARTEFACTS, evaluator=b"def evaluate(model, rng): ...", data=DATA),
+        replace(ARTEFACTS, base=BASE),
+        replace(ADAPTER, base=b""),
+        replace(ADAPTER, base=BASE + b" "),
+        classify(np.where(np.arange(SQUARE_ROWS) == 1_234, 2, CLASSES)),
+        classify(np.where(np.arange(SQUARE_ROWS) == 1_234, 0.5, CLASSES).astype(np.float32)),
+    ],
+    ids=[
+        "not_named",
+        "missing",
+        "another",
+        "another_for_python",
+        "python",
+        "base_not_named",
+        "base_missing",
+        "another_base",
+        "one_row_without_class",
+        "one_row_between_classes",
+    ],
+)
+def test_check__named_file_does_not_fit__is_refused(artefacts: Artefacts) -> None:
+    with pytest.raises(Invalid, match=r"^bad_data:"):
+        check_artefacts(artefacts, rounds=16)
+
+
+def test_check__causal_model_on_exact__is_refused_with_the_fix() -> None:
+    language = (ROOT / "examples" / "language" / "architecture.json").read_bytes()
+    with pytest.raises(Invalid, match=r'see later tokens.*set "engine": "float32".*node=block1_mixed'):
+        check_artefacts(replace(ARTEFACTS, architecture=language.replace(b'"float32"', b'"exact"')), rounds=16)
+
+
+def test_warn_of_engine__unscaled_table__names_the_fix() -> None:
+    table = replace(ARTEFACTS, data=save({"x": np.float32([[600_000, 0.1]])}))
+    assert "use the engine float32" in warn_of_engine(table)
+    assert warn_of_engine(replace(ARTEFACTS, data=DATA)) == warn_of_engine(ARTEFACTS) == ""
+
+
+def test_validate_engine__gpu__needs_operators_and_a_tolerance_of_its_own() -> None:
+    terms = Terms(Wei(1), Wei(1), Wei(1), Wei(1), Wei(1))
+    network = Network((), "", DEPLOYMENT, engines=("exact",))
+    on_gpu = replace(
+        ARTEFACTS, architecture=json.dumps(json.loads(ARTEFACTS.architecture) | {"engine": "cuda"}).encode()
+    )
+    validate_engine(ARTEFACTS, terms, network)
+    with pytest.raises(Invalid, match="no operator of this network runs the architecture's engine"):
+        validate_engine(on_gpu, terms, network)
+    network = replace(network, engines=("exact", "cuda"))
+    with pytest.raises(Invalid, match="tolerance: must be at least 10"):
+        validate_engine(on_gpu, terms, network)
+    validate_engine(on_gpu, replace(terms, tolerance=Micro(10)), network)

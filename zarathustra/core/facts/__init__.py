@@ -1,1 +1,0 @@
-"""Contract events and operator messages as immutable values, and the histories derived from them."""

@@ -1,0 +1,1 @@
+"""Text for people: amounts, dates, and explanations of phases and outcomes."""

@@ -1,0 +1,53 @@
+"""Messages for a contributor whose submission is waiting in a project's queue.
+
+Times are Unix seconds, amounts are already formatted.
+"""
+
+from typing import Final
+
+from zarathustra.core.formatting.dates import format_date
+from zarathustra.core.turn import Plan
+
+PYTHON_WARNING: Final = (
+    "This project is scored by its owner's Python code. If that code makes the operators disagree, your model gets no "
+    "verdict, and the owner can read it without paying."
+)
+
+
+def describe_turn(index: int, ahead: int, expected: int) -> str:
+    """Return a message with a submission's position in the queue and the estimated time of its turn."""
+    if not ahead:
+        return f"submission {index} is next; its turn comes as soon as a task can open, which may be at any time"
+    return (
+        f"submission {index} has {ahead} ahead of it; its turn may come at any time, probably around "
+        f"{_format_minute(expected)}"
+    )
+
+
+def describe_stopping(safe_until: int, *, bond: str, fee: str, has_gate: bool, can_forfeit: bool) -> str:
+    """Return a warning that says by when to run `submission resume` after stopping the client.
+
+    The warning also states how much the contributor loses by missing the reveal deadline.
+    """
+    cost = f"the fee of {fee}" if has_gate else f"your whole bond of {bond}"
+    if can_forfeit and not has_gate:
+        cost += f" (only the fee of {fee} if the champion has changed since your commit)"
+    return (
+        f"but start `zarathustra submission resume` before {_format_minute(safe_until)}, the earliest possible reveal "
+        f"deadline, and leave it running. Missing the deadline costs {cost}, and holds up the queue."
+    )
+
+
+def describe_plan(plan: Plan, chance: float, *, fee: str) -> str:
+    """Return the message that says whether the client will reveal a contributor's model or abandon the submission.
+
+    The message is shown when another model has become the champion since the contributor's commit.
+    """
+    if plan is Plan.REVEAL:
+        return f"your model has a chance of about {chance:.0%} against it, and is revealed"
+    how = "forfeiting" if plan is Plan.FORFEIT else "revealing only its CID, which ends as UNAVAILABLE,"
+    return f"your model cannot beat it; {how} for the fee of {fee}. The model stays private."
+
+
+def _format_minute(seconds: int) -> str:
+    return format_date(seconds - seconds % 60)

@@ -1,1 +1,0 @@
-"""Parsing and formatting of human-facing text: amounts, dates, configuration files and outcomes."""

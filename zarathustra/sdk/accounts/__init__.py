@@ -1,0 +1,1 @@
+"""A user's account: saved profiles, keystore passwords, payments, and the credit that the contracts hold for it."""

@@ -1,0 +1,1 @@
+"""Deploys the contracts, and sends the administrators' calls."""

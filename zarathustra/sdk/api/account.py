@@ -1,0 +1,131 @@
+"""`Zarathustra`: the entry point of the Python API."""
+
+from collections.abc import Callable
+from getpass import getpass
+from os import PathLike
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from zarathustra.chain.deployments.addresses import format_address, parse_address
+from zarathustra.core.errors import Invalid
+from zarathustra.core.project import MAX_PROJECT
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ZERO_ADDRESS, ProjectId, Wei
+from zarathustra.sdk.accounts.credits import fetch_credit, withdraw_credit
+from zarathustra.sdk.accounts.profiles import Profile, find_folder, load_profile
+from zarathustra.sdk.api.connection import Connection
+from zarathustra.sdk.api.projects import ProjectHandle, parse_number
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.network.config import load_network
+from zarathustra.sdk.submissions.tickets import TicketFolder
+
+if TYPE_CHECKING:
+    from zarathustra.chain.sending.transactions import Signer
+    from zarathustra.sdk.network.web3 import Web3Door
+
+
+class Zarathustra(Connection):
+    """Your account on one network. Create it with `from_profile` or `from_web3`.
+
+    All calls block, and work in any thread and in notebooks. An interrupted call stops, but a transaction that it has
+    already sent may still be mined.
+
+    Example:
+        account = zarathustra.Zarathustra.from_profile()
+        print(account.project(2).load_champion().predict("new.csv").values)
+    """
+
+    @classmethod
+    def from_profile(cls, name: str | None = None, *, ask: Callable[[str], str] = getpass) -> "Zarathustra":
+        """Use the network and the key of a profile that `zarathustra config init` has saved.
+
+        The variables `ZARATHUSTRA_NETWORK`, `ZARATHUSTRA_KEY_FILE` and `ZARATHUSTRA_KEY_PASSWORD_FILE` override it.
+
+        Args:
+            name: The profile. By default, the one that the command line uses.
+            ask: Prompts for the key's password when it is first needed, if neither a file nor the keyring has it.
+
+        Raises:
+            Invalid: The profile does not exist, or has no network.
+        """
+        return cls._open(load_profile(name), ask)
+
+    @classmethod
+    def from_web3(
+        cls, w3: Any, signer: "Signer | str | None" = None, *, network: str | PathLike[str] | None = None
+    ) -> "Zarathustra":
+        """Use your own web3.py connection, with its provider and middleware, and an account of yours.
+
+        Args:
+            w3: A `Web3` or an `AsyncWeb3`.
+            signer: An object with `address` and `sign_transaction`, such as an account of eth_account or a hardware
+                wallet. If it is an address, your middleware, provider or node signs. If omitted, you can only read.
+            network: The path of the network file. By default, that of the profile in use.
+
+        Raises:
+            Invalid: There is no network file, or it is malformed.
+        """
+        from zarathustra.sdk.network.web3 import Web3Door
+
+        profile = load_profile() if network is None else Profile(network=Path(network))
+        return cls._open(profile, getpass, Web3Door(w3, signer, is_for_one_loop=True))
+
+    @classmethod
+    def _open(cls, profile: Profile, ask: Callable[[str], str], door: "Web3Door | None" = None) -> "Zarathustra":
+        if profile.network is None:
+            raise Invalid(Reason.BAD_SETTING, "no network is set; run `zarathustra config init`")
+        return cls(load_network(profile.network), profile, TicketFolder(find_folder() / "tickets"), ask, door)
+
+    @property
+    def address(self) -> str:
+        """Your account's Ethereum address. Send ETH to it to pay for prizes, bonds and gas."""
+
+        async def read_address(client: Client, _tickets: TicketFolder) -> str:
+            return format_address(client.address)
+
+        return self.act(read_address)
+
+    def project(self, project_id: int) -> ProjectHandle:
+        """Return a handle to a published project. This does not contact the network yet.
+
+        Raises:
+            Invalid: `project_id` cannot be the number of a project.
+        """
+        return ProjectHandle(self, ProjectId(parse_number(project_id, "a project", MAX_PROJECT)))
+
+    def publish(self, folder: str | PathLike[str], *, test_set: str | PathLike[str] | None = None) -> ProjectHandle:
+        """Check a project, upload its public files, and pay its reward pool and evaluation budget into escrow.
+
+        Unlike `project publish`, this does not ask for confirmation. If it is interrupted, call it again: it continues,
+        and pays only once. A call after a successful one publishes a second project.
+
+        Args:
+            folder: The project's folder, with the amounts in `terms.toml`.
+            test_set: The hidden test set, if it is no longer next to the folder. Only its hash is published.
+
+        Raises:
+            Invalid: A check failed, or your balance is too low.
+        """
+        from zarathustra.sdk.publishing.folders import publish_folder
+
+        hidden = None if test_set is None else Path(test_set)
+        return self.project(self.act(lambda client, _tickets: publish_folder(client, Path(folder), test_set=hidden)))
+
+    def withdraw(self, *, token: str | None = None) -> Wei:
+        """Transfer everything that the contracts owe you to your account: rewards, bonds and leftover escrow.
+
+        A reward can be withdrawn only after the project's dispute period.
+
+        Args:
+            token: The address of the ERC-20 token that a project pays in. By default, ETH.
+
+        Returns:
+            The amount in wei, or in the token's smallest unit. It is 0 if you are owed nothing.
+        """
+        currency = ZERO_ADDRESS if token is None else parse_address(token)
+
+        async def withdraw_if_owed(client: Client, _tickets: TicketFolder) -> Wei:
+            credit = await fetch_credit(client.reader, client.address, currency)
+            return await withdraw_credit(client, currency, client.address) if credit else credit
+
+        return self.act(withdraw_if_owed)

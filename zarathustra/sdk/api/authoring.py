@@ -1,0 +1,137 @@
+"""Creates and checks project folders from Python. Nothing here uploads or pays."""
+
+import time
+from collections.abc import Sequence
+from dataclasses import replace
+from importlib.util import find_spec
+from os import PathLike
+from pathlib import Path
+from typing import Any
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.sdk.accounts.profiles import load_profile
+from zarathustra.sdk.api.account import Zarathustra
+from zarathustra.sdk.api.connection import run_sync
+from zarathustra.sdk.competitions.deadlines import Deadline, parse_deadline
+from zarathustra.sdk.competitions.drafts import Draft, Options
+from zarathustra.sdk.competitions.network_defaults import (
+    adapt_options,
+    check_architecture_support,
+    check_competition_support,
+)
+from zarathustra.sdk.network.client import OpenReader, open_reader
+from zarathustra.sdk.network.config import Network, load_network
+from zarathustra.sdk.publishing.check_report import CheckReport
+from zarathustra.sdk.publishing.checking import run_checks
+from zarathustra.sdk.publishing.folders import load_project
+
+
+def create_competition(  # noqa: PLR0913  (the options of `project init`)
+    folder: str | PathLike[str],
+    data: Any,
+    *,
+    deadline: Deadline,
+    target: str | None = None,
+    holdout: float = 0.3,
+    metric: str | None = None,
+    group: str | None = None,
+    time_column: str | None = None,
+    drop: Sequence[str] = (),
+    classes: bool = False,
+    baseline: str = "best",
+    model: Any = None,
+    fixed_architecture: bool = False,
+    decimal: str | None = None,
+    tokenizer: str | PathLike[str] | None = None,
+    network: Zarathustra | None = None,
+) -> Draft:
+    """Split your data, train a baseline, and write a competition into a folder, as `project init --holdout` does.
+
+    The hidden test set is written next to the folder. Keep it secret and back it up. You can edit the prize in the
+    folder's `terms.toml` before you publish. Training the baseline needs the extra `data`.
+
+    Args:
+        folder: A new or empty folder.
+        data: A pandas DataFrame, an Arrow table, a mapping of columns, or a path. The path is a table in any supported
+            format, a text file, or a folder with a subfolder of images for each class.
+        deadline: When entries close: a `datetime`, `date` or `timedelta`, or a string such as "2027-02-01" or "30d".
+            A time without a time zone is in UTC.
+        target: The column to predict. A table needs it.
+        holdout: The share of rows to hide.
+        metric: One of "accuracy", "log-loss", "auc", "f1", "rmse", "mae" and "r2". By default it is RMSE for numbers,
+            accuracy for balanced classes, and otherwise AUC or log loss.
+        group: Hide whole groups by this column, such as all rows of a customer.
+        time_column: Hide the latest rows by this column.
+        drop: Columns to leave out.
+        classes: Treat a numeric target as class labels.
+        baseline: "best" for the best model that is tried, or "linear".
+        model: Your own fitted model, or its file, as the baseline. It must not have seen the hidden rows.
+        fixed_architecture: Let contributors train only the weights of one small network.
+        decimal: The decimal mark, "." or ",", if a CSV file is ambiguous.
+        tokenizer: The path of a `tokenizer.json` for a text. By default each byte is a token.
+        network: The network that the project must suit. By default that of the profile in use, if there is one.
+
+    Returns:
+        The validation scores, what the prize is likely to buy, and any warnings.
+
+    Raises:
+        Invalid: The folder is not empty, the data is unreadable or too small, or the options conflict.
+
+    Example:
+        rows = pandas.read_csv("diamonds.csv")
+        print(zarathustra.create_competition("diamonds", rows, target="price", deadline="30d"))
+    """
+    if find_spec("sklearn") is None:
+        raise Invalid(Reason.BAD_SETTING, "scikit-learn is not installed: pip install 'zarathustra-avs[data]'")
+    from zarathustra.sdk.competitions.creation import init_competition  # needs the extra `data`
+
+    options = Options(
+        deadline=parse_deadline(deadline, now=time.time()),
+        holdout=holdout,
+        target=target,
+        group=group,
+        time=time_column,
+        metric=metric,
+        baseline=baseline,
+        model=Path(model) if isinstance(model, str) else model,
+        is_fixed=fixed_architecture,
+        has_classes=classes,
+        dropped=(drop,) if isinstance(drop, str) else tuple(drop),
+        decimal=decimal,
+        tokenizer=None if tokenizer is None else Path(tokenizer),
+    )
+    settings, connect = _find_network(network)
+    source = Path(data) if isinstance(data, str | PathLike) else data
+    draft = init_competition(Path(folder), source, run_sync(adapt_options(options, settings, connect)))
+    unsupported = [*check_competition_support(settings), *check_architecture_support(Path(folder), settings)]
+    return replace(draft, warnings=[*draft.warnings, *unsupported])
+
+
+def check_project(
+    folder: str | PathLike[str], *, test_set: str | PathLike[str] | None = None, network: Zarathustra | None = None
+) -> CheckReport:
+    """Check a project as operators and contracts will, and score its baseline, as `project check` does.
+
+    Args:
+        folder: The project's folder.
+        test_set: The hidden test set, if it is no longer next to the folder.
+        network: The network to check against. By default that of the profile in use. Without one, the report lists
+            what could not be checked.
+
+    Raises:
+        Invalid: The project would be rejected. The message names the cause.
+
+    Example:
+        print(zarathustra.check_project("diamonds"))
+    """
+    settings, connect = _find_network(network)
+    project = load_project(Path(folder), None if test_set is None else Path(test_set))
+    return run_sync(run_checks(project, settings, connect=connect))
+
+
+def _find_network(network: Zarathustra | None) -> tuple[Network | None, OpenReader]:
+    if network is not None:
+        return network.settings, network.open_reader
+    path = load_profile().network
+    return load_network(path) if path else None, open_reader

@@ -1,0 +1,99 @@
+"""Runs the asynchronous SDK from synchronous code, even in a thread that already has an event loop."""
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AbstractAsyncContextManager
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.sdk.accounts.profiles import Profile, read_password
+from zarathustra.sdk.network.client import Client, Reader, open_client, open_reader
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.signing.keys import EcdsaSecretKey
+from zarathustra.signing.keystore import load_ecdsa_keystore
+
+if TYPE_CHECKING:
+    from zarathustra.sdk.network.web3 import Web3Door
+
+T = TypeVar("T")
+
+
+class Connection:
+    """A network and an account. Each call opens its own connections and closes them, so there is nothing to close."""
+
+    def __init__(
+        self,
+        network: Network,
+        profile: Profile,
+        tickets: TicketFolder,
+        ask: Callable[[str], str],
+        door: "Web3Door | None" = None,
+    ) -> None:
+        """Store the connection settings without connecting.
+
+        `ask` prompts for the keystore's password. `door` wraps a user's own web3.py connection; if it is given, it is
+        used instead of the network's RPC nodes and the profile's key.
+        """
+        self.settings = network
+        self._profile = profile
+        self._tickets = tickets
+        self._ask = ask
+        self._door = door
+        self._key: EcdsaSecretKey | None = None
+
+    def open_reader(self, network: Network) -> AbstractAsyncContextManager[Reader]:
+        """Open a network for reading, through the user's own web3.py if there is one."""
+        return self._door.open_reader(network) if self._door else open_reader(network)
+
+    def read(self, work: Callable[[Reader], Coroutine[Any, Any, T]]) -> T:
+        """Run a coroutine of the asynchronous SDK that only reads, and return its result."""
+
+        async def run_with_reader() -> T:
+            async with self.open_reader(self.settings) as reader:
+                return await work(reader)
+
+        return run_sync(run_with_reader())
+
+    def act(self, work: Callable[[Client, TicketFolder], Coroutine[Any, Any, T]]) -> T:
+        """Run a coroutine of the asynchronous SDK with the account, and return its result."""
+
+        async def run_with_client() -> T:
+            async with opened as client:
+                return await work(client, self._tickets)
+
+        opened = self._door.open_client(self.settings) if self._door else open_client(self.settings, self._unlock())
+        return run_sync(run_with_client())
+
+    def _unlock(self) -> EcdsaSecretKey:
+        """Return the account's key. The password is requested only once."""
+        if self._profile.key_file is None:
+            raise Invalid(Reason.BAD_SETTING, "no key is set; run `zarathustra config init`")
+        if self._key is None:
+            password = read_password(self._profile, self._ask)
+            self._key = load_ecdsa_keystore(self._profile.key_file, password)
+        return self._key
+
+
+def run_sync(work: Coroutine[Any, Any, T]) -> T:
+    """Run a coroutine in a new thread, because a notebook's thread already runs an event loop. Ctrl-C cancels it."""
+    loop = asyncio.new_event_loop()
+    task = loop.create_task(work)
+    with ThreadPoolExecutor(max_workers=1) as threads:
+        running = threads.submit(_run_to_end, loop, task)
+        try:
+            return running.result()
+        except KeyboardInterrupt:
+            loop.call_soon_threadsafe(task.cancel)
+            raise
+
+
+def _run_to_end(loop: asyncio.AbstractEventLoop, task: asyncio.Task[T]) -> T:
+    try:
+        return loop.run_until_complete(task)
+    finally:
+        loop.run_until_complete(loop.shutdown_asyncgens())
+        loop.run_until_complete(loop.shutdown_default_executor())
+        loop.close()

@@ -1,0 +1,241 @@
+"""`ProjectHandle`: what owners and contributors can do with a published project."""
+
+import asyncio
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from math import inf
+from operator import index as to_integer
+from os import PathLike
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from zarathustra.core.competition import Competition
+from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.project import ProjectStatus
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.sdk.api.connection import Connection
+from zarathustra.sdk.api.submissions import SubmissionHandle
+from zarathustra.sdk.competitions.entering import Entrant, Position, register
+from zarathustra.sdk.competitions.hosting import release_test_set
+from zarathustra.sdk.evaluation.dry_runs import Trial, try_model
+from zarathustra.sdk.files.user_files import read_file
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.network.polling import wait_for_project_open
+from zarathustra.sdk.projects.download import fetch_files
+from zarathustra.sdk.projects.scoring import is_in_competition
+from zarathustra.sdk.projects.terms import MAX_COUNT
+from zarathustra.sdk.submissions.converting import convert_model
+from zarathustra.sdk.submissions.extending import Extender
+from zarathustra.sdk.submissions.flow import commit_model, enter
+from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.sdk.training.starter_kit import pull_project
+
+if TYPE_CHECKING:
+    from zarathustra.sdk.inference.predictor import Predictor
+
+
+@dataclass(frozen=True)
+class ProjectHandle:
+    """A published project. You get one from `Zarathustra.project` or `Zarathustra.publish`.
+
+    A project is either a competition, which has a hidden test set, a deadline and one winner, or a continuous project,
+    which evaluates submissions one by one and pays for each improvement.
+
+    In an open-architecture project, which is the default for tables, a `model` is a fitted LightGBM, XGBoost, CatBoost
+    or scikit-learn model, a `torch.nn.Module`, or the path of an ONNX file or another model file. With a fixed
+    architecture it is a module, its tensors by name, or the path of a checkpoint.
+
+    Example:
+        project = zarathustra.Zarathustra.from_profile().project(2)
+        rows = pandas.read_parquet(project.pull_to("entry") / "train.parquet")
+        model = lightgbm.LGBMRegressor().fit(rows.drop(columns="price"), rows["price"])
+        project.submit(model)
+        print(project.resume(wait=True).status)
+    """
+
+    network: Connection = field(repr=False)
+    project_id: ProjectId
+
+    @property
+    def competition(self) -> Competition:
+        """The current phase and the dates of the competition. In a continuous project, the phase is `Phase.NONE`."""
+        return self.network.read(lambda reader: reader.holdout.fetch_competition(self.project_id))
+
+    def wait_until_open(self, *, timeout: float | None = None) -> None:
+        """Wait until operators have scored the baseline. A continuous project accepts no submission before that.
+
+        Raises:
+            Invalid: The project does not exist, is closed, or its baseline could not be scored.
+            TimeoutError: `timeout` seconds have passed.
+        """
+        self.network.read(lambda reader: reader.market.fetch_project(self.project_id))
+        project = self.network.read(
+            lambda reader: asyncio.wait_for(wait_for_project_open(reader, self.project_id), timeout)
+        )
+        if project.status is not ProjectStatus.OPEN:
+            raise Invalid(Reason.WRONG_PHASE, f"project {self.project_id} is {project.status.name.lower()}, not open")
+
+    def pull(self) -> Mapping[str, bytes]:
+        """Download the architecture, evaluator, training data, metadata and champion, and return them by file name."""
+        return self.network.read(lambda reader: fetch_files(reader, self.project_id))
+
+    def pull_to(self, folder: str | PathLike[str]) -> Path:
+        """Download the project into a folder, with its rules and a training script, as `project pull` does.
+
+        Returns:
+            The folder. A project that was built from a table has its training rows there as a CSV file and, if its
+            architecture is open, as a Parquet file.
+
+        Raises:
+            Invalid: The folder is not empty.
+        """
+        self.network.read(lambda reader: pull_project(reader, self.project_id, Path(folder)))
+        return Path(folder)
+
+    def convert(self, model: Any) -> bytes:
+        """Return the file that `submit` would send for a model.
+
+        Raises:
+            Invalid: The model is unsupported, does not fit the project, or predicts differently after the conversion.
+        """
+        return self.network.read(lambda reader: convert_model(reader, self.project_id, model))[0]
+
+    def dry_run(self, model: Any) -> Trial:
+        """Score a model against the champion on this machine, with the operators' code. It costs nothing.
+
+        Until a competition's test set is released, this can only use the training rows.
+
+        Raises:
+            Invalid: The model is unsupported or does not fit the project.
+            Retry: The project needs the sandbox, and this machine has none.
+        """
+        content = self.convert(model)
+        return self.network.read(lambda reader: try_model(reader, self.project_id, content))
+
+    def submit(
+        self, model: Any, *, wait: bool = False, max_extensions: int | None = None
+    ) -> SubmissionHandle | Position:
+        """Submit a model to the project.
+
+        In a competition, this registers the model's hash for gas only, and continues as `resume` does. In a continuous
+        project, it pays the bond, blocks until it is the submission's turn, and reveals the model. If the model cannot
+        beat a new champion by then, it is forfeited for one fee. To return right after paying, use `commit`.
+
+        If the call is interrupted, repeat it with the same model, or run `zarathustra submission resume`. Neither pays
+        twice.
+
+        Args:
+            model: The model to enter.
+            wait: Also wait for the final outcome.
+            max_extensions: How many extra evaluations to pay for if operators give no verdict in time.
+
+        Returns:
+            Your `Position` in a competition, and otherwise a `SubmissionHandle`.
+
+        Raises:
+            Invalid: The model is unsupported or does not fit, submissions are closed, or your balance is too low.
+        """
+        content = self.convert(model)
+
+        async def submit_model(client: Client, tickets: TicketFolder) -> SubmissionHandle | Position:
+            if await is_in_competition(client.reader, self.project_id):
+                await register(client, tickets, self.project_id, content)
+                return await Entrant(client, tickets, self.project_id).resume(until_final=wait)
+            entered = await enter(client, tickets, self.project_id, content)
+            if wait:
+                await Extender(client, self.project_id, entered.index, limit=max_extensions).wait_for_outcome()
+            entered.end(tickets, is_final=wait)
+            return self.submission(entered.index)
+
+        return self.network.act(submit_model)
+
+    def commit(self, model: Any) -> SubmissionHandle:
+        """Pay the bond and queue a model in a continuous project, and return at once without revealing it.
+
+        **You must reveal the model when its turn comes, or you lose the bond.** Call `reveal` or `wait` on the result,
+        or run `zarathustra submission resume`. Committing the same model again before that pays nothing.
+
+        Raises:
+            Invalid: The model is rejected, submissions are closed, or your balance is too low; or the project is a
+                competition, where `submit` does not block before the test set is released.
+        """
+        content = self.convert(model)
+
+        async def send_commit(client: Client, tickets: TicketFolder) -> SubmissionIndex:
+            if await is_in_competition(client.reader, self.project_id):
+                raise Invalid(Reason.WRONG_PHASE, "this project is a competition: register the model with `submit`")
+            return await commit_model(client, tickets, self.project_id, content)
+
+        return self.submission(self.network.act(send_commit))
+
+    def submission(self, index: int) -> SubmissionHandle:
+        """Return a handle to a submission by its number, for example after you have restarted a notebook."""
+        number = SubmissionIndex(parse_number(index, "a submission", MAX_COUNT))
+        return SubmissionHandle(self.network, self.project_id, number)
+
+    def resume(self, *, wait: bool = False, seconds: float = inf) -> Position:
+        """Take your next steps in a competition. It is safe to call this more than once.
+
+        Once the test set is released, this scores your models on it. If the best one beats the baseline, it claims the
+        prize with the bond, and blocks until it has revealed the model or got the bond back.
+
+        Args:
+            wait: Block until the competition is over for you, even if the test set is not released yet.
+            seconds: Return after this time at the latest. If you have claimed, call again before your turn ends.
+
+        Raises:
+            Invalid: This machine has no unfinished entry of yours in the competition.
+        """
+        return self.network.act(
+            lambda client, tickets: Entrant(client, tickets, self.project_id).resume(until_final=wait, seconds=seconds)
+        )
+
+    def release_test_set(self, path: str | PathLike[str] | None = None, *, wait: bool = False) -> Competition:
+        """Publish the hidden test set after the deadline, which starts the period for claims.
+
+        Args:
+            path: The test set's file. By default, the private copy that `publish` saved on this machine.
+            wait: If it is too early, block until the test set can be released.
+
+        Raises:
+            Invalid: It is too early, or this is not the file whose hash was published.
+        """
+        test_set = None if path is None else read_file(Path(path), max_bytes=MAX_DATA_BYTES)
+        return self.network.act(lambda client, _tickets: release_test_set(client, self.project_id, test_set, wait=wait))
+
+    def load_champion(self) -> "Predictor":
+        """Download the best model so far, ready to predict raw rows. Until a submission wins, it is the baseline."""
+        from zarathustra.sdk.inference.loading import fetch_predictor
+
+        return self.network.read(lambda reader: fetch_predictor(reader, self.project_id))
+
+    def close(self) -> None:
+        """Stop accepting submissions. Queued ones are still evaluated and paid.
+
+        Raises:
+            Invalid: You are not the owner, or the project cannot be closed in its current state.
+        """
+        self.network.act(lambda client, _tickets: client.market.close_project(self.project_id))
+
+    def reclaim_escrow(self) -> None:
+        """Return the unspent reward pool and evaluation budget to the owner's balance in the contract.
+
+        Call `Zarathustra.withdraw` afterwards to transfer that balance to your account.
+
+        Raises:
+            Invalid: The project is not closed, or submissions are still pending.
+        """
+        self.network.act(lambda client, _tickets: client.market.withdraw_escrow(self.project_id))
+
+
+def parse_number(value: int, name: str, highest: int) -> int:
+    """Return an id as a plain integer, even from NumPy. Raises Invalid(NOT_FOUND) for anything else."""
+    try:
+        number = to_integer(value)
+    except TypeError:
+        number = -1
+    if not 0 <= number <= highest:
+        raise Invalid(Reason.NOT_FOUND, f"{name} is a whole number, not {str(value)[:40]!r}")
+    return number

@@ -1,0 +1,108 @@
+"""`SubmissionHandle`: follows one submission to its outcome."""
+
+import asyncio
+from dataclasses import dataclass, field
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.outcomes import Outcome
+from zarathustra.core.project import SubmissionStatus
+from zarathustra.core.reasons import Reason
+from zarathustra.core.timeline import Step
+from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.sdk.api.connection import Connection
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.network.polling import wait_for_outcome
+from zarathustra.sdk.projects.scoring import is_in_competition
+from zarathustra.sdk.submissions.extending import Extender
+from zarathustra.sdk.submissions.flow import Entered, find_ticket, go_on
+from zarathustra.sdk.submissions.progress import Progress, fetch_progress
+from zarathustra.sdk.submissions.tickets import TicketFolder
+
+
+@dataclass(frozen=True)
+class SubmissionHandle:
+    """A submission to a project. Each property reads the current state from the chain.
+
+    Example:
+        submission = project.commit(model)
+        print(submission.index, submission.status)
+        if submission.wait() is zarathustra.Outcome.IMPROVED:
+            print("You have the new champion.")
+    """
+
+    network: Connection = field(repr=False)
+    project_id: ProjectId
+    index: SubmissionIndex
+
+    @property
+    def progress(self) -> Progress:
+        """Everything that is known about the submission, with its scores and an explanation of its outcome."""
+        return self.network.read(lambda reader: fetch_progress(reader, self.project_id, self.index))
+
+    @property
+    def status(self) -> str:
+        """The submission's latest step, in words."""
+        return self.progress.status
+
+    @property
+    def timeline(self) -> tuple[Step, ...]:
+        """All steps so far, with their times."""
+        return self.progress.steps
+
+    @property
+    def outcome(self) -> Outcome:
+        """The final result, or `Outcome.NONE` until there is one."""
+        return self.progress.submission.outcome
+
+    def reveal(self) -> None:
+        """Wait for the submission's turn and reveal the model. It is safe to call this more than once.
+
+        If the model cannot beat a new champion by then, it is forfeited for one fee and stays private.
+
+        Raises:
+            Invalid: The model is not revealed yet, and this machine does not have the ticket that `commit` saved.
+        """
+
+        async def reveal_if_needed(client: Client, tickets: TicketFolder) -> None:
+            if entered := await self._reveal(client, tickets):
+                entered.end(tickets, is_final=False)
+
+        self.network.act(reveal_if_needed)
+
+    def wait(self, *, timeout: float | None = None, max_extensions: int | None = None) -> Outcome:
+        """Reveal the model if that is still due, and wait for the final outcome.
+
+        Args:
+            timeout: Give up after this many seconds. Call again soon: the model may still have to be revealed.
+            max_extensions: If operators give no verdict in time, pay one fee each for at most this many further
+                evaluations, to stay first in the queue. By default, as many as the bond would cover.
+
+        Raises:
+            Invalid: The model is not revealed yet, and this machine does not have the ticket that `commit` saved.
+            TimeoutError: `timeout` seconds have passed.
+        """
+
+        async def reveal_and_wait(client: Client, tickets: TicketFolder) -> Outcome:
+            entered = await self._reveal(client, tickets)
+            if entered is None:
+                return (await wait_for_outcome(client.reader, self.project_id, self.index)).outcome
+            final = await Extender(client, self.project_id, self.index, limit=max_extensions).wait_for_outcome()
+            entered.end(tickets, is_final=True)
+            return final.outcome
+
+        return self.network.act(lambda client, tickets: asyncio.wait_for(reveal_and_wait(client, tickets), timeout))
+
+    async def _reveal(self, client: Client, tickets: TicketFolder) -> Entered | None:
+        """Reveal the submission's model, using the copy that was saved on this machine when it was committed.
+
+        Returns None if no reveal by this account is pending. Raises Invalid(BAD_TICKET) if a reveal is pending but
+        this machine has no record of the submission, or the submission belongs to a competition.
+        """
+        submission = await client.reader.market.fetch_submission(self.project_id, self.index)
+        is_claim = await is_in_competition(client.reader, self.project_id)
+        if not is_claim and (found := await find_ticket(client, tickets, self.project_id, self.index)):
+            return await go_on(client, tickets, *found)
+        if submission.status is SubmissionStatus.COMMITTED and submission.contributor == client.address:
+            advice = "call the project's `resume`" if is_claim else "use the machine that has its ticket"
+            raise Invalid(Reason.BAD_TICKET, f"to reveal submission {self.index}, {advice}")
+        return None

@@ -1,0 +1,264 @@
+"""Verifies the operators' verdict on a submission locally, trusting only the user's own RPC node.
+
+    seed       the evaluated input follows from the seed block's randomness, which the block's hash proves
+    votes      the aggregate signature is valid for the operator set, and the signers' stake reaches the quorum
+    report     the evaluation report that the certificate refers to matches the evaluation
+    scores     running the operators' code on this machine gives the same scores
+    outcome    the contract's outcome follows from the scores
+
+A claim in a competition must reach its claimed gain to be IMPROVED, and has two more checks:
+
+    claim      the model was registered before the deadline, and scored on the committed test set
+    reward     the market paid the reward that the project's terms give for the lower confidence bound
+"""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from zarathustra.chain.events.search import EventSearch
+from zarathustra.chain.port import Deployment, SeedHeader
+from zarathustra.chain.posted import PostedCertificate, fetch_posted
+from zarathustra.chain.stored import StoredProject
+from zarathustra.core.competition import Claim, Competition
+from zarathustra.core.digests import Domain, evaluation_hash, input_hash, report_hash, vote_digest
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.events import TaskSubmitted
+from zarathustra.core.keccak import keccak
+from zarathustra.core.outcomes import Outcome
+from zarathustra.core.promotion import Scores, scores_agree
+from zarathustra.core.quorum import is_approved
+from zarathustra.core.reasons import Reason
+from zarathustra.core.task import OperatorSet, Task
+from zarathustra.core.types import BlockNumber, Cid, Micro, ProjectId, Seed, SubmissionIndex, Wei
+from zarathustra.core.vote import Vote
+from zarathustra.formats.limits import (
+    MAX_ARCHITECTURE_BYTES,
+    MAX_EVALUATOR_BYTES,
+    MAX_PARAMETERS_BYTES,
+    MAX_REPORT_BYTES,
+)
+from zarathustra.formats.report import check_report, compute_scores
+from zarathustra.sdk.evaluation.dry_runs import Evaluate, evaluate_jailed, judge
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.download import fetch_named
+from zarathustra.sdk.projects.quotes import compute_reward
+from zarathustra.sdk.projects.scoring import is_in_competition
+from zarathustra.sdk.submissions.progress import fetch_events
+from zarathustra.signing.backends import FAST, load_backend
+from zarathustra.wire.evaluator import EvaluateRequest
+
+NO_REPORTS: Final[Mapping[Cid, bytes]] = {}
+
+
+@dataclass(frozen=True)
+class ClaimEvidence:
+    """The on-chain records needed to verify an entrant's claim to have won a competition.
+
+    `reward` is the amount that the contract granted.
+    """
+
+    project: StoredProject
+    competition: Competition
+    number: int
+    claim: Claim
+    reward: Wei
+
+
+@dataclass(frozen=True)
+class Evidence:
+    """The data needed to verify the operators' result for a submission. `ours` holds locally recomputed scores."""
+
+    deployment: Deployment
+    task: Task
+    seed_header: SeedHeader
+    operators: OperatorSet
+    transaction_hash: bytes  # the transaction that posted the certificate
+    posted: PostedCertificate
+    report: bytes
+    ours: Scores
+    min_gain: Micro
+    worse_tolerance: Micro
+    outcome: Outcome
+    claimed: ClaimEvidence | None = None
+
+    @property
+    def seed(self) -> Seed:
+        """The evaluation's random seed, derived from the block header in the same way as the contract derives it."""
+        return self.deployment.derive_seed(self.task, self.seed_header)
+
+
+def check_evidence(evidence: Evidence) -> Mapping[str, str]:
+    """Run all checks on a verdict. Return an error message for each check by name, or "" if it passed."""
+    problems = {name: _run_check(check, evidence) for name, check in CHECKS.items()}
+    if evidence.claimed is not None:
+        problems |= {name: _run_check(check, evidence, evidence.claimed) for name, check in CLAIM_CHECKS.items()}
+    return problems
+
+
+async def collect_evidence(
+    reader: Reader,
+    project_id: ProjectId,
+    index: SubmissionIndex,
+    *,
+    reports: Mapping[Cid, bytes] = NO_REPORTS,
+    evaluate: Evaluate = evaluate_jailed,
+) -> Evidence:
+    """Fetch the evidence for a verdict from the chain and IPFS, and repeat its evaluation locally.
+
+    `reports` holds evaluation reports that are already available, by their computed CIDs. Raises Invalid(STILL_RUNNING)
+    if there is no verdict, Invalid(NO_TORCH) if the engine needs torch, and Retry if a node or an artefact is
+    unreachable.
+    """
+    seen = await fetch_events(reader, project_id, index)
+    submitted = [(one, one.fact.task_id) for one in seen if isinstance(one.fact, TaskSubmitted)]
+    if not submitted:
+        raise Invalid(Reason.STILL_RUNNING, "the submission has no verdict", project=project_id, submission=index)
+    last, task_id = submitted[-1]
+    posted = await fetch_posted(reader.rpc, last.transaction_hash, task_id, last.block_number)
+    task = await reader.tasks.fetch_task(task_id)
+    header = await reader.tasks.fetch_seed_header(task.seed_block)
+    project = await reader.market.fetch_stored_project(project_id)
+    deployment = reader.deployment
+    task_seed = deployment.derive_seed(task, header)
+    return Evidence(
+        deployment=deployment,
+        task=task,
+        seed_header=header,
+        operators=await reader.tasks.fetch_operator_set(task.set_version),
+        transaction_hash=last.transaction_hash,
+        posted=posted,
+        report=reports.get(posted.report_cid)
+        or await reader.artefacts.fetch(posted.report_cid, max_bytes=MAX_REPORT_BYTES),
+        ours=compute_scores(await evaluate(await _fetch_request(reader, task, task_seed))),
+        min_gain=project.min_gain,
+        worse_tolerance=project.worse_tolerance,
+        outcome=(await reader.market.fetch_submission(project_id, index)).outcome,
+        claimed=await _fetch_claim_evidence(reader, project, task, last.block_number),
+    )
+
+
+async def _fetch_claim_evidence(
+    reader: Reader, project: StoredProject, task: Task, settled_at: BlockNumber | None
+) -> ClaimEvidence | None:
+    project_id, index = task.project_id, task.submission_index
+    if not task.input.data or not await is_in_competition(reader, project_id):  # a baseline has no gate data
+        return None
+    search = EventSearch(reader.rpc, reader.deployment)
+    number = await search.find_claim(project_id, index, project.created_at)
+    if number is None or settled_at is None:
+        raise Retry(Reason.RPC_ERROR, "the node lacks the events of the claim", submission=index)
+    return ClaimEvidence(
+        project=project,
+        competition=await reader.holdout.fetch_competition(project_id),
+        number=number,
+        claim=await reader.holdout.fetch_claim(project_id, number),
+        reward=await search.find_reward(project_id, index, settled_at),
+    )
+
+
+async def _fetch_request(reader: Reader, task: Task, task_seed: Seed) -> EvaluateRequest:
+    fetch, given = reader.artefacts.fetch, task.input
+    architecture = await fetch(given.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
+    evaluator = await fetch(given.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
+    return EvaluateRequest(
+        input_hash=input_hash(task.input_root, task_seed),
+        architecture=architecture,
+        evaluator=evaluator,
+        champion=await fetch(given.champion_cid, max_bytes=MAX_PARAMETERS_BYTES),
+        challenger=await fetch(given.challenger_cid, max_bytes=MAX_PARAMETERS_BYTES),
+        seed=task_seed,
+        rounds=given.rounds,
+        k=given.k,
+        alpha_ppm=given.alpha_ppm,
+        data=await fetch_named(reader, evaluator, data=given.data),
+        base=await fetch_named(reader, architecture),
+    )
+
+
+# ---- Checks. Each raises Invalid with the discrepancy if it fails.
+
+
+def _check_seed(evidence: Evidence) -> None:
+    expected = input_hash(evidence.task.input_root, evidence.seed)
+    if evidence.posted.evaluation.input_hash != expected:
+        raise _wrong_verdict_error("another input was evaluated", expected=expected.hex())
+
+
+def _check_votes(evidence: Evidence) -> None:
+    posted, task = evidence.posted, evidence.task
+    signers = [operator for operator in evidence.operators.operators if posted.bitmap >> operator.slot & 1]
+    if len(signers) != posted.bitmap.bit_count() or not signers:
+        raise _wrong_verdict_error("the certificate names slots without an operator")
+    signed, total = Wei(sum(signer.stake for signer in signers)), evidence.operators.total_stake
+    if not is_approved(signed=signed, total=total, quorum_bps=task.quorum_bps):
+        raise _wrong_verdict_error("the signers have too little stake", signed=signed, total=total)
+
+    backend = load_backend(FAST)
+    domain = Domain(evidence.deployment.chain_id, evidence.deployment.attestation_center)
+    vote = Vote(task.task_id, posted.evaluation.attempt, evaluation_hash(posted.evaluation), posted.approved)
+    key = backend.aggregate_public_keys([signer.public_key for signer in signers])
+    backend.verify(key, vote_digest(domain, vote), backend.g2_from_eip2537(posted.signature))
+
+
+def _check_report(evidence: Evidence) -> None:
+    if report_hash(evidence.posted.report_cid) != evidence.posted.evaluation.report_hash:
+        raise _wrong_verdict_error("the evaluation names another report")
+    check_report(evidence.report, evidence.posted.evaluation)
+
+
+def _check_scores(evidence: Evidence) -> None:
+    theirs = Scores.of(evidence.posted.evaluation)
+    if not scores_agree(evidence.ours, theirs, evidence.task.input.tolerance):
+        raise _wrong_verdict_error("this machine computes different scores", ours=evidence.ours, theirs=theirs)
+
+
+def _check_outcome(evidence: Evidence) -> None:
+    scores = Scores.of(evidence.posted.evaluation)
+    required = evidence.min_gain if evidence.claimed is None else evidence.claimed.claim.gain
+    expected = judge(scores, min_gain=required, worse_tolerance=evidence.worse_tolerance)
+    if evidence.outcome is not expected:
+        raise _wrong_verdict_error(
+            "the contract's outcome does not follow from the scores",
+            expected=expected.name,
+            found=evidence.outcome.name,
+        )
+
+
+def _check_claim(evidence: Evidence, claimed: ClaimEvidence) -> None:
+    competition, data = claimed.competition, evidence.task.input.data
+    if claimed.claim.registered_at >= competition.deadline:
+        raise _wrong_verdict_error(
+            "the model was registered after the deadline", registered_at=claimed.claim.registered_at
+        )
+    if data != competition.data or (any(competition.seal) and keccak(data) != competition.seal):
+        raise _wrong_verdict_error("the model was not scored on the sealed test set", scored_on=data.hex())
+
+
+def _check_reward(evidence: Evidence, claimed: ClaimEvidence) -> None:
+    bound = evidence.posted.evaluation.gain_lower_bound
+    expected = compute_reward(claimed.project, bound) if evidence.outcome is Outcome.IMPROVED else 0
+    if claimed.reward != expected:
+        raise _wrong_verdict_error("the market granted another reward", expected=expected, found=claimed.reward)
+
+
+CHECKS: Mapping[str, Callable[[Evidence], None]] = {
+    "seed": _check_seed,
+    "votes": _check_votes,
+    "report": _check_report,
+    "scores": _check_scores,
+    "outcome": _check_outcome,
+}
+CLAIM_CHECKS: Mapping[str, Callable[[Evidence, ClaimEvidence], None]] = {"claim": _check_claim, "reward": _check_reward}
+
+
+def _run_check(check: Callable[..., None], *evidence: Evidence | ClaimEvidence) -> str:
+    try:
+        check(*evidence)
+    except Invalid as error:
+        return str(error)
+    return ""
+
+
+def _wrong_verdict_error(message: str, **details: object) -> Invalid:
+    return Invalid(Reason.WRONG_VERDICT, message, **details)

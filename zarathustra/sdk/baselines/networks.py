@@ -1,0 +1,57 @@
+"""The architecture of the default neural network for a table or for images."""
+
+from collections.abc import Mapping, Sequence
+from itertools import pairwise
+from typing import Final
+
+from zarathustra.formats.architecture import EXACT, FORMAT
+from zarathustra.sdk.projects.documents import encode_document
+
+HIDDEN: Final = 64
+COMPETITION_HIDDEN: Final = 128  # for tables: room for entrants to improve on the baseline
+CHANNELS: Final = (16, 32)  # output channels of each convolution
+INPUT, TARGET, OUTPUT = "x", "target", "y"
+Layer = tuple[str, Mapping[str, int]]
+
+
+def describe_network(shape: Sequence[int], classes: int, *, is_competition: bool = False) -> bytes:
+    """Return an architecture: an MLP with two hidden layers for a table, a CNN with two convolutions for images."""
+    outputs = classes or 1
+    hidden, activation = HIDDEN, "SiLU"
+    # scikit-learn can train ReLU networks, and two ReLU units per output can represent a linear model.
+    if is_competition:
+        hidden, activation = max(COMPETITION_HIDDEN if len(shape) == 1 else HIDDEN, 2 * outputs), "ReLU"
+    layers = (
+        _list_dense_layers(shape[0], hidden, activation)
+        if len(shape) == 1
+        else _list_convolutions(*shape, hidden=hidden)
+    )
+    layers = [*layers, ("Linear", {"in_features": hidden, "out_features": outputs})]
+    names = [INPUT, *(f"{op.lower()}{place}" for place, (op, _) in enumerate(layers[:-1], start=1)), OUTPUT]
+    nodes = [
+        {"id": names[place], "op": op, "in": [names[place - 1]], "args": arguments}
+        for place, (op, arguments) in enumerate(layers, start=1)
+    ]
+    inputs = [{"id": INPUT, "shape": list(shape)}]
+    return encode_document({"format": FORMAT, "engine": EXACT, "inputs": inputs, "nodes": nodes, "outputs": [OUTPUT]})
+
+
+def _list_dense_layers(columns: int, hidden: int, activation: str) -> list[Layer]:
+    return [
+        layer
+        for before, after in pairwise((columns, hidden, hidden))
+        for layer in (("Linear", {"in_features": before, "out_features": after}), (activation, {}))
+    ]
+
+
+def _list_convolutions(channels: int, height: int, width: int, *, hidden: int) -> list[Layer]:
+    layers: list[Layer] = []
+    for after in CHANNELS:
+        layers += [("Conv2d", {"in_channels": channels, "out_channels": after, "kernel_size": 3, "padding": 1})]
+        layers += [("ReLU", {})]
+        channels = after
+        if min(height, width) >= 4:
+            layers += [("MaxPool2d", {"kernel_size": 2})]
+            height, width = height // 2, width // 2
+    size = channels * height * width
+    return [*layers, ("Flatten", {}), ("Linear", {"in_features": size, "out_features": hidden}), ("ReLU", {})]

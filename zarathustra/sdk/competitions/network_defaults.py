@@ -1,0 +1,77 @@
+"""Adapts a new project's defaults to its network: block time, scoring engines and supported formats."""
+
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS, fetch_block_seconds
+from zarathustra.core.errors import Retry
+from zarathustra.core.project import PROJECTS_OF_MARKET
+from zarathustra.core.types import ProjectId
+from zarathustra.formats.architecture import FLOAT32, OPEN_FORMAT
+from zarathustra.formats.evaluators.holdout import FORMAT
+from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
+from zarathustra.sdk.competitions.drafts import Options
+from zarathustra.sdk.network.client import OpenReader, open_reader
+from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network
+from zarathustra.sdk.projects.folder import ARCHITECTURE
+
+
+async def adapt_options(options: Options, network: Network | None, connect: OpenReader = open_reader) -> Options:
+    """Fill in a competition's options from the network: its scoring engines and block time.
+
+    If the network does not support open architectures and the owner gave no model, a fixed architecture is chosen.
+    """
+    needs_fixed = network is not None and not has_open_architectures(network) and options.model is None
+    return replace(
+        options,
+        engines=list_engines(network),
+        is_fixed=options.is_fixed or needs_fixed,
+        block_seconds=await measure_block_seconds(network, connect),
+    )
+
+
+async def measure_block_seconds(network: Network | None, connect: OpenReader = open_reader) -> float:
+    """Return the chain's block time in seconds, or Ethereum's if there is no network or no RPC node responds.
+
+    `project check` measures the block time again later.
+    """
+    if network is not None:
+        with suppress(Retry):
+            async with connect(network) as reader:
+                return await fetch_block_seconds(reader.rpc)
+    return ETHEREUM_BLOCK_SECONDS
+
+
+def list_engines(network: Network | None) -> tuple[str, ...]:
+    """Return the scoring engines that the network's operators run, or all CPU engines if there is no network."""
+    return tuple(network.engines if network else PROCESSOR_ENGINES)
+
+
+def has_open_architectures(network: Network) -> bool:
+    """Return whether the network accepts projects in which each submission brings its own architecture."""
+    return OPEN_FORMAT in network.formats and FLOAT32 in network.engines
+
+
+def check_competition_support(network: Network | None) -> list[str]:
+    """Return a warning if the network cannot run competitions."""
+    if network is None:
+        return []
+    deployment = network.deployment
+    needs = {
+        "a Holdout contract": deployment.find_holdout(ProjectId(deployment.newest_market * PROJECTS_OF_MARKET)),
+        f"operators who have enabled {FORMAT}": FORMAT in network.formats,
+        "an upload_url": network.upload_url,
+    }
+    missing = [name for name, found in needs.items() if not found]
+    return [f"You cannot publish this on your network, which lacks {' and '.join(missing)}."] if missing else []
+
+
+def check_architecture_support(folder: Path, network: Network | None) -> list[str]:
+    """Return a warning if the network does not support the project's scoring engine or architecture format."""
+    architecture = parse_any_architecture((folder / ARCHITECTURE).read_bytes())
+    if architecture.engine not in list_engines(network):
+        return [f"You cannot publish this until your network lists the engine {architecture.engine}."]
+    if network and isinstance(architecture, OpenArchitecture) and not has_open_architectures(network):
+        return [f"You cannot publish this until your network lists the format {OPEN_FORMAT}."]
+    return []

@@ -1,0 +1,274 @@
+"""Builds a follow-up competition. The last winner becomes the baseline, and the old test set becomes training data."""
+
+import json
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+
+import numpy as np
+from safetensors.numpy import load
+
+from zarathustra.core.competition import Phase
+from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ProjectId
+from zarathustra.formats.architecture import EXACT
+from zarathustra.formats.evaluators.evaluator import parse_evaluator
+from zarathustra.formats.evaluators.holdout import BLOCKS
+from zarathustra.formats.evaluators.token_stream import TOKENIZER
+from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
+from zarathustra.formats.model_file import read_model
+from zarathustra.formats.open_architecture import parse_any_architecture
+from zarathustra.formats.preprocessing import (
+    TEXT,
+    Array,
+    Columns,
+    ImagePreprocessing,
+    RawColumn,
+    RawPreprocessing,
+    Supervised,
+    TextPreprocessing,
+    is_present,
+    match_categories,
+    parse_preprocessing,
+)
+from zarathustra.formats.strict_json import parse_object
+from zarathustra.formats.work import prepare_evaluator
+from zarathustra.scoring.engines import build_graph
+from zarathustra.scoring.holdout import score_blocks
+from zarathustra.sdk.baselines.bigrams import validate_counts
+from zarathustra.sdk.baselines.networks import INPUT, TARGET
+from zarathustra.sdk.baselines.selection import Problem, validate_references
+from zarathustra.sdk.baselines.validation import PseudoValues, Validation
+from zarathustra.sdk.competitions.creation import (
+    TEST_SET_IS,
+    Encoded,
+    check_test_set,
+    count_duplicates,
+    describe_rows,
+    describe_test_set,
+    encode_rows,
+    find_keys,
+    split_rows,
+)
+from zarathustra.sdk.competitions.drafts import Draft, Options, Parts, build_draft, count_scorable_rows
+from zarathustra.sdk.competitions.texts import split_text, warn_of_repeats
+from zarathustra.sdk.datasets.features import HEADER_BYTES, list_categories, take_rows
+from zarathustra.sdk.datasets.images import load_images
+from zarathustra.sdk.datasets.sources import Kind, is_image_folder, load_fitted_rows, load_rows
+from zarathustra.sdk.datasets.splits import MAX_HIDDEN_ROWS
+from zarathustra.sdk.datasets.tokens import load_tokens
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects import folder as files
+from zarathustra.sdk.projects.definition import Artefacts
+from zarathustra.sdk.projects.documents import encode_document
+from zarathustra.sdk.projects.download import fetch_files
+from zarathustra.sdk.projects.scoring import fetch_test_set
+from zarathustra.sdk.templates.folders import upgrade_engine, write_competition
+from zarathustra.sdk.templates.texts import encode_text
+
+MAX_EXTRA_DUPLICATES: Final = 0.2  # fraction of the hidden rows, on top of the last round's fraction
+REMARK: Final = "The validation rows are the last round's test set."
+
+
+@dataclass(frozen=True)
+class FinishedRound:
+    """The files and test set of a finished competition, from which a follow-up competition is built.
+
+    `artefacts.parameters` holds the winning model, or the baseline model if nobody won.
+    """
+
+    artefacts: Artefacts
+    test_set: bytes
+    has_winner: bool
+
+    @property
+    def evaluator(self) -> Mapping[str, Any]:
+        return dict(json.loads(self.artefacts.evaluator))
+
+
+async def fetch_finished_round(reader: Reader, project_id: ProjectId) -> FinishedRound:
+    """Download a competition. Raises Invalid(WRONG_PHASE) unless it is over and its test set is released."""
+    competition = await reader.holdout.fetch_competition(project_id)
+    if competition.phase is Phase.NONE:
+        raise Invalid(Reason.WRONG_PHASE, f"project {project_id} is not a competition on a hidden test set")
+    if not competition.phase.is_over:
+        raise Invalid(Reason.WRONG_PHASE, f"competition {project_id} is not over yet, so its winner is not known")
+    test_set = await fetch_test_set(reader, project_id)
+    found = await fetch_files(reader, project_id)
+    names = (files.ARCHITECTURE, files.CHAMPION, files.EVALUATOR, files.METADATA, files.DATA, files.BASE)
+    artefacts = Artefacts(*(found.get(name, b"") for name in (*names, files.PREPROCESSING)))
+    return FinishedRound(artefacts, test_set, competition.phase is Phase.WON)
+
+
+def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Options) -> Draft:
+    """Write a follow-up competition into a new folder, and its test set beside it. This is `project init --after`.
+
+    The architecture, preprocessing and metric stay the same, but the scoring engine `exact` is upgraded to `float32` if
+    `options.engines` lists that. `options.holdout` is the share of the new data to hide, and the rest is added to the
+    training data. If the project stores categories as integer codes, new categories in the added training rows get the
+    next free codes.
+
+    Raises Invalid if the data or the options are unusable, or if the folder is not empty or cannot be written.
+    """
+    files.require_empty(folder)
+    if not last.artefacts.preprocessing:
+        raise Invalid(Reason.BAD_DATA, "the last round has no preprocessing.json, so new data cannot be encoded for it")
+    architecture = upgrade_engine(last.artefacts.architecture, options.engines)
+    last = replace(last, artefacts=replace(last.artefacts, architecture=architecture))
+    fitted = parse_preprocessing(last.artefacts.preprocessing)
+    options.progress(f"reading {data.name}")
+    if isinstance(fitted, TextPreprocessing):
+        parts = _build_next_round_from_text(last, fitted, data, options)
+    else:
+        parts = _build_next_round_from_rows(last, fitted, data, options)
+    draft = build_draft(parts, options)
+    write_competition(folder, draft.artefacts, terms=draft.terms, test_set=draft.test_set, drop_box=options.drop_box)
+    return draft
+
+
+def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: Path, options: Options) -> Parts:
+    old, released = (_decode_data_set(content) for content in (last.artefacts.data, last.test_set))
+    known, target, metric = _concatenate_rows(old, released), fitted.target.name, last.evaluator["metric"]
+    columns = _load_columns(fitted, data, options)
+    rows = np.flatnonzero(is_present(columns[target]))
+    capacity = (MAX_DATA_BYTES - HEADER_BYTES) // old.row_bytes
+    allowed = count_scorable_rows(last.artefacts.architecture, last.evaluator, rows=capacity, row_bytes=old.row_bytes)
+    keys = find_keys(columns, target, options)
+    split = split_rows(rows, keys, options, classes=None, most=min(MAX_HIDDEN_ROWS, allowed), is_first=False)
+    notes = dict(split.notes)
+    public = take_rows(columns, split.public[-capacity:])
+    if isinstance(fitted, RawPreprocessing):
+        fitted = replace(fitted, columns=tuple(_add_categories(one, public[one.name]) for one in fitted.columns))
+    hidden = encode_rows(fitted, take_rows(columns, split.hidden), target, notes)
+    training = _concatenate_rows(known, encode_rows(fitted, public, target, {}))
+    if len(training.targets) > capacity:
+        notes["too large"] = f"using the last {capacity:,} training rows, the most that a data set can hold"
+        training = Encoded(training.inputs[-capacity:], training.targets[-capacity:])
+    earlier, later = np.split(np.arange(len(known.targets)), [len(old.targets)])
+    problem = Problem(last.artefacts.architecture, fitted, known.inputs, known.targets, metric, [(earlier, later)])
+    warnings = check_test_set(replace(problem, inputs=training.inputs, targets=training.targets), hidden, notes)
+    repeated = count_duplicates(known, hidden) / len(hidden.targets)
+    if repeated > count_duplicates(old, released) / len(released.targets) + MAX_EXTRA_DUPLICATES:
+        raise Invalid(Reason.BAD_DATA, f"{repeated:.0%} of the rows to hide are public already: give only new rows")
+
+    return Parts(
+        **_inherit_from_last_round(last, validate_references(problem, options.progress), options),
+        preprocessing=fitted,
+        training=training.to_file(),
+        test_set=hidden.to_file(),
+        notes=describe_rows(training, hidden, options) | notes,
+        warnings=warnings,
+    )
+
+
+def _add_categories(column: RawColumn, values: Array) -> RawColumn:
+    """Append a column's new categories. Existing ones keep their integer codes, which the previous winner relies on."""
+    if not column.categories:
+        return column
+    new = values[is_present(values) & (match_categories(column.categories, values) < 0)]
+    return replace(column, categories=column.categories + list_categories(new))
+
+
+def _build_next_round_from_text(last: FinishedRound, fitted: TextPreprocessing, data: Path, options: Options) -> Parts:
+    if options.group or options.time:
+        raise Invalid(Reason.BAD_SETTING, "a text takes no --group or --time: its end is hidden")
+    old, released = load(last.artefacts.data), load(last.test_set)
+    if TEXT not in old:
+        raise _unknown_data_set_error()
+    tokenizer = old[TOKENIZER].tobytes() if TOKENIZER in old else b""
+    with TemporaryDirectory() as scratch:
+        (path := Path(scratch, "tokenizer.json")).write_bytes(tokenizer)
+        text = load_tokens(data, path if tokenizer else None)
+    allowed = count_scorable_rows(last.artefacts.architecture, last.evaluator, rows=0, row_bytes=4 * fitted.length)
+    public, hidden = split_text(fitted, text.tokens, options.holdout, most=allowed)
+    public = np.concatenate([old[TEXT], released[TEXT], public])
+    training, test_set = encode_text(fitted, public, tokenizer), encode_text(fitted, hidden)
+    unit = parse_evaluator(last.artefacts.evaluator, EXACT).goals[0].unit
+    references = validate_counts(old[TEXT], released[TEXT], fitted, unit=unit)
+    return Parts(
+        **_inherit_from_last_round(last, references, options),
+        preprocessing=fitted,
+        training=training,
+        test_set=test_set,
+        notes={"sequences": f"{training.rows:,} public, {test_set.rows:,} hidden", **text.notes},
+        warnings=warn_of_repeats(public, hidden, fitted.length),
+    )
+
+
+def _inherit_from_last_round(
+    last: FinishedRound, references: Mapping[str, PseudoValues], options: Options
+) -> dict[str, Any]:
+    validation = _score_last_best_model(last, references, options)
+    old, metadata = last.artefacts, parse_object(last.artefacts.metadata, max_bytes=MAX_METADATA_BYTES)
+    if description := metadata.get("description"):  # this round may be split in another way
+        test_set = describe_test_set(options, old.architecture, last.evaluator, validation)
+        lines = str(description).split("\n")
+        metadata["description"] = "\n".join(test_set if line.startswith(TEST_SET_IS) else line for line in lines)
+    return {
+        "architecture": old.architecture,
+        "base": old.base,
+        "baseline": old.parameters,
+        "evaluator": last.evaluator,
+        "metadata": encode_document(metadata),
+        "validation": validation,
+    }
+
+
+def _score_last_best_model(last: FinishedRound, references: Mapping[str, PseudoValues], options: Options) -> Validation:
+    """Score the previous competition's best model on its test set, and add that to the reference models' scores."""
+    name, old = "last winner" if last.has_winner else "last baseline", last.artefacts
+    options.progress(f"validating: {name}")
+    architecture = parse_any_architecture(old.architecture)
+    model, tensors = read_model(architecture, old.parameters, old.base)
+    run = score_blocks(
+        model, build_graph(model, tensors), prepare_evaluator(architecture, old.evaluator, last.test_set, BLOCKS)
+    )
+    return Validation(last.evaluator["holdout"]["rows"], {**references, name: run.scores}, name, REMARK)
+
+
+def _decode_data_set(content: bytes) -> Encoded:
+    tensors = load(content)
+    if tensors.keys() != {INPUT, TARGET}:
+        raise _unknown_data_set_error()
+    return Encoded(tensors[INPUT], tensors[TARGET])
+
+
+def _concatenate_rows(first: Encoded, second: Encoded) -> Encoded:
+    return Encoded(np.concatenate([first.inputs, second.inputs]), np.concatenate([first.targets, second.targets]))
+
+
+def _unknown_data_set_error() -> Invalid:
+    return Invalid(Reason.BAD_DATA, "the last round's data set was not written by `project init`")
+
+
+def _load_columns(fitted: Supervised, data: Path, options: Options) -> Columns:
+    """Read the inputs, the target and the --group or --time column, with the types that they had in training."""
+    target = fitted.target
+    kinds: dict[str, Kind] = {target.name: "number" if all(map(_is_number, target.classes)) else "text"}
+    if isinstance(fitted, ImagePreprocessing):
+        if not is_image_folder(data):
+            return load_rows(data, {**kinds, fitted.name: "number"})
+        channels, height, width = fitted.shape
+        pixels, names = load_images(data, (width, height), "L" if channels == 1 else "RGB")
+        return {fitted.name: pixels, target.name: np.array([(data / name).parent.name for name in names], object)}
+
+    def read(extra: Mapping[str, Kind]) -> Columns:
+        return load_fitted_rows(data, fitted, {**extra, **kinds}, decimal=options.decimal)
+
+    names = [target.name, *(column.name for column in fitted.columns)]
+    key = options.group or options.time
+    if key is None or key.casefold() in map(str.casefold, names):
+        return read({})
+    if options.time:
+        with suppress(Invalid):
+            return read({key: "number"})
+    return read({key: "date" if options.time else "text"})
+
+
+def _is_number(text: str) -> bool:
+    return text.lstrip("-").replace(".", "", 1).isdecimal()

@@ -1,0 +1,134 @@
+"""Converter for CatBoost. It reads the JSON dump; `catboost_categories` converts the categorical features."""
+
+import json
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+
+import numpy as np
+
+from zarathustra.sdk.converters.arithmetic import affine, elementwise
+from zarathustra.sdk.converters.builder import Array, require
+from zarathustra.sdk.converters.columns import Columns
+from zarathustra.sdk.converters.features import Feature, Frame
+from zarathustra.sdk.converters.forests import Tree
+from zarathustra.sdk.converters.libraries.catboost_categories import (
+    Dump,
+    compute_counters,
+    convert_categories,
+    list_spellings,
+)
+from zarathustra.sdk.converters.outputs import Kind, Prediction, normalize
+from zarathustra.sdk.converters.splits import Forest, convert_forest
+
+SOFTMAX: Final = ("Logloss", "CrossEntropy", "MultiClass", "Focal")
+ONE_VERSUS_ALL: Final = "MultiClassOneVsAll"
+LOG_LINK: Final = ("Poisson", "Tweedie")
+IDENTITY_LINK: Final = ("RMSE", "MAE", "MAPE", "Quantile", "Expectile", "Huber", "LogCosh", "Lq", "MultiRMSE")
+
+
+def load(content: bytes) -> Any:
+    import catboost
+
+    with TemporaryDirectory() as folder:
+        (path := Path(folder, "model")).write_bytes(content)
+        return catboost.CatBoost().load_model(str(path), "cbm" if content.startswith(b"CBM1") else "json")
+
+
+def list_inputs(model: Any) -> tuple[int, Sequence[str] | None]:
+    return len(model.feature_names_), model.feature_names_
+
+
+def predict(model: Any, table: Any) -> Any:
+    loss = _get_loss(model)
+    kind = "Probability" if loss in (*SOFTMAX, ONE_VERSUS_ALL) else "Exponent" if loss in LOG_LINK else "RawFormulaVal"
+    return model.predict(table, prediction_type=kind)
+
+
+def _get_loss(model: Any) -> str:
+    return str(model.get_all_params()["loss_function"]).partition(":")[0]
+
+
+def convert(model: Any, frame: Frame, columns: Columns) -> Prediction:
+    loss = _get_loss(model)
+    require(loss in (*SOFTMAX, ONE_VERSUS_ALL, *LOG_LINK, *IDENTITY_LINK), f"CatBoost's loss {loss} is not supported")
+    has_text = model.get_text_feature_indices() or model.get_embedding_feature_indices()
+    require(not has_text, "CatBoost's text and embedding features are not supported")
+    categorical = frame.select(model.get_cat_feature_indices()).features
+    dump = _dump(model, {text for one in categorical for text in list_spellings(one, columns)})
+    features, splits = _list_splits(dump, frame, columns)
+    trees = [_read_oblivious(tree, splits) for tree in dump.get("oblivious_trees", ())]
+    trees += [_read_nested(tree, splits) for tree in dump.get("trees", ())]
+    scale, bias = dump["scale_and_bias"]
+    scores = affine(convert_forest(Forest([trees]), Frame(tuple(features)), columns), scale, bias or 0)
+    if loss == ONE_VERSUS_ALL:
+        return Prediction(normalize(elementwise("Sigmoid", scores)), Kind.PROBABILITIES, list(model.classes_))
+    if loss in SOFTMAX:
+        return Prediction(scores, Kind.LOGITS, list(model.classes_))
+    return Prediction(elementwise("Exp", scores) if loss in LOG_LINK else scores, Kind.VALUES)
+
+
+def _dump(model: Any, spellings: set[str]) -> Dump:
+    """Return a CatBoost model's JSON dump, including the hash of each category string in `spellings`.
+
+    CatBoost stores categories only as hashes. It adds a string-to-hash table to the dump if it is given a
+    `catboost.Pool` that contains the strings.
+    """
+    import catboost
+
+    pool = None
+    if spellings:
+        cells = np.zeros((len(spellings), len(model.feature_names_)), object)
+        cells[:, model.get_cat_feature_indices()] = np.array(sorted(spellings), object)[:, None]
+        pool = catboost.Pool(cells, cat_features=model.get_cat_feature_indices(), feature_names=model.feature_names_)
+    with TemporaryDirectory() as folder:
+        model.save_model(str(path := Path(folder, "model.json")), "json", pool=pool)
+        return dict(json.loads(path.read_bytes()))
+
+
+def _list_splits(dump: Dump, frame: Frame, columns: Columns) -> tuple[list[Feature], Array]:
+    """Return the trees' features, and (feature, threshold, missing_right) for each `split_index` of the dump."""
+    info = dump["features_info"]
+    features: list[Feature] = []
+    splits: list[tuple[int, float, bool]] = []
+
+    def add(feature: Feature, borders: Iterable[float], *, missing_right: bool = False) -> None:
+        splits.extend((len(features), float(np.float32(border)), missing_right) for border in borders)
+        features.append(feature)
+
+    for one in info.get("float_features", ()):
+        is_high = one["nan_value_treatment"] == "AsTrue"
+        add(frame.features[one["flat_feature_index"]], one["borders"] or (), missing_right=is_high)
+    hashed = convert_categories(dump, frame, columns)
+    for feature, one in zip(hashed, info.get("categorical_features", ()), strict=True):
+        for value in one.get("values", ()):
+            add(feature.encode(np.equal(feature.values, value).astype(np.float32)), [0.5])
+    for feature, borders in compute_counters(dump, frame, hashed, columns):
+        add(feature, borders)
+    return features, np.array(splits).reshape(-1, 3)
+
+
+def _read_oblivious(dump: Dump, splits: Array) -> Tree:
+    """Convert a symmetric (oblivious) tree to a complete binary tree. The last split in the dump is the root."""
+    levels = [split["split_index"] for split in reversed(dump["splits"] or ())]
+    count = 2 ** len(levels) - 1
+    chosen = np.pad(splits[np.repeat(levels, 2 ** np.arange(len(levels))).astype(int)], [(0, count + 1), (0, 0)])
+    left = np.append(2 * np.arange(count) + 1, np.full(count + 1, -1))
+    leaves = np.reshape(dump["leaf_values"], (count + 1, -1))
+    return _build_tree(left, chosen, np.pad(leaves, [(count, 0), (0, 0)]))
+
+
+def _read_nested(root: Mapping[str, Any], splits: Array) -> Tree:
+    nodes, left = [root], []
+    for node in nodes:  # grows while it is read
+        left.append(len(nodes) if "split" in node else -1)
+        nodes += [node["left"], node["right"]] if "split" in node else []
+    chosen = np.array([splits[node["split"]["split_index"]] if "split" in node else np.zeros(3) for node in nodes])
+    values = np.array(np.broadcast_arrays(*(np.atleast_1d(node.get("value", 0)) for node in nodes)))
+    return _build_tree(np.array(left), chosen, values)
+
+
+def _build_tree(left: Array, splits: Array, values: Array) -> Tree:
+    feature, threshold, missing_right = splits.T
+    return Tree(left, left + 1, feature, threshold, missing_right, values)

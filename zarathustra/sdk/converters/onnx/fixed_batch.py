@@ -1,0 +1,69 @@
+"""Adapts a graph that was exported with a fixed batch size above 1 to a batch of one sample.
+
+Such a graph has its batch size in constants, where it looks like any other size. These rules are therefore guesses,
+and rely on the self-check, which runs the original with whole batches.
+"""
+
+from collections.abc import Sequence
+from itertools import accumulate
+from math import prod
+from operator import mul
+from typing import Final
+
+import numpy as np
+
+from zarathustra.sdk.converters.arithmetic import find_value
+from zarathustra.sdk.converters.builder import Array, Value
+from zarathustra.sdk.converters.onnx.registry import Tensor
+
+# Ops whose constant inputs may have one row for each sample, such as position ids or a class token.
+BATCHED_OPS: Final = frozenset(
+    {"Add", "Sub", "Mul", "Div", "Min", "Max", "Sum", "And", "Or", "Where", "Concat", "MatMul", "GatherElements"}
+    | {"Equal", "Less", "LessOrEqual", "Greater", "GreaterOrEqual", "ScatterElements", "Attention"}
+)
+
+
+def shrink_batch(op: str, inputs: Sequence[Tensor | None], batch_size: int) -> Sequence[Tensor | None]:
+    """Return a node's inputs, with the batch size in its constants replaced by 1."""
+    x, *others = inputs
+    if batch_size == 1:
+        return inputs
+    if op in BATCHED_OPS:
+        like = find_value(*inputs)
+        return [_shrink_rows(given, like, batch_size) if isinstance(given, np.ndarray) else given for given in inputs]
+    if not isinstance(x, Value) or not others or not isinstance(constant := others[0], np.ndarray):
+        return inputs
+    if op == "Reshape":
+        return [x, _shrink_shape(constant, x, batch_size)]
+    if op == "Expand" and constant[0] == batch_size and x.shape[0] == 1:
+        return [x, np.array([1, *constant[1:]])]
+    has_rows = constant.ndim > 1 and len(constant) == batch_size
+    if has_rows and ((op == "GatherND" and x.shape[0] == 1) or (op == "Gather" and constant.max() >= x.size)):
+        return [x, constant[:1]]  # the other rows point into other samples
+    return inputs
+
+
+def _shrink_rows(constant: Array, like: Value, batch_size: int) -> Array:
+    is_batch = constant.ndim >= like.ndim > 0 and len(constant) == batch_size and like.shape[0] == 1
+    return constant[:1] if is_batch and (constant == constant[:1]).all() else constant
+
+
+def _shrink_shape(shape: Array, x: Value, batch_size: int) -> Array:
+    """Adapt the target shape of an ONNX Reshape from a fixed batch size to a batch of one sample.
+
+    The axis that most likely contains the batch is divided by `batch_size`. The shape is returned unchanged if its
+    element count is not that of a whole batch.
+    """
+    given = [size or x.shape[axis] for axis, size in enumerate(shape.tolist())]
+    sizes = [batch_size * x.size // -prod(given) if size == -1 else size for size in given]
+    axes = [axis for axis, size in enumerate(sizes) if size % batch_size == 0]
+    if prod(sizes) != batch_size * x.size or not axes:
+        return shape
+    candidates = {axis: [*sizes[:axis], sizes[axis] // batch_size, *sizes[axis + 1 :]] for axis in axes}
+    boundaries = set(accumulate(x.shape, mul))
+
+    def score_candidate(axis: int) -> tuple[int, bool, bool]:
+        """Rate how plausible a candidate shape is as a reshape of the input, which only splits or merges axes."""
+        return len(boundaries & set(accumulate(candidates[axis], mul))), given[axis] == batch_size, given[axis] == -1
+
+    return np.array(candidates[max(axes, key=score_candidate)])

@@ -1,0 +1,83 @@
+"""Identifies which output of an ONNX model is the prediction, and which classes its columns stand for."""
+
+from collections.abc import Mapping
+from math import prod
+from typing import Final
+
+from onnx import GraphProto, NodeProto, TensorProto, numpy_helper
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.open_architecture import OpenArchitecture
+from zarathustra.sdk.converters.builder import Value
+from zarathustra.sdk.converters.onnx.interpreter import Result
+from zarathustra.sdk.converters.onnx.registry import read_attribute
+from zarathustra.sdk.converters.shaping import squeeze_shape
+
+PREDICTION_NAMES: Final = ("logits", "probabilities")
+FLOAT_TYPES: Final = (TensorProto.FLOAT, TensorProto.DOUBLE, TensorProto.FLOAT16, TensorProto.BFLOAT16)
+
+
+def list_predictions(graph: GraphProto) -> list[str]:
+    """Return the names of a graph's outputs, except a classifier's labels. A ZipMap's non-tensor output is kept."""
+    kinds = {output.name: output.type.tensor_type.elem_type for output in graph.output}
+    return [name for name, kind in kinds.items() if kind in (*FLOAT_TYPES, TensorProto.UNDEFINED)] or list(kinds)
+
+
+def choose_outputs(results: Mapping[str, Result], architecture: OpenArchitecture) -> list[str]:
+    """Return the name of the ONNX model's output that supplies each output of the project.
+
+    Outputs are matched by name, or else by position. Failing that, a project with one output takes an output with a
+    usual name for predictions, or the only one of the right size. Raises Invalid(BAD_SHAPE) if the match is ambiguous.
+    """
+    names, wanted = list(results), list(architecture.outputs)
+    if set(wanted) <= set(names):
+        return wanted
+    if len(names) == len(wanted):
+        return names
+    size = prod(architecture.output_shapes[0])
+    fitting = [name for name, result in results.items() if isinstance(result, Value) and result.size == size]
+    chosen = [name for name in PREDICTION_NAMES if name in results][:1] or fitting
+    if len(wanted) == len(chosen) == 1:
+        return chosen
+    why = f"cannot tell which of the model's outputs {names} to use: name them {wanted}, or remove the others"
+    raise Invalid(Reason.BAD_SHAPE, why)
+
+
+def require_value(name: str, result: Result) -> Value:
+    if isinstance(result, Invalid):
+        raise result
+    if not isinstance(result, Value):
+        raise Invalid(Reason.BAD_GRAPH, "an output of the model does not depend on its input", output=name)
+    if result.dtype.kind == "O":
+        raise Invalid(Reason.BAD_SHAPE, "the model returns only labels: export its probabilities too", output=name)
+    return result.reshape(squeeze_shape(result.shape))
+
+
+def find_classes(graph: GraphProto, size: int) -> tuple[object, ...]:
+    """Return the class labels of an ONNX classifier, or an empty tuple if the graph has none.
+
+    The last list of labels in the graph is used, because an ensemble's members have lists of their own.
+    """
+    stored = {tensor.name: tensor for tensor in graph.initializer}
+    winners = {name for node in graph.node if node.op_type == "ArgMax" for name in node.output}
+    for node in reversed(graph.node):
+        labels = [read_attribute(one) for one in node.attribute if one.name.startswith("classlabels")]
+        if node.op_type == "ArrayFeatureExtractor" and winners & set(node.input) and node.input[0] in stored:
+            labels = [numpy_helper.to_array(stored[node.input[0]]).ravel().tolist()]
+        if found := next((one for one in labels if len(one) == max(size, 2)), None):
+            return tuple(found)
+    return ()
+
+
+def has_reversed_scores(node: NodeProto) -> bool:
+    """Return whether a node is a two-class SVM without probabilities. Its first score belongs to its second label."""
+    sizes = {attribute.name: len(attribute.floats) for attribute in node.attribute}
+    return node.op_type == "SVMClassifier" and sizes.get("rho") == 1 and not sizes.get("prob_a")
+
+
+def ends_in_probabilities(output: Value) -> bool:
+    node = output.node
+    while node.op in ("Reshape", "Flatten", "Transpose", "Slice", "Gather", "Clip"):
+        node = node.sources[0]
+    return node.op in ("Softmax", "Sigmoid")

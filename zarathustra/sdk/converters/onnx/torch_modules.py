@@ -1,0 +1,97 @@
+"""Converts a torch module through `torch.onnx`. Needs torch and onnxscript; the module itself is never changed."""
+
+import copy
+import logging
+import warnings
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+import numpy as np
+import torch
+from onnx import ModelProto
+from torch import Tensor, nn
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.nodes import Input
+from zarathustra.formats.open_architecture import OpenArchitecture
+from zarathustra.formats.ops.costs import Shape
+from zarathustra.sdk.converters.builder import Array
+from zarathustra.sdk.converters.loading import summarize
+from zarathustra.sdk.converters.onnx.conversion import BATCH_SIZE, Conversion, convert_onnx, describe_onnx
+from zarathustra.sdk.converters.torch.verification import flatten_outputs
+
+
+class Prepared(nn.Module):
+    """Wraps a float32 copy of a torch module for export: it is in evaluation mode and returns a list of tensors."""
+
+    def __init__(self, module: nn.Module) -> None:
+        super().__init__()
+        self.model = copy.deepcopy(module).to("cpu", torch.float32)
+        self.eval()
+
+    def forward(self, *inputs: Tensor) -> list[Tensor]:
+        return flatten_outputs(self.model(*inputs))
+
+
+def convert_module(module: nn.Module, architecture: OpenArchitecture) -> Conversion:
+    """Convert a module whose `forward` takes a batch for each input of the project. Raises Invalid."""
+    prepared = Prepared(module)
+    examples = [np.zeros((1, *item.shape), np.int64 if item.is_integer else np.float32) for item in architecture.inputs]
+    conversion = convert_onnx(_export(prepared, examples), architecture)
+    return replace(conversion, run=partial(_run_in_batches, prepared, [output.shape for output in conversion.outputs]))
+
+
+def describe_module(module: nn.Module, example: object) -> tuple[tuple[Input, ...], dict[str, Shape], bool]:
+    """Return a torch module's inputs and output shapes, and whether it is a classifier.
+
+    `example` is an input batch, or a tuple with one batch for each input.
+    """
+    batches = example if isinstance(example, tuple | list) else [example]
+    examples = [torch.as_tensor(batch)[:1].detach().cpu().numpy() for batch in batches]
+    return describe_onnx(_export(Prepared(module), examples))
+
+
+def _export(module: Prepared, examples: Sequence[Array]) -> ModelProto:
+    inputs, logger = _to_tensors(examples), logging.getLogger("torch.onnx")
+    try:
+        _call_without_gradients(module, inputs)  # torch's own error for a wrong shape is clearer than the exporter's
+    except Exception as error:  # the user's code may raise anything
+        why = f"the module fails on inputs of shape {[list(one.shape) for one in inputs]}: {summarize(error)}"
+        raise Invalid(Reason.BAD_SHAPE, why) from error
+    level = logger.level
+    logger.setLevel(logging.ERROR)  # it warns about optional packages
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            program: Any = torch.onnx.export(module, inputs, dynamo=True, verbose=False)
+    except torch.onnx.OnnxExporterError as error:
+        cause: BaseException = error
+        while cause.__cause__ is not None:
+            cause = cause.__cause__
+        raise Invalid(Reason.UNKNOWN_OP, f"torch cannot export the module to ONNX: {summarize(cause)}") from error
+    finally:
+        logger.setLevel(level)
+    model: ModelProto = program.model_proto
+    return model
+
+
+def _run_in_batches(module: Prepared, shapes: Sequence[Shape], batches: Sequence[Array]) -> list[Array]:
+    chunks = zip(*(torch.split(batch, BATCH_SIZE) for batch in _to_tensors(batches)), strict=True)
+    parts = zip(*(_call_without_gradients(module, chunk) for chunk in chunks), strict=True)
+    outputs = [torch.cat([one.reshape(-1) for one in part]).double().numpy() for part in parts]
+    if [output.size for output in outputs] != [len(batches[0]) * np.prod(shape) for shape in shapes]:
+        raise Invalid(
+            Reason.BAD_SHAPE, "the module must return exactly the project's outputs, with a row for each sample"
+        )
+    return [output.reshape(-1, *shape) for output, shape in zip(outputs, shapes, strict=True)]
+
+
+def _to_tensors(batches: Sequence[Array]) -> tuple[Tensor, ...]:
+    return tuple(torch.tensor(one, dtype=torch.float32 if one.dtype.kind == "f" else torch.int64) for one in batches)
+
+
+def _call_without_gradients(module: Prepared, inputs: Sequence[Tensor]) -> list[Tensor]:
+    with torch.no_grad():
+        return module.forward(*(one.clone() for one in inputs))  # it may change its input in place

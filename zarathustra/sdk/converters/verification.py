@@ -1,0 +1,159 @@
+"""Verifies a converted model: the operators' engine must match the original's outputs on real and generated rows."""
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.architecture import Architecture
+from zarathustra.formats.nodes import Input
+from zarathustra.formats.parameters import Tensors
+from zarathustra.scoring.float32.graph import Graph
+from zarathustra.sdk.converters.builder import Array
+from zarathustra.sdk.converters.columns import Columns
+from zarathustra.sdk.converters.loading import summarize
+from zarathustra.sdk.converters.outputs import Adapted, compute_probabilities
+
+MAX_ROWS: Final = 512  # of each batch
+MIN_ROWS: Final = 8  # several rows reveal a model that mixes samples
+BATCH_FLOPS: Final = 10**9  # an expensive model gets fewer rows
+TOLERANCE: Final = 1e-3  # of a probability, or of the standard deviation of other outputs
+ROUNDING: Final = 1e-5  # of an output's own size
+NEAR_THRESHOLDS: Final = 0.03  # share of rows that may reach another leaf, where a tree splits on a computed number
+MISSING_SHARE: Final = 0.15
+PROBE_RANGE: Final = (1e-11, 1e30)  # the engine flushes smaller magnitudes, and larger ones only separate NaN
+
+Batch = list[Array]  # the same rows of each input
+Run = Callable[[Sequence[Array]], list[Array]]
+
+
+@dataclass(frozen=True)
+class Original:
+    """The model before conversion, which is the reference for verifying the converted model.
+
+    `runs` holds one or more functions that run the original model, and a converted row is correct if it matches any of
+    their outputs. `precision` is the original's relative rounding error. `is_exact` is false if a tree splits on a
+    computed feature, whose last bits may differ after the conversion.
+    """
+
+    runs: Sequence[Run]
+    columns: Columns | None = None
+    is_exact: bool = True
+    precision: float = 0.0
+
+
+def verify(graph: Architecture, tensors: Tensors, original: Original, outputs: Sequence[Adapted], real: Batch) -> None:
+    """Raise Invalid(BAD_SHAPE) unless the converted graph gives the same outputs as the original model.
+
+    The two are compared on several batches. The first holds real rows if there are any, and the original model must run
+    on it. A later batch is skipped if the original model fails on it.
+    """
+    engine = Graph(graph, tensors)
+    count = int(np.clip(BATCH_FLOPS // max(graph.flops, 1), MIN_ROWS, MAX_ROWS))
+    for number, (name, batch) in enumerate(_list_batches(graph.inputs, original.columns, real, count)):
+        try:
+            results = [_run_original(run, batch, outputs, is_real=bool(real) and number == 0) for run in original.runs]
+        except Invalid:
+            raise
+        except Exception as error:  # each library has its own errors
+            if number > 0:
+                continue
+            has_gaps = "NaN" in str(error) and any(np.isnan(values).any() for values in batch)
+            advice = ". The project has missing values, which the model itself must impute" if has_gaps else ""
+            why = f"the original model fails on {name}: {summarize(error)}{advice}"
+            raise Invalid(Reason.BAD_SHAPE, why) from error
+        found = _run_engine(engine, graph, batch, outputs)
+        compare = partial(_compute_row_errors, precision=original.precision)
+        differences = np.min([np.max(list(map(compare, found, one, outputs)), axis=0) for one in results], axis=0)
+        if (wrong := int((differences > 1).sum())) > (0 if original.is_exact else NEAR_THRESHOLDS * len(differences)):
+            why = f"the converted model differs from the original on {wrong} of {len(differences)} {name}"
+            raise Invalid(Reason.BAD_SHAPE, f"{why}, by up to {differences.max():.3g} times the tolerance")
+
+
+def _run_original(run: Run, batch: Batch, outputs: Sequence[Adapted], *, is_real: bool) -> list[Array]:
+    pairs = zip(outputs, run(batch), strict=True)
+    expected = [output.expect(np.asarray(x, np.float64)).reshape(len(batch[0]), -1) for output, x in pairs]
+    is_finite = np.all([np.isfinite(x).all(axis=1) for x in expected], axis=0)
+    if not (is_finite.all() if is_real else is_finite.any()):
+        raise ValueError("it gives NaN or infinity")
+    return expected
+
+
+def _run_engine(engine: Graph, graph: Architecture, batch: Batch, outputs: Sequence[Adapted]) -> list[Array]:
+    size, inputs = graph.batch_size, list(zip(graph.inputs, batch, strict=True))
+    parts = [engine.compute({one.id: x[at : at + size] for one, x in inputs}) for at in range(0, len(batch[0]), size)]
+    found = [np.concatenate([part[name] for part in parts]).reshape(len(batch[0]), -1) for name in graph.outputs]
+    pairs = zip(found, outputs, strict=True)
+    return [compute_probabilities(x, are_logits=True) if output.has_classes else x for x, output in pairs]
+
+
+def _compute_row_errors(found: Array, expected: Array, output: Adapted, *, precision: float) -> Array:
+    """Return each row's difference between the converted and the original model, as a multiple of the tolerance.
+
+    Rows where the original's output is not finite count as 0.
+    """
+    is_finite = np.isfinite(expected).all(axis=1)
+    spread = 1 if output.has_classes else expected[is_finite].std(axis=0).max()
+    size = np.abs(expected).max(axis=1, keepdims=True)
+    allowed = TOLERANCE * spread + ROUNDING * size + 10 * precision * np.maximum(size, spread) + PROBE_RANGE[0]
+    return np.where(is_finite, np.nan_to_num(np.abs(found - expected) / allowed, nan=np.inf).max(axis=1), 0)
+
+
+def _list_batches(
+    inputs: Sequence[Input], columns: Columns | None, real: Batch, count: int
+) -> Iterator[tuple[str, Batch]]:
+    """Yield the test batches, each with a description for error messages."""
+    random = np.random.default_rng(0)
+    if real:
+        chosen = random.permutation(len(real[0]))[: 100 * count]
+        is_complete = ~np.isnan(real[0][chosen].reshape(len(chosen), -1)).any(axis=1) if columns else chosen >= 0
+        chosen = np.union1d(chosen[:count], chosen[~is_complete][: count // 4])
+        base = [
+            x[chosen].astype(np.int64 if one.is_integer else np.float32) for one, x in zip(inputs, real, strict=True)
+        ]
+        yield "rows of the project", _replace_rejected_categories(base, columns)
+    else:
+        base = [_generate_random_inputs(item, count, random) for item in inputs]
+    if columns is None:
+        yield from [] if real else [("generated rows", base)]
+        return
+    varied = _insert_edge_values(base[0], columns, random, share=0.5 if real else 1)
+    yield "generated rows with all categories and values on thresholds", _replace_rejected_categories([varied], columns)
+    if not inputs[0].is_integer:
+        gaps = np.where(random.random(varied.shape) < MISSING_SHARE, np.float32(np.nan), varied)
+        yield "generated rows with missing values", _replace_rejected_categories([gaps], columns)
+
+
+def _generate_random_inputs(item: Input, count: int, random: np.random.Generator) -> Array:
+    if item.is_integer:
+        return random.integers(item.num_values, size=(count, *item.shape))
+    scales = np.linspace(0.3, 3, count).reshape(-1, *[1] * len(item.shape))
+    return (scales * random.standard_normal((count, *item.shape))).astype(np.float32)
+
+
+def _insert_edge_values(base: Array, columns: Columns, random: np.random.Generator, *, share: float) -> Array:
+    """Generate test rows by replacing a fraction of the cells with categories or values near split thresholds."""
+    rows = np.resize(base, (max(len(base), MIN_ROWS), columns.x.size))
+    rows = rows if share < 1 else np.abs(rows)  # within the domain of a logarithm
+    for index, parts in columns.probes.items():
+        probes = np.concatenate([np.empty(0, np.float32), *parts])
+        probes = np.where(np.abs(probes) < PROBE_RANGE[0], 0, probes)[np.abs(probes) < PROBE_RANGE[1]]
+        if len(probes):
+            chosen = random.random(len(rows)) < share
+            rows[chosen, index] = np.resize(random.permutation(probes), chosen.sum())
+    return rows.reshape(-1, *base.shape[1:])
+
+
+def _replace_rejected_categories(batch: Batch, columns: Columns | None) -> Batch:
+    """Replace the categories in test rows that an encoder with handle_unknown="error" would reject."""
+    if columns is None:
+        return batch
+    rows = batch[0].reshape(len(batch[0]), -1).copy()
+    for index, accepted in columns.accepted.items():
+        is_accepted = np.isin(rows[:, index], accepted) | (np.isnan(rows[:, index]) & np.isnan(accepted).any())
+        rows[~is_accepted, index] = accepted[0]
+    return [rows.reshape(batch[0].shape)]

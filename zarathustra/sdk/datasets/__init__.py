@@ -1,0 +1,1 @@
+"""Reads tables, images and texts, splits them, and prepares them as a project's training and test data."""

@@ -1,0 +1,356 @@
+"""Fits the preprocessing of a table or of images on the training rows, and encodes those rows.
+
+For a fixed architecture, numeric columns are standardized, with the median for missing values, and categorical columns
+are one-hot encoded. An open architecture gets a raw table: numbers and missing values are kept, and categories become
+integer codes. Columns that cannot generalize are left out: constants, row numbers, and text with too many distinct
+values.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from math import ceil, prod
+from typing import Final, cast
+
+import numpy as np
+from numpy.typing import NDArray
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.metadata import clean_text
+from zarathustra.formats.preprocessing import (
+    DATE_ORIGIN,
+    Array,
+    CategoryColumn,
+    Column,
+    Columns,
+    ImagePreprocessing,
+    NumberColumn,
+    RawColumn,
+    RawPreprocessing,
+    Supervised,
+    TablePreprocessing,
+    Target,
+    apply_preprocessing,
+    encode_target,
+    fold_text,
+    is_present,
+    list_features,
+    match_categories,
+)
+from zarathustra.sdk.datasets.sources import Table
+from zarathustra.sdk.datasets.tables.table import find_column
+
+MAX_VALUES: Final = 32  # maximum categories in a one-hot column
+MAX_FREQUENT: Final = 100  # categories that are kept of a column with more than MAX_VALUES
+MIN_FREQUENCY: Final = 5  # minimum rows for a category to be kept
+MAX_CLASSES: Final = 1_000
+MAX_SHOWN: Final = 12  # classes listed in a description
+MIN_LIMIT: Final = 5  # standard deviations at which values are clipped, unless training rows go further
+UNCLIPPED: Final = 0.999  # the share of a competition's training values that the limit must cover
+PROBE_ROWS: Final = 10_000  # enough to estimate how many features a large table will have
+ROW_NUMBERS: Final = frozenset({"id", "index", "row", "nr", "no", "number", "column 1", "unnamed: 0"})
+HEADER_BYTES: Final = 4_096  # upper bound for a data set's header
+CHANNELS: Final = (1, 3, 4)  # supported numbers of image channels
+SMALL_RANGE: Final = 16  # bytes up to this are counts or masks, not 8-bit pixels
+
+Rows = NDArray[np.int64]  # row numbers
+
+
+@dataclass(frozen=True)
+class Features:
+    """Encoded training rows. `inputs` is rows × features, or rows × channels × height × width.
+
+    `targets` holds class indices or the encoded target. `meanings` describe each column's encoding, and `notes`
+    tell the owner what was done to the data.
+    """
+
+    inputs: Array
+    targets: Array
+    classes: Sequence[str]
+    meanings: Mapping[str, str]
+    notes: Mapping[str, str]
+    preprocessing: Supervised | None = None
+
+
+@dataclass(frozen=True)
+class _EncodingOptions:
+    counters: set[str]  # the columns that number the rows
+    is_competition: bool
+    is_raw: bool
+
+
+def build_features(table: Table, *, has_classes: bool = False, dropped: Sequence[str] = ()) -> Features:
+    """Encode all labelled rows, shuffled. `has_classes`: treat a numeric target as class labels.
+
+    Raises Invalid(BAD_DATA) if nothing can be learned from the table.
+    """
+    rows = np.random.default_rng(0).permutation(find_labelled_rows(table))  # a table may be sorted by its target
+    return fit_features(drop_columns(table, dropped), rows, has_classes=is_classification(table, forced=has_classes))
+
+
+def find_labelled_rows(table: Table) -> Rows:
+    """Return the rows that have a target. Raises Invalid(BAD_DATA) unless the target is one column that varies."""
+    values = table.columns[table.target]
+    if values.ndim > 1:
+        raise _bad_data_error(f"the target {table.target!r} has several columns; it must have one", shape=values.shape)
+    rows = np.flatnonzero(is_present(values))
+    if not len(rows):
+        raise _bad_data_error(f"the target {table.target!r} is missing in every row: there is nothing to learn")
+    return rows
+
+
+def is_classification(table: Table, *, forced: bool) -> bool:
+    """Return whether the target holds classes: it is text, has two values, or labels images."""
+    values = table.columns[table.target]
+    if forced or values.dtype == object or any(column.ndim > 2 for column in table.columns.values()):
+        return True
+    return len(np.unique(values[is_present(values)])) == 2
+
+
+def drop_columns(table: Table, names: Sequence[str]) -> Table:
+    """Return the table without these columns. Raises Invalid(BAD_DATA) for the target or an unknown name."""
+    dropped = {find_column(name, list(table.columns)) for name in names}
+    if table.target in dropped:
+        raise _bad_data_error(f"{table.target!r} is the target, so it cannot be dropped")
+    return replace(table, columns={name: values for name, values in table.columns.items() if name not in dropped})
+
+
+def fit_features(
+    table: Table, rows: Rows, *, has_classes: bool, is_competition: bool = False, is_raw: bool = False
+) -> Features:
+    """Fit the preprocessing on the given rows only, and encode them. If they exceed the size limit, the last are used.
+
+    For a competition, a column with many categories keeps its frequent ones, and extreme inputs are clipped: one typo
+    in a hidden row could otherwise decide the score. With `is_raw`, columns are not scaled, imputed or one-hot encoded,
+    because submitted models do their own preprocessing. Raises Invalid(BAD_DATA) if nothing can be learned from the
+    rows.
+    """
+    notes = dict(table.notes)
+    if unlabelled := int((~is_present(table.columns[table.target])).sum()):
+        notes["without target"] = f"{format_count(unlabelled)} left out"
+    counters = {name for name, values in table.columns.items() if name != table.target and _is_row_number(name, values)}
+    rules = _EncodingOptions(counters, is_competition, is_raw)
+    kept = rows
+    if len(rows) > 2 * PROBE_ROWS:  # sample first: fitting and encoding a million wide rows would take gigabytes
+        kept = rows[-_count_max_rows(table, rows[-PROBE_ROWS:], rules) :]
+    columns = take_rows(table.columns, kept)
+    target = _fit_target(table.target, columns[table.target], has_classes=has_classes)
+    fitted = _fit_inputs(table, columns, target, rules=rules, notes=notes)
+    most = _count_rows_within_size_limit(fitted)
+    if min(most, len(kept)) < len(rows):
+        notes["too large"] = f"using {min(most, len(kept)):,} of {len(rows):,} rows, the most that a data set can hold"
+    columns = {name: values[-most:] for name, values in columns.items()}
+    inputs, targets = apply_preprocessing(fitted, columns), encode_target(fitted, columns[table.target])
+    return Features(inputs, targets, list(target.classes), _describe_columns(fitted), notes, fitted)
+
+
+def take_rows(columns: Columns, rows: Rows) -> Columns:
+    """Return these rows of each column."""
+    return {name: values[rows] for name, values in columns.items()}
+
+
+def _count_max_rows(table: Table, probe: Rows, rules: _EncodingOptions) -> int:
+    """Estimate from a sample how many rows fit into a data set."""
+    try:
+        fitted = _fit_inputs(table, take_rows(table.columns, probe), Target(""), rules=rules, notes={})
+    except Invalid:  # the columns may vary in other rows only
+        return len(table.columns[table.target])
+    return _count_rows_within_size_limit(fitted)
+
+
+def _count_rows_within_size_limit(fitted: Supervised) -> int:
+    inputs = 2 * prod(fitted.shape) if isinstance(fitted, ImagePreprocessing) else 4 * len(list_features(fitted))
+    return max(1, (MAX_DATA_BYTES - HEADER_BYTES) // (inputs + (8 if fitted.target.classes else 4)))
+
+
+def _is_row_number(name: str, values: Array) -> bool:
+    """Return whether a column numbers the rows: it holds distinct integers, and is dense or named like an id."""
+    if values.ndim > 1 or values.dtype == object or len(values) < 2 or not (values == np.rint(values)).all():
+        return False
+    is_suspect = np.ptp(values) <= 1.1 * len(values) or name.lower() in ROW_NUMBERS
+    return bool(is_suspect) and len(np.unique(values)) == len(values)
+
+
+def _fit_inputs(
+    table: Table, columns: Columns, target: Target, *, rules: _EncodingOptions, notes: dict[str, str]
+) -> Supervised:
+    _validate_names(list(columns))
+    inputs = {name: values for name, values in columns.items() if name != table.target}
+    if any(values.ndim > 2 for values in inputs.values()):
+        return _fit_images(inputs, target)
+    fitted: list[Column] = []
+    left_out: list[str] = []
+    for raw_name, values in inputs.items():
+        name = clean_text(raw_name)
+        if raw_name in rules.counters:
+            found: Sequence[Column] | str = "row numbers"
+        else:
+            found = _fit_raw_column(name, values) if rules.is_raw else _fit_column(name, values, rules)
+        if isinstance(found, str):
+            left_out.append(f"{name} ({found})")
+            continue
+        fitted += found
+        if raw_name in table.dates and not isinstance(fitted[-1], CategoryColumn):
+            fitted[-1] = replace(fitted[-1], date_order=table.dates[raw_name])
+        if values.dtype != object and not rules.is_raw and (missing := int((~np.isfinite(values)).sum())):
+            notes[f"filled {name}"] = f"{format_count(missing, 'missing value')} with the median"
+    if left_out:
+        notes["left out"] = ", ".join(left_out)
+    if not fitted:
+        raise _bad_data_error("no column is left to learn from", **notes)
+    if rules.is_raw:
+        raw = cast(tuple[RawColumn, ...], tuple(fitted))
+        return RawPreprocessing(raw, Target(target.name, target.classes), table.decimal)
+    return TablePreprocessing(cast(tuple[NumberColumn | CategoryColumn, ...], tuple(fitted)), target, table.decimal)
+
+
+def _validate_names(names: Sequence[str]) -> None:
+    name, count = Counter(map(clean_text, names)).most_common(1)[0]
+    if count > 1:
+        raise _bad_data_error(
+            f"two columns are named {name!r} once white space and control characters are removed: rename one"
+        )
+
+
+def _fit_raw_column(name: str, values: Array) -> Sequence[RawColumn] | str:
+    """Describe a column for a table that is not standardized, or return the reason for leaving the column out.
+
+    A column with one distinct value is kept if it also has missing values.
+    """
+    if values.ndim > 1:
+        return [RawColumn(name, index=index) for index in range(values.shape[1])]
+    known = values[is_present(values)]
+    categories = list_categories(known) if values.dtype == object else ()
+    if len(categories or np.unique(known)) + (len(known) < len(values)) < 2:
+        return "constant"
+    if len(categories) > MAX_VALUES and 2 * (np.bincount(match_categories(categories, known)) == 1).sum() > len(known):
+        return f"text with {len(categories):,} distinct values"  # most rows are unique: free text, or an id
+    return [RawColumn(name, categories)]
+
+
+def _fit_column(name: str, values: Array, rules: _EncodingOptions) -> Sequence[NumberColumn | CategoryColumn] | str:
+    """Return the encoding of a column, or the reason for leaving it out."""
+    if values.ndim > 1:
+        return [replace(_fit_number(name, values[:, index], rules), index=index) for index in range(values.shape[1])]
+    known = values[is_present(values)]
+    if values.dtype != object:
+        return [_fit_number(name, values, rules)] if len(known) and known.min() < known.max() else "constant"
+    categories = list_categories(known)
+    if len(categories) > MAX_VALUES and rules.is_competition:
+        sizes = np.bincount(match_categories(categories, known))
+        frequent = [one for one in np.argsort(-sizes, kind="stable")[:MAX_FREQUENT] if sizes[one] >= MIN_FREQUENCY]
+        if 2 * sizes[frequent].sum() >= len(known):  # otherwise it is free text or an id
+            return [CategoryColumn(name, tuple(categories[one] for one in sorted(frequent)))]
+    if not 2 <= len(categories) <= MAX_VALUES:
+        return "constant" if len(categories) < 2 else f"text with {len(categories):,} distinct values"
+    if len(categories) == 2 and len(known) == len(values):
+        return [CategoryColumn(name, categories[1:], reference=categories[0])]
+    return [CategoryColumn(name, categories)]
+
+
+def list_categories(values: Array) -> tuple[str, ...]:
+    """Return the sorted categories of a column that has no missing values, each in its most frequent spelling."""
+    if values.dtype != object:
+        return tuple(str(one + 0).removesuffix(".0") for one in np.unique(values).tolist())  # + 0 turns -0.0 into 0.0
+    spellings: dict[str, list[tuple[int, str]]] = defaultdict(list)
+    for text, count in Counter(values.tolist()).items():
+        spellings[fold_text(text)].append((-count, text))
+    return tuple(sorted(clean_text(min(found)[1]) for found in spellings.values()))
+
+
+def _fit_number(name: str, values: Array, rules: _EncodingOptions) -> NumberColumn:
+    values = values.astype(np.float64, copy=False)
+    is_known = np.isfinite(values)
+    median = float(np.median(values[is_known])) if is_known.any() else 0.0
+    filled = np.where(is_known, values, median)
+    mean, scale = _compute_mean_and_std(name, filled)
+    reach = np.quantile(np.abs(filled - mean), UNCLIPPED if rules.is_competition else 1)
+    return NumberColumn(name, median, mean, scale, float(max(MIN_LIMIT, ceil(reach / scale))))
+
+
+def _compute_mean_and_std(name: str, values: Array) -> tuple[float, float]:
+    """Return the mean and the standard deviation, or 1 in place of a deviation of 0."""
+    with np.errstate(over="ignore", invalid="ignore"):
+        mean, deviation = float(values.mean()), float(values.std())
+    if not np.isfinite(deviation):
+        raise _bad_data_error(f"{name!r} has values too large to standardize, such as {np.abs(values).max():g}")
+    return mean, deviation or 1.0
+
+
+def _fit_images(inputs: Columns, target: Target) -> ImagePreprocessing:
+    name = next(name for name, values in inputs.items() if values.ndim > 2)
+    if others := [other for other in inputs if other != name]:
+        raise _bad_data_error(
+            f"{name!r} holds images, which cannot be combined with other inputs: --drop those", others=others
+        )
+    values = inputs[name]
+    if values.ndim > 4 or values.dtype.kind not in "fiub" or not np.isfinite(values).all():
+        raise _bad_data_error(
+            "images must be finite numbers, rows × height × width with optional channels", shape=values.shape
+        )
+    first, second, third = values.shape[1:] if values.ndim == 4 else (1, *values.shape[1:])
+    channels_last = first not in CHANNELS and third in CHANNELS
+    shape = (third, first, second) if channels_last else (first, second, third)
+    low, high = float(values.min()), float(values.max())
+    if values.dtype == np.uint8 and high > SMALL_RANGE:
+        low, high = 0.0, 255.0  # new images may be darker or brighter than any training image
+    return ImagePreprocessing(clean_text(name), shape, low, high if high > low else low + 1, channels_last, target)
+
+
+def _fit_target(name: str, values: Array, *, has_classes: bool) -> Target:
+    name = clean_text(name)
+    classes = list_categories(values) if has_classes else ()
+    if len(classes) == 1 or (not has_classes and values.min() == values.max()):
+        raise _bad_data_error(f"the target {name!r} is the same in all training rows: there is nothing to learn")
+    if len(classes) > MAX_CLASSES:
+        raise _bad_data_error(
+            f"the target {name!r} has {len(classes):,} distinct values: too many classes", limit=MAX_CLASSES
+        )
+    return Target(name, classes) if has_classes else Target(name, (), *_compute_mean_and_std(name, values))
+
+
+def format_count(count: int, noun: str = "row") -> str:
+    """Format a count with its noun, such as "1 row" or "1,200 rows"."""
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"
+
+
+def _describe_columns(fitted: Supervised) -> Mapping[str, str]:
+    if isinstance(fitted, ImagePreprocessing):
+        inputs = {fitted.name: "pixels scaled from 0 to 1"}
+    else:
+        inputs = {column.name: _describe_column(column) for column in fitted.columns}
+    return {**inputs, fitted.target.name: _describe_target(fitted.target)}
+
+
+def _describe_column(column: Column) -> str:
+    if isinstance(column, RawColumn):
+        return _describe_raw_column(column)
+    if isinstance(column, CategoryColumn):
+        return "one-hot for " + ", ".join(column.categories)
+    if column.index is not None:
+        return f"{column.index + 1} standardized numbers"  # the last position's description replaces the others
+    value = "value" if column.date_order is None else f"days since {DATE_ORIGIN}"
+    return f"({value} − {column.mean:.6g}) / {column.scale:.6g}"
+
+
+def _describe_raw_column(column: RawColumn) -> str:
+    if column.categories:
+        return f"category ({len(column.categories):,})"
+    if column.index is not None:
+        return f"{column.index + 1} numbers"
+    return "number" if column.date_order is None else f"days since {DATE_ORIGIN}"
+
+
+def _describe_target(target: Target) -> str:
+    if target == Target(target.name):
+        return "number, in its own unit"
+    if not target.classes:
+        return f"(value − {target.mean:.6g}) / {target.scale:.6g}"
+    shown = ", ".join(f"{number} = {name}" for number, name in enumerate(target.classes[:MAX_SHOWN]))
+    return shown + (f", … {len(target.classes)} classes" if len(target.classes) > MAX_SHOWN else "")
+
+
+def _bad_data_error(why: str, /, **details: object) -> Invalid:
+    return Invalid(Reason.BAD_DATA, why, **details)

@@ -1,0 +1,152 @@
+"""Loads data for training or prediction. A file's format is recognized by its content, not by its name."""
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any, Final
+
+import pyarrow as pa
+from numpy.typing import NDArray
+
+from zarathustra.formats.preprocessing import CategoryColumn, Tabular, list_labels
+from zarathustra.sdk.datasets.containers import DAMAGE, identify_zip, read_unpacked
+from zarathustra.sdk.datasets.images import load_image_table
+from zarathustra.sdk.datasets.tables import arrow_files
+from zarathustra.sdk.datasets.tables.cells import POINT
+from zarathustra.sdk.datasets.tables.columns import build_table, parse_columns
+from zarathustra.sdk.datasets.tables.csv_file import split_csv
+from zarathustra.sdk.datasets.tables.json_file import read_json
+from zarathustra.sdk.datasets.tables.table import Kind, RawTable, Request, Table, find_column, refuse
+from zarathustra.sdk.datasets.tables.workbooks import read_workbook
+from zarathustra.sdk.files.user_files import describe_content
+
+__all__ = ["Kind", "Table", "is_image_folder", "load_fitted_rows", "load_rows", "load_table"]
+
+MAX_TABLE_BYTES: Final = 1 << 30  # unpacked; a CSV file needs about four times its size in memory. Parquet is streamed
+HEAD_BYTES: Final = 4_096  # from which the format is recognized
+_JSON: Final = re.compile(rb'\s*(\{\s*["}]|\[\s*([\[{\]]|[-0-9"][^\]\n]*,))')
+_NOT_A_TABLE: Final = re.compile(
+    rb"(?i)version https://git-lfs|%PDF|\x93NUMPY|\x80[\x02-\x05]|\s*<(!doctype|!--|\?xml|html|head|body|table\b)"
+)
+_BINARY: Final = re.compile(rb"[\x01-\x06\x0e-\x19]")
+
+
+def load_table(
+    path: Path | Any,
+    target: str | None,
+    *,
+    decimal: str | None = None,
+    dropped: Sequence[str] = (),
+    texts: Sequence[str] = (),
+    kept: Sequence[str] = (),
+) -> Table:
+    """Read a table or a folder of images for training. Rows without a target are left out.
+
+    In place of a path, this also takes a mapping of columns, a pandas DataFrame or an Arrow table.
+
+    The columns named in `dropped` are left out before parsing. Those in `texts` are read as text, even if they look
+    like numbers. Those in `kept` are read even if they are a pandas index, which is normally ignored. Raises
+    Invalid(BAD_DATA) for unusable data, and Invalid(UNREADABLE | OVERSIZE) if the file cannot be read.
+    """
+    if isinstance(path, Path) and is_image_folder(path):
+        if dropped:
+            raise refuse("a folder of images has no columns to drop", path=path)
+        return load_image_table(path)
+    if target is None:
+        raise refuse("name the column to predict with --target")
+    with _translate_read_errors(path):
+        raw = _read(path, Request([target, *texts, *kept], dropped))
+        return build_table(raw, target, decimal=decimal, texts=texts)
+
+
+def load_rows(
+    source: Any, kinds: Mapping[str, Kind], *, decimal: str = POINT, dates: Mapping[str, str] | None = None
+) -> dict[str, NDArray[Any]]:
+    """Read the columns named in `kinds` for prediction, in the form of `Table.columns`. Every row is kept, in order.
+
+    `source` is a path, a mapping of columns, a pandas DataFrame or an Arrow table. `decimal` and `dates` are those of
+    the training `Table`; they apply where the source is ambiguous. Raises Invalid if the source is unreadable, or a
+    column is missing or malformed.
+    """
+    with _translate_read_errors(source):
+        raw = _read(source, Request(list(kinds), is_training=False))
+        names = {name: find_column(name, raw.cells.column_names) for name in kinds}
+        table = parse_columns(
+            raw,
+            {names[name]: kind for name, kind in kinds.items()},
+            default=decimal if raw.decimal in (None, decimal) else None,
+            orders={names[name]: order for name, order in (dates or {}).items() if name in names},
+        )
+    return {name: table.columns[found] for name, found in names.items()}
+
+
+def load_fitted_rows(
+    source: Any, fitted: Tabular, others: Mapping[str, Kind] | None = None, *, decimal: str | None = None
+) -> dict[str, NDArray[Any]]:
+    """Read rows for prediction, parsing each input column with the type that it had in training.
+
+    `others` names additional columns to read, with their types.
+    """
+    numbers = [one for one in fitted.columns if not isinstance(one, CategoryColumn) and not list_labels(one)]
+    kinds: dict[str, Kind] = dict(others or {})
+    kinds |= {column.name: "text" for column in fitted.columns}
+    kinds |= {column.name: "number" if column.date_order is None else "date" for column in numbers}
+    dates = {column.name: column.date_order for column in numbers if column.date_order}
+    return load_rows(source, kinds, decimal=decimal or fitted.decimal or POINT, dates=dates)
+
+
+def is_image_folder(path: Path) -> bool:
+    """Return whether a path is read as images: any folder is, unless it holds Parquet files."""
+    return path.is_dir() and not arrow_files.list_parquet_parts(path)
+
+
+def _read(source: Any, request: Request) -> RawTable:
+    if isinstance(source, pa.Table):
+        return arrow_files.read_arrow(source, request)
+    if hasattr(source, "items"):
+        return arrow_files.read_mapping(source, request)
+    if not isinstance(source, Path | str):
+        raise refuse(f"expected a path, a mapping of columns or a DataFrame, but got {type(source).__name__}")
+    path = Path(source)
+    if is_image_folder(path):
+        raise refuse("the folder holds no Parquet files: name a table's file", path=path)
+    if path.is_dir() or _is_parquet(path):
+        return arrow_files.read_parquet(path, request)
+    return _parse(read_unpacked(path, max_bytes=MAX_TABLE_BYTES), request, path)
+
+
+def _is_parquet(path: Path) -> bool:
+    if not path.is_file():
+        return False
+    with path.open("rb") as file:
+        return re.match(rb"PAR[1E][^ -~]", file.read(5)) is not None
+
+
+def _parse(content: bytes, request: Request, path: Path) -> RawTable:
+    if re.match(rb"PAR1[^ -~]", content):
+        return arrow_files.read_parquet(content, request)
+    if content.startswith((b"ARROW1\0", b"FEA1\0", b"\xff\xff\xff\xff")):
+        return arrow_files.read_feather(content, request)
+    if content.startswith(b"PK\x03\x04") and identify_zip(content) == "npz":
+        return arrow_files.read_npz(content, request)
+    if content.startswith((b"PK\x03\x04", b"\xd0\xcf\x11\xe0")):
+        return read_workbook(content, request)
+    is_wide = content.startswith((b"\xff\xfe", b"\xfe\xff", b"\0\0\xfe\xff"))  # UTF-16 or UTF-32
+    head = content[:HEAD_BYTES].replace(b"\0", b"").lstrip(b"\xef\xbb\xbf\xfe\xff")
+    if _JSON.match(head):
+        return read_json(content, request)
+    if _NOT_A_TABLE.match(head) or (not is_wide and len(_BINARY.findall(head)) * 100 > len(head)):
+        found = describe_content(content[:HEAD_BYTES])
+        found = "a binary file" if found.startswith("a text") else found
+        raise refuse(f"found {found}; expected a table: CSV, Parquet, Feather, JSON, Excel or npz", path=path)
+    return split_csv(content, request)
+
+
+@contextmanager
+def _translate_read_errors(source: Any) -> Iterator[None]:
+    try:
+        yield
+    except (*DAMAGE, UnicodeError) as error:
+        details = {"path": source} if isinstance(source, Path | str) else {}
+        raise refuse(f"cannot read the table: {str(error)[:200]}", **details) from error

@@ -1,0 +1,1 @@
+"""Parsers for tables: CSV, Parquet, JSON, workbooks, and tables in memory."""

@@ -1,0 +1,270 @@
+"""Dry runs: the operators' own code scores a model against the champion on this machine, before anything is paid."""
+
+import secrets
+import time
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from decimal import Decimal
+from enum import StrEnum
+from importlib.util import find_spec
+from typing import Final
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.outcomes import Code, Outcome
+from zarathustra.core.project import Project
+from zarathustra.core.promotion import ModelRun, Scores
+from zarathustra.core.reasons import LaterReason, Reason
+from zarathustra.core.types import ZERO_ADDRESS, Address, Micro, ProjectId, Seed, Wei
+from zarathustra.formats.evaluators.holdout import find_holdout
+from zarathustra.formats.measures import Measure, describe_evaluator
+from zarathustra.formats.model_file import Usage, measure_usage
+from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
+from zarathustra.formats.parameters import compute_parameters_limit
+from zarathustra.formats.report import compute_scores
+from zarathustra.formats.versions import find_level
+from zarathustra.scoring.evaluation import Score, evaluate, tie_failed_rounds
+from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.scorer import Scorer
+from zarathustra.sdk.evaluation.holdout import validate_test_set
+from zarathustra.sdk.evaluation.preflight import score_in_process
+from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_chance
+from zarathustra.sdk.files.weights import fit_submission
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.definition import Artefacts
+from zarathustra.sdk.projects.download import fetch_files
+from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, DATA, EVALUATOR, PREPROCESSING
+from zarathustra.sdk.projects.quotes import compute_reward
+from zarathustra.sdk.projects.scoring import fetch_test_set
+from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
+
+FAILURES: Final = {
+    Code.INVALID: Outcome.INVALID,
+    Code.UNAVAILABLE: Outcome.UNAVAILABLE,
+    Code.EVALUATOR_FAILED: Outcome.EVALUATOR_FAILED,
+}
+
+MAX_DRAWINGS: Final = 8
+DRAWING_SECONDS: Final = 15.0  # after which no further seed is tried
+
+Evaluate = Callable[[EvaluateRequest], Awaitable[EvaluateResult]]
+Pairs = Sequence[tuple[ModelRun, ModelRun]]  # of champion and challenger, on equal data
+
+
+class ScoredOn(StrEnum):
+    """The kind of data that a dry run scored a model on."""
+
+    GENERATED = "generated samples"
+    PUBLIC_ROWS = "public rows"
+    TRAINING_ROWS = "training rows"  # of a competition whose test set is still hidden
+    TEST_SET = "test set"  # of a competition, after its release
+
+
+@dataclass(frozen=True)
+class Trial:
+    """The result of a dry run: the outcome and the scores that a submission would get.
+
+    In a competition, the champion is the owner's baseline. Scores on training rows predict nothing, so until the test
+    set is released, a valid model has the outcome NONE and no `promotion_chance`. After that the result is exact.
+
+    Attributes:
+        reason: Why the model has no score, if it has none.
+        challenger_score: Your model's score. The gain is this minus `champion_score`.
+        gain_lower_bound: The lower confidence bound of the gain. The model wins if it is at least `min_gain`.
+        gain_upper_bound: The upper confidence bound of the gain.
+        promotion_chance: The estimated probability that the model becomes the champion, over all random seeds.
+        drawings: The number of seeds that this estimate is based on.
+        measure: The metric, which converts the scores to its own unit.
+        reward: What the model earns in a competition, if it was registered in time and its claim is the best.
+        usage: The model's size and computing cost, compared with the project's limits if its architecture is open.
+    """
+
+    outcome: Outcome
+    reason: Reason | LaterReason | None
+    champion_score: Micro
+    challenger_score: Micro
+    gain_lower_bound: Micro
+    gain_upper_bound: Micro
+    min_gain: Micro
+    rounds: int
+    promotion_chance: float | None
+    drawings: int
+    scored_on: ScoredOn = ScoredOn.GENERATED
+    measure: Measure | None = None
+    reward: Wei | None = None
+    token: Address = ZERO_ADDRESS  # of the reward
+    usage: Usage | None = None  # in an open-architecture project
+
+    @property
+    def is_promoted(self) -> bool:
+        """Whether the model would become the champion."""
+        return self.outcome is Outcome.IMPROVED
+
+
+async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) -> Trial:
+    """Dry-run a submission: score the model against the champion locally, as an operator would.
+
+    Raises Invalid if the model does not fit the project, Invalid(NO_TORCH) if its engine needs torch, and
+    Retry(SANDBOX_UNAVAILABLE) if this machine has no sandbox.
+    """
+    project = await reader.market.fetch_project(project_id)
+    files = await fetch_files(reader, project_id)
+    require_torch(files[ARCHITECTURE])
+    architecture = parse_any_architecture(files[ARCHITECTURE])
+    parameters = fit_submission(parameters, architecture)
+    request = _build_request(project, files, parameters)
+    if find_holdout(request.evaluator):
+        trial = await _try_in_competition(reader, project_id, project, request)
+    else:
+        async with Scorer() as scorer:
+            result, pairs = await draw_often(scorer.score, request, await scorer.start(request.architecture))
+        level = find_level(request.evaluator) if pairs else None
+        trial = build_trial(compute_scores(result), result.reason, project, pairs, level=level)
+        trial = replace(trial, scored_on=ScoredOn.PUBLIC_ROWS if request.data else ScoredOn.GENERATED)
+    if trial.outcome is Outcome.EVALUATOR_FAILED:  # the evaluator may not even parse
+        return trial
+    measure = describe_evaluator(request.evaluator, files.get(PREPROCESSING, b""), request.architecture)
+    usage = measure_usage(architecture, parameters) if isinstance(architecture, OpenArchitecture) else None
+    return replace(trial, measure=measure, usage=usage)
+
+
+async def _try_in_competition(
+    reader: Reader, project_id: ProjectId, project: Project, request: EvaluateRequest
+) -> Trial:
+    """Dry-run a competition entry against the baseline, even if there is already a winner.
+
+    It uses the test set if that is released, and otherwise the training rows.
+    """
+    is_released = (await reader.holdout.fetch_competition(project_id)).is_released
+    if project.champion_index:
+        limit = compute_parameters_limit(parse_any_architecture(request.architecture))
+        baseline = await reader.artefacts.fetch(project.params.parameters_cid, max_bytes=limit)
+        request = replace(request, champion=baseline)
+    if is_released:
+        request = replace(request, data=await fetch_test_set(reader, project_id))
+        validate_test_set(Artefacts(request.architecture, request.champion, request.evaluator, b""), request.data)
+    result = await evaluate(score_in_process, request, "")
+    return build_competition_trial(compute_scores(result), result.reason, project, is_released=is_released)
+
+
+def build_competition_trial(
+    scores: Scores, reason: Reason | LaterReason | None, project: Project, *, is_released: bool
+) -> Trial:
+    """Build a competition dry run's result, which has a verdict only if the scores are from the test set."""
+    trial = replace(build_trial(scores, reason, project), token=project.params.token)
+    if not is_released:
+        outcome = FAILURES.get(scores.code, Outcome.NONE)
+        return replace(trial, outcome=outcome, promotion_chance=None, scored_on=ScoredOn.TRAINING_ROWS)
+    reward = compute_reward(project.params, scores.gain_lower_bound) if trial.is_promoted else Wei(0)
+    return replace(trial, promotion_chance=float(trial.is_promoted), scored_on=ScoredOn.TEST_SET, reward=reward)
+
+
+def _build_request(project: Project, files: Mapping[str, bytes], parameters: bytes) -> EvaluateRequest:
+    return EvaluateRequest(
+        input_hash=bytes(32),
+        architecture=files[ARCHITECTURE],
+        evaluator=files[EVALUATOR],
+        champion=files[CHAMPION],
+        challenger=parameters,
+        seed=Seed(bytes(32)),
+        rounds=project.params.rounds,
+        k=count_earlier_tasks(project),
+        alpha_ppm=project.params.alpha_ppm,
+        data=files.get(DATA, b""),
+        base=files.get(BASE, b""),
+    )
+
+
+async def draw_often(score: Score, request: EvaluateRequest, engine: str) -> tuple[EvaluateResult, Pairs]:
+    """Repeat a local evaluation with new random seeds while time allows. Stop early if one gives no scores.
+
+    Returns the last evaluation's result, and a pair of score records for each seed: those of the project's best model,
+    and those of the submitted model. The list of pairs is empty if an evaluation gave no scores.
+    """
+    pairs: list[tuple[ModelRun, ModelRun]] = []
+    end = time.monotonic() + DRAWING_SECONDS
+    while True:
+        runs: list[ModelRun] = []
+
+        async def record_run(job: ScoringJob, runs: list[ModelRun] = runs) -> ModelRun:
+            runs.append(await score(job))
+            return runs[-1]
+
+        result = await evaluate(record_run, replace(request, seed=Seed(secrets.token_bytes(32))), engine)
+        if result.code is not Code.VALID:
+            return result, []
+        pairs.append((tie_failed_rounds(runs[0], runs[-1]), runs[-1]))
+        if len(pairs) == MAX_DRAWINGS or time.monotonic() > end:
+            return result, pairs
+
+
+async def evaluate_jailed(request: EvaluateRequest) -> EvaluateResult:
+    """Run an evaluation in the sandbox, as an operator does.
+
+    Raises Invalid(NO_TORCH) if the engine needs torch and it is missing, and Retry(SANDBOX_UNAVAILABLE) if this machine
+    has no sandbox.
+    """
+    require_torch(request.architecture)
+    async with Scorer() as scorer:
+        return await evaluate(scorer.score, request, await scorer.start(request.architecture))
+
+
+def require_torch(architecture: bytes | None = None) -> None:
+    """Raise Invalid(NO_TORCH) if torch is not installed and the architecture's engine needs it.
+
+    Also raises Invalid if the architecture is malformed.
+    """
+    needs_torch = architecture is None or not parse_any_architecture(architecture).is_exact
+    if needs_torch and find_spec("torch") is None:
+        raise Invalid(Reason.NO_TORCH, "cannot score the model")
+
+
+def count_earlier_tasks(project: Project) -> int:
+    """Return how many evaluations a project will have run before that of a model submitted now.
+
+    The significance level for that model can depend on this count, which `Rule` calls `k`.
+    """
+    return project.evaluated + project.submission_count - project.head
+
+
+def build_trial(
+    scores: Scores,
+    reason: Reason | LaterReason | None,
+    project: Project,
+    pairs: Pairs = (),
+    *,
+    level: Decimal | None = None,
+) -> Trial:
+    """Build a dry run's result: the outcome that the scores would get, and the estimated chance of promotion."""
+    params = project.params
+    rule = Rule(params.rounds, params.min_gain, params.alpha_ppm, count_earlier_tasks(project), level)
+    return Trial(
+        outcome=judge(scores, min_gain=params.min_gain, worse_tolerance=params.worse_tolerance),
+        reason=reason,
+        champion_score=scores.champion_score,
+        challenger_score=scores.challenger_score,
+        gain_lower_bound=scores.gain_lower_bound,
+        gain_upper_bound=compute_upper_bound(scores),
+        min_gain=params.min_gain,
+        rounds=params.rounds,
+        promotion_chance=_estimate_chance(pairs, rule) if pairs else 0.0,
+        drawings=len(pairs),
+    )
+
+
+def _estimate_chance(pairs: Pairs, rule: Rule) -> float:
+    champions, challengers = zip(*pairs, strict=True)
+    return estimate_chance(Pool.of(champions), Pool.of(challengers), rule)
+
+
+def judge(scores: Scores, *, min_gain: Micro, worse_tolerance: Micro) -> Outcome:
+    """Return the outcome for these scores. This mirrors `contracts/src/libraries/projects/Outcomes.sol`."""
+    if scores.code in FAILURES:
+        return FAILURES[scores.code]
+    if scores.gain_lower_bound >= min_gain:
+        return Outcome.IMPROVED
+    return Outcome.WORSE if compute_upper_bound(scores) < -worse_tolerance else Outcome.NOT_IMPROVED
+
+
+def compute_upper_bound(scores: Scores) -> Micro:
+    """Return the upper bound of the gain: as far above the measured gain as the lower bound is below it."""
+    return Micro(2 * (scores.challenger_score - scores.champion_score) - scores.gain_lower_bound)

@@ -1,0 +1,95 @@
+"""Local scoring on a hidden test set, with exactly the result that operators will find.
+
+An `evaluator/2` contains no code and its engine is bit-exact, so this needs no sandbox and works on any system.
+"""
+
+import asyncio
+from collections.abc import Sequence
+from dataclasses import replace
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.outcomes import Code
+from zarathustra.core.promotion import Scores, mean_score
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Micro
+from zarathustra.formats.evaluators.data_set import load_data
+from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
+from zarathustra.formats.evaluators.holdout import BLOCKS
+from zarathustra.formats.model_file import read_model
+from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
+from zarathustra.formats.report import ZERO
+from zarathustra.formats.work import prepare_evaluator, validate_work
+from zarathustra.scoring.engines import build_graph
+from zarathustra.scoring.float32 import digest as float32_digest
+from zarathustra.scoring.holdout import compute_lower_bound, score_blocks, validate_baseline
+from zarathustra.scoring.legacy_exact.digest import name_engine
+from zarathustra.sdk.projects.definition import Artefacts
+from zarathustra.store.cid import parse_cid
+from zarathustra.store.unixfs import compute_cid
+
+
+async def score_test_set(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes] = ()) -> list[Scores]:
+    """Score each model in `challengers` against a competition's baseline model on the test set, locally.
+
+    The baseline is `artefacts.parameters`. Without challengers, it is compared with itself. A challenger that cannot be
+    scored gets the result code INVALID.
+
+    Raises Invalid if `test_set` is not the file that the evaluator declares or the baseline fails on it, and
+    Retry(SANDBOX_UNAVAILABLE) if this machine fails the scoring engine's self-test.
+    """
+    return await asyncio.to_thread(_score_all, artefacts, test_set, challengers)
+
+
+def validate_test_set(artefacts: Artefacts, test_set: bytes) -> None:
+    """Raise Invalid unless the file has the tensors, row count and CID codec that the evaluator declares."""
+    _load_evaluator_with_test_set(parse_any_architecture(artefacts.architecture), artefacts.evaluator, test_set)
+
+
+def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes]) -> list[Scores]:
+    name_engine()  # runs the engine's self-test, because a bond depends on the last digit
+    float32_digest.name_engine()
+    architecture = parse_any_architecture(artefacts.architecture)
+    evaluator = _load_evaluator_with_test_set(architecture, artefacts.evaluator, test_set)
+
+    def score(parameters: bytes) -> tuple[Micro, ...]:
+        model, tensors = read_model(architecture, parameters, artefacts.base)
+        return score_blocks(model, build_graph(model, tensors), evaluator).scores
+
+    def compare(parameters: bytes) -> Scores:
+        try:
+            challenger = baseline if parameters == artefacts.parameters else score(parameters)
+        except Invalid:
+            return Scores(Code.INVALID, ZERO, ZERO, ZERO)
+        bound = compute_lower_bound(baseline, challenger)
+        return Scores(Code.VALID, mean_score(baseline), mean_score(challenger), bound, other_bound=bound)
+
+    try:
+        baseline = score(artefacts.parameters)
+        validate_baseline(baseline)
+    except Invalid as error:
+        raise _add_error_context("the baseline cannot be scored on the test set", error) from error
+    return [compare(parameters) for parameters in challengers or [artefacts.parameters]]
+
+
+def _load_evaluator_with_test_set(architecture: AnyArchitecture, raw: bytes, test_set: bytes) -> Evaluator:
+    """Load a competition's evaluator with its hidden test set.
+
+    Raises Invalid if the given file is not the test set that the evaluator declares, for example if it is the training
+    set.
+    """
+    evaluator = parse_evaluator(raw, architecture.engine)
+    if evaluator.holdout is None or evaluator.data is None:
+        raise Invalid(Reason.BAD_EVALUATOR, "the evaluator declares no hidden test set")
+    validate_work(architecture, evaluator, BLOCKS)
+    try:
+        load_data(replace(evaluator.data, rows=evaluator.holdout.rows), architecture, test_set)
+    except Invalid as error:
+        raise _add_error_context("the test set is not what the evaluator declares", error) from error
+    codec = parse_cid(compute_cid(test_set)).codec.label
+    if codec != evaluator.holdout.codec:
+        raise Invalid(Reason.BAD_DATA, f"holdout.codec in the evaluator must be {codec} for this test set")
+    return prepare_evaluator(architecture, raw, test_set, BLOCKS)
+
+
+def _add_error_context(context: str, error: Invalid) -> Invalid:
+    return Invalid(error.reason, f"{context}: {error.message}", **error.details)

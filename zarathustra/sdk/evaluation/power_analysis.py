@@ -1,0 +1,118 @@
+"""Power analysis for a new project: the smallest improvement that an evaluation detects, and suggested settings."""
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from math import ceil, log2
+from typing import Final
+
+import numpy as np
+
+from zarathustra.core.promotion import MAX_LOSSES, ModelRun
+from zarathustra.core.types import Micro
+from zarathustra.formats.architecture import CPU
+from zarathustra.formats.evaluators.evaluator import MAX_SAMPLES, parse_evaluator
+from zarathustra.formats.python_evaluator import is_python, parse_python_evaluator
+from zarathustra.formats.work import MAX_ROUNDS
+from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_chance
+
+ONE: Final = Micro(1_000_000)
+NANO: Final = 10**9
+WITHOUT_LOSS: Final = {"r2": ONE, "accuracy": ONE}  # the best scores; 0 for the other metrics
+USUAL: Final = 0.9  # a gain counts as detected if this fraction of evaluations accepts it
+DOUBLINGS: Final = range(12)  # gains to try, as doublings of `min_gain`
+MORE: Final = (1, 2, 4, 8)  # multiples of the project's rounds to try
+COMMON: Final = 0.999  # the quantile of the losses that `loss_range` should cover
+
+
+@dataclass(frozen=True)
+class Advice:
+    """Suggested evaluation settings for a new project, from a power analysis of its baseline model's scores.
+
+    An evaluation scores a model on several test batches, called rounds. `found_gain` is the smallest score improvement
+    that evaluations usually detect with the owner's current settings.
+
+    `min_gain` is a suggested threshold for winning, chosen so that a model which improves by twice as much usually
+    wins. Alternatively, the owner can keep the current threshold, and use `rounds` rounds of `samples` samples each.
+
+    `skew` is the skewness of the per-round scores, and `loss_range` is an upper limit for nearly all per-sample losses.
+    A field is None if no suitable value exists.
+    """
+
+    found_gain: Micro | None
+    min_gain: Micro | None
+    rounds: int | None
+    samples: int | None
+    skew: float
+    loss_range: float | None
+
+
+def advise(
+    evaluator: bytes, drawn: Pool, champion: Pool, neighbour: ModelRun | None, rule: Rule, *, engine: str = CPU
+) -> Advice:
+    """Estimate the smallest score improvement that a project's evaluations detect, and suggest better settings.
+
+    The suggestions are a different threshold for winning, or more test batches (rounds). More rounds are not suggested
+    if the rounds divide up a fixed data set. `neighbour` holds the scores, on the same rounds, of a model that makes
+    errors similar to those of `champion`. `engine` is the architecture's scoring engine.
+    """
+    samples, best, has_more = _read_evaluator(evaluator, engine, rule.rounds)
+    other = champion if neighbour is None else Pool.of([neighbour])
+
+    def detects_gain(gain: Micro, rule: Rule) -> bool:
+        score = float(champion.scores.mean()) + gain
+        return (champion.losses is None or score < best) and (
+            estimate_chance(champion, other.lift(score, best), rule) >= USUAL
+        )
+
+    found = next((gain for gain in (Micro(rule.min_gain << n) for n in DOUBLINGS) if detects_gain(gain, rule)), None)
+    drawn_rounds = _find_rounds(detects_gain, rule, samples) if has_more else None
+    rounds = drawn_rounds and min(drawn_rounds, MAX_ROUNDS)
+    return Advice(
+        found_gain=found,
+        min_gain=found and _fit_min_gain(detects_gain, rule, found),
+        rounds=rounds,
+        samples=drawn_rounds and rounds and min(samples * ceil(drawn_rounds / rounds), MAX_SAMPLES),
+        skew=measure_skew(drawn),
+        loss_range=find_loss_range(drawn),
+    )
+
+
+def _fit_min_gain(detects_gain: Callable[[Micro, Rule], bool], rule: Rule, found: Micro) -> Micro:
+    half = Micro(max(rule.min_gain, found // 2))
+    return half if detects_gain(Micro(2 * half), replace(rule, min_gain=half)) else found
+
+
+def _find_rounds(detects_gain: Callable[[Micro, Rule], bool], rule: Rule, samples: int) -> int | None:
+    """Return how many evaluation rounds usually detect a gain of twice the minimum improvement, or None.
+
+    More samples per round have the same effect as more rounds.
+    """
+    for times in MORE:
+        rounds = rule.rounds * times
+        if rounds * samples <= MAX_LOSSES and detects_gain(Micro(2 * rule.min_gain), replace(rule, rounds=rounds)):
+            return rounds
+    return None
+
+
+def measure_skew(drawn: Pool) -> float:
+    """Return the skewness of a model's scores across an evaluation's test batches (rounds)."""
+    distances = drawn.scores - drawn.scores.mean()
+    spread = float(np.std(distances))
+    return float(np.mean((distances / spread) ** 3)) if spread else 0.0
+
+
+def find_loss_range(drawn: Pool) -> float | None:
+    """Return the smallest power of two that is above nearly all per-sample losses."""
+    if drawn.losses is None:
+        return None
+    common = float(np.quantile(drawn.losses, COMMON)) / NANO
+    return float(2 ** ceil(log2(common))) if common else None
+
+
+def _read_evaluator(raw: bytes, engine: str, rounds: int) -> tuple[int, Micro, bool]:
+    """Return an evaluator's samples per round, its perfect score, and whether it can sample more rounds."""
+    if is_python(raw):
+        return parse_python_evaluator(raw, engine).samples, Micro(0), True
+    evaluator = parse_evaluator(raw, engine, rounds=rounds)
+    best = WITHOUT_LOSS.get(evaluator.goals[0].metric, Micro(0)) if len(evaluator.goals) == 1 else Micro(0)
+    return evaluator.samples, best, evaluator.dealt is None

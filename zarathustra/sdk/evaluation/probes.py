@@ -1,0 +1,84 @@
+"""Untrained and invalid probe models, for testing an evaluator before it is published.
+
+An evaluator that cannot tell the probes apart measures nothing. One that ranks a probe above the baseline would pay its
+first reward for nothing.
+"""
+
+import json
+from collections.abc import Mapping
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import NDArray
+from safetensors.numpy import load, save
+
+from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.model_file import GRAPH_KEY, encode_model
+from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
+from zarathustra.formats.parameters import MAX_MAGNITUDE, Tensors, parse_trained
+from zarathustra.formats.tensor_file import read_metadata
+from zarathustra.sdk.projects.defaults import build_random_parameters
+
+NEIGHBOUR: Final = "neighbour"  # the baseline with slightly perturbed weights
+SHIFT: Final = 0.1  # relative size of that perturbation
+SCALE: Final = 4.0
+
+
+def build_probes(architecture: bytes, initial: bytes) -> Mapping[str, bytes]:
+    """Build valid but untrained probe models by name: constant, random, scaled up, and a perturbed baseline."""
+    if is_open_architecture(architecture):
+        factors = {"constant": 0.0, "scaled up": SCALE, NEIGHBOUR: 1 + SHIFT}
+        return {name: _scale_outputs(architecture, initial, factor) for name, factor in factors.items()}
+    weights = _parse_weights(architecture, initial)
+    random = np.random.default_rng(0)
+    return {
+        "constant": build_random_parameters(architecture, seed=0, scale=0.0),
+        "random": build_random_parameters(architecture, seed=0),
+        "scaled up": _encode_weights({name: SCALE * values for name, values in weights.items()}),
+        NEIGHBOUR: _encode_weights(
+            {name: values * (1 + SHIFT * random.standard_normal(values.shape)) for name, values in weights.items()}
+        ),
+    }
+
+
+def build_wrong_probes(architecture: bytes, initial: bytes) -> Mapping[str, bytes]:
+    """Build invalid probe models by name, which every evaluator must reject."""
+    if is_open_architecture(architecture):
+        return {"NaN": _scale_outputs(architecture, initial, np.nan)}
+    weights = _parse_weights(architecture, initial)
+    return {
+        "NaN": save({name: np.full_like(values, np.nan) for name, values in weights.items()}),
+        "oversized": save({name: np.repeat(values, 2, axis=0) for name, values in weights.items()}),
+    }
+
+
+def _scale_outputs(architecture: bytes, model: bytes, factor: float) -> bytes:
+    """Append a node that multiplies a model's outputs by `factor`.
+
+    Scaling its tensors instead could corrupt indices.
+    """
+    project, graph = parse_open_architecture(architecture), json.loads(read_metadata(model)[GRAPH_KEY])
+    names = {node["id"]: f"probed_{number}" for number, node in enumerate(graph["nodes"])}  # frees the outputs' ids
+    nodes = [
+        {**node, **{key: names[node[key]] for key in ("id", "weights") if key in node}}
+        | {"in": [names.get(source, source) for source in node["in"]]}
+        for node in graph["nodes"]
+    ]
+    tensors = {}
+    for name, values in load(model).items():
+        owner, _, short = name.partition(".")
+        tensors[f"{names[owner]}.{short}"] = values
+    for output, source in zip(project.output_specs, graph["outputs"], strict=True):
+        shape = [1] * len(output.shape)
+        nodes.append({"id": output.id, "op": "Affine", "in": [names[source]], "args": {"shape": shape, "shift": False}})
+        tensors[f"{output.id}.scale"] = np.full(shape, factor, np.float32)
+    return encode_model(nodes, project.outputs, tensors)
+
+
+def _parse_weights(architecture: bytes, parameters: bytes) -> Tensors:
+    return parse_trained(parse_architecture(architecture), parameters)
+
+
+def _encode_weights(weights: Mapping[str, NDArray[Any]]) -> bytes:
+    limited = {name: values.clip(-MAX_MAGNITUDE, MAX_MAGNITUDE).astype(np.float32) for name, values in weights.items()}
+    return bytes(save(limited))

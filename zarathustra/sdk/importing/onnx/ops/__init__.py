@@ -1,6 +1,0 @@
-"""Converters from ONNX ops to the scoring engine's ops. Importing a module registers its converters."""
-
-from zarathustra.sdk.importing.onnx.ops import classical, elementwise, layers, movement, reductions, trees, windows
-from zarathustra.sdk.importing.onnx.registry import CONVERTERS
-
-__all__ = ["CONVERTERS", "classical", "elementwise", "layers", "movement", "reductions", "trees", "windows"]

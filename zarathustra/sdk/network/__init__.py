@@ -1,0 +1,1 @@
+"""The connection to a network: its network file, the chain and IPFS clients, and polling."""

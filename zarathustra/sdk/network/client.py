@@ -1,0 +1,121 @@
+"""`Reader` and `Client`: the connections to a network that every asynchronous SDK function takes."""
+
+from collections.abc import AsyncIterator, Callable
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
+from dataclasses import dataclass
+
+from zarathustra.chain.contracts import CenterContract, GovernanceContract, MarketContract
+from zarathustra.chain.holdout import HoldoutContract, HoldoutReader
+from zarathustra.chain.market import MarketReader
+from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
+from zarathustra.chain.port import Deployment
+from zarathustra.chain.reader import ChainTaskReader
+from zarathustra.chain.sending.transactions import DEFAULT_POLL_S, Intent, Sender
+from zarathustra.chain.sending.wallet import PersonSender
+from zarathustra.core.types import Address
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.network.pinning import PinningService, find_pinning_service
+from zarathustra.signing.keys import EcdsaSecretKey
+from zarathustra.store.endpoints import list_endpoints
+from zarathustra.store.fetch import Fetcher
+from zarathustra.store.port import ArtefactWriter
+from zarathustra.store.writer import Writer
+from zarathustra.telemetry.log import get_logger
+
+
+@dataclass(frozen=True)
+class Reader:
+    """Read-only connection to a network's contracts and IPFS files. It needs no account."""
+
+    network: Network
+    rpc: Rpc
+    market: MarketReader
+    tasks: ChainTaskReader
+    artefacts: Fetcher
+
+    @property
+    def deployment(self) -> Deployment:
+        return self.network.deployment
+
+    @property
+    def holdout(self) -> HoldoutReader:
+        """Reader for the Holdout contract, which runs competitions on a hidden test set."""
+        return HoldoutReader(self.rpc, self.deployment)
+
+
+@dataclass(frozen=True)
+class Client:
+    """Connection to a network with an account that signs transactions.
+
+    `writer` uploads files to the user's own IPFS node, and is None without such a node. `pinning` is an optional IPFS
+    pinning service, which keeps a copy of each model that the account makes public.
+    """
+
+    reader: Reader
+    sender: Sender
+    writer: ArtefactWriter | None
+    governance: GovernanceContract
+    center: CenterContract
+    market: MarketContract
+    pinning: PinningService | None = None
+
+    @property
+    def address(self) -> Address:
+        """The account's address."""
+        return self.sender.address
+
+    @property
+    def holdout(self) -> HoldoutContract:
+        """Sender for transactions to the Holdout contract, which runs competitions on a hidden test set."""
+        return HoldoutContract(self.sender, self.reader.deployment)
+
+
+OpenReader = Callable[[Network], AbstractAsyncContextManager[Reader]]
+
+
+@asynccontextmanager
+async def open_reader(network: Network, rpc: Rpc | None = None) -> AsyncIterator[Reader]:
+    """Open a read-only connection to a network, through `rpc` if given, or else through the network's RPC nodes."""
+    async with AsyncExitStack() as stack:
+        if rpc is None:
+            rpc = await stack.enter_async_context(HttpRpc(network.rpc_urls, chain_id=network.deployment.chain_id))
+        endpoints = list_endpoints(network.ipfs_api_url, network.ipfs_gateway_urls)
+        fetcher = await stack.enter_async_context(Fetcher(endpoints))
+        yield Reader(
+            network=network,
+            rpc=rpc,
+            market=MarketReader(rpc, network.deployment),
+            tasks=ChainTaskReader(rpc, network.deployment),
+            artefacts=fetcher,
+        )
+
+
+@asynccontextmanager
+async def open_client(
+    network: Network, key: EcdsaSecretKey, *, poll_seconds: float = DEFAULT_POLL_S
+) -> AsyncIterator[Client]:
+    """Connect to a network with an account. Use only one client per key at a time, because it assigns the nonces."""
+    async with open_reader(network) as reader:
+        sender = PersonSender(
+            reader.rpc, key.reveal(), chain_id=network.deployment.chain_id, on_intent=log_intent, poll_s=poll_seconds
+        )
+        yield build_client(reader, sender)
+
+
+def build_client(reader: Reader, sender: Sender) -> Client:
+    """Build a client that sends its transactions through `sender`."""
+    network = reader.network
+    return Client(
+        reader=reader,
+        sender=sender,
+        writer=Writer(network.ipfs_api_url, source=reader.artefacts) if network.ipfs_api_url else None,
+        governance=GovernanceContract(sender, network.deployment),
+        center=CenterContract(sender, network.deployment),
+        market=MarketContract(sender, network.deployment),
+        pinning=find_pinning_service(network.ipfs_api_url) if network.ipfs_api_url else None,
+    )
+
+
+async def log_intent(intent: Intent) -> None:
+    """Log a transaction at debug level before it is broadcast, so that the log shows what is pending after a crash."""
+    get_logger(component="sender").debug("Transaction signed", nonce=intent.nonce, sender=intent.sender)

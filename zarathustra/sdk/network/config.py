@@ -1,0 +1,192 @@
+"""Reads and writes the network file, which lists a network's RPC nodes, IPFS endpoints and contract addresses.
+
+The file comes from an operator, and contains no secret. `ipfs_api_url` is the user's own IPFS node, which stores what
+the user publishes. Contributors can do without one: they then read artefacts from `ipfs_gateway_urls`, and send models
+to an upload service.
+
+`engines` are the scoring engines that the network's operators run. `formats` are the newer artefact formats that they
+have enabled, such as `evaluator/2`. `upload_url` is the operators' upload service, which accepts winning models and
+released test sets.
+"""
+
+import json
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any, Final
+from urllib.parse import urlsplit
+
+from zarathustra.chain.deployments.deployment import (
+    DeploymentRecord,
+    load_record,
+    parse_document,
+    to_document,
+    validate_names,
+)
+from zarathustra.chain.port import Deployment
+from zarathustra.core.config_files import decode_text, parse_json
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.core.unknown_keys import add_back, find_added, find_meant
+from zarathustra.formats.architecture import CPU, ENGINES, EXACT, FLOAT32, FLOAT32_ENGINES
+from zarathustra.sdk.files.user_files import read_file, write_file
+from zarathustra.store.endpoints import is_loopback
+
+MAX_NETWORK_BYTES: Final = 256 * 1024
+IPFS_NAMES: Final = ("ipfs_api_url", "ipfs_gateway_urls")  # at least one is required
+DEFAULT_ENGINES: Final = (CPU,)  # for a file that lists none, as 0.1.0 wrote it
+PROCESSOR_ENGINES: Final = (FLOAT32, EXACT, CPU)  # for a new network: all CPU engines of this release
+LEGACY_ENGINES: Final = (EXACT, CPU)  # the default of SDK functions that are older than `float32`
+
+
+@dataclass(frozen=True)
+class Network:
+    """A network's RPC nodes, IPFS nodes and contracts. `ipfs_api_url` is empty if the user has no IPFS node."""
+
+    rpc_urls: tuple[str, ...]
+    ipfs_api_url: str
+    deployment: Deployment
+    ipfs_gateway_urls: tuple[str, ...] = ()
+    engines: tuple[str, ...] = DEFAULT_ENGINES
+    formats: tuple[str, ...] = ()
+    upload_url: str = ""
+
+    @property
+    def required_formats(self) -> tuple[str, ...]:
+        """The artefact formats and engines that every operator must enable in its FORMATS setting."""
+        engines = (FLOAT32,) if FLOAT32_ENGINES.intersection(self.engines) else ()
+        return tuple(dict.fromkeys((*self.formats, *engines)))
+
+    @property
+    def is_local(self) -> bool:
+        """Whether all RPC and IPFS endpoints are on this machine, as on a development network."""
+        urls = filter(None, (*self.rpc_urls, self.ipfs_api_url, *self.ipfs_gateway_urls))
+        return all(is_loopback(urlsplit(url).hostname or "") for url in urls)
+
+
+@dataclass(frozen=True)
+class NetworkFile:
+    """The full content of a network file. Most programs need only `network`.
+
+    `added` preserves unknown JSON keys, which a newer version of this package may have written.
+    """
+
+    rpc_urls: tuple[str, ...]
+    ipfs_api_url: str
+    record: DeploymentRecord
+    ipfs_gateway_urls: tuple[str, ...] = ()
+    engines: tuple[str, ...] = DEFAULT_ENGINES
+    added: Mapping[str, Any] = field(default_factory=dict)
+    formats: tuple[str, ...] = ()
+    upload_url: str = ""
+
+    @property
+    def network(self) -> Network:
+        return Network(
+            rpc_urls=self.rpc_urls,
+            ipfs_api_url=self.ipfs_api_url,
+            deployment=self.record.deployment,
+            ipfs_gateway_urls=self.ipfs_gateway_urls,
+            engines=self.engines,
+            formats=self.formats,
+            upload_url=self.upload_url,
+        )
+
+
+def load_network(path: Path) -> Network:
+    """Load a network's endpoints and contract addresses from a network file. Raises Invalid if it is unusable."""
+    return load_network_file(path).network
+
+
+def load_network_file(path: Path) -> NetworkFile:
+    """Read and parse a network file. Raises Invalid if it is unreadable, too large or malformed."""
+    raw = read_file(path, max_bytes=MAX_NETWORK_BYTES)
+    try:
+        return parse_network_file(decode_text(raw), path.parent)
+    except ValueError as error:
+        raise Invalid(Reason.BAD_SETTING, "cannot read the network file", path=path, cause=error) from error
+
+
+def parse_network_file(text: str, folder: Path) -> NetworkFile:
+    """Parse a network file, resolving paths against `folder`.
+
+    Raises ValueError if it is malformed, and Invalid if the deployment file that it refers to cannot be loaded.
+    """
+    document = parse_json(text)
+    optional = (*IPFS_NAMES, "engines", "formats", "upload_url")
+    validate_names("network file", document, ("rpc_urls", "deployment"), optional=optional)
+    has_own, has_gateways = (name in document for name in IPFS_NAMES)
+    if not has_own and not has_gateways:
+        raise ValueError(f"network file lacks {' or '.join(IPFS_NAMES)}")
+    file = NetworkFile(
+        rpc_urls=_parse_urls("rpc_urls", document["rpc_urls"]),
+        ipfs_api_url=_parse_url("ipfs_api_url", document["ipfs_api_url"]) if has_own else "",
+        record=_parse_deployment(document["deployment"], folder),
+        ipfs_gateway_urls=_parse_urls("ipfs_gateway_urls", document["ipfs_gateway_urls"]) if has_gateways else (),
+        engines=_parse_engines(document.get("engines", list(DEFAULT_ENGINES))),
+        formats=_parse_formats(document.get("formats", [])),
+        upload_url=_parse_url("upload_url", document["upload_url"]) if "upload_url" in document else "",
+    )
+    return replace(file, added=find_added(document, _to_document(file)))
+
+
+def save_network(file: NetworkFile, path: Path) -> None:
+    """Write a network file to `path` as JSON, atomically."""
+    write_file(path, dump_network(file).encode())
+
+
+def dump_network(file: NetworkFile) -> str:
+    """Format a network file as a JSON document."""
+    return json.dumps(add_back(_to_document(file), file.added), indent=2) + "\n"
+
+
+def _to_document(file: NetworkFile) -> dict[str, Any]:
+    ipfs = {"ipfs_api_url": file.ipfs_api_url, "ipfs_gateway_urls": list(file.ipfs_gateway_urls)}
+    optional = {"formats": list(file.formats), "upload_url": file.upload_url}
+    return {
+        "rpc_urls": list(file.rpc_urls),
+        **{name: value for name, value in ipfs.items() if value},
+        "engines": list(file.engines),
+        **{name: value for name, value in optional.items() if value},
+        "deployment": to_document(file.record),
+    }
+
+
+def _parse_deployment(value: Any, folder: Path) -> DeploymentRecord:
+    """Parse the `deployment` field, which is an inline document or a path relative to the network file."""
+    if isinstance(value, str):
+        return load_record(folder / value)
+    return parse_document(value)
+
+
+def _parse_engines(value: Any) -> tuple[str, ...]:
+    """Parse a network file's list of scoring engines, and reject likely typos.
+
+    Other unknown names are kept, because a newer version of this package may support them.
+    """
+    if not isinstance(value, list) or not value or not all(isinstance(name, str) and name for name in value):
+        raise ValueError(f"engines is not a list of names, such as {' and '.join(PROCESSOR_ENGINES)}")
+    absent = set(ENGINES).difference(value)
+    for name in set(value).difference(ENGINES):
+        if meant := find_meant(name.lower(), absent):
+            raise ValueError(f"engines has {name!r}: write {meant!r}")
+    return tuple(value)
+
+
+def _parse_formats(value: Any) -> tuple[str, ...]:
+    """Parse a network file's list of enabled file formats. Unknown names are kept, as newer versions may use them."""
+    if not isinstance(value, list) or not all(isinstance(name, str) and name for name in value):
+        raise ValueError('formats is not a list of names, such as ["evaluator/2"]')
+    return tuple(value)
+
+
+def _parse_urls(name: str, value: Any) -> tuple[str, ...]:
+    if not isinstance(value, list) or not value:
+        raise ValueError(f"{name} is not a list of addresses")
+    return tuple(_parse_url(name, url) for url in value)
+
+
+def _parse_url(name: str, value: Any) -> str:
+    if not isinstance(value, str) or not value:
+        raise ValueError(f"{name} is not an address")
+    return value

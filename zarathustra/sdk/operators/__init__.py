@@ -1,0 +1,1 @@
+"""Sets up an operator: keys, registration, stake, restaking, and the settings of its containers."""

@@ -1,0 +1,83 @@
+"""Prepares an operator's key folder for Docker Compose, which mounts it into the containers."""
+
+import os
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from zarathustra.sdk.operators.key_folder import KeyFolder
+from zarathustra.sdk.operators.service_settings import ServiceSettings
+from zarathustra.system.atomic_files import PRIVATE, replace_file
+
+ENV_FILE: Final = "compose.env"
+MOUNT: Final = "/run/zarathustra"
+IMAGE_UID: Final = 10001
+HEADER: Final = "# Written by `zarathustra operator init`. Add any setting of docs/reference/settings.md.\n"
+
+
+@dataclass(frozen=True)
+class Compose:
+    """The Docker Compose target of `operator init`, for `deploy/compose/compose.yaml`."""
+
+    keys: KeyFolder
+    repository: str
+    tag: str
+
+    @property
+    def file(self) -> Path:
+        return self.keys.path / ENV_FILE
+
+    def find_upload(self) -> str | None:
+        """Return where the keys would be uploaded: always None, because Compose mounts them from their folder."""
+        return None
+
+    def install(self, settings: ServiceSettings) -> None:
+        """Write the deployment file and the secrets next to the keys, where the containers can read them."""
+        contents = {_get_secret_file_name(name): content for name, content in settings.files.items()}
+        for name, content in {**contents, "deployment.json": settings.deployment.encode()}.items():
+            replace_file(self.keys.path / name, content, mode=PRIVATE)
+        if sys.platform != "win32" and os.getuid() == 0:
+            for path in (self.keys.path, *self.keys.path.iterdir()):
+                os.chown(path, IMAGE_UID, -1, follow_symlinks=False)
+
+    def format_file(self, settings: ServiceSettings) -> str:
+        """Return the content of the Compose env file. It has no secrets, only the paths of their files."""
+        variables = {
+            "COMPOSE_PROFILES": "operator",
+            "ENV_FILE": str(self.file.absolute()),
+            "KEYS": str(self.keys.path.absolute()),
+            "KEYS_UID": str(_find_uid()),
+            "RUNTIME_IMAGE": f"{self.repository}:{self.tag}",
+            "EVALUATOR_IMAGE": f"{settings.get_evaluator_repository(self.repository)}:{self.tag}",
+            "NETWORK_ENGINES": ",".join(settings.engines),
+            **settings.plain,
+            **{
+                f"{name.removesuffix('_FILE')}_FILE": f"{MOUNT}/{_get_secret_file_name(name)}"
+                for name in settings.files
+            },
+        }
+        if self.keys.keeper_file.exists():
+            variables["KEEPER_KEY_FILE"] = f"{MOUNT}/{self.keys.keeper_file.name}"
+            variables["KEEPER_KEY_PASSWORD_FILE"] = f"{MOUNT}/{self.keys.password_file.name}"
+        return HEADER + "".join(f"{name}={_quote(value)}\n" for name, value in variables.items())
+
+    def list_commands(self, deploy: Path) -> tuple[list[str], list[str]]:
+        """Return the commands that start and check the operator. `deploy` is the repository's `deploy` folder."""
+        compose = ["docker", "compose", "-f", str(deploy / "compose" / "compose.yaml"), "--env-file", str(self.file)]
+        doctor = ["python", "-m", "zarathustra.cli", "operator", "doctor", MOUNT]
+        return [*compose, "up", "--detach", "--no-build"], [*compose, "exec", "performer", *doctor]
+
+
+def _find_uid() -> int:
+    """Return the uid for the containers: the keys' owner, who alone can read them, unless that is root."""
+    return (0 if sys.platform == "win32" else os.getuid()) or IMAGE_UID
+
+
+def _get_secret_file_name(setting: str) -> str:
+    return setting.lower().replace("_", "-")
+
+
+def _quote(value: str) -> str:
+    """Single-quote a value for the env file, so that Compose does not expand `$`."""
+    return "'" + value.replace("'", "\\'") + "'"

@@ -1,0 +1,61 @@
+"""Defaults for a new project: untrained weights, and the time and the fee that operators get for an evaluation."""
+
+from math import ceil, prod, sqrt
+from typing import Final
+
+import numpy as np
+from numpy.typing import NDArray
+from safetensors.numpy import save
+
+from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS
+from zarathustra.core.formatting.amounts import WEI_PER_ETHER
+from zarathustra.core.types import Wei
+from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
+from zarathustra.formats.ops.costs import TensorSpec
+from zarathustra.formats.work import Effort, compute_work
+
+ONES: Final = ("weight", "running_var")  # 1-D tensors with these names belong to normalization layers, and start at 1
+MIN_ATTEMPT_BLOCKS: Final = 30
+MAX_ATTEMPT_BLOCKS: Final = 1_990  # four attempts must fit into a task
+# An attempt scores two models, twice in sequence. This rate allows for a busy core that runs at a tenth of the speed
+# that the cost estimates assume.
+WORK_PER_SECOND: Final = 4_000_000_000 // 4
+FEE: Final = Wei(WEI_PER_ETHER // 20)
+WORK_PER_FEE: Final = 1_000_000_000_000  # 25 seconds on one core
+
+
+def build_random_parameters(architecture: bytes, *, seed: int, scale: float = 1.0) -> bytes:
+    """Build untrained weights: normal with standard deviation `scale`/√fan-in, zero biases and identity norms.
+
+    Raises Invalid if the architecture is malformed.
+    """
+    random = np.random.Generator(np.random.Philox(seed))
+    tensors = parse_architecture(architecture).tensors
+    return bytes(save({name: _initialize_tensor(random, spec, scale) for name, spec in tensors.items()}))
+
+
+def count_attempt_blocks(
+    architecture: bytes, *, samples: int, rounds: int, block_seconds: float = ETHEREUM_BLOCK_SECONDS
+) -> int:
+    """Return how many blocks to allow for one evaluation (`attempt_blocks`), so that even slow operators finish."""
+    work = compute_scoring_work(architecture, samples=samples, rounds=rounds)
+    return min(MIN_ATTEMPT_BLOCKS + 10 * (ceil(work / WORK_PER_SECOND / block_seconds) // 10), MAX_ATTEMPT_BLOCKS)
+
+
+def choose_fee(architecture: bytes, *, samples: int, rounds: int) -> Wei:
+    """Return the default fee per evaluation. For an open architecture, it grows with the compute limit."""
+    if not is_open_architecture(architecture):
+        return FEE
+    return Wei(FEE * ceil(compute_scoring_work(architecture, samples=samples, rounds=rounds) / WORK_PER_FEE))
+
+
+def compute_scoring_work(architecture: bytes, *, samples: int, rounds: int) -> int:
+    """Return the estimated compute for scoring one model. For an open architecture, it assumes the compute limit."""
+    parsed = parse_any_architecture(architecture)
+    return compute_work(parsed, Effort(samples, rounds, is_late=parsed.is_late))
+
+
+def _initialize_tensor(random: np.random.Generator, spec: TensorSpec, scale: float) -> NDArray[np.float32]:
+    values = random.standard_normal(spec.shape) * scale / sqrt(prod(spec.shape[1:]))
+    return np.full(spec.shape, spec.name in ONES, np.float32) if len(spec.shape) == 1 else values.astype(np.float32)

@@ -1,0 +1,47 @@
+"""Downloads the artefacts of a published project."""
+
+from collections.abc import Mapping
+
+from zarathustra.core.types import ProjectId
+from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
+from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
+from zarathustra.formats.named_file import find_named_cid
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, DATA, EVALUATOR, METADATA, PREPROCESSING
+from zarathustra.sdk.projects.listing import fetch_metadata_cid
+from zarathustra.sdk.projects.preprocessing import fetch_linked_preprocessing
+from zarathustra.store.cid import choose_data
+
+
+async def fetch_files(reader: Reader, project_id: ProjectId) -> Mapping[str, bytes]:
+    """Download a project's artefacts by file name, with the current champion instead of the initial model."""
+    project = await reader.market.fetch_project(project_id)
+    metadata_cid = await fetch_metadata_cid(reader, project_id, project)
+    fetch = reader.artefacts.fetch
+    architecture = await fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
+    evaluator = await fetch(project.params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
+    metadata = await fetch(metadata_cid, max_bytes=MAX_METADATA_BYTES)
+    named = {
+        BASE: await fetch_named(reader, architecture),
+        DATA: await fetch_named(reader, evaluator),
+        PREPROCESSING: await fetch_linked_preprocessing(reader, metadata),
+    }
+    return {
+        ARCHITECTURE: architecture,
+        EVALUATOR: evaluator,
+        **{name: content for name, content in named.items() if content},
+        METADATA: metadata,
+        CHAMPION: await fetch(await reader.market.fetch_champion_cid(project_id), max_bytes=MAX_PARAMETERS_BYTES),
+    }
+
+
+async def fetch_named(reader: Reader, artefact: bytes, *, data: bytes = b"") -> bytes:
+    """Download the base model or data set that an architecture or evaluator file refers to by CID.
+
+    Returns empty bytes if `artefact` refers to no file. Some projects have a contract (a gate) that chooses the test
+    data for each evaluation; `data` is then the digest of the chosen data set.
+    """
+    is_hidden = data and find_holdout(artefact)  # the test set's CID may use another codec
+    cid = find_test_set_cid(artefact, data) if is_hidden else choose_data(find_named_cid(artefact), data)
+    return b"" if cid is None else await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES)

@@ -1,0 +1,153 @@
+"""Reads and writes a project folder. Owners and contributors use the same file names."""
+
+import re
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from zarathustra.chain.stored import MarketLimits
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
+from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
+from zarathustra.formats.metadata import link_preprocessing
+from zarathustra.formats.open_architecture import is_open_architecture
+from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
+from zarathustra.formats.preprocessing import parse_preprocessing
+from zarathustra.sdk.files.user_files import read_data_set, read_file, read_parameters, read_text, write_file
+from zarathustra.sdk.files.weights import fit_parameters
+from zarathustra.sdk.projects.definition import Artefacts, Terms
+from zarathustra.sdk.projects.documents import read_document
+from zarathustra.sdk.projects.terms import parse_terms
+from zarathustra.store.unixfs import compute_cid
+
+ARCHITECTURE: Final = "architecture.json"
+EVALUATOR: Final = "evaluator.json"
+PYTHON_EVALUATOR: Final = "evaluator.py"  # replaces evaluator.json
+DATA: Final = "data.safetensors"  # only if the evaluator names a data set
+BASE: Final = "base.safetensors"  # only if the architecture has a frozen base model
+METADATA: Final = "metadata.json"
+PREPROCESSING: Final = "preprocessing.json"  # only if the project was built from data
+TEST_SET: Final = ".test-set.safetensors"  # appended to the folder's name
+INITIAL: Final = "initial.safetensors"  # in the owner's folder: the baseline
+CHAMPION: Final = "champion.safetensors"  # in a pulled folder: the model to beat
+TERMS: Final = "terms.toml"
+SYSTEM_FILES: Final = {".DS_Store", "Thumbs.db", "desktop.ini"}  # created by macOS and Windows
+MAX_TERMS_BYTES: Final = 64 * 1024
+UNFINISHED: Final = ".unfinished"  # only while `project init` or `pull` writes the folder
+
+
+def load_artefacts(folder: Path) -> Artefacts:
+    """Load the artefacts in an owner's folder, converted to the formats that operators accept.
+
+    The files on disk are not changed. Raises Invalid if a model or data file is unreadable or malformed,
+    Invalid(BAD_JSON) with the position in the file, and Invalid(BAD_EVALUATOR) if there are two evaluators.
+    """
+    architecture = read_document(folder / ARCHITECTURE, max_bytes=MAX_ARCHITECTURE_BYTES)
+    base, architecture = _read_referenced_file(folder / BASE, read_parameters, architecture)
+    data, evaluator = _read_referenced_file(folder / DATA, read_data_set, _read_evaluator(folder))
+    metadata = read_document(folder / METADATA, max_bytes=MAX_METADATA_BYTES)
+    preprocessing = _read_preprocessing(folder / PREPROCESSING)
+    return Artefacts(
+        architecture=architecture,
+        parameters=read_model_file(folder / INITIAL, architecture),
+        evaluator=evaluator,
+        metadata=link_preprocessing(metadata, compute_cid(preprocessing)) if preprocessing else metadata,
+        data=data,
+        base=base,
+        preprocessing=preprocessing,
+    )
+
+
+def load_terms(folder: Path, limits: MarketLimits) -> Terms:
+    """Load `terms.toml` from an owner's folder. Raises Invalid if it is unreadable, or a key is missing or invalid."""
+    return parse_terms(read_text(folder / TERMS, max_bytes=MAX_TERMS_BYTES), limits)
+
+
+def read_model_file(path: Path, architecture: bytes) -> bytes:
+    """Read a folder's model file. For a fixed architecture, its tensors are renamed and cast as operators require."""
+    if is_open_architecture(architecture):
+        return read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
+    return fit_parameters(read_parameters(path), parse_architecture(architecture))
+
+
+def locate_test_set(folder: Path) -> Path:
+    """Return the path of a project's hidden test set. It is beside the folder, so sharing the folder cannot leak it."""
+    named = folder.resolve() if folder.name in ("", "..") else folder
+    return named.with_name(named.name + TEST_SET)
+
+
+def _read_evaluator(folder: Path) -> bytes:
+    declared, code = folder / EVALUATOR, folder / PYTHON_EVALUATOR
+    if declared.exists() and code.exists():
+        raise Invalid(Reason.BAD_EVALUATOR, "the folder has two evaluators: keep only one")
+    if code.exists():
+        return read_text(code, max_bytes=MAX_EVALUATOR_BYTES).encode()
+    return read_document(declared, max_bytes=MAX_EVALUATOR_BYTES)
+
+
+def _read_preprocessing(path: Path) -> bytes:
+    if not path.exists():
+        return b""
+    content = read_text(path, max_bytes=MAX_PREPROCESSING_BYTES).encode()
+    try:
+        parse_preprocessing(content)
+    except Invalid as error:
+        raise Invalid(error.reason, error.message, path=path, **error.details) from error
+    return content
+
+
+def _read_referenced_file(path: Path, read: Callable[[Path], bytes], artefact: bytes) -> tuple[bytes, bytes]:
+    """Read a base model or data set that an architecture or evaluator (`artefact`) refers to by CID.
+
+    Returns the file's content, which is empty if it is missing, and the artefact. If the file has to be converted, its
+    CID changes, and the returned artefact refers to the new CID.
+    """
+    if not path.exists():
+        return b"", artefact
+    content, saved = read(path), read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
+    if content != saved:
+        artefact = artefact.replace(compute_cid(saved).encode(), compute_cid(content).encode())
+    return content, artefact
+
+
+def require_empty(folder: Path) -> None:
+    """Raise Invalid(FILE_EXISTS) unless the folder is missing, empty, or left by an interrupted command."""
+    try:
+        ignored = SYSTEM_FILES | {path.name for path in _list_leftovers(folder)}
+        if folder.exists() and (not folder.is_dir() or {path.name for path in folder.iterdir()} - ignored):
+            raise Invalid(Reason.FILE_EXISTS, "the folder is not empty", path=folder)
+    except OSError as error:
+        raise Invalid(Reason.UNREADABLE, "cannot list the folder", path=folder, error=error.strerror) from error
+
+
+def write_folder(folder: Path, files: Mapping[str, bytes]) -> list[Path]:
+    """Write a project's files. A marker file lists them until all are written, so a killed run can be repeated."""
+    marker = folder / UNFINISHED
+    for path in _list_leftovers(folder):
+        if path != marker:
+            path.unlink()
+    write_file(marker, "\n".join(files).encode())
+    written = [write_file(folder / name, content) for name, content in files.items()]
+    marker.unlink()
+    return written
+
+
+def _list_leftovers(folder: Path) -> list[Path]:
+    """List the files that an interrupted `write_folder` left behind, including temporary ones."""
+    marker = folder / UNFINISHED
+    names = [UNFINISHED, *(marker.read_text(errors="replace").split() if marker.is_file() else ())]
+    pattern = re.compile(r"({0})|\.({0})\.[0-9a-f]{{16}}".format("|".join(map(re.escape, names))))
+    return [path for path in folder.iterdir() if pattern.fullmatch(path.name)] if folder.is_dir() else []
+
+
+def build_table(data: bytes, preprocessing: bytes) -> dict[str, bytes]:
+    """Return the training rows as table files by name, or an empty mapping if the project's data is not a table."""
+    if data and preprocessing:
+        from zarathustra.starter_kit.table import write_table  # pyarrow is slow to import
+
+        with suppress(Invalid):  # images and texts have no table
+            return write_table(data, preprocessing)
+    return {}

@@ -1,0 +1,111 @@
+"""Reads projects for display, with their title, description and latest submissions."""
+
+import asyncio
+from dataclasses import dataclass
+from typing import Final
+
+from zarathustra.chain.events.search import EventSearch
+from zarathustra.chain.gates import GateNamed
+from zarathustra.core.competition import Competition
+from zarathustra.core.errors import ZarathustraError
+from zarathustra.core.formatting.amounts import format_payment
+from zarathustra.core.project import Project, Submission
+from zarathustra.core.types import Cid, ProjectId, SubmissionIndex, Wei
+from zarathustra.formats.metadata import MAX_BYTES, Metadata, parse_metadata
+from zarathustra.sdk.network.client import Reader
+
+MAX_SHOWN: Final = 20  # the latest submissions; a project may have thousands
+METADATA_SECONDS: Final = 5.0  # timeout: unavailable metadata must not hide the project
+
+
+@dataclass(frozen=True)
+class Entry:
+    """A submission, with its project id and index."""
+
+    project_id: ProjectId
+    index: SubmissionIndex
+    submission: Submission
+
+
+@dataclass(frozen=True)
+class Listing:
+    """A project with the details that the CLI displays. `metadata` is None if it is unavailable or malformed.
+
+    `gate` is the optional contract that supplies the test data. `covered` is the number of further submissions that the
+    project's funds can pay for. In the results of `list_projects`, `gate` and `covered` are always None. `competition`
+    is None unless the project has a hidden test set.
+    """
+
+    project_id: ProjectId
+    project: Project
+    metadata: Metadata | None
+    submissions: tuple[Entry, ...] = ()
+    gate: GateNamed | None = None
+    covered: int | None = None
+    competition: Competition | None = None
+
+    def format_amount(self, amount: Wei) -> str:
+        """Format an amount in the currency that the project pays in: ETH or an ERC-20 token."""
+        return format_payment(self.project.params.token, amount)
+
+
+async def fetch_listing(reader: Reader, project_id: ProjectId) -> Listing:
+    """Return a project with its latest submissions. Raises Invalid(REVERTED) if the project does not exist."""
+    project = await reader.market.fetch_project(project_id)
+    indices = range(max(0, project.submission_count - MAX_SHOWN), project.submission_count)
+    entries = await asyncio.gather(*(fetch_entry(reader, project_id, SubmissionIndex(index)) for index in indices))
+    return Listing(
+        project_id,
+        project,
+        await fetch_metadata(reader, project_id, project),
+        tuple(entries),
+        gate=await reader.market.find_gate(project_id),
+        covered=await reader.market.fetch_covered_entries(project_id),
+        competition=await _find_competition(reader, project_id),
+    )
+
+
+async def _find_competition(reader: Reader, project_id: ProjectId) -> Competition | None:
+    competition = await reader.holdout.fetch_competition(project_id)
+    return competition if competition.deadline else None
+
+
+async def fetch_entry(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Entry:
+    """Read one submission from the chain. Raises Invalid(REVERTED) if it does not exist."""
+    return Entry(project_id, index, await reader.market.fetch_submission(project_id, index))
+
+
+async def fetch_metadata_cid(reader: Reader, project_id: ProjectId, project: Project) -> Cid:
+    """Return the CID of a project's current metadata, which the owner may have replaced since publishing."""
+    changed = await EventSearch(reader.rpc, reader.deployment).find_metadata(project_id, project.created_at)
+    return changed or project.params.metadata_cid
+
+
+async def list_projects(reader: Reader, *, limit: int) -> list[Listing]:
+    """Return the latest projects, newest first, without their submissions."""
+    latest = (await reader.market.fetch_project_ids())[-limit:]
+
+    async def fetch_summary(project_id: ProjectId) -> Listing:
+        project = await reader.market.fetch_project(project_id)
+        metadata = await fetch_metadata(reader, project_id, project)
+        return Listing(project_id, project, metadata, competition=await _find_competition(reader, project_id))
+
+    return list(await asyncio.gather(*map(fetch_summary, reversed(latest))))
+
+
+async def fetch_metadata(reader: Reader, project_id: ProjectId, project: Project) -> Metadata | None:
+    """Return a project's metadata, or None if it is malformed or cannot be fetched quickly."""
+    cid = await fetch_metadata_cid(reader, project_id, project)
+    try:
+        async with asyncio.timeout(METADATA_SECONDS):
+            return await load_metadata(reader, cid)
+    except (ZarathustraError, TimeoutError):
+        return None
+
+
+async def load_metadata(reader: Reader, cid: Cid) -> Metadata:
+    """Download and parse a project's metadata.
+
+    Raises Retry if no IPFS node serves it, and Invalid if it is malformed.
+    """
+    return parse_metadata(await reader.artefacts.fetch(cid, max_bytes=MAX_BYTES))

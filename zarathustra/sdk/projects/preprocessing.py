@@ -1,0 +1,33 @@
+"""The preprocessing file of a published project, which its metadata links to."""
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.types import ProjectId
+from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
+from zarathustra.formats.metadata import link_preprocessing, parse_metadata
+from zarathustra.formats.preprocessing import MAX_BYTES
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.listing import fetch_metadata, fetch_metadata_cid
+from zarathustra.store.cid import parse_cid
+
+
+async def fetch_preprocessing(reader: Reader, project_id: ProjectId) -> bytes:
+    """Download a project's preprocessing file; empty if it has none. Raises Retry if no IPFS node serves a file."""
+    cid = await fetch_metadata_cid(reader, project_id, await reader.market.fetch_project(project_id))
+    return await fetch_linked_preprocessing(reader, await reader.artefacts.fetch(cid, max_bytes=MAX_METADATA_BYTES))
+
+
+async def fetch_linked_preprocessing(reader: Reader, metadata: bytes) -> bytes:
+    """Download the preprocessing file that a project's metadata links to; empty if there is no valid link."""
+    try:
+        cid = parse_cid(parse_metadata(metadata).preprocessing_cid or "").cid
+    except Invalid:
+        return b""
+    return await reader.artefacts.fetch(cid, max_bytes=MAX_BYTES)
+
+
+async def keep_preprocessing_link(reader: Reader, project_id: ProjectId, metadata: bytes) -> bytes:
+    """Copy the published link to the preprocessing file into new metadata. Predicting raw rows needs that link."""
+    published = await fetch_metadata(reader, project_id, await reader.market.fetch_project(project_id))
+    if published is None or published.preprocessing_cid is None:
+        return metadata
+    return link_preprocessing(metadata, published.preprocessing_cid)

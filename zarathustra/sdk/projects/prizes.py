@@ -1,0 +1,88 @@
+"""The default prize of a competition, and the `terms.toml` that offers it."""
+
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from decimal import ROUND_UP, Context
+from typing import Final
+
+from zarathustra.core.formatting.amounts import WEI_PER_ETHER, format_ether
+from zarathustra.core.types import Micro, Wei
+from zarathustra.formats.evaluators.holdout import BLOCKS
+from zarathustra.formats.measures import ONE, Measure
+from zarathustra.sdk.projects.terms import MAX_REVEAL_BLOCKS
+
+MAX_REWARD: Final = Wei(2 * WEI_PER_ETHER)
+MIN_FULL_GAIN: Final = 1_000  # millionths; a nearly perfect baseline must not make rounding errors worth the prize
+
+TERMS: Final = """\
+# The prize and rules of the competition. For the settings that are left out, see docs/guides/owner.md.
+
+deadline = {deadline}  # models register until then; afterwards you release the test set
+
+# The best model is paid reward_rate × its proven gain, up to max_reward. The proven gain is the lower end of a
+# one-sided 99.9 % confidence interval for its improvement over the baseline on the test set.
+# The baseline's validation score is {baseline}.
+# A proven gain of {full_gain} (a quarter of the baseline's loss) earns the whole prize.
+# To offer another prize, multiply pool, max_reward, reward_rate and bond by the same factor.
+reward_rule = "linear"
+pool = "{prize}"  # held in escrow; you get back what is not won
+max_reward = "{prize}"
+reward_rate = "{rate}"  # per 0.000001 of proven gain in the on-chain score
+min_gain = {min_gain:.6f}  # in the on-chain score; a proven gain below {shown_min_gain} in {name} earns nothing
+
+bond = "{bond}"  # an entrant loses this for a false claim; at least two fees
+fee = "{fee}"  # operators earn this for each evaluation
+budget = "{budget}"  # pays the fees; you get back what is left
+
+rounds = {rounds}  # fixed: the confidence interval is a jackknife over this many blocks of the test set
+tolerance = 0  # fixed: operators reproduce every score exactly
+attempt_blocks = {attempt_blocks}  # how many blocks an operator may take for one evaluation
+reveal_blocks = {reveal_blocks}  # how many blocks the best claimant has to reveal its model
+"""
+
+
+@dataclass(frozen=True)
+class Prize:
+    """A reward that grows linearly with the proven gain, and reaches MAX_REWARD at `full_gain`."""
+
+    full_gain: Micro
+
+    @property
+    def min_gain(self) -> Micro:
+        return Micro(-(-self.full_gain // 10))
+
+    @property
+    def rate(self) -> Wei:
+        """The reward in wei per millionth of score improvement, rounded up to four significant digits."""
+        return Wei(int(Context(prec=4, rounding=ROUND_UP).divide(MAX_REWARD, self.full_gain)))
+
+    def compute_reward(self, proven_gain: int) -> Wei:
+        """Return the reward in wei for a score improvement whose lower confidence bound is given."""
+        return Wei(min(MAX_REWARD, self.rate * proven_gain) if proven_gain >= self.min_gain else 0)
+
+
+def choose_prize(measure: Measure, baseline: Micro) -> Prize:
+    """Choose the default prize, paid in full for closing a quarter of the baseline's gap to a perfect score."""
+    return Prize(Micro(max(MIN_FULL_GAIN, ((measure.best or 0) - baseline) // 4)))
+
+
+def write_terms(
+    prize: Prize, measure: Measure, *, baseline: Micro, deadline: int, attempt_blocks: int, fee: Wei
+) -> bytes:
+    """Return the `terms.toml` of a competition."""
+    return TERMS.format(
+        deadline=datetime.fromtimestamp(deadline, UTC).strftime("%Y-%m-%dT%H:%M:%SZ"),
+        baseline=measure.format_score(baseline),
+        name=measure.name,
+        full_gain=measure.format_gain(prize.full_gain),
+        prize=format_ether(MAX_REWARD),
+        rate=format_ether(prize.rate),
+        min_gain=prize.min_gain / ONE,
+        shown_min_gain=measure.format_gain(prize.min_gain),
+        bond=format_ether(Wei(max(MAX_REWARD // 20, 2 * fee))),
+        fee=format_ether(fee),
+        budget=format_ether(Wei(10 * fee)),
+        rounds=BLOCKS,
+        attempt_blocks=attempt_blocks,
+        reveal_blocks=MAX_REVEAL_BLOCKS,
+    ).encode()

@@ -1,0 +1,107 @@
+"""Estimates the cost of publishing a project or submitting a model, before any transaction is sent."""
+
+from dataclasses import dataclass
+from typing import Final
+
+from zarathustra.chain.contracts import COIN
+from zarathustra.chain.sending.pool import AccountView
+from zarathustra.chain.stored import StoredProject
+from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.amounts import format_ether
+from zarathustra.core.offers import Offer
+from zarathustra.core.project import ProjectParams, RewardRule, SubmissionStatus
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address, Micro, ProjectId, Wei
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.definition import Terms
+
+# Gas estimates, with a margin for longer strings and cold storage. The measurements are in `contracts/snapshots`.
+PUBLISH_GAS: Final = 600_000
+COMPETITION_GAS: Final = 200_000  # in addition: naming Holdout as the gate, and opening the competition
+SUBMIT_GAS: Final = 400_000  # a commit into a full queue, and a reveal that opens the task
+
+
+@dataclass(frozen=True)
+class Quote:
+    """A cost estimate: the `payment` to the market in `token`, and at most `gas_cost` in ETH.
+
+    `balance` is the account's current ETH balance.
+    """
+
+    token: Address
+    payment: Wei
+    gas_cost: Wei
+    balance: Wei
+
+    @property
+    def needed(self) -> Wei:
+        """The amount of ETH, in wei, that the account needs."""
+        return Wei(self.gas_cost + (self.payment if self.token == COIN else 0))
+
+
+@dataclass(frozen=True)
+class EntryQuote(Quote):
+    """The cost of submitting a model now, and the reward on offer."""
+
+    offer: Offer
+
+
+async def quote_submission(reader: Reader, account: Address, project_id: ProjectId) -> EntryQuote:
+    """Return what it costs an account to enter a model: the bond, and the gas of commit and reveal."""
+    project = await reader.market.fetch_stored_project(project_id)
+    quote = await _fetch_quote(reader, account, project.token, project.bond, gas=SUBMIT_GAS)
+    return EntryQuote(**vars(quote), offer=await fetch_offer(reader, project_id, project))
+
+
+async def quote_project(reader: Reader, account: Address, terms: Terms) -> Quote:
+    """Return what it costs an account to publish a project: pool and budget, and the gas."""
+    gas = PUBLISH_GAS + (COMPETITION_GAS if terms.deadline else 0)
+    return await _fetch_quote(reader, account, terms.token, Wei(terms.pool + terms.budget), gas=gas)
+
+
+def compute_reward(terms: Terms | ProjectParams | StoredProject, gain: Micro) -> Wei:
+    """Return a competition winner's reward, given the lower confidence bound of its gain.
+
+    This mirrors `Rewards.sol`.
+    """
+    if gain < terms.min_gain:
+        return Wei(0)
+    is_fixed = terms.reward_rule is RewardRule.FIXED
+    return terms.max_reward if is_fixed else Wei(min(terms.reward_rate * gain, terms.max_reward))
+
+
+def validate_funds(quote: Quote) -> None:
+    """Raise Invalid(NO_REWARD) if the project cannot pay a winner, or LOW_BALANCE if the account holds too little.
+
+    A project that is not open is not checked here, because the contract rejects the commit itself.
+    """
+    if isinstance(quote, EntryQuote) and quote.offer.is_open and quote.offer.obstacle:
+        raise Invalid(Reason.NO_REWARD, quote.offer.obstacle)
+    if quote.balance < quote.needed:
+        raise Invalid(
+            Reason.LOW_BALANCE,
+            f"the account holds {format_ether(quote.balance)} and needs {format_ether(quote.needed)}",
+        )
+
+
+async def fetch_offer(reader: Reader, project_id: ProjectId, project: StoredProject) -> Offer:
+    """Return the reward and the funds that are available to a model submitted now."""
+    reserved, fee = Wei(0), Wei(0)
+    if project.head < project.submission_count:
+        head = await reader.market.fetch_stored_submission(project_id, project.head)
+        if head.status is SubmissionStatus.EVALUATING:
+            reserved, fee = project.max_reward, project.fee
+    return Offer(
+        status=project.status,
+        is_over=await reader.tasks.fetch_block_number() >= project.open_until,
+        pool=Wei(project.pool_free + reserved),
+        budget=Wei(project.budget_free + fee),
+        max_reward=project.max_reward,
+        fee=project.fee,
+    )
+
+
+async def _fetch_quote(reader: Reader, account: Address, token: Address, payment: Wei, *, gas: int) -> Quote:
+    view = AccountView(reader.rpc, account)
+    fees = await view.fetch_fees()
+    return Quote(token, payment, Wei(gas * fees.max_fee), await view.fetch_balance())

@@ -1,0 +1,47 @@
+"""Reads competitions on a hidden test set."""
+
+import asyncio
+from typing import Final
+
+from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ProjectId
+from zarathustra.formats.evaluators.holdout import find_test_set_cid
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
+from zarathustra.formats.measures import Measure, describe_evaluator
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.listing import METADATA_SECONDS
+from zarathustra.sdk.projects.preprocessing import fetch_preprocessing
+
+UNKNOWN_MEASURE: Final = Measure(kind="", metric="", words="", best=None, samples=0)
+
+
+async def is_in_competition(reader: Reader, project_id: ProjectId) -> bool:
+    """Return whether a project is a competition on a hidden test set, rather than a continuous project."""
+    return (await reader.holdout.fetch_competition(project_id)).deadline != 0
+
+
+async def fetch_measure(reader: Reader, project_id: ProjectId) -> Measure:
+    """Return a project's metric for displaying scores, or UNKNOWN_MEASURE if its files cannot be fetched quickly."""
+    try:
+        async with asyncio.timeout(METADATA_SECONDS):
+            params, fetch = (await reader.market.fetch_project(project_id)).params, reader.artefacts.fetch
+            evaluator = await fetch(params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
+            architecture = await fetch(params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
+            return describe_evaluator(evaluator, await fetch_preprocessing(reader, project_id), architecture)
+    except (ZarathustraError, TimeoutError):
+        return UNKNOWN_MEASURE
+
+
+async def fetch_test_set(reader: Reader, project_id: ProjectId) -> bytes:
+    """Download a competition's test set.
+
+    Raises Invalid(WRONG_PHASE) if the owner has not published it yet, and Retry(UNAVAILABLE) if no IPFS node serves it.
+    """
+    competition = await reader.holdout.fetch_competition(project_id)
+    if not competition.is_released:
+        raise Invalid(Reason.WRONG_PHASE, "the project has no released test set", project_id=project_id)
+    project = await reader.market.fetch_project(project_id)
+    evaluator = await reader.artefacts.fetch(project.params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
+    return await reader.artefacts.fetch(find_test_set_cid(evaluator, competition.data), max_bytes=MAX_DATA_BYTES)

@@ -1,0 +1,45 @@
+"""Sets a new project's significance level, the chance that a model wins by luck, and checks it against the reward."""
+
+import re
+from decimal import Decimal
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.project import RewardRule
+from zarathustra.core.promotion import LEVEL, MIN_LEVEL
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.python_evaluator import is_python
+from zarathustra.formats.versions import DECLARATION, EVALUATOR_1, EVALUATOR_3, find_level
+from zarathustra.sdk.projects.definition import Terms
+
+
+def add_level(evaluator: bytes) -> bytes:
+    """Upgrade a generated evaluator file to the format `evaluator/3`, and set the default significance level in it."""
+    if not is_python(evaluator):
+        return evaluator.replace(f'"{EVALUATOR_1}",'.encode(), f'"{EVALUATOR_3}",\n "level": {LEVEL},'.encode(), 1)
+    lines = f"{DECLARATION}  # declares the format: keep this line\n\nLEVEL = {LEVEL}\n"
+    return re.sub(rb"(?m)^(?=SAMPLES = )", lines.encode(), evaluator, count=1)
+
+
+def validate_level(evaluator: bytes, terms: Terms) -> None:
+    """Raise Invalid(BAD_TERMS) if resubmitting the champion until it wins by chance would be profitable.
+
+    The champion is the project's best model so far. Each resubmission costs one evaluation fee, and wins with a
+    probability of at most the evaluator's significance level. A lucky win earns about the smallest possible reward.
+    """
+    level = find_level(evaluator)
+    if level is None:
+        return
+    if terms.alpha_ppm != Terms.alpha_ppm:
+        raise Invalid(Reason.BAD_TERMS, f"alpha_ppm has no effect with {EVALUATOR_3}: set the evaluator's level")
+    is_fixed = terms.reward_rule is RewardRule.FIXED
+    reward = terms.max_reward if is_fixed else min(terms.max_reward, terms.reward_rate * terms.min_gain)
+    if not terms.fee or reward * level <= terms.fee:
+        return
+    needed = Decimal(1).scaleb((Decimal(terms.fee) / reward).adjusted())
+    setting = f"LEVEL = {needed:g}" if is_python(evaluator) else f'"level": {needed:g}'
+    advice = f"set {setting} in the evaluator, or " if needed >= MIN_LEVEL else ""
+    raise Invalid(
+        Reason.BAD_TERMS,
+        f"the smallest win earns {reward / terms.fee:,.0f} fees, so at the level {level:g} it pays to submit models "
+        f"that are no better: {advice}raise the fee, or pay in proportion to the gain",
+    )

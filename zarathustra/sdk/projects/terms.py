@@ -1,0 +1,208 @@
+"""Parses `terms.toml`, a project's rewards and rules, and checks that the contracts will accept them.
+
+The keys are the fields of `Terms`. Amounts are strings such as "0.05 ETH", and scores are decimal numbers. A missing
+key has the default in `Terms`, except `dispute_blocks`, which defaults to the network's minimum.
+"""
+
+import json
+import re
+from collections.abc import Callable, Mapping
+from dataclasses import fields
+from datetime import UTC, datetime
+from decimal import Decimal, InvalidOperation
+from types import MappingProxyType
+from typing import Any, Final
+
+from zarathustra.chain.deployments.addresses import parse_address
+from zarathustra.chain.stored import MarketLimits
+from zarathustra.core.config_files import parse_toml
+from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.amounts import MAX_AMOUNT, parse_amount
+from zarathustra.core.project import MAX_OPEN_BLOCKS, MAX_TASK_BLOCKS, RewardRule
+from zarathustra.core.promotion import MIN_ROUNDS
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import MAX_SCORE_MICRO, ZERO_ADDRESS, Address, Micro, Wei
+from zarathustra.formats.work import MAX_ROUNDS
+from zarathustra.sdk.projects.definition import Terms
+
+MAX_ALPHA_PPM: Final = 499_999
+MIN_QUORUM_BPS: Final = 6_600
+MAX_QUORUM_BPS: Final = 9_000
+MAX_REVEAL_BLOCKS: Final = 7_200
+MIN_GAIN_TOLERANCES: Final = 10
+MAX_GAIN: Final = 2 * MAX_SCORE_MICRO  # from the lowest score to the highest
+DAYS_AFTER_DEADLINE: Final = 45  # time for the release, the claims, and some forty turns
+MAX_BLOCK_SECONDS: Final = 12
+MAX_COUNT: Final = 2**32 - 1
+MICRO: Final = 1_000_000
+MAX_DIGITS: Final = 20  # of a number in quotes; int() takes quadratic time
+PAYMENTS: Final = ("pool", "budget", "max_reward", "bond", "fee", "reward_rate")
+
+
+def parse_terms(text: str, limits: MarketLimits) -> Terms:
+    """Parse the text of `terms.toml`. Raises Invalid(BAD_TERMS), naming the key that is missing or invalid."""
+    try:
+        document = parse_toml(text, parse_float=Decimal)
+    except ValueError as error:
+        raise Invalid(Reason.BAD_TERMS, f"the file is not TOML: {error}") from error
+    known = {field.name for field in fields(Terms)}
+    if unknown := sorted(set(document) - known):
+        raise Invalid(Reason.BAD_TERMS, f"unknown name {unknown[0][:40]!r}", known=" ".join(sorted(known)))
+    if missing := [name for name in ("pool", "budget", "max_reward", "bond", "fee") if name not in document]:
+        raise Invalid(Reason.BAD_TERMS, f"{' and '.join(missing)} missing")
+    values = {name: _PARSERS.get(name, _parse_count)(name, value) for name, value in document.items()}
+    terms = Terms(**{"dispute_blocks": limits.min_dispute_blocks, **values})
+    if terms.token == ZERO_ADDRESS:
+        _require_units(document, terms, limits)
+    return terms
+
+
+def set_terms(text: bytes, **values: int | str) -> bytes:
+    """Change values in a `terms.toml` that `project init` wrote, and keep its comments."""
+    for name, value in values.items():
+        text = re.sub(rf'(?m)^{name} = (\d+|".*")'.encode(), f"{name} = {json.dumps(value)}".encode(), text)
+    return text
+
+
+def _require_units(document: Mapping[str, object], terms: Terms, limits: MarketLimits) -> None:
+    """Raise Invalid(BAD_TERMS) for an amount that lacks its unit: `pool = 6` would mean 6 wei.
+
+    An amount without a unit is accepted if, read as wei, it is at least the minimum evaluation fee. `reward_rate` is
+    accepted without a unit if the largest possible score improvement would earn at least that fee.
+    """
+    for name in PAYMENTS:
+        amount = getattr(terms, name) * (MAX_GAIN if name == "reward_rate" else 1)
+        if str(document.get(name, "")).strip().isdigit() and 0 < amount < limits.coin_min_fee:
+            found = getattr(terms, name)
+            raise Invalid(Reason.BAD_TERMS, f'{name}: {found} is less than any fee; name a unit, as in "{found} ETH"')
+
+
+def find_problems(terms: Terms, limits: MarketLimits, min_fee: Wei) -> list[str]:
+    """List the reasons why the contracts would reject the terms. This mirrors `ProjectRules.sol`.
+
+    One check is stricter than the contracts: the minimum number of test batches (`rounds`), which operators require.
+    `min_fee` is the minimum evaluation fee in the project's currency, or zero if the network does not allow that
+    currency.
+    """
+    life = terms.seed_delay + terms.max_attempts * terms.attempt_blocks
+    rules = (
+        (min_fee > 0, "token: the network does not allow it"),
+        (terms.fee >= min_fee, f"fee: must be at least {min_fee} wei, found {terms.fee}"),
+        (terms.bond >= 2 * terms.fee, f"bond: must be at least two fees, {2 * terms.fee} wei, found {terms.bond}"),
+        (
+            terms.budget >= 2 * terms.fee,
+            f"budget: must be at least two fees, {2 * terms.fee} wei, found {terms.budget}",
+        ),
+        (terms.budget <= MAX_AMOUNT // 2, "budget: too large"),
+        (terms.max_reward > 0, "max_reward: must be more than 0"),
+        (terms.pool >= terms.max_reward, f"pool: must be at least max_reward, {terms.max_reward} wei"),
+        (terms.reward_rule is RewardRule.FIXED or terms.reward_rate > 0, "reward_rate: must be more than 0"),
+        (
+            terms.reward_rule is RewardRule.FIXED or terms.gate == ZERO_ADDRESS,
+            'gate: needs reward_rule = "fixed", because gains on different data have no common price',
+        ),
+        (terms.min_gain > 0, "min_gain: must be more than 0"),
+        (terms.min_gain >= MIN_GAIN_TOLERANCES * terms.tolerance, "min_gain: must be at least 10 × tolerance"),
+        (terms.min_gain <= MAX_GAIN, "min_gain: too large"),
+        (0 <= terms.worse_tolerance <= MAX_GAIN, "worse_tolerance: must be between 0 and the largest possible gain"),
+        (MIN_ROUNDS <= terms.rounds <= MAX_ROUNDS, f"rounds: must be {MIN_ROUNDS} to {MAX_ROUNDS}"),
+        (0 < terms.alpha_ppm <= MAX_ALPHA_PPM, f"alpha_ppm: must be 1 to {MAX_ALPHA_PPM}"),
+        (
+            MIN_QUORUM_BPS <= terms.quorum_bps <= MAX_QUORUM_BPS,
+            f"quorum_bps: must be {MIN_QUORUM_BPS} to {MAX_QUORUM_BPS}",
+        ),
+        (terms.seed_delay > 1, "seed_delay: must be 2 or more"),
+        (terms.max_attempts > 0, "max_attempts: must be 1 or more"),
+        (terms.attempt_blocks >= limits.min_attempt_blocks, f"attempt_blocks: must be ≥ {limits.min_attempt_blocks}"),
+        (life <= MAX_TASK_BLOCKS, f"seed_delay + max_attempts × attempt_blocks: must be at most {MAX_TASK_BLOCKS}"),
+        (0 < terms.reveal_blocks <= MAX_REVEAL_BLOCKS, f"reveal_blocks: must be 1 to {MAX_REVEAL_BLOCKS}"),
+        (
+            limits.min_dispute_blocks <= terms.dispute_blocks <= limits.max_dispute_blocks,
+            f"dispute_blocks: must be {limits.min_dispute_blocks} to {limits.max_dispute_blocks}",
+        ),
+        (0 < terms.open_blocks <= MAX_OPEN_BLOCKS, f"open_blocks: must be 1 to {MAX_OPEN_BLOCKS}"),
+        (0 < terms.gate_blocks <= MAX_OPEN_BLOCKS, f"gate_blocks: must be 1 to {MAX_OPEN_BLOCKS}"),
+    )
+    return [problem for is_fine, problem in rules if not is_fine]
+
+
+def validate_terms(terms: Terms, limits: MarketLimits, min_fee: Wei) -> None:
+    """Raise Invalid(BAD_TERMS) with every problem that `find_problems` lists."""
+    if problems := find_problems(terms, limits, min_fee):
+        raise Invalid(Reason.BAD_TERMS, "; ".join(problems))
+
+
+def _parse_count(name: str, value: object) -> int:
+    if isinstance(value, str) and value.strip().isdecimal():
+        value = int(value[:MAX_DIGITS])
+    if type(value) is not int or not 0 <= value <= MAX_COUNT:
+        raise _bad_value_error(name, value, "a whole number, 0 or more")
+    return value
+
+
+def _parse_payment(name: str, value: object) -> Wei:
+    if type(value) is not int and not isinstance(value, str):
+        raise _bad_value_error(name, value, 'an amount such as "0.05 ETH"')
+    try:
+        return parse_amount(str(value))
+    except Invalid as error:
+        raise Invalid(Reason.BAD_TERMS, f"{name}: {error.message}") from error
+
+
+def _parse_score(name: str, value: object) -> Micro:
+    if isinstance(value, bool) or not isinstance(value, int | Decimal | str):
+        raise _bad_value_error(name, value, "a number such as 0.001")
+    try:
+        number = Decimal(value)
+    except InvalidOperation:
+        raise _bad_value_error(name, value, "a number such as 0.001") from None
+    if not number.is_finite() or not 0 <= number <= MAX_SCORE_MICRO // MICRO or number * MICRO % 1:
+        raise _bad_value_error(name, value, "a number from 0 to 1000 with at most six decimals")
+    return Micro(int(number * MICRO))
+
+
+def _parse_rule(name: str, value: object) -> RewardRule:
+    try:
+        return RewardRule[str(value).strip().upper()]
+    except KeyError:
+        raise _bad_value_error(name, value, '"fixed" or "linear"') from None
+
+
+def _parse_flag(name: str, value: object) -> bool:
+    if str(value).strip().lower() not in ("true", "false"):
+        raise _bad_value_error(name, value, "true or false")
+    return str(value).strip().lower() == "true"
+
+
+def _parse_contract(name: str, value: object) -> Address:
+    try:
+        return parse_address(str(value))
+    except ValueError as error:
+        raise _bad_value_error(name, value, "the address of a contract") from error
+
+
+def _parse_deadline(name: str, value: object) -> int:
+    """Parse a TOML date or date-time, quoted or not, into Unix seconds. Without an offset it is in UTC."""
+    try:
+        moment = datetime.fromisoformat(str(value).strip())
+    except ValueError:
+        moment = None
+    if moment is None or isinstance(value, int) or moment.year <= 1970:
+        raise _bad_value_error(name, value, "a date such as 2027-02-01, or a time such as 2027-02-01T18:00:00Z")
+    return int(moment.replace(tzinfo=moment.tzinfo or UTC).timestamp())
+
+
+def _bad_value_error(name: str, value: object, wanted: str) -> Invalid:
+    return Invalid(Reason.BAD_TERMS, f"{name}: found {str(value)[:40]!r}, expected {wanted}")
+
+
+_PARSERS: Final[Mapping[str, Callable[[str, object], Any]]] = MappingProxyType(
+    {
+        **dict.fromkeys(PAYMENTS, _parse_payment),
+        **dict.fromkeys(("min_gain", "worse_tolerance", "tolerance"), _parse_score),
+        "reward_rule": _parse_rule,
+        "deadline": _parse_deadline,
+        "owner_pays_misses": _parse_flag,
+        **dict.fromkeys(("token", "gate"), _parse_contract),
+    }
+)

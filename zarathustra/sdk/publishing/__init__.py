@@ -1,0 +1,1 @@
+"""Checks a project folder, publishes it, and pays its reward into escrow."""

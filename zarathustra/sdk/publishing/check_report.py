@@ -1,0 +1,228 @@
+"""The result of checking a project, and its description as text and as JSON."""
+
+from dataclasses import asdict, dataclass, field
+
+from zarathustra.core.formatting.amounts import format_payment, format_score
+from zarathustra.core.formatting.dates import format_date
+from zarathustra.core.formatting.rows import format_rows
+from zarathustra.core.project import RewardRule
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ZERO_ADDRESS, Micro
+from zarathustra.formats.measures import ONE, Ceilings, Measure
+from zarathustra.formats.metadata import parse_metadata
+from zarathustra.formats.model_file import read_graph
+from zarathustra.formats.open_architecture import OpenArchitecture, is_open_architecture, parse_any_architecture
+from zarathustra.formats.versions import EVALUATOR_3, find_level
+from zarathustra.sdk.evaluation.memorization import Recall
+from zarathustra.sdk.evaluation.power_analysis import Advice
+from zarathustra.sdk.evaluation.preflight import (
+    CompetitionPreflight,
+    Preflight,
+)
+from zarathustra.sdk.evaluation.ranking import Reversal
+from zarathustra.sdk.projects.defaults import choose_fee
+from zarathustra.sdk.projects.definition import Terms
+from zarathustra.sdk.projects.quotes import compute_reward
+from zarathustra.sdk.publishing.folders import LocalProject
+from zarathustra.sdk.publishing.owner import warn_of_engine
+
+
+@dataclass(frozen=True)
+class CheckReport:
+    """The findings about a project that passed its checks. `print(report)` shows them as `project check` does.
+
+    Attributes:
+        project: The project's files and terms.
+        tried: The baseline's scores and timings, or the reason why this machine cannot score the project's models.
+        block_seconds: The block time that the timings assume.
+        not_checked: The checks that were skipped and why; empty if all of them ran.
+        recall: How much a model gains by memorizing the test rows, if those are public.
+        reversal: Set if the project's augmentation ranks a worse model above a better one.
+    """
+
+    project: LocalProject = field(repr=False)
+    tried: Preflight | CompetitionPreflight | Reason
+    block_seconds: float
+    not_checked: str = ""
+    recall: Recall | None = None
+    reversal: Reversal | None = None
+
+    def __str__(self) -> str:
+        return format_rows(self.describe())
+
+    def describe(self) -> dict[str, str]:
+        """Return the findings as sentences, by topic."""
+        return _describe(self)
+
+    def to_dict(self) -> dict[str, object]:
+        """Return the findings as plain values, with the keys of `project check --json`."""
+        return _to_document(self)
+
+
+def _to_document(report: CheckReport) -> dict[str, object]:
+    project = report.project
+    architecture, terms, tried = parse_any_architecture(project.artefacts.architecture), project.terms, report.tried
+    ceilings = None
+    if isinstance(architecture, OpenArchitecture):
+        ceilings = {"max_bytes": architecture.max_bytes, "max_work": architecture.max_work}
+        architecture = read_graph(architecture, project.artefacts.parameters)
+    return {
+        "accepted": True,
+        "parameters": architecture.parameters,
+        "flops_per_sample": architecture.flops,
+        "ceilings": ceilings,
+        "rounds": terms.rounds,
+        "pool": terms.pool,
+        "budget": terms.budget,
+        "deadline": terms.deadline or None,
+        "level": float(find_level(project.artefacts.evaluator) or 0) or None,
+        "measure": asdict(project.measure),
+        "test_data": project.test_data,
+        "tried": asdict(tried) if isinstance(tried, Preflight) else None,
+        "baseline": asdict(tried) if isinstance(tried, CompetitionPreflight) else None,
+        "recall": report.recall and asdict(report.recall),
+        "reversal": report.reversal and asdict(report.reversal),
+        "engine_warning": warn_of_engine(project.artefacts) or None,
+        "not_checked": report.not_checked or None,
+    }
+
+
+def _describe(report: CheckReport) -> dict[str, str]:
+    project, terms, tried = report.project, report.project.terms, report.tried
+    scoring, public_rows = _describe_scoring(project, tried, report.block_seconds), _describe_public_rows(report)
+    rows = {**_describe_artefacts(project), "test data": project.test_data, **scoring, **public_rows}
+    if "warning" in scoring and "warning" in public_rows:
+        rows["warning"] = f"{scoring['warning']}. Also, {public_rows['warning']}"
+    if warning := warn_of_engine(project.artefacts):
+        rows["engine"] = warning
+    if project.test_set:
+        rows |= {"rewards": describe_rewards(terms, project.measure), "deadline": format_date(terms.deadline)}
+    else:
+        rows["rewards"] = describe_rewards(terms, project.measure) + _warn_of_split_improvements(project, tried)
+        rows["level"] = _describe_level(project)
+        rows["uploads"] = (
+            parse_metadata(project.artefacts.metadata).drop_box or "the network's upload service, if it has one"
+        )
+    return rows | {
+        "terms": "accepted",
+        "pool": f"{format_payment(terms.token, terms.pool)}: pays rewards",
+        "budget": f"{format_payment(terms.token, terms.budget)}: pays {terms.budget // terms.fee} evaluations",
+        "fee": _describe_fee(project, tried),
+        **({"not checked": report.not_checked} if report.not_checked else {}),
+    }
+
+
+def _describe_artefacts(project: LocalProject) -> dict[str, str]:
+    architecture, model = parse_any_architecture(project.artefacts.architecture), project.artefacts.parameters
+    if not isinstance(architecture, OpenArchitecture):
+        return {
+            "artefacts": f"accepted; {architecture.parameters:,} parameters, {architecture.flops:,} FLOPs per sample"
+        }
+    work = architecture.compute_sample_work(read_graph(architecture, model))
+    return {
+        "artefacts": f"accepted; the baseline has {len(model):,} bytes, and needs {work:,} work per sample",
+        "models": Ceilings(architecture.max_bytes, architecture.max_work).describe(),
+    }
+
+
+def _describe_fee(project: LocalProject, tried: Preflight | CompetitionPreflight | Reason) -> str:
+    terms, architecture = project.terms, project.artefacts.architecture
+    text = f"{format_payment(terms.token, terms.fee)} per evaluation"
+    if isinstance(tried, Reason):
+        return text
+    if not is_open_architecture(architecture):
+        return f"{text}, which takes each operator {2 * tried.seconds:.1f} s on a similar CPU"
+    usual = choose_fee(architecture, samples=project.measure.samples, rounds=terms.rounds)
+    is_low = terms.token == ZERO_ADDRESS and terms.fee < usual
+    advice = f". With this max_work, the default is {format_payment(terms.token, usual)}" if is_low else ""
+    return f"{text}, which takes each operator up to {2 * tried.seconds:.1f} s{advice}"
+
+
+def _describe_scoring(
+    project: LocalProject, tried: Preflight | CompetitionPreflight | Reason, block_seconds: float
+) -> dict[str, str]:
+    if isinstance(tried, Reason):
+        return {"evaluator": f"accepted, not tried: {tried.long}"}
+    if isinstance(tried, CompetitionPreflight):
+        test, training = map(project.measure.format_score, (tried.test_score, tried.training_score))
+        rows = {"baseline": f"{test} on the hidden test set, and {training} on training rows"}
+    else:
+        rows = _describe_preflight(tried)
+    blocks = (
+        f"{tried.needed_blocks} blocks of {block_seconds:.3g} s, and attempt_blocks is {project.terms.attempt_blocks}"
+    )
+    model = "for a model at the ceiling" if is_open_architecture(project.artefacts.architecture) else "per model here"
+    return {**rows, "time": f"{tried.seconds:.1f} s {model}; an attempt needs {blocks}"}
+
+
+def _describe_level(project: LocalProject) -> str:
+    if level := find_level(project.artefacts.evaluator):
+        return f"{level:g}: each entry that is no better has at most this chance to win"
+    return f"stricter after each entry, so even junk raises the bar for later ones. {EVALUATOR_3} keeps it constant"
+
+
+def _warn_of_split_improvements(project: LocalProject, tried: Preflight | CompetitionPreflight | Reason) -> str:
+    """Return a warning if contributors could earn more by splitting one improvement into several submissions."""
+    terms, best = project.terms, project.measure.best
+    if terms.gate != ZERO_ADDRESS:  # a gated project allows only one reward rule
+        return ""
+    headroom = best - tried.highest_score if best is not None and isinstance(tried, Preflight) else 0
+    if terms.reward_rule is RewardRule.FIXED:
+        return '. Contributors earn more by submitting a gain in small steps: prefer reward_rule = "linear"'
+    is_steep = terms.reward_rate * headroom >= 2 * terms.max_reward
+    return ". A larger gain earns more in several steps: lower reward_rate, or raise max_reward" if is_steep else ""
+
+
+def describe_rewards(terms: Terms, measure: Measure) -> str:
+    """Describe the smallest gain that is paid, and the gain that earns the maximum reward."""
+    least = f"a proven gain of {measure.format_gain(terms.min_gain)} in {measure.name}"
+    reward = compute_reward(terms, terms.min_gain)
+    if terms.reward_rule is RewardRule.FIXED or reward == terms.max_reward:
+        return f"{least} or more earns {format_payment(terms.token, reward)}"
+    enough = measure.format_gain(Micro(-(-terms.max_reward // terms.reward_rate)))
+    most = format_payment(terms.token, terms.max_reward)
+    return f"{least} earns {format_payment(terms.token, reward)}, rising linearly to {most} for a gain of {enough}"
+
+
+def _describe_preflight(tried: Preflight) -> dict[str, str]:
+    scores = f"{format_score(tried.lowest_score)} to {format_score(tried.highest_score)}"
+    untrained = [
+        f"{name} {'has no score' if score is None else format_score(score)}" for name, score in tried.untrained.items()
+    ]
+    rows = {
+        "evaluator": f"deterministic; the baseline scores {scores} over {tried.drawings} seeds"
+        if tried.drawings > 1
+        else f"the baseline scores {format_score(tried.lowest_score)}; it is slow, so only one seed was tried",
+        "untrained": ", ".join(untrained),
+    }
+    if tried.paid_for_nothing:
+        rows["warning"] = f"untrained models ({', '.join(tried.paid_for_nothing)}) would win: train the baseline first"
+    return rows | _describe_advice(tried.advice)
+
+
+def _describe_advice(advice: Advice) -> dict[str, str]:
+    found = "no gain" if advice.found_gain is None else f"a gain of {format_score(advice.found_gain)}"
+    fitting = [
+        "" if advice.min_gain is None else f"min_gain {advice.min_gain / ONE:g}",
+        "" if advice.rounds is None else f"{advice.rounds} rounds of {advice.samples} samples",
+    ]
+    loss_range = "" if advice.loss_range is None else f"; loss_range {advice.loss_range:g} covers the losses"
+    return {
+        "detects": f"{found} in 9 of 10 tasks, with your terms; the rounds' skew is {advice.skew:+.1f} (normal: 0)",
+        "suggested": (" or ".join(filter(None, fitting)) or "a baseline that leaves more to gain") + loss_range,
+    }
+
+
+def _describe_public_rows(report: CheckReport) -> dict[str, str]:
+    rows, recall, reversal = {}, report.recall, report.reversal
+    if recall is not None:
+        seen, other = format_score(recall.seen_score), format_score(recall.other_score)
+        rows["memorizing"] = f"nearest neighbours score {seen} on rows that they saw, and {other} on others"
+    if reversal is not None:
+        rows["warning"] = (
+            f"the augmentation reverses the ranking of models: a small model that is tuned to it gains "
+            f"{reversal.paid_gain / ONE:.3f} in {reversal.metric} by your evaluator, but loses "
+            f"{reversal.real_loss / ONE:.3f} on held-out rows. You would pay for worse models. "
+            "Hide a test set with `project init --holdout` instead"
+        )
+    return rows

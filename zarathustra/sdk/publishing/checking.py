@@ -1,0 +1,91 @@
+"""Checks a project before its owner pays for it. `project check` and `zarathustra.check_project` run this."""
+
+import time
+from collections.abc import Callable
+from typing import Final
+
+from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS, fetch_block_seconds
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.formatting.dates import format_date
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Seed
+from zarathustra.sdk.competitions.hosting import validate_competition
+from zarathustra.sdk.evaluation.memorization import measure_recall, validate_recall
+from zarathustra.sdk.evaluation.preflight import (
+    CANNOT_SCORE,
+    OpenScorer,
+    Preflight,
+    open_jailed,
+    try_competition,
+    try_evaluator,
+)
+from zarathustra.sdk.evaluation.ranking import find_reversal
+from zarathustra.sdk.network.client import OpenReader, open_reader
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.publishing.check_report import CheckReport
+from zarathustra.sdk.publishing.folders import LocalProject, fit_to_network
+from zarathustra.sdk.publishing.owner import validate_engine
+
+ON_CHAIN: Final = "the minimum fee, the token, and the limits on attempt_blocks and dispute_blocks"
+
+
+async def run_checks(
+    project: LocalProject,
+    network: Network | None,
+    *,
+    seed: Seed | None = None,
+    connect: OpenReader = open_reader,
+    open_scorer: OpenScorer = open_jailed,
+    progress: Callable[[str], None] = lambda _step: None,
+) -> CheckReport:
+    """Validate a project against a network, and score its baseline on this machine. Raises Invalid with the cause.
+
+    The report lists what could not be checked, such as the contracts' limits if no node responds.
+    """
+    progress("asking the network for its limits")
+    not_checked, block_seconds = await _check_network(project, network, connect)
+    artefacts, terms = project.artefacts, project.terms
+    if project.test_set:
+        progress("scoring the baseline on the hidden test set, locally")
+        scored = await try_competition(artefacts, terms, project.test_set, block_seconds=block_seconds)
+        return CheckReport(project, scored, block_seconds, not_checked)
+    tried = await _try_evaluator(project, open_scorer, seed, block_seconds)
+    progress("checking for memorization")
+    recall = measure_recall(artefacts, rounds=terms.rounds)
+    if recall is not None:
+        validate_recall(recall)
+    reversal = find_reversal(artefacts, rounds=terms.rounds)
+    return CheckReport(project, tried, block_seconds, not_checked, recall, reversal)
+
+
+async def _check_network(project: LocalProject, network: Network | None, connect: OpenReader) -> tuple[str, float]:
+    """Validate a project against the network's limits. Return the skipped checks with reasons, and the block time."""
+    if network is None:
+        support = "the engine and hidden test sets" if project.test_set else "the engine"
+        not_checked = f"the operators' support for {support}, {ON_CHAIN}: no network is configured"
+    else:
+        validate_engine(project.artefacts, project.terms, network)
+        try:
+            async with connect(network) as reader:
+                await validate_competition(reader, project.artefacts, project.terms)
+                await fit_to_network(reader, project)
+                return "", await fetch_block_seconds(reader.rpc)
+        except Retry as error:
+            not_checked = f"{ON_CHAIN}: the RPC node did not answer ({error.reason.code})"
+    if 0 < project.terms.deadline <= time.time():
+        raise Invalid(Reason.BAD_TERMS, f"deadline: {format_date(project.terms.deadline)} has already passed")
+    return not_checked, ETHEREUM_BLOCK_SECONDS
+
+
+async def _try_evaluator(
+    project: LocalProject, open_scorer: OpenScorer, seed: Seed | None, block_seconds: float
+) -> Preflight | Reason:
+    """Test the project's evaluator locally, or return the reason why this machine cannot run it."""
+    try:
+        return await try_evaluator(
+            project.artefacts, project.terms, open_scorer, seed=seed, block_seconds=block_seconds
+        )
+    except ZarathustraError as error:
+        if error.reason not in CANNOT_SCORE:
+            raise
+        return error.reason

@@ -1,0 +1,180 @@
+"""Loads, validates and publishes a project folder. `project check`, `project publish` and the Python API share this."""
+
+from dataclasses import dataclass, fields, replace
+from pathlib import Path
+from typing import Final
+
+from zarathustra.chain.block_time import fetch_block_seconds
+from zarathustra.chain.deployments.fitness import validate_chain
+from zarathustra.chain.port import Deployment
+from zarathustra.chain.stored import MarketLimits
+from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
+from zarathustra.formats.evaluators.holdout import find_holdout
+from zarathustra.formats.measures import Measure, describe_evaluator, describe_test_data
+from zarathustra.sdk.accounts.payment_journal import Payment, PaymentFolder
+from zarathustra.sdk.accounts.profiles import find_folder
+from zarathustra.sdk.competitions.hosting import (
+    is_competition,
+    keep_test_set,
+    validate_competition,
+    validate_competition_terms,
+)
+from zarathustra.sdk.evaluation.holdout import validate_test_set
+from zarathustra.sdk.evaluation.preflight import CANNOT_SCORE, OpenScorer, open_jailed, try_competition, try_drawings
+from zarathustra.sdk.files.user_files import read_file
+from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.projects.definition import Artefacts, Terms
+from zarathustra.sdk.projects.folder import load_artefacts, load_terms, locate_test_set
+from zarathustra.sdk.projects.quotes import quote_project, validate_funds
+from zarathustra.sdk.projects.significance import validate_level
+from zarathustra.sdk.projects.terms import MAX_COUNT, validate_terms
+from zarathustra.sdk.publishing.owner import check_artefacts, publish_project, validate_engine
+from zarathustra.store.unixfs import compute_cid
+
+LATER_TERMS: Final = ("deadline",)  # the fields that `Terms` has gained since release 0.2.0
+# The loosest possible limits. Without a network, only terms that no network would accept are rejected.
+ANY_LIMITS: Final = MarketLimits(
+    max_pending=0,
+    max_pending_per_account=0,
+    open_timeout=0,
+    min_attempt_blocks=1,
+    min_dispute_blocks=0,
+    max_dispute_blocks=MAX_COUNT,
+    resolve_blocks=0,
+    dispute_bond=Wei(0),
+    coin_min_fee=Wei(1),
+)
+
+
+@dataclass(frozen=True)
+class LocalProject:
+    """A project loaded from its owner's folder. `test_set` is empty unless the project has a hidden test set."""
+
+    folder: Path
+    artefacts: Artefacts
+    terms: Terms
+    test_set: bytes = b""
+    test_set_path: Path | None = None
+
+    @property
+    def measure(self) -> Measure:
+        return describe_evaluator(self.artefacts.evaluator, self.artefacts.preprocessing, self.artefacts.architecture)
+
+    @property
+    def test_data(self) -> str:
+        """A description of the data that models are scored on."""
+        return describe_test_data(self.measure, is_gated=self.terms.gate != ZERO_ADDRESS)
+
+
+async def publish_folder(client: Client, folder: Path, *, test_set: Path | None = None) -> ProjectId:
+    """Check and publish the project in a folder. If an earlier call or command was interrupted, this finishes it.
+
+    `test_set` is the hidden test set, if it is not next to the folder. Raises Invalid if a check fails or the account
+    cannot pay.
+    """
+    project = await fit_to_network(client.reader, load_project(folder, test_set))
+    payment = open_project_payment(client.reader.deployment, client.address, project)
+    if not payment.is_begun:
+        await validate_unpaid(client.reader, client.address, project)
+    project_id = await pay_for_project(client, project, payment)
+    payment.finish()
+    return project_id
+
+
+def load_project(folder: Path, test_set: Path | None = None) -> LocalProject:
+    """Read a project's files from its folder, and run the checks that need no network. Raises Invalid on failure."""
+    artefacts, terms = load_artefacts(folder), load_terms(folder, ANY_LIMITS)
+    validate_terms(terms, ANY_LIMITS, ANY_LIMITS.coin_min_fee)
+    if is_competition(artefacts, terms):
+        validate_competition_terms(artefacts, terms)
+    check_artefacts(artefacts, rounds=terms.rounds)
+    validate_level(artefacts.evaluator, terms)
+    if find_holdout(artefacts.evaluator):
+        path = test_set or locate_test_set(folder)
+        return LocalProject(folder, artefacts, terms, _load_test_set(artefacts, path), path)
+    if test_set is not None:
+        raise Invalid(Reason.BAD_ARGUMENT, "a test set was given, but the evaluator declares no hidden test set")
+    return LocalProject(folder, artefacts, terms)
+
+
+def _load_test_set(artefacts: Artefacts, path: Path) -> bytes:
+    if not path.exists():
+        advice = "`project init` wrote it next to the folder; if you moved either, pass --test-set FILE"
+        raise Invalid(Reason.UNREADABLE, f"the hidden test set is missing: {advice}", path=path)
+    content = read_file(path, max_bytes=MAX_DATA_BYTES)  # never converted: the hash is of these exact bytes
+    if content == artefacts.data:
+        raise Invalid(Reason.BAD_DATA, "this is the public training file, not the hidden test set", path=path)
+    try:
+        validate_test_set(artefacts, content)
+    except Invalid as error:
+        raise Invalid(error.reason, error.message, **{"path": path, **error.details}) from error
+    return content
+
+
+async def fit_to_network(reader: Reader, project: LocalProject) -> LocalProject:
+    """Return the project with the network's default terms. Raises Invalid if it cannot run there."""
+    validate_engine(project.artefacts, project.terms, reader.network)
+    await validate_chain(reader.rpc)
+    limits = await reader.market.fetch_limits()
+    terms = load_terms(project.folder, limits)
+    validate_terms(terms, limits, await reader.market.fetch_min_fee(terms.token))
+    return replace(project, terms=terms)
+
+
+class _UnquotedString(str):
+    """A string whose `repr` has no quotes."""
+
+    __slots__ = ()
+
+    def __repr__(self) -> str:
+        return str(self)
+
+
+def open_project_payment(deployment: Deployment, account: Address, project: LocalProject) -> Payment:
+    """Open the on-disk journal that makes a project's payment idempotent.
+
+    The journal's file name is a hash of the project's CIDs and the `repr` of its terms. That name must be the same as
+    in version 0.2.0 of this package, or a command that was interrupted before an upgrade would pay twice. Terms that
+    were added after 0.2.0 are therefore hashed only if they are set. The preprocessing file is not hashed separately,
+    because the metadata contains its CID.
+    """
+    artefacts, terms = project.artefacts, project.terms
+    files = (artefacts.architecture, artefacts.parameters, artefacts.evaluator, artefacts.metadata)
+    values = {field.name: getattr(terms, field.name) for field in fields(terms)}
+    shown = ", ".join(f"{name}={value!r}" for name, value in values.items() if value or name not in LATER_TERMS)
+    identity = (*map(compute_cid, (*files, artefacts.data, artefacts.base)), _UnquotedString(f"Terms({shown})"))
+    journals = PaymentFolder(find_folder() / "payments")
+    return journals.open(deployment, account, f"publish {project.folder.absolute()}", *identity)
+
+
+async def validate_unpaid(
+    reader: Reader, account: Address, project: LocalProject, open_scorer: OpenScorer = open_jailed
+) -> Reason | None:
+    """Check the network, the account's funds and the baseline's score before paying. Raises Invalid.
+
+    If this machine cannot score the baseline, returns the reason. Skip this check once the payment has begun: a paid
+    project must be finished even if the account is now empty or the deadline has passed.
+    """
+    await validate_competition(reader, project.artefacts, project.terms)
+    validate_funds(await quote_project(reader, account, project.terms))
+    if project.test_set:
+        block_seconds = await fetch_block_seconds(reader.rpc)
+        await try_competition(project.artefacts, project.terms, project.test_set, block_seconds=block_seconds)
+        return None
+    try:
+        await try_drawings(project.artefacts, project.terms, open_scorer)
+    except ZarathustraError as error:
+        if error.reason not in CANNOT_SCORE:
+            raise
+        return error.reason
+    return None
+
+
+async def pay_for_project(client: Client, project: LocalProject, payment: Payment) -> ProjectId:
+    """Save a private copy of the hidden test set, and publish. Call `payment.finish` once the user knows the result."""
+    if project.test_set:
+        keep_test_set(project.test_set)
+    return await publish_project(client, project.artefacts, project.terms, payment=payment, test_set=project.test_set)

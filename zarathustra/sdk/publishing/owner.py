@@ -1,0 +1,246 @@
+"""Validates a project's files, publishes the project, and pays its reward into escrow."""
+
+from dataclasses import fields, replace
+from math import prod
+
+import numpy as np
+from safetensors.numpy import load
+
+from zarathustra.chain.port import Receipt
+from zarathustra.core.errors import Invalid
+from zarathustra.core.project import ProjectParams
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, Cid, Micro, ProjectId, Wei
+from zarathustra.formats.architecture import CUDA, OPEN_FORMAT, SUCCESSORS, Architecture
+from zarathustra.formats.evaluators.data_set import DataSet
+from zarathustra.formats.evaluators.goals import Goal
+from zarathustra.formats.legacy import describe_small_columns, refuse_leak
+from zarathustra.formats.metadata import parse_metadata
+from zarathustra.formats.model_file import read_model
+from zarathustra.formats.named_file import find_named_cid
+from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
+from zarathustra.formats.python_evaluator import is_python, prepare_python
+from zarathustra.formats.versions import EVALUATOR_3, find_level
+from zarathustra.formats.work import prepare_evaluator
+from zarathustra.scoring.metrics import REGRESSION
+from zarathustra.sdk.accounts.payment_journal import Payment
+from zarathustra.sdk.accounts.payments import prepare_payment, validate_token
+from zarathustra.sdk.competitions.hosting import (
+    count_open_blocks,
+    get_newest_holdout,
+    is_competition,
+    open_competition,
+    try_test_set,
+    validate_competition,
+)
+from zarathustra.sdk.evaluation.rare_data import validate_integers
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.definition import Artefacts, Terms
+from zarathustra.sdk.projects.gates import name_gate, validate_gate
+from zarathustra.sdk.projects.preprocessing import keep_preprocessing_link
+from zarathustra.sdk.projects.significance import validate_level
+from zarathustra.store.port import ArtefactWriter
+from zarathustra.store.unixfs import compute_cid
+
+__all__ = [
+    "CUDA_TOLERANCE",
+    "Artefacts",
+    "Terms",
+    "build_params",
+    "change_metadata",
+    "check_artefacts",
+    "publish_project",
+    "top_up",
+    "validate_engine",
+    "warn_of_engine",
+]
+
+CUDA_TOLERANCE = Micro(10)  # GPU models use different kernels, so their scores differ slightly
+
+
+def check_artefacts(artefacts: Artefacts, *, rounds: int) -> None:
+    """Validate a project's files as operators will, before anything is paid. Raises Invalid with the cause.
+
+    This also rejects a causal model on the `exact` engine, which operators would score incorrectly.
+    """
+    architecture = parse_any_architecture(artefacts.architecture)
+    if isinstance(architecture, Architecture):
+        refuse_leak(architecture, artefacts.evaluator)
+    _validate_referenced_cid(artefacts.architecture, artefacts.base, "the architecture must name the CID of the base")
+    _validate_referenced_cid(artefacts.evaluator, artefacts.data, "the evaluator must name the CID of the data set")
+    if is_python(artefacts.evaluator):
+        prepare_python(architecture, artefacts.evaluator, artefacts.data, rounds)
+    else:
+        evaluator = prepare_evaluator(architecture, artefacts.evaluator, artefacts.data, rounds)
+        validate_integers(architecture, evaluator)
+        shapes = dict(zip(architecture.outputs, architecture.output_shapes, strict=True))
+        for goal in evaluator.goals:
+            classes = max(2, prod(shapes[goal.output or architecture.outputs[0]]))
+            _validate_rows(evaluator.data, goal, classes=classes)
+    read_model(architecture, artefacts.parameters, artefacts.base)
+    linked = parse_metadata(artefacts.metadata).preprocessing_cid
+    if artefacts.preprocessing and linked != compute_cid(artefacts.preprocessing):
+        raise Invalid(Reason.BAD_DATA, "the metadata must link to the CID of the preprocessing file", linked=linked)
+
+
+def _validate_referenced_cid(artefact: bytes, file: bytes, message: str) -> None:
+    """Raise Invalid(BAD_DATA) with `message` unless the CID that `artefact` refers to is the CID of `file`."""
+    named = find_named_cid(artefact)
+    found = compute_cid(file) if file else None
+    if named != found:
+        raise Invalid(Reason.BAD_DATA, message, named=named, cid=found)
+
+
+def _validate_rows(data: DataSet | None, goal: Goal, *, classes: int) -> None:
+    """Raise Invalid(BAD_DATA) if any row has an invalid target. An evaluation that sampled the row would fail."""
+    fixed = {} if data is None else {name: one for name, one in data.tensors.items() if not data.changes.get(name)}
+    if data is None or not goal.target.names <= fixed.keys():
+        return
+    targets = goal.target.evaluate({name: fixed[name].reshape(data.rows, -1).astype(float) for name in fixed})
+    is_number = goal.metric in REGRESSION
+    is_right = np.isfinite(targets).all(axis=1) if is_number else np.isin(targets[:, 0], np.arange(classes))
+    if not is_right.all():
+        row = int(is_right.argmin())
+        why = "a row's target is not a finite number" if is_number else "a row's label is not a class of the output"
+        raise Invalid(Reason.BAD_DATA, why, row=row, label=float(targets[row, 0]))
+
+
+def warn_of_engine(artefacts: Artefacts) -> str:
+    """Return a warning if a legacy engine would round small-valued columns to zero. The artefacts must be valid."""
+    architecture = parse_any_architecture(artefacts.architecture)
+    tensors = load(artefacts.data) if artefacts.data and architecture.engine in SUCCESSORS else {}
+    tables = (tensors[item.id] for item in architecture.inputs if item.id in tensors and not item.is_integer)
+    return next(filter(None, (describe_small_columns(architecture.engine, table) for table in tables)), "")
+
+
+def validate_engine(artefacts: Artefacts, terms: Terms, network: Network) -> None:
+    """Raise Invalid unless the network's operators support the project's scoring engine and file formats.
+
+    A project on the CUDA engine must also allow enough tolerance between operators' scores.
+    """
+    engine = parse_any_architecture(artefacts.architecture).engine
+    if engine not in network.engines:
+        why = f"no operator of this network runs the architecture's engine; available: {', '.join(network.engines)}"
+        raise Invalid(Reason.BAD_TERMS, why, engine=engine)
+    if is_open_architecture(artefacts.architecture) and OPEN_FORMAT not in network.formats:
+        why = f"this network's operators have not enabled open architectures ({OPEN_FORMAT})"
+        raise Invalid(Reason.BAD_TERMS, f"{why}: for a table, run `project init` with --fixed-architecture")
+    if find_level(artefacts.evaluator) and EVALUATOR_3 not in network.formats:
+        why = f"this network's operators have not enabled {EVALUATOR_3}: remove the level, and use the earlier format"
+        raise Invalid(Reason.BAD_TERMS, why)
+    if engine == CUDA and terms.tolerance < CUDA_TOLERANCE:
+        raise Invalid(Reason.BAD_TERMS, f"tolerance: must be at least {CUDA_TOLERANCE} for the engine {CUDA}")
+
+
+async def publish_project(
+    client: Client, artefacts: Artefacts, terms: Terms, *, payment: Payment | None = None, test_set: bytes = b""
+) -> ProjectId:
+    """Check and upload a project's files, then create and fund the project on chain. Return its id.
+
+    The baseline's evaluation starts right away if possible. A competition needs its `test_set`: the baseline is scored
+    on it locally, and only its hash is published. With a `payment` journal, a repeated call finds the project that an
+    interrupted call paid for, and finishes setting it up.
+
+    Raises Invalid if a check fails or the account cannot pay. In particular, it raises Invalid(REVERTED) if the market
+    does not accept the token, Invalid(BAD_SETTING) without an IPFS node, and Retry if a temporary failure interrupts a
+    transaction.
+    """
+    check_artefacts(artefacts, rounds=terms.rounds)
+    validate_level(artefacts.evaluator, terms)
+    validate_engine(artefacts, terms, client.reader.network)
+    await client.reader.market.validate_newest_market()
+    await validate_token(client, terms.token)
+    if test_set or is_competition(artefacts, terms):
+        return await _publish_competition(client, artefacts, terms, payment, test_set)
+    if terms.gate != ZERO_ADDRESS:
+        await validate_gate(client.reader, terms.gate)
+    project_id = await _upload_and_create_project(client, artefacts, terms, payment)
+    if terms.gate != ZERO_ADDRESS and await client.reader.market.find_gate(project_id) is None:
+        await name_gate(client, project_id, terms.gate, blocks=terms.gate_blocks)
+    return project_id
+
+
+async def _publish_competition(
+    client: Client, artefacts: Artefacts, terms: Terms, payment: Payment | None, test_set: bytes
+) -> ProjectId:
+    if not await _is_paid(client, payment):
+        await validate_competition(client.reader, artefacts, terms)
+        terms = replace(terms, open_blocks=await count_open_blocks(client.reader, terms.deadline))
+    await try_test_set(artefacts, test_set)
+    project_id = await _upload_and_create_project(
+        client, artefacts, terms, payment, gate=get_newest_holdout(client.reader)
+    )
+    await open_competition(client, project_id, test_set, terms.deadline)
+    return project_id
+
+
+async def _upload_and_create_project(
+    client: Client, artefacts: Artefacts, terms: Terms, payment: Payment | None, *, gate: Address | None = None
+) -> ProjectId:
+    add = _require_ipfs_writer(client).add
+    for file in filter(None, (artefacts.base, artefacts.data, artefacts.preprocessing)):
+        await add(file)
+    params = build_params(
+        terms,
+        architecture=await add(artefacts.architecture),
+        parameters=await add(artefacts.parameters),
+        evaluator=await add(artefacts.evaluator),
+        metadata=await add(artefacts.metadata),
+        head=await client.reader.tasks.fetch_block_number(),
+    )
+    if not await _is_paid(client, payment):
+        await prepare_payment(client, terms.token, Wei(terms.pool + terms.budget))
+    return await client.market.create_project(params, gate=gate, journal=payment)
+
+
+async def _is_paid(client: Client, payment: Payment | None) -> bool:
+    return payment is not None and await client.sender.find_mined(payment) is not None
+
+
+def build_params(
+    terms: Terms, *, architecture: Cid, parameters: Cid, evaluator: Cid, metadata: Cid, head: BlockNumber
+) -> ProjectParams:
+    """Build the contract's parameters for a new project, which stays open for `terms.open_blocks` after `head`."""
+    names = {field.name for field in fields(Terms)} & {field.name for field in fields(ProjectParams)}
+    same = {name: getattr(terms, name) for name in names}
+    return ProjectParams(
+        architecture_cid=architecture,
+        parameters_cid=parameters,
+        evaluator_cid=evaluator,
+        metadata_cid=metadata,
+        open_until=BlockNumber(head + terms.open_blocks),
+        **same,
+    )
+
+
+async def change_metadata(client: Client, project_id: ProjectId, metadata: bytes) -> Receipt:
+    """Replace a project's metadata, such as its description or upload service. Only the owner can do this.
+
+    Raises Invalid if the metadata is invalid, and Invalid(BAD_SETTING) without an IPFS node.
+    """
+    parse_metadata(metadata)
+    metadata = await keep_preprocessing_link(client.reader, project_id, metadata)
+    return await client.market.set_metadata(project_id, await _require_ipfs_writer(client).add(metadata))
+
+
+def _require_ipfs_writer(client: Client) -> ArtefactWriter:
+    if client.writer is None:
+        raise Invalid(Reason.BAD_SETTING, "the network file has no ipfs_api_url, which is needed to upload a project")
+    return client.writer
+
+
+async def top_up(
+    client: Client, project_id: ProjectId, *, pool: Wei = Wei(0), budget: Wei = Wei(0), payment: Payment | None = None
+) -> Receipt:
+    """Add funds to a project's reward pool and evaluation budget.
+
+    With a `payment` journal, repeating an interrupted call does not pay twice. Raises Invalid if the account cannot
+    pay.
+    """
+    if payment is not None and (mined := await client.sender.find_mined(payment)):
+        return mined.receipt
+    project = await client.reader.market.fetch_stored_project(project_id)
+    market = client.reader.deployment.get_market(project_id)
+    value = await prepare_payment(client, project.token, Wei(pool + budget), to=market.address)
+    return await client.market.top_up(project_id, pool=pool, budget=budget, value=value, journal=payment)

@@ -1,1 +1,0 @@
-"""Read-only queries for projects, competitions, submissions and account balances."""

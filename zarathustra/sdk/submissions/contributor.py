@@ -1,0 +1,384 @@
+"""The individual steps of a submission: check a model, commit to it with the bond, reveal it, and withdraw.
+
+Between commit and reveal, only the contributor knows the salt. Losing it means losing the bond, so the salt is saved in
+a `Ticket` before the commit is sent. Every later step is idempotent, because it first reads its progress from the
+chain. `entering.py` combines the steps.
+"""
+
+import asyncio
+from collections.abc import AsyncIterator, Collection
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Final
+
+from zarathustra.chain.block_time import fetch_block_seconds
+from zarathustra.chain.sending.flights import SentElsewhere
+from zarathustra.chain.sending.wallet import WalletSender
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.project import ProjectStatus, SubmissionStatus
+from zarathustra.core.reasons import Reason
+from zarathustra.core.turn import LAST_BLOCKS as LAST_BLOCKS  # noqa: PLC0414  (programs import it from here)
+from zarathustra.core.turn import Action
+from zarathustra.core.types import (
+    ZERO_ADDRESS,
+    Address,
+    BlockNumber,
+    Cid,
+    EcdsaSignature,
+    ProjectId,
+    SubmissionIndex,
+    Wei,
+)
+from zarathustra.formats.limits import MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
+from zarathustra.sdk.accounts.credits import withdraw_credit
+from zarathustra.sdk.accounts.payment_journal import Payment
+from zarathustra.sdk.accounts.payments import prepare_payment
+from zarathustra.sdk.files.user_files import read_file
+from zarathustra.sdk.files.weights import fit_submission
+from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.polling import POLL_SECONDS
+from zarathustra.sdk.projects.download import fetch_named
+from zarathustra.sdk.projects.quotes import quote_submission, validate_funds
+from zarathustra.sdk.projects.scoring import is_in_competition
+from zarathustra.sdk.projects.upload_service import find_drop_box, find_upload_service, validate_upload
+from zarathustra.sdk.submissions.converting import fetch_architecture
+from zarathustra.sdk.submissions.retrying import retry
+from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder, draw_salt
+from zarathustra.sdk.submissions.turns import fetch_turn, wait_for_action
+from zarathustra.store.unixfs import compute_cid
+
+REORGANISED_BLOCKS: Final = 128  # after a reorg, the commit may be in a block before the ticket's `drawn_at`
+
+# Models that `prepare_parameters` has checked, until they are uploaded. Programs for 0.1.0 do not save them to a file.
+_PREPARED: Final[dict[Cid, bytes]] = {}
+
+
+async def check_parameters(client: Client, project_id: ProjectId, parameters: bytes) -> bytes:
+    """Validate a model locally against the project's architecture, and return it with the architecture's tensor names.
+
+    Without an IPFS node, this also checks that the upload service would accept the file. Raises Invalid if operators
+    would reject the model, and Invalid(NO_DROP_BOX) if an upload service is needed and there is none.
+    """
+    if await is_in_competition(client.reader, project_id):
+        message = "this project has a hidden test set: register the model with `submission submit` or `project.submit`"
+        raise Invalid(Reason.WRONG_PHASE, message, project_id=project_id)
+    if (await client.reader.market.fetch_stored_project(project_id)).status is ProjectStatus.BASELINE:
+        why = "the project is not open yet: operators are scoring its initial model"
+        raise Invalid(Reason.WRONG_PHASE, f"{why}. Wait with `zarathustra project watch {project_id} --until-open`")
+    parameters = await fit_to_project(client.reader, project_id, parameters)
+    if client.writer is None:
+        await (await find_drop_box(client.reader, project_id)).probe(len(parameters))
+    return parameters
+
+
+async def fit_to_project(reader: Reader, project_id: ProjectId, parameters: bytes) -> bytes:
+    """Return the weights under the architecture's tensor names. Raises Invalid if operators would reject them."""
+    return fit_submission(parameters, await fetch_architecture(reader, project_id))
+
+
+async def prepare_parameters(client: Client, project_id: ProjectId, parameters: bytes) -> Cid:
+    """Validate a model against the project's architecture, hold it in memory for `reveal`, and return its CID.
+
+    The model is not uploaded before the commit, because anyone who saw it could commit to it first.
+    """
+    parameters = await check_parameters(client, project_id, parameters)
+    cid = compute_cid(parameters)
+    _PREPARED[cid] = parameters
+    return cid
+
+
+async def keep_ticket(
+    client: Client,
+    tickets: TicketFolder,
+    project_id: ProjectId,
+    cid: Cid,
+    parameters: bytes,
+    *,
+    known: Collection[Path] | None = None,
+) -> tuple[Path, Ticket]:
+    """Save or reuse a model's ticket, the local file with the salt for its reveal. Return its path and the ticket.
+
+    Reusing an interrupted submission's ticket prevents a second bond when a command is repeated, or run twice at the
+    same time. `known` lists the ticket files that existed when the command started, by default those that exist now.
+    Any other ticket for the same model was saved by a concurrent command, and is reused. If `parameters` is not empty,
+    the model is saved with the ticket until the command ends.
+
+    A new ticket is saved only if the market would accept the commit now, because a later `submission resume` would
+    commit it. For an ERC-20 bond, the allowance is set first. Raises Invalid(LOW_BALANCE | REVERTED | DROP_BOX_FAILED)
+    if the commit would fail, and Invalid(BAD_TICKET) if the ticket cannot be saved.
+    """
+    parameters = _PREPARED.get(cid, parameters)  # with the architecture's tensor names
+    found = list_same(client, tickets, project_id, cid)
+    known = [path for path, _ticket in found] if known is None else known
+    for path, ticket in found:
+        is_going_on = path not in known or tickets.find_parameters(ticket) is not None
+        if is_going_on or await is_unfinished(client.reader, ticket):
+            if parameters:
+                tickets.keep_parameters(ticket, parameters)
+            return path, ticket
+    await _validate_entry(client, project_id, len(parameters))
+    ticket = await draw_ticket(client, project_id, cid)
+    return tickets.create_once(ticket, parameters or None, known=known)
+
+
+def list_same(client: Client, tickets: TicketFolder, project_id: ProjectId, cid: Cid) -> list[tuple[Path, Ticket]]:
+    """Return the account's unfinished local submission records (tickets) for this model in this project."""
+    found = tickets.list_open(client.reader.deployment, client.address).tickets
+    return [(path, one) for path, one in found if (one.project_id, one.parameters_cid) == (project_id, cid)]
+
+
+async def _validate_entry(client: Client, project_id: ProjectId, length: int) -> None:
+    """Raise Invalid if a commit would fail now, or if the model cannot be uploaded within the reveal period."""
+    quote = await quote_submission(client.reader, client.address, project_id)
+    validate_funds(quote)
+    if client.writer is None:
+        project = await client.reader.market.fetch_stored_project(project_id)
+        validate_upload(length, project.reveal_blocks, await fetch_block_seconds(client.reader.rpc))
+    market = client.reader.deployment.get_market(project_id)
+    value = await prepare_payment(client, quote.token, quote.payment, to=market.address)
+    await client.market.validate_commit(project_id, value=value)
+
+
+async def draw_ticket(
+    client: Client, project_id: ProjectId, parameters_cid: Cid, *, salt: bytes | None = None
+) -> Ticket:
+    """Create a ticket: the record of a model's CID and a salt, random by default. Save it before you commit."""
+    deployment = client.reader.deployment
+    return Ticket(
+        chain_id=deployment.chain_id,
+        market=deployment.get_market(project_id).address,
+        contributor=client.address,
+        project_id=project_id,
+        parameters_cid=parameters_cid,
+        salt=draw_salt() if salt is None else salt,
+        drawn_at=await client.reader.tasks.fetch_block_number(),
+    )
+
+
+async def find_submission(reader: Reader, ticket: Ticket) -> SubmissionIndex | None:
+    """Search the chain for the commitment in a local ticket, and return that submission's index or None."""
+    first = BlockNumber(max(reader.deployment.deployed_at, ticket.drawn_at - REORGANISED_BLOCKS))
+    return await reader.market.find_submission(ticket.project_id, ticket.commitment, first)
+
+
+async def is_unfinished(reader: Reader, ticket: Ticket) -> bool:
+    """Return whether a locally saved submission still needs its commit or its reveal transaction."""
+    index = await find_submission(reader, ticket)
+    if index is None:
+        return True
+    return (await reader.market.fetch_stored_submission(ticket.project_id, index)).status is SubmissionStatus.COMMITTED
+
+
+async def commit(client: Client, ticket: Ticket, payment: Payment | None = None) -> SubmissionIndex:
+    """Pay the bond and send the hash commitment to a model on chain. Return the submission's index.
+
+    `ticket` is the local record of the model's CID and salt. A repeated call with the same ticket pays nothing.
+
+    For an ERC-20 bond, the allowance is set first. `payment` records the requests made to an external wallet for this
+    ticket. Raises Invalid if the balance is too low or the token approval fails, and Invalid(RPC_TIMEOUT) while the
+    wallet may still pay.
+    """
+    _require_own_ticket(client, ticket)
+    index = await find_submission(client.reader, ticket)
+    if index is not None:
+        return index  # checked first, because the account may not be able to afford a second bond
+    project = await client.reader.market.fetch_stored_project(ticket.project_id)
+    market = client.reader.deployment.get_market(ticket.project_id)
+    value = await prepare_payment(client, project.token, project.bond, to=market.address)
+    while True:
+        # Fix the nonce before looking for the submission. If an earlier commit of this ticket is still pending, it has
+        # the same nonce, so only one of the two can be mined.
+        await client.sender.fetch_next_nonce()
+        index = await find_submission(client.reader, ticket)
+        if index is not None:
+            return index
+        try:
+            return await _send_commit(client, ticket, value, payment)
+        except Invalid:
+            # The earlier commit may have just been mined, which makes the market reject this one.
+            index = await find_submission(client.reader, ticket)
+            if index is None:
+                raise
+            return index
+        except Retry as error:
+            if "is_nonce_taken" not in error.details:
+                raise
+
+
+async def _send_commit(client: Client, ticket: Ticket, value: Wei, payment: Payment | None) -> SubmissionIndex:
+    """Send the commit. An external wallet picks the nonce when its user approves, so it must not be asked twice."""
+    if payment is not None:
+        payment.read()
+    if payment is None or not isinstance(client.sender, WalletSender):
+        return await client.market.commit(ticket.project_id, ticket.commitment, value=value)
+    try:
+        return await client.market.commit(ticket.project_id, ticket.commitment, value=value, journal=payment)
+    except SentElsewhere:
+        raise
+    except ZarathustraError:
+        payment.finish()  # the transaction failed or was replaced, so the next attempt may ask the wallet again
+        raise
+
+
+async def reveal(client: Client, ticket: Ticket, index: SubmissionIndex, parameters: Path | None = None) -> None:
+    """Upload and reveal a model when its submission is first in the queue, then delete the local copy."""
+    await show(client, ticket, index, parameters)
+    if parameters is not None:
+        await asyncio.to_thread(parameters.unlink, missing_ok=True)
+
+
+async def show(
+    client: Client,
+    ticket: Ticket,
+    index: SubmissionIndex,
+    parameters: Path | bytes | None,
+    *,
+    signature: EcdsaSignature | None = None,
+) -> None:
+    """Wait until a committed submission may be revealed, then upload its model and publish the CID on chain.
+
+    Does nothing if the submission is already final. `parameters` is the model file, as a path or as bytes. The model is
+    uploaded only if its evaluation is running or would start with the reveal, because otherwise the model would become
+    public without a chance of a reward.
+
+    With the contributor's `signature`, any account can reveal. This function makes a single attempt, and `entering.py`
+    adds the retries.
+    """
+    if signature is None:
+        _require_own_ticket(client, ticket)
+    is_hidden = await _is_committed(client, ticket, index)
+    if is_hidden and await wait_for_action(client, ticket, index) is Action.REVEAL:
+        await _require_test_data(client.reader, ticket.project_id, index)
+        shown = (ticket.project_id, index, ticket.parameters_cid, ticket.salt)
+        try:
+            await client.market.validate_reveal(*shown, signature=signature)
+            async with handing_in(client, ticket, index, parameters):
+                if signature is None:
+                    await client.market.reveal(*shown)
+                else:
+                    await client.market.reveal_for(*shown, signature)
+        except Invalid:
+            # An earlier process may have sent a reveal that has just been mined.
+            if await _is_committed(client, ticket, index):
+                raise
+        else:
+            return
+    await _upload_when_evaluation_starts(client, ticket, index, parameters)
+
+
+async def _require_test_data(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> None:
+    """Check that the test data chosen by the project's gate contract can be downloaded. Raises the download's error.
+
+    Without the data nobody could score the model, so revealing it would give it to the owner for free. Leaving it
+    unrevealed costs only the fee.
+    """
+    if data := await reader.market.find_data(project_id, index):
+        project = await reader.market.fetch_project(project_id)
+        evaluator = await reader.artefacts.fetch(project.params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
+        await fetch_named(reader, evaluator, data=data)
+
+
+@asynccontextmanager
+async def handing_in(
+    client: Client, ticket: Ticket, index: SubmissionIndex, parameters: Path | bytes | None
+) -> AsyncIterator[None]:
+    """Context manager that uploads a model before the `with` block sends its reveal transaction.
+
+    The caller must already have simulated that transaction. Close to the deadline, the block runs without waiting for
+    the upload: a missed reveal costs the whole bond, while a late upload costs at most the evaluation fee.
+    """
+    if (await fetch_turn(client.reader, ticket, index)).must_reveal_first:
+        yield
+        await _upload_when_evaluation_starts(client, ticket, index, parameters)
+        return
+    working = asyncio.create_task(hand_in(client, ticket, parameters))
+    try:
+        while not await _has_succeeded_after_wait(working) and await _can_wait_for_upload(client.reader, ticket, index):
+            if working.done():
+                await working  # raises the upload's error
+        yield
+        await working
+    finally:
+        working.cancel()
+
+
+async def _upload_when_evaluation_starts(
+    client: Client, ticket: Ticket, index: SubmissionIndex, parameters: Path | bytes | None
+) -> None:
+    """Upload a revealed submission's model once its evaluation starts, unless the submission ends first."""
+    has_upload = parameters is not None or ticket.parameters_cid in _PREPARED or client.pinning is not None
+    if has_upload and await wait_for_action(client, ticket, index) is not Action.NOTHING:
+        await hand_in(client, ticket, parameters)
+
+
+async def _has_succeeded_after_wait(working: asyncio.Task[None]) -> bool:
+    """Wait up to one polling interval, and return whether the asyncio task has finished without an error."""
+    await asyncio.wait({working}, timeout=POLL_SECONDS)
+    return working.done() and working.exception() is None
+
+
+async def _can_wait_for_upload(reader: Reader, ticket: Ticket, index: SubmissionIndex) -> bool:
+    """Return whether there is still time to wait for the upload before revealing. An RPC outage counts as yes."""
+    try:
+        turn = await fetch_turn(reader, ticket, index)
+    except Retry:
+        return True
+    return turn.status is not SubmissionStatus.FINAL and not turn.must_reveal_first
+
+
+async def hand_in(client: Client, ticket: Ticket, parameters: Path | bytes | None) -> None:
+    """Upload a model to the account's IPFS node, or else to the project's upload service, and pin it.
+
+    Uploading makes the model public, and this does not check that its evaluation is due; the function `show` does. In a
+    competition, the operators' upload service is used instead of the owner's, and always gets a copy. If `parameters`
+    is None, only a model that was passed to `prepare_parameters` is uploaded.
+    """
+    content = read_kept_parameters(ticket, parameters) if isinstance(parameters, Path) else parameters
+    content = content or _PREPARED.get(ticket.parameters_cid)
+    if content is not None:
+        if client.writer is not None:
+            await client.writer.add(content)
+        if await is_in_competition(client.reader, ticket.project_id):
+            uploads = find_upload_service(client.reader, ticket.project_id)
+            await uploads.put(content, ticket.parameters_cid, salt=ticket.salt)
+        elif client.writer is None:
+            await (await find_drop_box(client.reader, ticket.project_id)).put(content, ticket.parameters_cid)
+    if client.pinning is not None:
+        await client.pinning.pin(ticket.parameters_cid)
+    _PREPARED.pop(ticket.parameters_cid, None)
+
+
+def read_kept_parameters(ticket: Ticket, path: Path) -> bytes:
+    """Read the local copy of a submitted model. Raises Invalid(BAD_TICKET) if it is not the committed model."""
+    content = read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
+    if compute_cid(content) != ticket.parameters_cid:
+        raise Invalid(Reason.BAD_TICKET, "the model that was saved with the ticket has changed")
+    return content
+
+
+async def is_revealed(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> bool:
+    """Return whether a submission has been revealed, that is, whether its model's CID has been published on chain."""
+    return bool((await reader.market.fetch_submission(project_id, index)).parameters_cid)
+
+
+async def _is_committed(client: Client, ticket: Ticket, index: SubmissionIndex) -> bool:
+    submission = await retry(lambda: client.reader.market.fetch_stored_submission(ticket.project_id, index))
+    return submission.status is SubmissionStatus.COMMITTED
+
+
+def _require_own_ticket(client: Client, ticket: Ticket) -> None:
+    """Raise Invalid(BAD_TICKET) if the saved submission belongs to another account or network."""
+    deployment = client.reader.deployment
+    is_here = deployment.has_project(ticket.chain_id, ticket.market, ticket.project_id)
+    if not is_here or ticket.contributor != client.address:
+        raise Invalid(
+            Reason.BAD_TICKET,
+            "the ticket belongs to another account or network",
+            chain_id=ticket.chain_id,
+            contributor="0x" + ticket.contributor.hex(),
+        )
+
+
+async def withdraw(client: Client, *, token: Address = ZERO_ADDRESS, to: Address | None = None) -> Wei:
+    """Withdraw all that the contracts owe the account in one currency (ETH or ERC-20), and return the amount."""
+    return await withdraw_credit(client, token, to or client.address)

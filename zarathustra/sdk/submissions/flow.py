@@ -1,0 +1,230 @@
+"""The commit-reveal flow of a submission, shared by the command line and the Python API.
+
+    check ─ save ticket and model ─ commit and pay the bond ─ wait for the turn ─ upload the model ─ reveal it
+                  └─ from here on, `go_on` resumes an interrupted submission, in this process or in another one
+
+The ticket is on disk before anything is paid, and progress is read from the chain, so nothing is paid twice.
+"""
+
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from zarathustra.chain.nodes.answers import Refused
+from zarathustra.chain.sending.pool import AccountView
+from zarathustra.chain.sending.wallet import WalletSender
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.formatting.turns import PYTHON_WARNING
+from zarathustra.core.outcomes import Outcome
+from zarathustra.core.project import SubmissionStatus
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
+from zarathustra.sdk.evaluation.dry_runs import try_model
+from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.submissions.contributor import check_parameters, commit, find_submission, keep_ticket
+from zarathustra.sdk.submissions.retrying import Notice, Notify, log_notice, retry
+from zarathustra.sdk.submissions.revealing import Revealer, TryModel, has_python_evaluator
+from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
+from zarathustra.store.unixfs import compute_cid
+
+NEVER: Final = BlockNumber(2**64)
+
+
+@dataclass(frozen=True)
+class Standing:
+    """The on-chain state of a locally saved submission. `index` is None until the submission is committed.
+
+    `reveal_until` is the last block for the reveal, or None while the reveal period is not running.
+    """
+
+    ticket: Ticket
+    head: BlockNumber
+    index: SubmissionIndex | None = None
+    status: SubmissionStatus = SubmissionStatus.NONE
+    outcome: Outcome = Outcome.NONE
+    reveal_until: BlockNumber | None = None
+
+    @property
+    def is_unfinished(self) -> bool:
+        """Whether the submission still needs its commit or its reveal."""
+        return self.status in (SubmissionStatus.NONE, SubmissionStatus.COMMITTED)
+
+    @property
+    def urgency(self) -> tuple[bool, BlockNumber]:
+        """Sort key: the earliest reveal deadline first, then queued submissions, then uncommitted ones."""
+        return self.index is None, self.reveal_until or NEVER
+
+
+@dataclass(frozen=True)
+class Entered:
+    """A submission that has been revealed, forfeited or settled, with the path of its local record (ticket)."""
+
+    path: Path
+    ticket: Ticket
+    index: SubmissionIndex
+
+    def end(self, tickets: TicketFolder, *, is_final: bool) -> None:
+        """Delete the saved copy of the model and, if `is_final`, archive the submission's local record (ticket).
+
+        Call this only after the user has seen the result. Afterwards, submitting the same model starts a new submission
+        and pays a new bond.
+        """
+        if is_final:
+            tickets.finish(self.path)
+        else:
+            tickets.forget_parameters(self.ticket)
+
+
+Tell = Callable[[Path, Standing], None]
+
+
+def tell_nobody(_path: Path, _standing: Standing) -> None:
+    """Progress callback that does nothing."""
+
+
+async def fetch_standing(reader: Reader, ticket: Ticket) -> Standing:
+    """Read the on-chain state of the submission that a local ticket file describes."""
+    index = await find_submission(reader, ticket)
+    if index is None:
+        return Standing(ticket, await reader.tasks.fetch_block_number())
+    return await _fetch_submission(reader, ticket, index)
+
+
+async def _fetch_submission(reader: Reader, ticket: Ticket, index: SubmissionIndex) -> Standing:
+    stored = await reader.market.fetch_stored_submission(ticket.project_id, index)
+    is_hidden = stored.status is SubmissionStatus.COMMITTED
+    last = await reader.market.fetch_reveal_end(ticket.project_id, index) if is_hidden else None
+    head = await reader.tasks.fetch_block_number()
+    return Standing(ticket, head, index, stored.status, stored.outcome, last)
+
+
+async def enter(
+    client: Client,
+    tickets: TicketFolder,
+    project_id: ProjectId,
+    parameters: bytes,
+    tell: Tell = tell_nobody,
+    *,
+    notify: Notify = log_notice,
+    score: TryModel = try_model,
+) -> Entered:
+    """Submit a model: validate it, pay the bond, and return once it is revealed, forfeited or final.
+
+    Until the caller calls `end` on the result, submitting the same model again continues the same submission, even from
+    another process. Raises Invalid before anything is saved or paid if operators or the contracts would reject the
+    model.
+    """
+    path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, notify)
+    return await go_on(client, tickets, path, ticket, tell, notify=notify, score=score)
+
+
+async def commit_model(
+    client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, notify: Notify = log_notice
+) -> SubmissionIndex:
+    """Commit to a model and pay the bond, without revealing it. Call `go_on` afterwards to reveal it.
+
+    Raises Invalid before anything is saved or paid if operators or the contracts would reject the model.
+    """
+    path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, notify)
+    return await _commit(client, tickets, path, ticket, notify)
+
+
+async def find_ticket(
+    client: Client, tickets: TicketFolder, project_id: ProjectId, index: SubmissionIndex
+) -> tuple[Path, Ticket] | None:
+    """Return the local record (ticket) of an unfinished submission with its path, or None if this machine has none."""
+    for path, ticket in tickets.list_open(client.reader.deployment, client.address).tickets:
+        if ticket.project_id == project_id and await find_submission(client.reader, ticket) == index:
+            return path, ticket
+    return None
+
+
+async def _validate_and_save_model(
+    client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, notify: Notify
+) -> tuple[Path, Ticket]:
+    """Validate a model, and save it on disk together with the salt that is needed to reveal it."""
+    known = [path for path, _ticket in tickets.list_open(client.reader.deployment, client.address).tickets]
+    parameters = await check_parameters(client, project_id, parameters)
+    if client.writer is not None:
+        await client.reader.artefacts.probe()  # the account's own IPFS node must accept the model after the commit
+    if await has_python_evaluator(client.reader, project_id):
+        notify(Notice("warning", PYTHON_WARNING, is_warning=True))
+    return await keep_ticket(client, tickets, project_id, compute_cid(parameters), parameters, known=known)
+
+
+async def go_on(
+    client: Client,
+    tickets: TicketFolder,
+    path: Path,
+    ticket: Ticket,
+    tell: Tell = tell_nobody,
+    *,
+    notify: Notify = log_notice,
+    score: TryModel = try_model,
+) -> Entered:
+    """Resume a submission that is saved on disk, and return once it is revealed, forfeited or final.
+
+    The commitment and the bond are sent first if they are not on chain yet. Outages are retried.
+
+    The callback `tell` gets the submission's state before and after the commit, and `notify` gets all other progress
+    messages. If another model becomes the project's best meanwhile, `score` is called to test whether this model can
+    still win.
+
+    Errors have the details `ticket`, `index` and `reveal_until`. If the model's file is missing and could not be
+    uploaded, this raises Invalid(BAD_TICKET) before paying.
+    """
+    standing = await retry(lambda: fetch_standing(client.reader, ticket), notify)
+    tell(path, standing)
+    try:
+        if standing.index is None and client.writer is None and tickets.find_parameters(ticket) is None:
+            raise Invalid(Reason.BAD_TICKET, "the ticket's model is missing: submit its file again")
+        index = await _commit(client, tickets, path, ticket, notify)
+        standing = await retry(
+            lambda: _fetch_submission(client.reader, ticket, index), notify, is_fatal=_is_never_fatal
+        )
+        tell(path, standing)
+        return Entered(path, ticket, await Revealer(client, tickets, ticket, notify, score).run())
+    except ZarathustraError as error:
+        with suppress(Retry):  # otherwise report the last known state
+            standing = await fetch_standing(client.reader, ticket)
+        facts = {"ticket": path, "index": standing.index, "reveal_until": standing.reveal_until}
+        error.details |= {name: value for name, value in facts.items() if value is not None}
+        raise
+
+
+def _is_never_fatal(_error: ZarathustraError) -> bool:
+    return False  # an RPC node that has not seen the commit yet reports an unknown submission
+
+
+async def _commit(client: Client, tickets: TicketFolder, path: Path, ticket: Ticket, notify: Notify) -> SubmissionIndex:
+    """Send the commit transaction, and retry during outages, because an unanswered request may have paid the bond.
+
+    If the commit is rejected, the submission's ticket is archived.
+    """
+
+    def is_fatal(error: ZarathustraError) -> bool:
+        return isinstance(error, Invalid | Refused) or isinstance(client.sender, WalletSender)  # never prompt twice
+
+    try:
+        return await retry(lambda: commit(client, ticket, tickets.open_payment(ticket)), notify, is_fatal=is_fatal)
+    except ZarathustraError as error:
+        if error.reason is Reason.BAD_TICKET:
+            raise
+        may_be_paid = await retry(lambda: _may_be_paid(client, tickets, ticket), notify)
+        index = await retry(lambda: find_submission(client.reader, ticket), notify)
+        if index is not None:
+            return index
+        if not may_be_paid:
+            tickets.finish(path)  # or a later `resume` would pay for a submission that was reported as failed
+            error.add_note("No bond was paid, and `submission resume` will not pay it. Submit again to retry.")
+        raise
+
+
+async def _may_be_paid(client: Client, tickets: TicketFolder, ticket: Ticket) -> bool:
+    """Return whether a sponsor, an external wallet or a pending transaction could still pay this submission's bond."""
+    if tickets.is_left_to_payer(ticket) or tickets.open_payment(ticket).is_begun:
+        return True
+    account = AccountView(client.reader.rpc, client.address)
+    return await account.count_mined() < await account.count_pending()

@@ -1,0 +1,134 @@
+"""Reads a submission's progress and timeline, and lists an account's submissions."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import TypeVar
+
+from zarathustra.chain.events.search import EventSearch
+from zarathustra.chain.market import BASELINE_INDEX
+from zarathustra.chain.stored import StoredProject
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.events import TaskOpened, TaskSubmitted
+from zarathustra.core.formatting.explanations import explain_outcome
+from zarathustra.core.project import Submission
+from zarathustra.core.reasons import Reason
+from zarathustra.core.timeline import Seen, Situation, Step, build_timeline
+from zarathustra.core.types import Address, BlockNumber, Cid, OperatorId, ProjectId, SubmissionIndex, Wei
+from zarathustra.formats.limits import MAX_REPORT_BYTES
+from zarathustra.formats.strict_json import parse_object
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.listing import Entry, fetch_entry
+from zarathustra.sdk.projects.scoring import is_in_competition
+
+F = TypeVar("F")
+
+
+@dataclass(frozen=True)
+class Progress:
+    """A submission with its history and the meaning of its outcome.
+
+    Attributes:
+        submission: The on-chain record, with the status, the outcome and the scores.
+        steps: The stages that the submission has reached, in order.
+        reason: Why the evaluation produced no scores, if it did not.
+        report_cid: The IPFS address of the operators' evaluation report, once there is one.
+    """
+
+    project_id: ProjectId
+    index: SubmissionIndex
+    submission: Submission
+    steps: tuple[Step, ...]
+    reason: Reason | None
+    report_cid: Cid | None
+    is_claim: bool = False  # it is a claim in a competition on a hidden test set
+
+    @property
+    def status(self) -> str:
+        """The latest step, in words."""
+        return self.steps[-1].text if self.steps else self.submission.status.name.lower()
+
+    @property
+    def explanation(self) -> str:
+        """What the outcome means and what to do next."""
+        return explain_outcome(self.submission.outcome, self.reason, is_claim=self.is_claim)
+
+
+async def fetch_progress(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Progress:
+    """Read a submission's state and timeline from the chain. Raises Invalid(REVERTED) if it does not exist."""
+    project = await reader.market.fetch_stored_project(project_id)
+    submission = await reader.market.fetch_submission(project_id, index)
+    search = EventSearch(reader.rpc, reader.deployment)
+    seen = await search.find_of_submission(project_id, index, _find_first_block(project, submission, index))
+    posted = _find_last_event(seen, TaskSubmitted)
+    report_cid = None if posted is None else Cid(posted.proof_of_task)
+    situation = Situation(
+        ahead=max(0, index - project.head),
+        head=await reader.tasks.fetch_block_number(),
+        stakes=await _fetch_stakes(reader, _find_last_event(seen, TaskOpened)),
+    )
+    return Progress(
+        project_id=project_id,
+        index=index,
+        submission=submission,
+        steps=build_timeline(seen, situation),
+        reason=None if report_cid is None else await _fetch_reason(reader, report_cid),
+        report_cid=report_cid,
+        is_claim=index != BASELINE_INDEX and await is_in_competition(reader, project_id),
+    )
+
+
+async def fetch_events(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Sequence[Seen]:
+    """Return a submission's on-chain events in order. Raises Invalid(REVERTED) if it does not exist."""
+    project = await reader.market.fetch_stored_project(project_id)
+    submission = await reader.market.fetch_submission(project_id, index)
+    first = _find_first_block(project, submission, index)
+    return await EventSearch(reader.rpc, reader.deployment).find_of_submission(project_id, index, first)
+
+
+async def list_submissions(
+    reader: Reader, contributor: Address, *, project_id: ProjectId | None = None
+) -> Sequence[Entry]:
+    """Return the submissions of an account in the order of their commits, of one project or of all."""
+    search = EventSearch(reader.rpc, reader.deployment)
+    commits = await search.find_commits(contributor, reader.deployment.deployed_at)
+    own = [fact for fact in commits if project_id in {None, fact.project_id}]
+    return [await fetch_entry(reader, fact.project_id, fact.index) for fact in own]
+
+
+def _find_first_block(project: StoredProject, submission: Submission, index: SubmissionIndex) -> BlockNumber:
+    """Return a block number that is early enough to start searching for a submission's events.
+
+    After a reveal, `submission.since` is the reveal's block, so the reveal period is subtracted.
+    """
+    if index == BASELINE_INDEX:
+        return project.created_at
+    return BlockNumber(max(project.created_at, submission.since - project.reveal_blocks))
+
+
+def _find_last_event(seen: Sequence[Seen], kind: type[F]) -> F | None:
+    return next((one.fact for one in reversed(seen) if isinstance(one.fact, kind)), None)
+
+
+async def _fetch_stakes(reader: Reader, opened: TaskOpened | None) -> Mapping[OperatorId, Wei]:
+    """Return the stakes of the operators that evaluate a task."""
+    if opened is None:
+        return {}
+    sealed = await reader.tasks.fetch_operator_set(opened.set_version)
+    return sealed.stakes
+
+
+async def _fetch_reason(reader: Reader, report_cid: Cid) -> Reason | None:
+    """Return why an evaluation report has no scores, or None if it has scores or cannot be read."""
+    try:
+        return parse_reason(await reader.artefacts.fetch(report_cid, max_bytes=MAX_REPORT_BYTES))
+    except (Invalid, Retry, KeyError):
+        return None
+
+
+def parse_reason(report: bytes) -> Reason | None:
+    """Return why an evaluation report has no scores, or None if it has scores.
+
+    Raises KeyError for a reason code from a later release, and Invalid if the report is malformed.
+    """
+    code = parse_object(report, max_bytes=MAX_REPORT_BYTES)["reason"]
+    return Reason.from_code(str(code)) if code else None

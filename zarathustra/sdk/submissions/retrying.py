@@ -1,0 +1,71 @@
+"""Retry loop for the period in which a bond is at risk, and the progress notices shown to the contributor."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass, field
+from math import inf
+from typing import Final, TypeVar
+
+from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.sdk.network.polling import POLL_SECONDS
+from zarathustra.telemetry.log import get_logger
+
+PERMANENT_REVERTS: Final = frozenset({"RevealTooLate", "WrongCommitment", "NotContributor", "BadSignature"})
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class Notice:
+    """A progress message for the contributor. `facts` are its `--json` fields; warnings go to standard error."""
+
+    label: str
+    text: str
+    facts: Mapping[str, object] = field(default_factory=dict)
+    is_warning: bool = False
+
+
+Notify = Callable[[Notice], None]
+
+
+def log_notice(notice: Notice) -> None:
+    """Log a notice as a warning, so that scripts and notebooks show it by default."""
+    get_logger(component="contributor").warning("Submission update", step=notice.label, text=notice.text)
+
+
+def is_invalid(error: ZarathustraError) -> bool:
+    return isinstance(error, Invalid)
+
+
+def can_never_reveal(error: ZarathustraError) -> bool:
+    """Return whether an error makes the reveal permanently impossible.
+
+    Other errors can be temporary even if they are `Invalid`: a pause ends, an account is funded, an owner fixes its
+    metadata.
+    """
+    return error.details.get("error") in PERMANENT_REVERTS
+
+
+async def retry(
+    attempt: Callable[[], Awaitable[T]],
+    notify: Notify = log_notice,
+    *,
+    is_fatal: Callable[[ZarathustraError], bool] = is_invalid,
+    seconds: float = inf,
+) -> T:
+    """Repeat an idempotent `attempt` until it succeeds, fails fatally, or `seconds` have passed.
+
+    There is no backoff, which could miss the last blocks before a deadline. Each new reason is reported once.
+    """
+    clock = asyncio.get_running_loop().time
+    end, reported = clock() + seconds, None
+    while True:
+        try:
+            return await attempt()
+        except ZarathustraError as error:
+            if is_fatal(error) or clock() >= end:
+                raise
+            if error.reason is not reported:
+                notify(Notice("retrying", str(error), is_warning=True))
+            reported = error.reason
+        await asyncio.sleep(POLL_SECONDS)

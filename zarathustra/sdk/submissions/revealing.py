@@ -1,0 +1,179 @@
+"""Waits in the queue and reveals a committed model, without user interaction.
+
+    wait for the turn ─ champion changed? ─ no ──────────────────────────┬─ upload ─ reveal
+                                          └ yes ─ score locally ─ can win ┘
+                                                                └ cannot ─ give up for one fee; the model stays private
+
+Every error is retried until the submission is revealed and uploaded, or final.
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+from typing import Final
+
+from zarathustra.chain.block_time import fetch_block_seconds
+from zarathustra.chain.calls import fetch_head
+from zarathustra.chain.events.history import ChainHistory
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.events import ModelImproved
+from zarathustra.core.formatting.amounts import format_payment
+from zarathustra.core.formatting.turns import describe_plan, describe_stopping, describe_turn
+from zarathustra.core.project import SubmissionStatus
+from zarathustra.core.reasons import Reason
+from zarathustra.core.turn import LAST_BLOCKS, Action, Plan, Turn, choose_plan
+from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
+from zarathustra.formats.python_evaluator import is_python
+from zarathustra.sdk.evaluation.dry_runs import Trial
+from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.polling import POLL_SECONDS
+from zarathustra.sdk.submissions.contributor import find_submission, read_kept_parameters, show
+from zarathustra.sdk.submissions.retrying import Notice, Notify, can_never_reveal, retry
+from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
+from zarathustra.sdk.submissions.turns import fetch_turn, wait_for_action
+
+USUAL_BLOCKS: Final = 8  # typical blocks per turn, apart from the seed delay: reveal, evaluation and certificate
+NO_ENGINE: Final = frozenset({Reason.NO_TORCH, Reason.SANDBOX_UNAVAILABLE})
+
+TryModel = Callable[[Reader, ProjectId, bytes], Awaitable[Trial]]
+
+
+class Revealer:
+    """Waits until a committed submission is first in the queue, and then reveals its model.
+
+    If another model has become the project's best meanwhile and this one cannot beat it, the submission is forfeited
+    instead, and the model stays private.
+    """
+
+    def __init__(self, client: Client, tickets: TicketFolder, ticket: Ticket, notify: Notify, score: TryModel) -> None:
+        self._client = client
+        self._reader = client.reader
+        self._tickets = tickets
+        self._ticket = ticket
+        self._project_id = ticket.project_id
+        self._notify = notify
+        self._score = score
+        self._is_wait_announced = False
+        self._plan: Plan | None = None
+
+    async def run(self) -> SubmissionIndex:
+        """Reveal or forfeit the submission, retrying through outages, and return its index."""
+        return await retry(self._attempt_reveal, self._notify, is_fatal=can_never_reveal)
+
+    async def _attempt_reveal(self) -> SubmissionIndex:
+        client, ticket = self._client, self._ticket
+        index = await find_submission(self._reader, ticket)  # each time: a reorg can change it
+        if index is None:
+            raise Retry(Reason.STALE_HEAD, "the node no longer shows the commit")
+        turn, model = await fetch_turn(self._reader, ticket, index), self._tickets.find_parameters(ticket)
+        if turn.status is SubmissionStatus.COMMITTED:
+            if not turn.is_due and not self._is_wait_announced:
+                await self._announce_wait(index, turn)
+            if await wait_for_action(client, ticket, index) is Action.REVEAL:
+                self._plan = self._plan or await self._choose_reveal_or_forfeit(index, model)
+                if self._plan is not Plan.REVEAL:
+                    await self._give_up(index)
+                    return index
+        await show(client, ticket, index, model)
+        return index
+
+    async def _announce_wait(self, index: SubmissionIndex, turn: Turn) -> None:
+        reader = self._reader
+        project = await reader.market.fetch_stored_project(self._project_id)
+        now, block_seconds = (await fetch_head(reader.rpc)).timestamp_s, await fetch_block_seconds(reader.rpc)
+        expected = now + int(block_seconds * turn.ahead * (project.seed_delay + USUAL_BLOCKS))
+        safe_until = now + int(
+            block_seconds * (project.reveal_blocks if turn.blocks_left is None else turn.blocks_left)
+        )
+        stopping = describe_stopping(
+            safe_until,
+            bond=format_payment(project.token, project.bond),
+            fee=format_payment(project.token, project.fee),
+            has_gate=await reader.market.find_gate(self._project_id) is not None,
+            can_forfeit=self._can_forfeit,
+        )
+        signing = f"`zarathustra submission sign-reveal {self._project_id} {index} FILE` lets somebody else reveal it"
+        self._notify(Notice("waiting", describe_turn(index, turn.ahead, expected), {"expected_turn": expected}))
+        self._notify(Notice("you may stop", stopping, {"resume_before": safe_until}))
+        self._notify(Notice("offline then?", signing))
+        self._is_wait_announced = True
+
+    @property
+    def _can_forfeit(self) -> bool:
+        return self._reader.deployment.get_release(self._project_id).protects_contributors
+
+    async def _choose_reveal_or_forfeit(self, index: SubmissionIndex, model: Path | None) -> Plan:
+        """Decide whether to reveal the model or to forfeit the submission.
+
+        If the project's best model has changed since the commit, the submitted model is scored against it locally. If
+        it has not changed, or local scoring fails, the decision is to reveal.
+        """
+        if model is None or not await self._has_champion_changed(index):
+            return Plan.REVEAL
+        project = await self._reader.market.fetch_stored_project(self._project_id)
+        try:
+            trial = await self._score_before_deadline(index, model, project.reveal_blocks)
+        except ZarathustraError as error:
+            self._notify(Notice("new champion", f"your model is revealed without a local check: {error.message}"))
+            return Plan.REVEAL
+        chance, is_free = trial.promotion_chance, project.owner_pays_misses
+        plan = choose_plan(trial.outcome, chance, can_forfeit=self._can_forfeit, owner_pays_misses=is_free)
+        text = describe_plan(plan, chance or 0, fee=format_payment(project.token, project.fee))
+        self._notify(Notice("new champion", text, {"promotion_chance": chance, "plan": plan.name.lower()}))
+        return plan
+
+    async def _has_champion_changed(self, index: SubmissionIndex) -> bool:
+        reader = self._reader
+        if self._can_forfeit:
+            return await reader.market.fetch_is_overtaken(self._project_id, index)
+        committed_at = (await reader.market.fetch_stored_submission(self._project_id, index)).since
+        history = ChainHistory(reader.rpc, reader.deployment)
+        return bool(await history.fetch_since(ModelImproved, self._project_id, committed_at))
+
+    async def _score_before_deadline(self, index: SubmissionIndex, model: Path, reveal_blocks: int) -> Trial:
+        """Score the model locally, using at most half of the time until the reveal deadline.
+
+        The rest is for the upload.
+        """
+
+        async def count_blocks_left() -> int:
+            left = (await retry(lambda: fetch_turn(self._reader, self._ticket, index), self._notify)).blocks_left
+            return reveal_blocks if left is None else left
+
+        def is_fatal(error: ZarathustraError) -> bool:
+            return isinstance(error, Invalid) or error.reason in NO_ENGINE
+
+        margin = max(LAST_BLOCKS, await count_blocks_left() // 2)
+        scoring = asyncio.create_task(retry(lambda: self._dry_run_model(model), self._notify, is_fatal=is_fatal))
+        try:
+            while not scoring.done():
+                if await count_blocks_left() <= margin:
+                    raise Retry(Reason.STILL_RUNNING, "the reveal deadline is too close")
+                await asyncio.wait({scoring}, timeout=POLL_SECONDS)
+            return scoring.result()
+        finally:
+            scoring.cancel()
+            await asyncio.gather(scoring, return_exceptions=True)  # its sandbox must be gone before the command ends
+
+    async def _dry_run_model(self, model: Path) -> Trial:
+        reader = self._reader
+        if await reader.market.find_gate(self._project_id) is not None:
+            raise Invalid(Reason.BAD_EVALUATOR, "the public rows of a gated project do not predict its verdict")
+        if await has_python_evaluator(reader, self._project_id):
+            raise Invalid(Reason.BAD_EVALUATOR, "the owner's Python code runs only when you ask for it, by `dry-run`")
+        return await self._score(reader, self._project_id, read_kept_parameters(self._ticket, model))
+
+    async def _give_up(self, index: SubmissionIndex) -> None:
+        ticket = self._ticket
+        if self._plan is Plan.FORFEIT:
+            await self._client.market.forfeit(self._project_id, index)
+        else:
+            self._tickets.forget_parameters(ticket)  # first: a later `resume` would upload it and lose the bond
+            await self._client.market.reveal(self._project_id, index, ticket.parameters_cid, ticket.salt)
+
+
+async def has_python_evaluator(reader: Reader, project_id: ProjectId) -> bool:
+    """Return whether a project is scored by its owner's code."""
+    params = (await reader.market.fetch_project(project_id)).params
+    return is_python(await reader.artefacts.fetch(params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES))

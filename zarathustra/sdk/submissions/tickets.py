@@ -1,0 +1,321 @@
+"""Tickets: local files with the salt and CID needed to reveal a commitment. They are saved before anything is paid.
+
+    <folder>/<chain id>-<project id>-<commitment>.json            open ticket: may still need its commit or reveal
+    <folder>/<chain id>-<project id>-<commitment>.safetensors     the model, until it is revealed
+    <folder>/<chain id>-<project id>-<commitment>.payer           empty marker: another account pays the bond
+    <folder>/<chain id>-<project id>-<commitment>.payment         payment journal, as in `payment_folder.py`
+    <folder>/finished/<chain id>-<project id>-<commitment>.json   archived ticket: the submission is final
+
+A ticket is written once and never changed. It does not store the submission's index, which is read from the chain. The
+file discloses the model's CID before the reveal, so only its owner can read it.
+"""
+
+import fnmatch
+import json
+import os
+import re
+import secrets
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, Final
+
+from zarathustra.chain.port import Deployment
+from zarathustra.core.config_files import parse_json
+from zarathustra.core.digests import commitment
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address, BlockNumber, Cid, ProjectId
+from zarathustra.sdk.accounts.payment_journal import Payment
+from zarathustra.store.cid import canonical_cid
+from zarathustra.system.atomic_files import PRIVATE, create_file, lock_folder, sync_folder
+
+FORMAT: Final = "ticket/1"
+MAX_TICKET_BYTES: Final = 4096
+SALT_LENGTH: Final = 32
+FINISHED: Final = "finished"
+_HEX: Final = re.compile(r"([0-9a-fA-F]{2})*")
+# Matches temporary files, tickets and models. Users may keep other files in the folder.
+_OWN_NAME: Final = re.compile(r"\.?\d+-\d+-[0-9a-f]{64}\.(json|safetensors)(\.[0-9a-f]{16})?")
+
+
+@dataclass(frozen=True)
+class Ticket:
+    """The private record of one submission: the model's CID and the salt that are needed to reveal its commitment."""
+
+    chain_id: int
+    market: Address
+    contributor: Address
+    project_id: ProjectId
+    parameters_cid: Cid
+    salt: bytes
+    drawn_at: BlockNumber  # the latest block when the ticket was created; the commit is no earlier
+
+    @property
+    def commitment(self) -> bytes:
+        """The 32 bytes that are committed on chain."""
+        return bytes(
+            commitment(self.chain_id, self.market, self.project_id, self.contributor, self.parameters_cid, self.salt)
+        )
+
+    @property
+    def name(self) -> str:
+        """The ticket's file name."""
+        return f"{self.chain_id}-{self.project_id}-{self.commitment.hex()}.json"
+
+
+@dataclass(frozen=True)
+class OpenTickets:
+    """The records of an account's unfinished submissions with their paths, and an error for each unreadable file.
+
+    A damaged file must not prevent the other tickets from being revealed in time.
+    """
+
+    tickets: list[tuple[Path, Ticket]]
+    failures: list[Invalid]
+
+
+def encode_ticket(ticket: Ticket) -> str:
+    """Return the ticket as JSON."""
+    document = {
+        "format": FORMAT,
+        "chain_id": ticket.chain_id,
+        "market": "0x" + ticket.market.hex(),
+        "contributor": "0x" + ticket.contributor.hex(),
+        "project_id": ticket.project_id,
+        "parameters_cid": ticket.parameters_cid,
+        "salt": "0x" + ticket.salt.hex(),
+        "drawn_at": ticket.drawn_at,
+    }
+    return json.dumps(document, indent=2) + "\n"
+
+
+def parse_ticket(text: str) -> Ticket:
+    """Parse a ticket's JSON. Raises Invalid(BAD_TICKET) with the cause."""
+    document = parse_document(text, FORMAT)
+    try:
+        cid = canonical_cid(_take_text(document, "parameters_cid"))
+    except Invalid as error:
+        raise Invalid(Reason.BAD_TICKET, "parameters_cid is not a CID") from error
+    return Ticket(
+        chain_id=take_number(document, "chain_id"),
+        market=Address(take_bytes(document, "market", 20)),
+        contributor=Address(take_bytes(document, "contributor", 20)),
+        project_id=ProjectId(take_number(document, "project_id")),
+        parameters_cid=cid,
+        salt=take_bytes(document, "salt", SALT_LENGTH),
+        drawn_at=BlockNumber(take_number(document, "drawn_at")),
+    )
+
+
+def parse_document(text: str, form: str) -> dict[str, Any]:
+    """Parse a JSON object whose `format` field must equal `form`. Raises Invalid(BAD_TICKET)."""
+    try:
+        document = parse_json(text)
+    except ValueError as error:
+        raise Invalid(Reason.BAD_TICKET, f"the file is not the JSON of {form}", cause=error) from error
+    if not isinstance(document, dict) or document.get("format") != form:
+        raise Invalid(Reason.BAD_TICKET, f"the file is not a JSON object with the format {form!r}")
+    return document
+
+
+def draw_salt() -> bytes:
+    """Return a new random salt."""
+    return secrets.token_bytes(SALT_LENGTH)
+
+
+class TicketFolder:
+    """On-disk store of tickets (the secrets for revealing submissions), for all of a user's networks and accounts."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+
+    @property
+    def path(self) -> Path:
+        return self._folder
+
+    def create(self, ticket: Ticket, parameters: bytes | None = None) -> Path:
+        """Durably save a new ticket and its model, and return the ticket's path.
+
+        The ticket is written atomically, after the model, and never replaces another one. Raises Invalid(BAD_TICKET) if
+        it already exists or the folder cannot be written.
+        """
+        path = self._folder / ticket.name
+        with self._lock_for_writing(path):
+            self._create(path, ticket, parameters)
+        return path
+
+    def create_once(self, ticket: Ticket, parameters: bytes | None, *, known: Collection[Path]) -> tuple[Path, Ticket]:
+        """Save a new submission record (ticket), unless a concurrent process has just saved one for the same model.
+
+        `known` lists the tickets that existed when the caller started. Returns the ticket to use, with its path.
+        """
+        path = self._folder / ticket.name
+        with self._lock_for_writing(path):
+            duplicate = self._find_duplicate(ticket, known)
+            if duplicate is not None:
+                return duplicate
+            self._create(path, ticket, parameters)
+        return path, ticket
+
+    def keep_parameters(self, ticket: Ticket, parameters: bytes) -> None:
+        """Save a copy of a submission's model unless one exists.
+
+        Raises Invalid(BAD_TICKET) if the folder is unwritable.
+        """
+        path = _get_model_path(self._folder / ticket.name)
+        with self._lock_for_writing(path):
+            if not path.exists():
+                create_file(path, parameters, mode=PRIVATE)
+
+    def leave_to_payer(self, ticket: Ticket) -> None:
+        """Record that another account pays the bond, so `submission resume` will not. Raises Invalid(BAD_TICKET)."""
+        path = _get_payer_marker_path(self._folder / ticket.name)
+        with self._lock_for_writing(path):
+            if not path.exists():
+                create_file(path, b"", mode=PRIVATE)
+
+    def is_left_to_payer(self, ticket: Ticket) -> bool:
+        """Return whether another account was asked to pay the bond."""
+        return _get_payer_marker_path(self._folder / ticket.name).exists()
+
+    def open_payment(self, ticket: Ticket) -> Payment:
+        """Open the journal that stops an external wallet from being asked twice to pay this submission's bond."""
+        return Payment((self._folder / ticket.name).with_suffix(".payment"), "commit")
+
+    def _find_duplicate(self, ticket: Ticket, known: Collection[Path]) -> tuple[Path, Ticket] | None:
+        for path in self._list_files(f"{ticket.chain_id}-{ticket.project_id}-*.json"):
+            with suppress(Invalid):  # `list_open` reports damaged files
+                other = load_ticket(path)
+                if path not in known and replace(other, salt=ticket.salt, drawn_at=ticket.drawn_at) == ticket:
+                    return path, other
+        return None
+
+    @contextmanager
+    def _lock_for_writing(self, path: Path) -> Iterator[None]:
+        """Lock the folder for writing, and remove incomplete files afterwards."""
+        try:
+            self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+            with lock_folder(self._folder):
+                try:
+                    yield
+                finally:
+                    self._remove_incomplete()
+        except OSError as error:
+            raise Invalid(Reason.BAD_TICKET, "cannot save the ticket", path=path, error=error.strerror) from error
+
+    def _create(self, path: Path, ticket: Ticket, parameters: bytes | None) -> None:
+        if parameters is not None:
+            create_file(_get_model_path(path), parameters, mode=PRIVATE)
+        create_file(path, encode_ticket(ticket).encode(), mode=PRIVATE)
+
+    def _remove_incomplete(self) -> None:
+        """Remove the temporary files and ticketless models that a killed process left behind."""
+        names = set(os.listdir(self._folder))
+        for name in filter(_OWN_NAME.fullmatch, names):
+            if name.startswith(".") or Path(name).with_suffix(".json").name not in names:
+                (self._folder / name).unlink(missing_ok=True)
+
+    def list_open(self, deployment: Deployment, contributor: Address) -> "OpenTickets":
+        """Return an account's open tickets on a network, sorted by file name.
+
+        Raises Invalid(BAD_TICKET) if the folder cannot be read, because a bond may depend on its contents.
+        """
+        found = OpenTickets([], [])
+        for path in self._list_files(f"{deployment.chain_id}-*.json"):
+            try:
+                ticket = load_ticket(path)
+            except Invalid as error:
+                found.failures.append(error)
+                continue
+            is_here = deployment.has_project(ticket.chain_id, ticket.market, ticket.project_id)
+            if is_here and ticket.contributor == contributor:
+                found.tickets.append((path, ticket))
+        return found
+
+    def _list_files(self, pattern: str) -> list[Path]:
+        """Return the files that match a pattern. Unlike `Path.glob`, this raises if the folder is unreadable."""
+        try:
+            return [self._folder / name for name in sorted(fnmatch.filter(os.listdir(self._folder), pattern))]
+        except FileNotFoundError:
+            return []
+        except OSError as error:
+            raise Invalid(
+                Reason.BAD_TICKET, "cannot list the tickets", path=self._folder, error=error.strerror
+            ) from error
+
+    def find_parameters(self, ticket: Ticket) -> Path | None:
+        """Return the path of the model that was saved with a ticket, or None if there is none."""
+        path = _get_model_path(self._folder / ticket.name)
+        return path if path.exists() else None
+
+    def forget_parameters(self, ticket: Ticket) -> None:
+        """Delete the model that was saved with a ticket. Idempotent."""
+        with suppress(OSError):  # it only wastes disk space, and `finish` tries again
+            _get_model_path(self._folder / ticket.name).unlink(missing_ok=True)
+
+    def finish(self, path: Path) -> None:
+        """Archive the ticket of a final submission, and delete its model. Idempotent.
+
+        Raises Invalid(BAD_TICKET) if the folder cannot be written.
+        """
+        finished = path.parent / FINISHED
+        try:
+            _get_model_path(path).unlink(missing_ok=True)
+            _get_payer_marker_path(path).unlink(missing_ok=True)
+            path.with_suffix(".payment").unlink(missing_ok=True)
+            finished.mkdir(mode=0o700, exist_ok=True)
+            path.replace(finished / path.name)
+            sync_folder(finished)
+            sync_folder(path.parent)
+        except FileNotFoundError:
+            return
+        except OSError as error:
+            raise Invalid(Reason.BAD_TICKET, "cannot archive the ticket", path=path, error=error.strerror) from error
+
+
+def _get_model_path(path: Path) -> Path:
+    return path.with_suffix(".safetensors")
+
+
+def _get_payer_marker_path(path: Path) -> Path:
+    return path.with_suffix(".payer")
+
+
+def load_ticket(path: Path) -> Ticket:
+    """Read a ticket's file. Raises Invalid(BAD_TICKET) with the path."""
+    try:
+        if path.stat().st_size > MAX_TICKET_BYTES:
+            raise Invalid(Reason.BAD_TICKET, "the file is too long for a ticket", path=path)
+        return parse_ticket(path.read_text(encoding="utf-8"))
+    except (OSError, UnicodeDecodeError) as error:
+        raise Invalid(Reason.BAD_TICKET, "cannot read the ticket", path=path, error=error) from error
+    except Invalid as error:
+        raise Invalid(Reason.BAD_TICKET, error.message, path=path) from error
+
+
+def take_number(document: dict[str, Any], name: str) -> int:
+    """Return a JSON field that must be a uint256. Raises Invalid(BAD_TICKET)."""
+    value = document.get(name)
+    if type(value) is not int or not 0 <= value < 2**256:
+        raise Invalid(Reason.BAD_TICKET, f"{name} is not a whole number, zero or more")
+    return value
+
+
+def _take_text(document: dict[str, Any], name: str) -> str:
+    value = document.get(name)
+    if not isinstance(value, str):
+        raise Invalid(Reason.BAD_TICKET, f"{name} is not a string")
+    return value
+
+
+def take_bytes(document: dict[str, Any], name: str, length: int | None = None) -> bytes:
+    """Decode a JSON field of 0x-prefixed hex. Raises Invalid(BAD_TICKET) if it is malformed or not `length` bytes."""
+    digits = _take_text(document, name).removeprefix("0x")
+    if _HEX.fullmatch(digits) is None:
+        raise Invalid(Reason.BAD_TICKET, f"{name} is not 0x and hex digits")
+    value = bytes.fromhex(digits)
+    if length is not None and len(value) != length:
+        raise Invalid(Reason.BAD_TICKET, f"{name} has {len(value)} bytes instead of {length}")
+    return value

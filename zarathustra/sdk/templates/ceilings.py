@@ -1,0 +1,91 @@
+"""Builds the architecture file of a project that accepts any model within size and compute limits (ceilings)."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from math import ceil
+from typing import Any, Final
+
+from zarathustra.core.formatting.amounts import format_ether
+from zarathustra.core.types import Wei
+from zarathustra.formats.architecture import Input, parse_architecture
+from zarathustra.formats.limits import STANDARD_MODEL_BYTES
+from zarathustra.formats.measures import describe_evaluator
+from zarathustra.formats.model_file import read_graph
+from zarathustra.formats.open_architecture import (
+    Output,
+    encode_open_architecture,
+    is_open_architecture,
+    parse_open_architecture,
+)
+from zarathustra.formats.preprocessing import Preprocessing
+from zarathustra.sdk.converters import describe_model, import_model
+from zarathustra.sdk.projects.defaults import choose_fee, count_attempt_blocks
+from zarathustra.sdk.projects.definition import Terms
+from zarathustra.sdk.projects.terms import set_terms
+
+MAX_BYTES: Final = 64 * 2**20
+TABLE_WORK: Final = 50_000_000  # per sample
+IMAGE_WORK: Final = 200_000_000
+HEADROOM: Final = 2  # contributors may use at least this many times the size and work of the owner's model
+
+
+def describe_open_architecture(inputs: Sequence[Input], outputs: Sequence[Output]) -> bytes:
+    """Return an open architecture file (format `architecture/2`) with the default size and compute limits."""
+    max_work = TABLE_WORK if all(len(item.shape) == 1 for item in inputs) else IMAGE_WORK
+    return encode_open_architecture(inputs, outputs, max_bytes=MAX_BYTES, max_work=max_work)
+
+
+def import_for_generated_data(model: Any, architecture: bytes) -> tuple[bytes, bytes]:
+    """Convert the owner's model for a project with generated test data. Return the architecture and the model file.
+
+    `architecture` is the content of the owner's architecture file. If that file accepts any model (is "open"), it is
+    returned unchanged. If it describes a fixed network, only its inputs and outputs are used. If it is empty, the
+    inputs and outputs are taken from the model.
+
+    Raises Invalid if the model is unsupported or does not fit.
+    """
+    if is_open_architecture(architecture):
+        return architecture, import_model(model, parse_open_architecture(architecture))
+    if architecture:
+        fixed = parse_architecture(architecture)
+        inputs = [replace(one, num_values=fixed.count_rows(one.id)) if one.is_integer else one for one in fixed.inputs]
+        outputs = list(map(Output, fixed.outputs, fixed.output_shapes))
+    else:
+        signature = describe_model(model)
+        inputs, outputs = list(signature.inputs), [Output(*one) for one in signature.outputs.items()]
+        if len(inputs) == len(outputs) == 1:  # the names in the example's evaluator
+            inputs, outputs = [replace(inputs[0], id="x")], [replace(outputs[0], id="y")]
+    return import_own_model(model, describe_open_architecture(inputs, outputs))
+
+
+def import_own_model(
+    model: Any, architecture: bytes, *, rows: Any = None, preprocessing: Preprocessing | None = None
+) -> tuple[bytes, bytes]:
+    """Convert the owner's model, and raise the architecture's limits so that contributors can submit larger ones.
+
+    Returns the architecture and the model file. Raises Invalid if the model is unsupported or does not fit.
+    """
+    project = parse_open_architecture(architecture)
+    widest = replace(project, max_bytes=STANDARD_MODEL_BYTES, max_work=project.price.max_work)
+    content = import_model(model, widest, rows=rows, preprocessing=preprocessing)
+    work = project.compute_sample_work(read_graph(widest, content))
+    raised = encode_open_architecture(
+        project.inputs,
+        project.output_specs,
+        max_bytes=min(max(project.max_bytes, _round_up(HEADROOM * len(content), 2**20)), STANDARD_MODEL_BYTES),
+        max_work=max(project.max_work, _round_up(HEADROOM * work, 1_000_000)),
+    )
+    return raised, content
+
+
+def fit_example_terms(terms: bytes, architecture: bytes, evaluator: bytes, block_seconds: float) -> bytes:
+    """Return the example's `terms.toml` with enough time and a high enough fee for the largest allowed model."""
+    samples, rounds = describe_evaluator(evaluator).samples, Terms.rounds
+    fee = choose_fee(architecture, samples=samples, rounds=rounds)
+    blocks = count_attempt_blocks(architecture, samples=samples, rounds=rounds, block_seconds=block_seconds)
+    amounts = {name: format_ether(Wei(fees * fee)) for name, fees in {"fee": 1, "bond": 4, "budget": 20}.items()}
+    return set_terms(terms, attempt_blocks=blocks, **amounts)
+
+
+def _round_up(count: int, multiple: int) -> int:
+    return ceil(count / multiple) * multiple

@@ -1,0 +1,1 @@
+"""Support for a contributor's training script: the starter kit, and access to a pulled project's rows."""

@@ -1,0 +1,137 @@
+"""The starter kit that `project pull` adds to a project's files: a training script, a notebook, a brief and a table."""
+
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+
+from zarathustra.chain.stored import StoredProject
+from zarathustra.core.competition import Competition, Phase
+from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.amounts import format_payment
+from zarathustra.core.formatting.dates import format_date
+from zarathustra.core.project import ProjectStatus, RewardRule
+from zarathustra.core.types import ProjectId
+from zarathustra.formats.legacy import describe_leak
+from zarathustra.formats.measures import Ceilings, Measure, describe_evaluator
+from zarathustra.formats.metadata import Metadata, parse_metadata
+from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
+from zarathustra.formats.python_evaluator import is_python
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.download import fetch_files
+from zarathustra.sdk.projects.folder import (
+    ARCHITECTURE,
+    DATA,
+    EVALUATOR,
+    METADATA,
+    PREPROCESSING,
+    PYTHON_EVALUATOR,
+    build_table,
+    require_empty,
+    write_folder,
+)
+from zarathustra.sdk.projects.quotes import fetch_offer
+from zarathustra.starter_kit.brief import (
+    BRIEF,
+    Brief,
+    write_brief,
+    write_competition_invitation,
+    write_gain,
+    write_invitation,
+    write_score,
+)
+from zarathustra.starter_kit.training import write_training
+
+
+async def pull_project(reader: Reader, project_id: ProjectId, folder: Path) -> list[Path]:
+    """Download a project and its starter kit into a new or empty folder, and return the paths of the files.
+
+    Raises Invalid(FILE_EXISTS) if the folder is not empty, and Retry(UNAVAILABLE) if no IPFS node serves an artefact.
+    """
+    require_empty(folder)
+    contents = dict(await fetch_files(reader, project_id))
+    named = {"architecture": contents[ARCHITECTURE], "evaluator": contents[EVALUATOR], "metadata": contents[METADATA]}
+    optional = {"data": contents.get(DATA, b""), "preprocessing": contents.get(PREPROCESSING, b"")}
+    kit = await build_kit(reader, project_id, **named, **optional)
+    if is_python(contents[EVALUATOR]):
+        contents[PYTHON_EVALUATOR] = contents.pop(EVALUATOR)
+    return write_folder(folder, {**contents, **kit})
+
+
+async def build_kit(
+    reader: Reader,
+    project_id: ProjectId,
+    *,
+    architecture: bytes,
+    evaluator: bytes,
+    metadata: bytes,
+    data: bytes = b"",
+    preprocessing: bytes = b"",
+) -> Mapping[str, bytes]:
+    """Return the starter kit's files by name, or an empty mapping if the project's files are invalid."""
+    project = await reader.market.fetch_stored_project(project_id)
+    try:
+        about, measure = parse_metadata(metadata), describe_evaluator(evaluator, preprocessing, architecture)
+        training = write_training(project_id, architecture, evaluator, preprocessing)
+    except Invalid:
+        return {}
+    obstacle = (await fetch_offer(reader, project_id, project)).obstacle
+    brief = _build_brief(project_id, project, about, measure)
+    if is_open_architecture(architecture):
+        limits = parse_open_architecture(architecture)
+        brief = replace(brief, ceilings=Ceilings(limits.max_bytes, limits.max_work))
+    if measure.test_rows is None:
+        brief = replace(brief, is_gated=await reader.market.find_gate(project_id) is not None)
+    else:
+        competition = await reader.holdout.fetch_competition(project_id)
+        periods = await reader.holdout.fetch_periods(project_id) if competition.deadline else None
+        brief = replace(_add_competition(brief, project, measure, competition), periods=periods)
+        obstacle = _explain_closed_registration(competition) or obstacle
+    if obstacle:
+        brief = replace(brief, invitation=f"Nothing can be won now: {obstacle}.")
+    elif warning := describe_leak(architecture, evaluator):
+        brief = replace(brief, invitation=f"{brief.invitation} Warning: {warning}")
+    return {**training, BRIEF: write_brief(brief), **build_table(data, preprocessing)}
+
+
+def _build_brief(project_id: ProjectId, project: StoredProject, about: Metadata, measure: Measure) -> Brief:
+    reward = format_payment(project.token, project.max_reward)
+    is_fixed = project.reward_rule is RewardRule.FIXED
+    return Brief(
+        project_id=project_id,
+        invitation=write_invitation(project.champion_score, project.min_gain, reward, is_fixed=is_fixed),
+        title=about.title,
+        description=about.description,
+        measure=measure,
+        champion_score=write_score(project.champion_score),
+        min_gain=write_gain(project.min_gain),
+        worse_tolerance=write_gain(project.worse_tolerance),
+        bond=format_payment(project.token, project.bond),
+        fee=format_payment(project.token, project.fee),
+        owner_pays_misses=project.owner_pays_misses,
+        open_until=project.open_until,
+        dispute_blocks=project.dispute_blocks,
+    )
+
+
+def _add_competition(brief: Brief, project: StoredProject, measure: Measure, competition: Competition) -> Brief:
+    most = "" if project.reward_rule is RewardRule.FIXED else "up to "
+    reward = most + format_payment(project.token, project.max_reward)
+    is_scored = project.status is not ProjectStatus.BASELINE
+    return replace(
+        brief,
+        invitation=write_competition_invitation(measure, project.min_gain, reward, deadline=competition.deadline),
+        champion_score=measure.format_score(project.champion_score) if is_scored else "is being scored",
+        min_gain=measure.format_gain(project.min_gain),
+        deadline=competition.deadline,
+        has_winner=project.champion_index != 0,
+    )
+
+
+def _explain_closed_registration(competition: Competition) -> str:
+    """Return why a competition accepts no new models, or an empty string if it still accepts them."""
+    if competition.phase is Phase.NONE:
+        return "the owner has not opened the competition"
+    if competition.phase.is_over:
+        return "the competition is over"
+    is_open = competition.phase is Phase.REGISTRATION
+    return "" if is_open else f"registration closed on {format_date(competition.deadline)}"

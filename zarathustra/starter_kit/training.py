@@ -1,0 +1,330 @@
+"""Generates a project's training script, and the same code as a notebook.
+
+Both run as they are and write a file that can be submitted. With a hidden test set, they hold out a validation split;
+otherwise they sample data as the operators do. They are short because contributors are meant to change them.
+"""
+
+from collections.abc import Iterable, Sequence
+from math import prod
+from typing import Final
+
+from zarathustra.core.types import ProjectId
+from zarathustra.formats.architecture import Architecture, parse_architecture
+from zarathustra.formats.evaluators.evaluator import parse_evaluator
+from zarathustra.formats.evaluators.goals import RMSE, Goal
+from zarathustra.formats.evaluators.holdout import find_holdout
+from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
+from zarathustra.formats.python_evaluator import is_python
+from zarathustra.starter_kit.open_training import build_open_script
+from zarathustra.starter_kit.scripts import (
+    MODEL,
+    NOTEBOOK,
+    SCRIPT,
+    Script,
+    Step,
+    build_notebook,
+    build_script,
+    write_loss,
+)
+
+__all__ = ["MODEL", "NOTEBOOK", "SCRIPT", "write_owner_script", "write_training"]
+
+NEEDS_TORCH: Final = 'This needs torch: pip install "zarathustra-avs[evaluation]"'
+
+DECLARED_IMPORTS: Final = """
+import secrets
+import time
+from pathlib import Path
+
+import torch
+from torch.nn import functional
+
+from zarathustra.core.promotion import MIN_ROUNDS
+from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.parameters import parse_parameters
+from zarathustra.formats.work import prepare_evaluator
+from zarathustra.scoring.model import build_module, load_tensors, save_parameters
+"""
+
+CODE_IMPORTS: Final = """
+import time
+from pathlib import Path
+
+import torch
+
+from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.parameters import parse_parameters
+from zarathustra.scoring.model import build_module, load_tensors, save_parameters
+from zarathustra.scoring.practice import OwnerJudge
+"""
+
+HOLDOUT_IMPORTS: Final = """
+import copy
+import time
+from pathlib import Path
+
+import torch
+from torch.nn import functional
+
+from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.evaluators.holdout import BLOCKS
+from zarathustra.formats.parameters import parse_parameters
+from zarathustra.formats.work import prepare_evaluator
+from zarathustra.formats.measures import describe_evaluator
+{metrics}from zarathustra.scoring.model import build_module, load_tensors, save_parameters
+"""
+
+HOLDOUT_SETTINGS: Final = """
+WARMUP_STEPS = 50
+WEIGHT_DECAY = 0.1
+BATCH_SIZE = {batch_size}
+VALIDATION_SHARE = 0.2
+PATIENCE = 20  # stop after this many epochs without a better validation score
+FROM_BASELINE = {is_warm}  # the baseline may have been trained on your validation rows
+"""
+
+SETTINGS: Final = """
+FOLDER = {folder}  # the project's files
+SECONDS = {seconds}  # the time limit for training
+LEARNING_RATE = {rate:g}
+"""
+SMALL: Final = 100_000  # parameters; such a model learns best with a high learning rate, and on one core
+ONE_CORE: Final = "torch.set_num_threads(1)  # a small model is fastest on one core\n"
+
+LOADING: Final = '''
+def read(name):
+    """Return a project file, or empty bytes if the project does not have it."""
+    return (FOLDER / name).read_bytes() if (FOLDER / name).exists() else b""
+
+
+architecture = parse_architecture(read("architecture.json"))
+module = build_module(read("architecture.json"), read("base.safetensors"))
+load_tensors(module, parse_parameters(read("{champion}"), architecture.tensors))
+'''
+
+DRAWING: Final = '''
+evaluator = prepare_evaluator(architecture, read("evaluator.json"), read("data.safetensors"), MIN_ROUNDS)
+
+
+def draw():
+    """Return a new batch of inputs and targets, sampled as the operators sample them."""
+    samples = evaluator.draw(architecture.inputs, secrets.token_bytes(32))
+    inputs = [torch.from_numpy(samples[one.id]) for one in architecture.inputs]
+    targets = [torch.from_numpy(target.copy()).float() for target in evaluator.compute_targets(samples)]
+    return [one if one.dtype == torch.int64 else one.float() for one in inputs], targets
+
+
+def compute_loss():
+    inputs, targets = draw()
+    outputs = module(*inputs)
+{losses}
+'''
+
+ASKING: Final = '''
+judge = OwnerJudge(module, read("evaluator.py"), read("data.safetensors"))
+
+
+def compute_loss():
+    """Run the owner's evaluator in a sandbox. A loss that you write yourself will train faster."""
+    return judge.compute_loss()
+'''
+
+TRAINING: Final = """
+def measure():
+    with torch.no_grad():
+        return sum(float(compute_loss()) for _ in range(20)) / 20
+
+
+before = measure()
+trained = [one for one in module.parameters() if one.requires_grad]
+optimizer = torch.optim.Adam(trained, lr=LEARNING_RATE)
+start = time.monotonic()
+while (share := (time.monotonic() - start) / SECONDS) < 1:
+    optimizer.param_groups[0]["lr"] = LEARNING_RATE * (1 - share)  # linear decay
+    loss = compute_loss()
+    optimizer.zero_grad()
+    loss.backward()
+    optimizer.step()
+    with torch.no_grad():
+        for parameter in trained:
+            parameter.clamp_(-1000, 1000)  # operators reject larger weights
+
+(FOLDER / "{model}").write_bytes(save_parameters(module))
+print(f"loss: {{before:.6g}} before, {{measure():.6g}} now; the model is in {{FOLDER / '{model}'}}")
+"""
+
+
+SPLITTING: Final = '''
+evaluator = prepare_evaluator(architecture, read("evaluator.json"), read("data.safetensors"), BLOCKS)
+rows = torch.arange(evaluator.data.rows)
+held_out = min(round(VALIDATION_SHARE * len(rows)), evaluator.holdout.rows)
+training_rows, validation_rows = rows[:-held_out], rows[-held_out:]
+
+
+def predict(rows):
+    """Return the model's outputs and the targets for these rows."""
+    samples = {{name: values[rows.numpy()] for name, values in evaluator.data.tensors.items()}}
+    inputs = [samples[one.id].astype("int64" if one.is_integer else "float32") for one in architecture.inputs]
+    (targets,) = evaluator.compute_targets(samples)
+    return module(*map(torch.from_numpy, inputs)), torch.tensor(targets).float()
+
+
+def compute_loss(rows):
+    outputs, targets = predict(rows)
+    return {loss}
+
+
+@torch.no_grad()
+def validate():
+    """Return the project's score on the validation rows. Higher is better."""
+{score}
+'''
+
+SCORE_OF_LOSS: Final = """\
+    loss = sum(float(compute_loss(batch)) * len(batch) for batch in validation_rows.split(BATCH_SIZE)) / held_out
+    return {score}"""
+SCORE_OF_OUTPUTS: Final = """\
+    batches = [predict(batch) for batch in validation_rows.split(BATCH_SIZE)]
+    outputs, targets = (torch.cat(parts).flatten(1).double().numpy() for parts in zip(*batches))
+    return score_round("{metric}", outputs, targets, loss_range=1000).score / 1e6"""
+NOT_A_LOSS: Final = ("r2", "accuracy", "f1", "auroc")
+
+EARLY_STOPPING: Final = """
+baseline = validate()
+if not FROM_BASELINE:
+    module = build_module(read("architecture.json"), read("base.safetensors"))
+trained = [one for one in module.parameters() if one.requires_grad]
+optimizer = torch.optim.AdamW(trained, lr=LEARNING_RATE, weight_decay=WEIGHT_DECAY)
+best, best_weights = baseline if FROM_BASELINE else validate(), copy.deepcopy(module.state_dict())
+rate, steps, stale, end = LEARNING_RATE, 0, 0, time.monotonic() + SECONDS
+while stale < PATIENCE and time.monotonic() < end:
+    for batch in training_rows[torch.randperm(len(training_rows))].split(BATCH_SIZE):
+        steps += 1
+        optimizer.param_groups[0]["lr"] = rate * min(1, steps / WARMUP_STEPS)
+        optimizer.zero_grad()
+        compute_loss(batch).backward()
+        optimizer.step()
+        if time.monotonic() > end:
+            break
+    score, stale = validate(), stale + 1
+    if score > best:
+        best, best_weights, stale = score, copy.deepcopy(module.state_dict()), 0
+    elif stale % 5 == 0:
+        rate /= 2
+
+module.load_state_dict(best_weights)
+(FOLDER / "{model}").write_bytes(save_parameters(module))
+measure = describe_evaluator(read("evaluator.json"), read("preprocessing.json"))
+print(f"on {{held_out:,}} validation rows: {{measure.format_score(round(best * 1e6))}}")
+print(f"the baseline has {{measure.format_score(round(baseline * 1e6))}}, but may have been trained on these rows")
+print(f"the model is in {{FOLDER / '{model}'}}")
+if FROM_BASELINE and best <= baseline:
+    print("training did not improve on the baseline, so this is the same model: raise SECONDS, or tune the settings")
+"""
+
+
+def write_training(
+    project_id: ProjectId, architecture: bytes, evaluator: bytes, preprocessing: bytes = b""
+) -> dict[str, bytes]:
+    """Generate a project's training script and notebook, by file name; empty if the project is not supported.
+
+    Raises Invalid if one of the project's files is malformed.
+    """
+    if (script := _choose_script(architecture, evaluator, preprocessing, "champion.safetensors")) is None:
+        return {}
+    tries, submits = ("would it win? This is free", "pays the bond and submits it")
+    if find_holdout(evaluator):
+        tries, submits = "checks the file; this is free", "registers it, for gas only"
+    then = (
+        f"zarathustra submission dry-run {project_id} {MODEL}    # {tries}",
+        f"zarathustra submission submit {project_id} {MODEL}     # {submits}",
+    )
+    name = f"project {project_id}"
+    return {SCRIPT: build_script(name, script, then), NOTEBOOK: build_notebook(name, script, then)}
+
+
+def write_owner_script(architecture: bytes, evaluator: bytes, preprocessing: bytes = b"") -> bytes:
+    """Generate the training script for an unpublished project, whose baseline is `initial.safetensors`."""
+    script = _choose_script(architecture, evaluator, preprocessing, "initial.safetensors")
+    then = (
+        f"mv {MODEL} initial.safetensors    # if it is better: contributors then have to beat it",
+        "zarathustra project check .",
+    )
+    return b"" if script is None else build_script("this project", script, then)
+
+
+def _choose_script(architecture: bytes, evaluator: bytes, preprocessing: bytes, champion: str) -> Script | None:
+    if is_open_architecture(architecture):
+        return build_open_script(parse_open_architecture(architecture), evaluator, preprocessing)
+    return Script(build_steps(architecture, evaluator, champion=champion), write_settings(architecture, evaluator))
+
+
+def write_settings(architecture: bytes, evaluator: bytes = b"") -> str:
+    """Return the source code that sets the training script's hyperparameters, chosen for the model's size."""
+    parsed = parse_architecture(architecture)
+    is_small = parsed.parameters < SMALL
+    has_holdout = find_holdout(evaluator) is not None
+    seconds = 300 if has_holdout and not is_small else 30
+    settings = SETTINGS.format(folder="{folder}", seconds=seconds, rate=5e-3 if is_small else 1e-3).strip()
+    if has_holdout:
+        # Only a model that trains in seconds can afford to start from scratch, which keeps the validation honest.
+        is_text = any(one.is_integer for one in parsed.inputs)
+        is_warm = bool(parsed.base_tensors) or is_text or not is_small
+        settings += HOLDOUT_SETTINGS.format(batch_size=16 if is_text else 128, is_warm=is_warm).rstrip()
+    return settings + (f"\n{ONE_CORE}".rstrip() if is_small else "")
+
+
+def build_steps(architecture: bytes, evaluator: bytes, *, champion: str = "champion.safetensors") -> Sequence[Step]:
+    if find_holdout(evaluator):
+        return _build_holdout_steps(parse_architecture(architecture), evaluator, champion)
+    if is_python(evaluator):
+        imports, judging = CODE_IMPORTS, Step("The owner's code computes the loss: see evaluator.py.", ASKING)
+    else:
+        parsed = parse_architecture(architecture)
+        losses = write_losses(parsed, parse_evaluator(evaluator, parsed.engine).goals)
+        code = DRAWING.format(losses="\n".join(f"    {line}" for line in losses))
+        imports, judging = DECLARED_IMPORTS, Step("Train on the same kind of samples as you are scored on.", code)
+    return (
+        Step(NEEDS_TORCH, imports),
+        Step(
+            "Start from the champion. Delete the last line to start from random weights.",
+            LOADING.format(champion=champion),
+        ),
+        judging,
+        Step("Train, and write the file to submit.", TRAINING.format(model=MODEL)),
+    )
+
+
+def _build_holdout_steps(architecture: Architecture, evaluator: bytes, baseline: str) -> Sequence[Step]:
+    (goal,) = parse_evaluator(evaluator, architecture.engine).goals
+    loss = write_loss(goal.metric, prod(architecture.output_shapes[0]), "outputs", "targets")
+    if goal.metric in NOT_A_LOSS:
+        imports, score = "from zarathustra.scoring.metrics import score_round\n", SCORE_OF_OUTPUTS
+    else:
+        negated = "-(loss**0.5)" if goal.metric == RMSE else "-loss" if goal.unit == 1 else f"-{goal.unit:.6g} * loss"
+        imports, score = "", SCORE_OF_LOSS.format(score=negated)
+    return (
+        Step(NEEDS_TORCH, HOLDOUT_IMPORTS.format(metrics=imports)),
+        Step("Load the baseline that you have to beat.", LOADING.format(champion=baseline)),
+        Step(
+            "The test set is hidden, so validate on the last training rows. That keeps groups and time order intact.",
+            SPLITTING.format(loss=loss, score=score.format(metric=goal.metric)),
+        ),
+        Step("Train with early stopping, and write the best weights.", EARLY_STOPPING.format(model=MODEL)),
+    )
+
+
+def write_losses(architecture: Architecture, goals: Iterable[Goal]) -> list[str]:
+    """Return the source code that computes the training loss, a differentiable stand-in for the metric."""
+    goals = tuple(goals)
+    if len(goals) == 1:
+        columns = prod(architecture.output_shapes[0])
+        return [f"return {write_loss(goals[0].metric, columns, 'outputs', 'targets[0]')}"]
+    names = {name: place for place, name in enumerate(architecture.outputs)}
+    parts = []
+    for number, goal in enumerate(goals):
+        place = names[goal.output]
+        columns = prod(architecture.output_shapes[place])
+        loss = write_loss(goal.metric, columns, f"outputs[{place}]", f"targets[{number}]")
+        parts.append(f"{goal.weight:g} * {loss}")
+    return ["return (", *(f"    {'+ ' if number else ''}{part}" for number, part in enumerate(parts)), ")"]

@@ -1,0 +1,1 @@
+"""Small helpers for the operating system and the Python interpreter."""

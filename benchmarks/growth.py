@@ -22,7 +22,7 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from services.aggregator.fold_loop import FoldLoop, FoldPorts, Performed
-from services.notifier.dispatch import Teller
+from services.notifier.dispatch import NotificationDispatcher
 from services.notifier.handlers import Notification
 from services.notifier.message_texts import NAMES
 from services.notifier.outbox import Outbox, open_file
@@ -198,7 +198,7 @@ async def hear_facts(count: int, watch: Watch) -> None:
         connection = open_file(Path(folder) / "outbox.sqlite")
         rules = Rules({"team": Channel("team", Secret("json://team"))}, {"all": Rule("all", "team", NAMES)})
         outbox = Outbox(connection)
-        teller = Teller(rules, outbox, Subjects(connection), portal_url="", now_ms=lambda: 0)
+        teller = NotificationDispatcher(rules, outbox, Subjects(connection), portal_url="", now_ms=lambda: 0)
 
         def hear(first: int, last: int) -> None:
             for number in range(first, last):

@@ -314,7 +314,7 @@ async def enter_cid(client: Client, project_id: ProjectId, cid: Cid, parameters:
 
     `parameters` is the file to upload, unless the store already has it.
     """
-    ticket = await sdk_contributor.draw_ticket(client, project_id, cid)
+    ticket = await sdk_contributor.create_ticket(client, project_id, cid)
     return Entry(client, ticket, await sdk_contributor.commit(client, ticket), parameters)
 
 

@@ -127,11 +127,11 @@ class FoldLoop:
                 on_folded()
                 return
 
-    def list_early(self) -> list[Delivery]:
+    def list_deferred(self) -> list[Delivery]:
         """Return the deferred records that have not been processed yet."""
         return [delivery for delivery, _ in self._early.values()]
 
-    def forget_early(self) -> None:
+    def drop_deferred(self) -> None:
         """Drop the deferred records, which Kafka will deliver again."""
         self._early.clear()
 

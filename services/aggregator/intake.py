@@ -111,7 +111,7 @@ class Intake:
         further records are charged to the sender's overall counter.
         """
         on_task, content = (sender, record.key), hash(record.value)
-        is_new = self.shares.has_place(on_task, content, head, share=MAX_ON_TASK)
+        is_new = self.shares.has_capacity(on_task, content, head, share=MAX_ON_TASK)
         return (on_task, content) if is_new else (sender, object())
 
     async def _check_claimed_sender(self, delivery: Delivery) -> None:

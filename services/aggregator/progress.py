@@ -32,7 +32,7 @@ class Progress:
         """Register that processing of a record has started, possibly for the second time."""
         self._unfolded[partition].add(offset)
 
-    def note_folded(self, partition: Partition, offset: int, acknowledge: Acknowledge) -> None:
+    def mark_processed(self, partition: Partition, offset: int, acknowledge: Acknowledge) -> None:
         """Mark a record as processed. If it started before a rebalance, ignore it: Kafka will deliver it again."""
         if offset in self._unfolded[partition]:
             self._unfolded[partition].remove(offset)
@@ -53,7 +53,7 @@ class Progress:
             taken += [folded.pop(offset) for offset in sorted(folded) if offset < limit]
         return taken
 
-    def count_unfolded(self, partition: Partition) -> int:
+    def count_unprocessed(self, partition: Partition) -> int:
         return len(self._unfolded[partition])
 
     def clear(self) -> None:

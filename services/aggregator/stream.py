@@ -37,12 +37,12 @@ from services.aggregator.faust_fixes import GuardedConsumer, GuardedTables
 from services.aggregator.fold_loop import FoldLoop, FoldPorts
 from services.aggregator.progress import Progress
 from zarathustra.bus.kafka.access import BusAccess
-from zarathustra.bus.kafka.batches import pass_unreadable_batches
+from zarathustra.bus.kafka.batches import skip_unreadable_batches
 from zarathustra.bus.kafka.connection import (
     IDLE_MS,
     TokenFile,
     build_ssl_context,
-    create_no_topics,
+    disable_topic_auto_creation,
     wait_for_fenced_brokers,
 )
 from zarathustra.bus.kafka.member import give_up_instance_id
@@ -200,14 +200,16 @@ class FaustFold:
         for partition, lag in lags.items():
             self._lag.labels(topic=partition.topic, partition=str(partition.number)).set(lag)
         has_tried, self._has_tried = self._has_tried, False
-        return has_tried or sum(lags.values()) <= len(self._loop.list_early())
+        return has_tried or sum(lags.values()) <= len(self._loop.list_deferred())
 
     async def _fetch_lags(self) -> dict[Partition, int]:
         """Compute the lag from the brokers' end offsets, since the client's own numbers freeze if it stops fetching."""
         consumer = self.app.consumer
         ends = await consumer.highwaters(*(tp for tp in consumer.assignment() if tp.topic in self._sources))
         unfetched = {Partition(*tp): max(0, end - (await consumer.position(tp) or 0)) for tp, end in ends.items()}
-        return {partition: count + self._progress.count_unfolded(partition) for partition, count in unfetched.items()}
+        return {
+            partition: count + self._progress.count_unprocessed(partition) for partition, count in unfetched.items()
+        }
 
     async def _process_stream(self, stream: Any) -> None:
         """Process each Kafka record that Faust delivers. This is the app's Faust agent.
@@ -220,7 +222,7 @@ class FaustFold:
                 place = delivery.get_partition(), delivery.offset
                 self._progress.note_delivered(*place)
                 await self._loop.handle(
-                    delivery, partial(self._progress.note_folded, *place, partial(stream.ack, event))
+                    delivery, partial(self._progress.mark_processed, *place, partial(stream.ack, event))
                 )
             except Exception as error:  # noqa: BLE001  # a bug: `run` raises it, and the record must be delivered again
                 self._failures.put_nowait(error)
@@ -241,7 +243,7 @@ class FaustFold:
 
     async def _on_revoke(self, *_: object, **__: object) -> None:
         """Discard unsaved state on a rebalance. The partitions' next owner gets the records again."""
-        self._loop.forget_early()
+        self._loop.drop_deferred()
         self._states.forget_changes()
         self._progress.clear()
 
@@ -333,8 +335,8 @@ class _FaustTable:
 
 
 def _build_app(settings: StreamSettings, app_class: type[faust.App]) -> faust.App:
-    pass_unreadable_batches()  # Faust uses aiokafka
-    create_no_topics()
+    skip_unreadable_batches()  # Faust uses aiokafka
+    disable_topic_auto_creation()
     wait_for_fenced_brokers()
     servers = settings.access.bootstrap_servers.replace(",", ";")
     return app_class(

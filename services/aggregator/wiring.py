@@ -25,7 +25,7 @@ from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings
 from zarathustra.runtime.consumer_loop.routes import Route, Routes, no_lane
 from zarathustra.runtime.consumer_loop.service import Bus, build_consumer_loop, open_kafka
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
-from zarathustra.runtime.probes import keep_probing, probe_bus
+from zarathustra.runtime.probes import probe_bus, run_probe_loop
 from zarathustra.runtime.stopping import finishes_before, pause, watch
 from zarathustra.runtime.web.node_api import serve_node_api
 from zarathustra.signing.backends import FAST, load_backend
@@ -73,9 +73,9 @@ async def start(settings: Settings, runtime: Runtime) -> None:
                 "clock": lambda: follow_chain(chain, runtime),
                 "fold": lambda: fold.run(chain.clock, runtime.stop),
                 "poster": post,
-                "readiness": lambda: note_recovery(fold, runtime),
+                "readiness": lambda: watch_recovery(fold, runtime),
                 "liveness": lambda: watch_progress(fold, runtime),
-                "probes": lambda: keep_probing({"bus": probe_bus(bus.consumer)}, runtime),
+                "probes": lambda: run_probe_loop({"bus": probe_bus(bus.consumer)}, runtime),
             },
         )
 
@@ -147,7 +147,7 @@ def build_poster(settings: Settings, runtime: Runtime, chain: OperatorChain, bus
     return lambda: bus.candidate.run(POSTER, lambda _term, over: run_loop(over))
 
 
-async def note_recovery(fold: FaustFold, runtime: Runtime) -> None:
+async def watch_recovery(fold: FaustFold, runtime: Runtime) -> None:
     """Update readiness until stopped: the service is not ready while the table is being recovered."""
     while not runtime.stop.is_set():
         if fold.is_recovered:

@@ -15,7 +15,7 @@ from zarathustra.core.types import Cid, ProjectId
 from zarathustra.formats.evaluators.holdout import find_test_set_cid
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.store.cid import canonical_cid
-from zarathustra.store.pin_names import PinEnd, name_end
+from zarathustra.store.pin_names import PinEnd, format_pin_name
 from zarathustra.store.port import ArtefactReader
 
 
@@ -41,9 +41,9 @@ class Competitions:
         evaluator = await self._artefacts.fetch(project.params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
         return find_test_set_cid(evaluator, competition.data)
 
-    def name_pin_end(self, project: Project) -> PinEnd:
+    def fetch_pin_expiry(self, project: Project) -> PinEnd:
         """Return when the IPFS pin of a competition's test set expires. The project's model pins expire then too."""
-        return name_end(self._deployment.chain_id, project.open_until + KEPT_BLOCKS)
+        return format_pin_name(self._deployment.chain_id, project.open_until + KEPT_BLOCKS)
 
     async def find_model_in_turn(self, project_id: ProjectId, query: Mapping[str, str]) -> Cid | None:
         """Return the CID of the competition model that operators verify next, if the request comes from its author.

@@ -41,10 +41,10 @@ from zarathustra.runtime.web.problems import (
     PROBLEM_TYPE,
     Problem,
     describe_problem,
-    describe_wrong_address,
+    describe_routing_error,
     list_allowed,
 )
-from zarathustra.store.blocks import noticing_no_room
+from zarathustra.store.blocks import translate_disk_full_errors
 from zarathustra.store.pin_names import PinEnd
 from zarathustra.store.port import ArtefactReader, ArtefactWriter
 from zarathustra.store.unixfs import compute_cid
@@ -86,7 +86,7 @@ class Caller:
     model_in_turn: Cid | None
 
 
-class DropBox:
+class UploadService:
     """The upload service's request handlers. It serves the projects of `owners`, or all projects if that is empty."""
 
     def __init__(
@@ -159,7 +159,7 @@ class DropBox:
         async with self._receive(request, caller, length) as content:
             if await asyncio.to_thread(compute_cid, content) != cid:
                 raise Invalid(Reason.WRONG_TEST_SET, f"the file is not the released test set, {cid}")
-            await self._pin_test_set(cid, content, self._competitions.name_pin_end(caller.project))
+            await self._pin_test_set(cid, content, self._competitions.fetch_pin_expiry(caller.project))
         return web.json_response({"cid": cid}, status=201)
 
     async def on_metadata(self, request: web.Request) -> web.Response:
@@ -194,7 +194,7 @@ class DropBox:
         """Buffer a request body on disk, then yield its bytes. Only one body is in memory at a time."""
         is_reserved = caller.model_in_turn is not None and self._arriving.locked()
         slots = self._reserved if is_reserved else self._arriving
-        with self._client_slots.hold(caller.client), noticing_no_room(), TemporaryFile() as file:
+        with self._client_slots.hold(caller.client), translate_disk_full_errors(), TemporaryFile() as file:
             self._quotas.address_bytes.validate(caller.client, length)
             if slots.locked():
                 raise Retry(Reason.TOO_MANY_REQUESTS, "too many uploads are in progress")
@@ -271,7 +271,7 @@ def build_middleware(metrics: Metrics) -> Middleware:
             status = find_status(error) if isinstance(error, Invalid) else 503
             response = _problem_response(describe_problem(error.reason, status, error.message))
         except web.HTTPException as error:
-            response = _problem_response(describe_wrong_address(error, request.method))
+            response = _problem_response(describe_routing_error(error, request.method))
             response.headers.update(list_allowed(error))
         if request.path.startswith(API):
             response.headers["Access-Control-Allow-Origin"] = "*"  # portal pages upload here; there are no logins

@@ -16,7 +16,7 @@ from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
 from zarathustra.store.cid import BlockId
-from zarathustra.store.pin_names import RELEASE_BLOCKS, name_end
+from zarathustra.store.pin_names import RELEASE_BLOCKS, format_pin_name
 from zarathustra.store.port import ArtefactWriter
 
 POLL_SECONDS: Final = 5.0  # far shorter than an almost full store keeps unpinned files
@@ -103,7 +103,7 @@ class Pinner:
         if head >= self._next_release:
             # Set first, so that a failure is not retried constantly.
             self._next_release = BlockNumber(head + RELEASE_BLOCKS)
-            await self._writer.release(name_end(self._chain_id, head))
+            await self._writer.release(format_pin_name(self._chain_id, head))
 
     def _list_due(self) -> list[Reveal]:
         """Return the files that were missing from the store earlier and should be looked for again now.
@@ -122,7 +122,7 @@ class Pinner:
                 await self._writer.pin(cid, max_bytes=MAX_METADATA_BYTES)
             else:
                 project = await self._fetch_project(project_id)
-                await self._writer.pin(cid, end=name_end(self._chain_id, project.open_until + KEPT_BLOCKS))
+                await self._writer.pin(cid, end=format_pin_name(self._chain_id, project.open_until + KEPT_BLOCKS))
         except Invalid:
             pass  # not a CID, or too large
         except Retry:

@@ -3,7 +3,7 @@
 from typing import Final
 
 from services.dropbox.competitions import Competitions
-from services.dropbox.handlers import DropBox, Quotas, build_middleware
+from services.dropbox.handlers import Quotas, UploadService, build_middleware
 from services.dropbox.pinning import NoSource, Pinner
 from services.dropbox.settings import Settings
 from zarathustra.chain.deployments.deployment import load_record
@@ -12,7 +12,7 @@ from zarathustra.chain.market import MarketReader
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.lifecycle import Runtime, serve
-from zarathustra.runtime.probes import Probe, keep_probing
+from zarathustra.runtime.probes import Probe, run_probe_loop
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.runtime.rpc_nodes import open_nodes
 from zarathustra.store.endpoints import list_endpoints
@@ -33,7 +33,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
         writer = Writer(settings.ipfs_api_url, source=NoSource())
         market = MarketReader(rpc, deployment)
         quotas, competitions = build_quotas(settings), Competitions(rpc, deployment, artefacts)
-        box = DropBox(
+        box = UploadService(
             market.fetch_project, artefacts, writer, quotas, competitions=competitions, owners=settings.owners
         )
         tasks = ChainTaskReader(rpc, deployment)
@@ -54,7 +54,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
         await serve(
             runtime,
             settings.http_listen,
-            {"pins": pinner.run, "probes": lambda: keep_probing(probes, runtime)},
+            {"pins": pinner.run, "probes": lambda: run_probe_loop(probes, runtime)},
             box.build_routes(),
             middlewares=[build_middleware(runtime.metrics)],
         )

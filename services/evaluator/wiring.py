@@ -69,7 +69,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
             web.post("/evaluate", build_evaluate_handler(queue, peers.forward)),
             web.get("/engines", build_engines_handler(engines)),
         ]
-        jobs: dict[str, Callable[[], Awaitable[None]]] = {"worker": lambda: keep_ready(scorers, runtime)}
+        jobs: dict[str, Callable[[], Awaitable[None]]] = {"worker": lambda: keep_workers_running(scorers, runtime)}
         if settings.peers:
             lender = Lender(me, queue, scorers)
             routes += lender.build_routes()
@@ -126,7 +126,7 @@ def build_evaluate(scorers: ScorerPool, peers: Peers, runtime: Runtime) -> Evalu
     return run
 
 
-async def keep_ready(scorers: ScorerPool, runtime: Runtime) -> None:
+async def keep_workers_running(scorers: ScorerPool, runtime: Runtime) -> None:
     """Start the sandboxed workers in advance, and restart any that exit. The service is ready once all are running."""
     runtime.health.wait_for("worker", "starting")
     while not runtime.stop.is_set():

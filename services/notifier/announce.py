@@ -11,7 +11,7 @@ import sys
 from collections.abc import Mapping
 from typing import Any, Final
 
-from zarathustra.core.ssrf import may_reach
+from zarathustra.core.ssrf import is_allowed_host
 
 REFUSED: Final = 1
 BAD_URL: Final = 2
@@ -50,7 +50,7 @@ def refuse_private_addresses(event: str, arguments: tuple[Any, ...]) -> None:
     if event not in _CONNECTING:
         return
     address = arguments[1]
-    if not isinstance(address, tuple) or not may_reach(str(address[0]), may_be_local=False):
+    if not isinstance(address, tuple) or not is_allowed_host(str(address[0]), may_be_local=False):
         raise PermissionError(f"{address} is not a public address")
 
 

@@ -18,7 +18,7 @@ MAX_TEXT: Final = 3_000  # characters; chat services truncate or reject longer m
 PASSED_ON: Final = ("PATH", "PYTHONPATH", "HOME", "LANG")  # no secrets, and no proxy that would bypass the SSRF guard
 
 
-class PeopleChannel:
+class AppriseChannel:
     """An e-mail or chat channel at one Apprise URL. Each message starts a subprocess, which takes about a second."""
 
     def __init__(self, channel: Channel, *, may_be_private: bool, timeout_seconds: float = TIMEOUT_SECONDS) -> None:
@@ -33,7 +33,7 @@ class PeopleChannel:
     async def send(self, messages: Sequence[Message]) -> None:
         """Send the messages combined into one. Raises Retry(WEBHOOK_FAILED) if delivery fails."""
         is_too_long = sum(len(one.text) + 2 for one in messages) > MAX_TEXT
-        shown = put_rare_first(messages) if is_too_long else messages
+        shown = interleave_by_type(messages) if is_too_long else messages
         await self._run_apprise(join_texts([one.text for one in shown]))
 
     async def _run_apprise(self, text: str) -> None:
@@ -68,7 +68,7 @@ class PeopleChannel:
             raise Retry(Reason.WEBHOOK_FAILED, "service refused", channel=self._channel.name)
 
 
-def put_rare_first(messages: Sequence[Message]) -> list[Message]:
+def interleave_by_type(messages: Sequence[Message]) -> list[Message]:
     """Order messages round-robin by type, so that many of one type cannot crowd out the others."""
     kinds = [one.notification.type for one in messages]
     places = sorted(range(len(kinds)), key=lambda place: kinds[:place].count(kinds[place]))

@@ -30,7 +30,7 @@ Send = Callable[[Sequence[Message]], Awaitable[None]]
 """Sends a group of messages on one channel. Raises Retry(WEBHOOK_FAILED) if delivery fails."""
 
 
-class Teller:
+class NotificationDispatcher:
     """Queues a message in the outbox for each event or reminder, on every channel whose rules match it."""
 
     def __init__(
@@ -109,12 +109,12 @@ class Teller:
         return Message(notification, text, is_gathered=not self._rules.channels[channel].is_webhook)
 
 
-async def keep_reminding(teller: Teller, runtime: Runtime) -> None:
+async def run_reminder_loop(dispatcher: NotificationDispatcher, runtime: Runtime) -> None:
     """Check periodically for due reminders until the service stops."""
     while not runtime.stop.is_set():
         runtime.note_turn("reminders")
         with suppress(Retry):  # the disk is full, as `/readyz` says
-            teller.remind()
+            dispatcher.remind()
         await pause(runtime.stop, POLL_SECONDS)
 
 
@@ -126,7 +126,7 @@ def _limit_delay(due_ms: int, start_ms: int, end_s: int) -> int:
     return min(due_ms, max(start_ms, (start_ms + end_s * SECOND_MS) // 2))
 
 
-class Courier:
+class OutboxSender:
     """Delivers the messages in the outbox, retrying each for up to a day. Channels do not block each other."""
 
     def __init__(self, channels: Mapping[str, Send], outbox: Outbox, runtime: Runtime) -> None:
@@ -150,7 +150,7 @@ class Courier:
 
     async def send_due(self, channel: str) -> None:
         """Send a channel's due messages. Raises Retry(STORE_FULL) and stops sending if the outbox's disk is full."""
-        self._outbox.forget_old(self._runtime.now_ms())
+        self._outbox.delete_expired(self._runtime.now_ms())
         for messages in _group_messages(self._outbox.list_due(channel, self._runtime.now_ms())):
             self._runtime.note_turn(f"channel-{channel}")  # each send can take a minute to time out
             # Reschedule before sending. With a full disk, the message would otherwise be sent over and over.

@@ -14,7 +14,7 @@ from typing import Any, Final
 from services.notifier.handlers import Notification
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.system.sqlite_errors import noticing_full_disk
+from zarathustra.system.sqlite_errors import translate_sqlite_full_errors
 
 HOUR_MS: Final = 3_600_000
 PATIENCE_MS: Final = 24 * HOUR_MS
@@ -63,14 +63,14 @@ class File(sqlite3.Connection):
     """SQLite connection to the outbox file that raises Retry(STORE_FULL) when the disk is full."""
 
     def execute(self, *arguments: Any) -> sqlite3.Cursor:
-        with noticing_full_disk("OUTBOX_FILE"):
+        with translate_sqlite_full_errors("OUTBOX_FILE"):
             return super().execute(*arguments)
 
     def executemany(self, *arguments: Any) -> sqlite3.Cursor:
-        with noticing_full_disk("OUTBOX_FILE"):
+        with translate_sqlite_full_errors("OUTBOX_FILE"):
             return super().executemany(*arguments)
 
-    def check_room(self) -> None:
+    def check_free_space(self) -> None:
         """Check for free disk space by writing one page. Raises Retry(STORE_FULL)."""
         self.execute(f"PRAGMA user_version = {VERSION}")
 
@@ -82,7 +82,7 @@ def open_file(path: Path) -> File:
         [(found,)] = connection.execute("PRAGMA user_version").fetchall()
         if found <= VERSION:
             connection.execute("PRAGMA journal_mode = WAL")
-            connection.check_room()
+            connection.check_free_space()
             return connection
         connection.close()
     except (sqlite3.Error, Retry) as error:
@@ -140,7 +140,7 @@ class Outbox:
         tries = max(one.tries for one in messages)
         self._set_due(messages, now_ms + min(FIRST_DELAY_MS << min(tries, 20), HOUR_MS))
 
-    def forget_old(self, now_ms: int) -> None:
+    def delete_expired(self, now_ms: int) -> None:
         """Delete finished messages that are older than the deduplication window."""
         self._connection.execute("DELETE FROM messages WHERE due_ms IS NULL AND since_ms < ?", (now_ms - KEEP_MS,))
 

@@ -7,8 +7,8 @@ from uuid import uuid4
 
 import aiohttp
 
-from services.notifier.apprise_channel import PeopleChannel
-from services.notifier.dispatch import Courier, Send, Teller, keep_reminding
+from services.notifier.apprise_channel import AppriseChannel
+from services.notifier.dispatch import NotificationDispatcher, OutboxSender, Send, run_reminder_loop
 from services.notifier.handlers import TOLD_FACTS, Deliver, Hear, Notification, Notifier
 from services.notifier.message_texts import NAMES, REMINDER_NAMES
 from services.notifier.outbox import File, Message, Outbox, open_file
@@ -25,7 +25,7 @@ from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings
 from zarathustra.runtime.consumer_loop.routes import Route, Routes, lane_by_key
 from zarathustra.runtime.consumer_loop.service import Bus, build_consumer_loop, open_kafka
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
-from zarathustra.runtime.probes import Probe, keep_probing, probe_bus
+from zarathustra.runtime.probes import Probe, probe_bus, run_probe_loop
 from zarathustra.runtime.settings import Secret
 from zarathustra.runtime.web.connector import build_guarded_connector
 
@@ -61,7 +61,7 @@ def build_jobs(
     run_loop = build_consumer_loop(bus, handlers, runtime, bounds)
     return {
         "map-loop": lambda: run_loop(runtime.stop),
-        "probes": lambda: keep_probing({"bus": probe_bus(bus.consumer)}, runtime),
+        "probes": lambda: run_probe_loop({"bus": probe_bus(bus.consumer)}, runtime),
     }
 
 
@@ -89,19 +89,21 @@ async def open_rules(settings: Settings, runtime: Runtime) -> AsyncIterator[tupl
         channels = {name: await open_channel(settings, session, one) for name, one in rules.channels.items()}
         with closing(open_file(settings.outbox_file)) as connection:
             outbox, subjects = Outbox(connection), Subjects(connection)
-            teller = Teller(rules, outbox, subjects, portal_url=settings.portal_url, now_ms=runtime.now_ms)
+            dispatcher = NotificationDispatcher(
+                rules, outbox, subjects, portal_url=settings.portal_url, now_ms=runtime.now_ms
+            )
             probes = {"outbox": probe_file(connection)}
-            jobs = Courier(channels, outbox, runtime).build_jobs()
-            jobs["outbox"] = lambda: keep_probing(probes, runtime)
-            jobs["reminders"] = lambda: keep_reminding(teller, runtime)
-            yield teller.hear, jobs
+            jobs = OutboxSender(channels, outbox, runtime).build_jobs()
+            jobs["outbox"] = lambda: run_probe_loop(probes, runtime)
+            jobs["reminders"] = lambda: run_reminder_loop(dispatcher, runtime)
+            yield dispatcher.hear, jobs
 
 
 def probe_file(file: File) -> Probe:
     """Build a health check for free space on the outbox file's disk."""
 
     async def check_disk_space() -> None:
-        file.check_room()
+        file.check_free_space()
 
     return Probe(check_disk_space, Reason.STORE_FULL)
 
@@ -109,7 +111,7 @@ def probe_file(file: File) -> Probe:
 async def open_channel(settings: Settings, session: aiohttp.ClientSession, channel: Channel) -> Send:
     """Return the send function of a channel. Raises Invalid(BAD_SETTING) if its URL is invalid."""
     if channel.secret is None:
-        people = PeopleChannel(channel, may_be_private=settings.allow_private_receivers)
+        people = AppriseChannel(channel, may_be_private=settings.allow_private_receivers)
         await people.check()
         return people.send
     webhook = build_webhook(session, channel.url, channel.secret)

@@ -37,7 +37,7 @@ from zarathustra.core.task import (
     compute_length,
     effective_attempt,
     is_half_over,
-    is_last_time,
+    is_near_deadline,
     next_look,
     performer_of,
 )
@@ -337,7 +337,7 @@ class Performer:
         head = self._ports.clock.head
         if isinstance(error, ChallengerAbsent):
             return is_half_over(task, attempt, head)
-        return error.reason in MACHINE_REASONS and self._ports.takes_unfinished and is_last_time(task, head)
+        return error.reason in MACHINE_REASONS and self._ports.takes_unfinished and is_near_deadline(task, head)
 
     async def _publish(self, evaluated: Evaluated) -> None:
         ports, evaluation = self._ports, evaluated.evaluation

@@ -23,7 +23,7 @@ from services.performer.competitions import CompetitionWatcher
 from services.performer.restaking import RestakingWatcher, SourceCall
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.port import Receipt, TaskReader, TaskSender
-from zarathustra.chain.stored import StoredProject, WithheldPlace
+from zarathustra.chain.stored import StoredProject, WithheldRewardRef
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.limits import MAX_ARTEFACT_BYTES
@@ -69,7 +69,7 @@ class Market(Protocol):
 
     async def fetch_stored_project(self, project_id: ProjectId) -> StoredProject: ...
 
-    async def fetch_withheld_rewards(self) -> Sequence[WithheldPlace]: ...
+    async def fetch_withheld_rewards(self) -> Sequence[WithheldRewardRef]: ...
 
     async def fetch_moved_projects(self, first: BlockNumber, last: BlockNumber) -> Collection[ProjectId]: ...
 
@@ -267,7 +267,7 @@ class Keeper:
             return []
         coming = await self._ports.sets.fetch_next_operators()
         is_sealing = coming is not None and len(coming) >= await self._ports.reader.fetch_min_operators()
-        return restaking.list_readings(is_sealing=is_sealing)
+        return restaking.list_refresh_calls(is_sealing=is_sealing)
 
     async def _plan_slashes(self, restaking: RestakingWatcher) -> None:
         for call in await restaking.find_slash_calls():
@@ -317,7 +317,7 @@ class Keeper:
             return True
         return len(coming) >= await self._ports.reader.fetch_min_operators()
 
-    def _release_if_due(self, place: WithheldPlace, head: BlockNumber) -> None:
+    def _release_if_due(self, place: WithheldRewardRef, head: BlockNumber) -> None:
         if head >= place.until:
             send = partial(self._ports.sender.release, place.project_id, place.index)
             self._plan_call("release", send, project_id=place.project_id, index=place.index)

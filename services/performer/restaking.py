@@ -51,7 +51,7 @@ class RestakingWatcher:
         """Read all operators' restaked stake and pending slashes from the chain into `backings`."""
         self.backings = await self._tracker.fetch()
 
-    def list_readings(self, *, is_sealing: bool) -> list[SourceCall]:
+    def list_refresh_calls(self, *, is_sealing: bool) -> list[SourceCall]:
         """Return the contract calls that update operators' outdated restaked amounts, as of the last `refresh`."""
         stale = self.backings.list_stale(is_sealing=is_sealing)
         return [SourceCall(ViewCall(self._governance, "readBacking", (operator,)), READ_GAS) for operator in stale]

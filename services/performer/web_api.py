@@ -33,10 +33,10 @@ def build_routes(execute: Execute) -> list[web.RouteDef]:
     async def answer(task_id: TaskId) -> Reply:
         return Reply(build_document(await execute(task_id)))
 
-    return [build_route("/task/execute", parse_question, answer)]
+    return [build_route("/task/execute", parse_request_body, answer)]
 
 
-def parse_question(body: bytes) -> TaskId:
+def parse_request_body(body: bytes) -> TaskId:
     """Return the task id in a request body. Raises Invalid(UNPARSABLE)."""
     try:
         document = parse_json(body.decode())

@@ -148,7 +148,7 @@ def _build_row(wanted: Wanted, document: bytes) -> dict[str, object]:
     return {**wanted._asdict(), "document": document, "preprocessing_cid": linked}
 
 
-class FileKeeper:
+class FileFetcher:
     """Background job that fetches projects' IPFS files and ERC-20 token symbols, and stores them in the database.
 
     A file that turns out to be invalid is never fetched again.

@@ -7,14 +7,14 @@ from typing import Any, Final
 from aiohttp import web
 from yarl import URL
 
-from services.portal.api.cache import SharedAnswers
-from services.portal.api.endpoints import read_question
-from services.portal.api.responses import BINARY, HEADERS, JSON, is_known, respond, tag_answer
+from services.portal.api.cache import SingleFlightCache
+from services.portal.api.endpoints import read_request
+from services.portal.api.responses import BINARY, HEADERS, JSON, build_cache_headers, is_known, respond
 from services.portal.pages.badge import draw_badge
-from services.portal.pages.formatting import invite, show_amount
+from services.portal.pages.formatting import format_token_amount, invite
 from services.portal.projection.database import Database
 from services.portal.projection.reads import queries
-from services.portal.projection.reads.story import VerdictPlace, find_verdict
+from services.portal.projection.reads.story import VerdictLocation, find_verdict
 from services.portal.schemas import DataSource, Project
 from services.portal.settings import Settings
 from zarathustra.chain.deployments.deployment import DeploymentRecord, to_document
@@ -31,7 +31,7 @@ from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYT
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.receipt import Receipt, encode_receipt
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
-from zarathustra.starter_kit.brief import Brief, write_brief, write_gain, write_score
+from zarathustra.starter_kit.brief import Brief, format_micro_gain, format_micro_score, write_brief
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.port import ArtefactSource
 from zarathustra.store.unixfs import Walk
@@ -73,7 +73,7 @@ class Downloads:
         self._rpc = rpc
         self._places = ConcurrencyLimiter(MAX_FILES)
         self._new_receipts = RateLimiter(NEW_RECEIPTS)
-        self._receipts = SharedAnswers[tuple[VerdictPlace, Outcome], bytes](MAX_RECEIPTS)
+        self._receipts = SingleFlightCache[tuple[VerdictLocation, Outcome], bytes](MAX_RECEIPTS)
 
     def build_routes(self) -> list[web.RouteDef]:
         project = "/projects/{project}"
@@ -142,8 +142,8 @@ class Downloads:
             cid = await self._find_file(project, name)
             size = await self._artefacts.prepare(cid, max_bytes=MAX_FILE_BYTES)
             if is_known(request, cid):
-                return web.Response(status=304, headers=tag_answer(cid))
-            response = web.StreamResponse(headers={**HEADERS, **tag_answer(cid)})
+                return web.Response(status=304, headers=build_cache_headers(cid))
+            response = web.StreamResponse(headers={**HEADERS, **build_cache_headers(cid)})
             response.headers["Content-Disposition"] = f'attachment; filename="{name}"'
             response.content_type, response.content_length = BINARY, size
             await response.prepare(request)
@@ -179,7 +179,7 @@ class Downloads:
 
     async def on_receipt(self, request: web.Request) -> web.Response:
         """Serve the evidence for a verdict, which `zarathustra verify` checks."""
-        asked = read_question(request, has_parts=False)
+        asked = read_request(request, has_parts=False)
         place = ProjectId(asked.get_number("project")), SubmissionIndex(asked.get_number("submission"))
         async with self._database.read() as connection:
             submission = await queries.find_submission(connection, *place)
@@ -223,7 +223,7 @@ class Downloads:
             raise Invalid(Reason.BAD_ARGUMENT, "the request names no host") from error
 
     async def _find_project(self, request: web.Request) -> Project:
-        asked = read_question(request, has_parts=False)
+        asked = read_request(request, has_parts=False)
         async with self._database.read() as connection:
             return await queries.find_project(connection, asked.get_number("project"))
 
@@ -232,7 +232,7 @@ def build_brief(project: Project, portal_url: str) -> Brief:
     terms, about, competition = project.terms, project.about, project.competition
 
     def show(amount: str) -> str:
-        return show_amount(amount, project.token, project.unit)
+        return format_token_amount(amount, project.token, project.unit)
 
     values: dict[str, Any] = {
         "title": about.title if about else f"Project {project.project_id}",
@@ -243,9 +243,9 @@ def build_brief(project: Project, portal_url: str) -> Brief:
         invitation=invite(project),
         **values,
         measure=project.measure,
-        champion_score="–" if project.champion_score is None else write_score(Micro(project.champion_score)),
-        min_gain=write_gain(Micro(terms.min_gain)),
-        worse_tolerance=write_gain(Micro(terms.worse_tolerance)),
+        champion_score="–" if project.champion_score is None else format_micro_score(Micro(project.champion_score)),
+        min_gain=format_micro_gain(Micro(terms.min_gain)),
+        worse_tolerance=format_micro_gain(Micro(terms.worse_tolerance)),
         bond=show(terms.bond),
         fee=show(terms.fee),
         owner_pays_misses=terms.owner_pays_misses,

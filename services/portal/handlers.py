@@ -9,7 +9,7 @@ from services.portal.api.responses import Bodies
 from services.portal.api.restaking import RestakingReader
 from services.portal.downloads import Downloads
 from services.portal.pages import home, leaderboard, network, project, submission
-from services.portal.pages.render import STATIC, Renderer, address_static, read_static
+from services.portal.pages.render import STATIC, Renderer, build_static_url, read_static
 from services.portal.pages.server import PageServer
 from services.portal.pages.wallet import WalletPages
 from services.portal.projection.database import Database
@@ -68,5 +68,5 @@ async def on_static(request: web.Request) -> web.Response:
     if name not in STATIC:
         raise Invalid(Reason.NOT_FOUND, "no such file")
     # Another release's URL.
-    headers = FOREVER if request.path == address_static(name) else {"Cache-Control": "no-store"}
+    headers = FOREVER if request.path == build_static_url(name) else {"Cache-Control": "no-store"}
     return web.Response(body=read_static(name), content_type=STATIC[name], charset="utf-8", headers=headers)

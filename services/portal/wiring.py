@@ -15,7 +15,7 @@ from services.portal.api.endpoints import ENDPOINTS, build_api, build_health
 from services.portal.api.feed import Feed
 from services.portal.api.responses import Bodies, build_middlewares, take_turns
 from services.portal.api.restaking import RestakingReader
-from services.portal.artefacts import FileKeeper, Find, build_finders
+from services.portal.artefacts import FileFetcher, Find, build_finders
 from services.portal.derived.runner import Runner
 from services.portal.downloads import Downloads
 from services.portal.handlers import Pages
@@ -25,14 +25,14 @@ from services.portal.projection.database import Database, open_database
 from services.portal.projection.follow import TOPICS, Follower, read_offsets
 from services.portal.projection.tables import USAGE
 from services.portal.settings import Settings
-from zarathustra.bus.kafka.batches import pass_short_records
+from zarathustra.bus.kafka.batches import skip_short_records
 from zarathustra.bus.kafka.member import KafkaConsumer
 from zarathustra.bus.port import Consumer
 from zarathustra.chain.deployments.deployment import DeploymentRecord, load_record
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
-from zarathustra.runtime.probes import keep_probing, probe_bus
+from zarathustra.runtime.probes import probe_bus, run_probe_loop
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
 from zarathustra.runtime.rpc_nodes import open_nodes
 from zarathustra.store.endpoints import list_endpoints
@@ -62,7 +62,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
         open_database(get_database_url(settings)) as database,
         Fetcher(list_endpoints(settings.ipfs_api_url, settings.ipfs_gateway_urls)) as artefacts,
     ):
-        pass_short_records()
+        skip_short_records()
         starts = await read_offsets(database)
         async with KafkaConsumer(settings.bus_access, group=None, topics=TOPICS, starts=starts) as consumer:
             portal = build_portal(
@@ -100,7 +100,7 @@ def build_portal(
 
     follower = Follower(consumer, database, deployment, runtime, announce=announce)
     finders: dict[str, Find] = {**build_finders(artefacts, rpc), USAGE: partial(fetch_usage, artefacts)}
-    keeper = FileKeeper(database, finders, runtime, announce=announce)
+    keeper = FileFetcher(database, finders, runtime, announce=announce)
     agreement = Agreement(database, deployment, rpc, runtime)
     health = build_health(runtime, deployment.chain_id, follower.count_behind, agreement)
     downloads = Downloads(database, artefacts, settings, record=record, rpc=rpc)
@@ -125,7 +125,7 @@ def build_portal(
             "files": lambda: keeper.run(runtime.stop),
             "agreement": lambda: agreement.run(runtime.stop),
             "restaking": restaking.run,
-            "probes": lambda: keep_probing({"bus": probe_bus(consumer)}, runtime),
+            "probes": lambda: run_probe_loop({"bus": probe_bus(consumer)}, runtime),
         },
         routes=[*take_turns(answers, name_reader), web.get("/v1/events", on_events), *files],
         middlewares=build_middlewares(lambda request: rate_limiter.take(name_reader(request)), pages.show_problem),

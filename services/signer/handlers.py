@@ -26,7 +26,7 @@ BODY_SECONDS: Final = 5.0
 Answer = Callable[[bytes], Awaitable[bytes]]
 
 
-class VoteDesk:
+class VoteSigningHandler:
     """Serves signing requests from an operator's validators while this signer is the leader among its replicas."""
 
     def __init__(self, signer: SharedSigner, metrics: Metrics) -> None:

@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 
 from aiohttp import web
 
-from services.signer.handlers import VoteDesk
+from services.signer.handlers import VoteSigningHandler
 from services.signer.settings import Settings
 from zarathustra.bus.kafka.admin import check_topics
 from zarathustra.bus.topics import group_name
@@ -17,7 +17,7 @@ from zarathustra.operator.voting import SharedSigner, open_voting_key, run_in_te
 from zarathustra.runtime.http import SHUTDOWN_SECONDS
 from zarathustra.runtime.leader_election import Candidate, build_candidate
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
-from zarathustra.runtime.probes import keep_probing, probe_bus
+from zarathustra.runtime.probes import probe_bus, run_probe_loop
 from zarathustra.signing.address import Certificates, parse_address
 from zarathustra.signing.keystore import load_ecdsa_keystore
 from zarathustra.signing.remote import signer_path
@@ -34,7 +34,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
         candidate = build_candidate(settings.bus_access, group, runtime, instance_id=settings.kafka_instance_id)
         await check_topics(settings.bus_access, [candidate.lease.topic])
         shared = SharedSigner(signer, candidate.lease)
-        routes = VoteDesk(shared, runtime.metrics).build_routes(signer_path(domain, signer.operator_id))
+        routes = VoteSigningHandler(shared, runtime.metrics).build_routes(signer_path(domain, signer.operator_id))
         async with serve_votes(routes, settings.signer_listen, settings.certificates):
             await serve(runtime, settings.http_listen, build_jobs(runtime, candidate, shared))
 
@@ -47,7 +47,7 @@ def build_jobs(runtime: Runtime, candidate: Candidate, signer: SharedSigner) -> 
 
     return {
         "lease": lambda: run_in_terms(signer, candidate, "signer", idle_while_leader),
-        "probes": lambda: keep_probing({"bus": probe_bus(candidate.consumer)}, runtime),
+        "probes": lambda: run_probe_loop({"bus": probe_bus(candidate.consumer)}, runtime),
     }
 
 

@@ -108,7 +108,7 @@ class _Api:
         options = Options(request)
         block_id = parse_cid(options.take_path())
         options.refuse_others()
-        block = await asyncio.to_thread(self._blocks.get_again, block_id)
+        block = await asyncio.to_thread(self._blocks.get_and_touch, block_id)
         return web.Response(body=block, content_type="application/octet-stream")
 
     async def block_put(self, request: web.Request) -> web.Response:
@@ -208,7 +208,7 @@ class _Api:
 
     def _pin_whole_file(self, root: BlockId, name: str = "") -> None:
         """Pin a file after checking that all its blocks are present."""
-        for _piece in iter_file(root, self._blocks.get_again, max_bytes=MAX_FILE_BYTES):
+        for _piece in iter_file(root, self._blocks.get_and_touch, max_bytes=MAX_FILE_BYTES):
             pass
         self._blocks.pin(root, name)
 
@@ -269,7 +269,7 @@ async def refuse_browsers(request: web.Request, handler: Handler) -> web.StreamR
 
 
 @web.middleware
-async def answer_errors(request: web.Request, handler: Handler) -> web.StreamResponse:
+async def convert_errors_to_kubo(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Convert errors to Kubo's format and wording. Clients look for `could not find` in a 500 response."""
     is_gateway = request.path.startswith("/ipfs/")
     try:
@@ -291,4 +291,4 @@ def _error_response(message: str, status: int) -> web.Response:
     return web.json_response({"Message": message, "Code": 0, "Type": "error"}, status=status)
 
 
-MIDDLEWARES = (refuse_browsers, answer_errors)
+MIDDLEWARES = (refuse_browsers, convert_errors_to_kubo)

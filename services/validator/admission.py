@@ -48,7 +48,7 @@ class Decisions:
         self._places = Counter[OperatorId]()
         self._waiting = PerBlockLimiter(MAX_WAITING)
 
-    def find_answer(self, evaluation: Evaluation) -> Sequence[Record] | None:
+    def find_cached_response(self, evaluation: Evaluation) -> Sequence[Record] | None:
         """Return the Kafka records to resend if a proposed result is a duplicate, or None if it is new.
 
         Duplicates arrive after the proposing operator fails over or Kafka rebalances, when our vote may have been lost.
@@ -65,7 +65,7 @@ class Decisions:
         decided.repeats += 1
         return (decided.answer,)
 
-    def check_place(self, evaluation: Evaluation, head: BlockNumber) -> None:
+    def check_capacity(self, evaluation: Evaluation, head: BlockNumber) -> None:
         """Check that the proposing operator does not already have too many proposals under evaluation.
 
         Raises TooEarly if the proposal must wait for a slot, and Invalid if too many are already waiting.
@@ -75,7 +75,7 @@ class Decisions:
             raise TooEarly(Reason.TOO_MANY_RECORDS, "the performer has too many proposals in progress")
 
     @contextmanager
-    def deciding(self, evaluation: Evaluation) -> Iterator["PendingAnswer"]:
+    def deciding(self, evaluation: Evaluation) -> Iterator["PendingResponse"]:
         """Context manager that marks a proposal as under evaluation, and counts it against its sender's limit.
 
         If the `with` block exits without a response, the proposal is forgotten, so that a duplicate is evaluated again.
@@ -84,7 +84,7 @@ class Decisions:
         self._decided[_decision_key(evaluation)] = decided
         self._places[evaluation.performer] += 1
         try:
-            yield PendingAnswer(decided)
+            yield PendingResponse(decided)
         finally:
             self._places[evaluation.performer] -= 1
             if decided.answer is None and self._decided.get(_decision_key(evaluation)) is decided:
@@ -92,7 +92,7 @@ class Decisions:
 
 
 @dataclass(frozen=True)
-class PendingAnswer:
+class PendingResponse:
     """Handle for recording the response to a proposal that is being decided."""
 
     _decided: _ProposalDecision

@@ -119,10 +119,10 @@ class Validator:
         except Retry as error:
             self._rate_limit_requeued(evaluation, error)
             raise
-        known = self._decisions.find_answer(evaluation)
+        known = self._decisions.find_cached_response(evaluation)
         if known is not None:
             return known
-        self._decisions.check_place(evaluation, self._ports.clock.head)
+        self._decisions.check_capacity(evaluation, self._ports.clock.head)
         with self._decisions.deciding(evaluation) as answer:
             decision = await self._find_vote(case) or await self._decide_while_open(case)
             self._update_priority(case, decision)

@@ -38,10 +38,10 @@ def build_routes(judge: Judge) -> list[web.RouteDef]:
             raise Retry(decision.reason, "cannot decide")
         return Reply(data=decision.answer is Answer.APPROVE, message=decision.reason_code)
 
-    return [build_route("/task/validate", parse_question, answer)]
+    return [build_route("/task/validate", parse_request_body, answer)]
 
 
-def parse_question(body: bytes) -> tuple[Evaluation, Cid]:
+def parse_request_body(body: bytes) -> tuple[Evaluation, Cid]:
     """Parse a `/task/validate` request into the evaluation and its report's CID. Raises Invalid(UNPARSABLE)."""
     try:
         document = parse_json(body.decode())

@@ -15,7 +15,7 @@ from zarathustra.core.events import ChainEvent, ClaimEnded, ClaimRefunded, Rewar
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import Micro, Topic
 from zarathustra.formats.evaluators.holdout import FORMAT
-from zarathustra.sdk.projects.gates import name_data
+from zarathustra.sdk.projects.gates import compute_data_digest
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions import contributor
 
@@ -46,12 +46,12 @@ async def test_simnet__false_claim_then_true_claim__one_keeper_ends_each_step_wi
     await PublishedProject(net, project_id).wait_until_open()
     holdout, tickets = owner.reader.holdout, []
     for client, (model, _) in zip(entrants, CLAIMS, strict=True):
-        tickets.append(await contributor.draw_ticket(client, project_id, await client.writer.add(model), salt=SALT))
+        tickets.append(await contributor.create_ticket(client, project_id, await client.writer.add(model), salt=SALT))
         await client.holdout.register(project_id, client.sender.address, tickets[-1].commitment)
 
     await skip_to(net, (await holdout.fetch_competition(project_id)).release_from)
     await owner.writer.add(TEST_SET)
-    await owner.holdout.release(project_id, name_data(TEST_SET))
+    await owner.holdout.release(project_id, compute_data_digest(TEST_SET))
     for client, ticket, (_, gain) in zip(entrants, tickets, CLAIMS, strict=True):
         await client.holdout.claim(project_id, ticket.commitment, Micro(gain), value=TERMS.bond)
     await skip_to(net, (await holdout.fetch_competition(project_id)).claims_until)

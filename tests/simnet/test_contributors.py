@@ -25,7 +25,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId, Wei
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.report import compute_scores
-from zarathustra.sdk.evaluation.dry_runs import Trial, build_trial, draw_often
+from zarathustra.sdk.evaluation.dry_runs import Trial, build_trial, repeat_evaluation
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.flow import enter
@@ -63,7 +63,7 @@ async def try_in_process(reader: Reader, project_id: ProjectId, model: bytes) ->
     request = square_request(
         champion=await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES), challenger=model
     )
-    result, pairs = await draw_often(_score, request, ENGINE)
+    result, pairs = await repeat_evaluation(_score, request, ENGINE)
     return build_trial(compute_scores(result), None, await reader.market.fetch_project(project_id), pairs)
 
 

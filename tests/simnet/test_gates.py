@@ -14,7 +14,7 @@ from zarathustra.core.events import HeadWaits
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Need, SubmissionStatus
 from zarathustra.sdk.audits.verdicts import CHECKS, check_evidence, collect_evidence
-from zarathustra.sdk.projects.gates import name_data
+from zarathustra.sdk.projects.gates import compute_data_digest
 from zarathustra.sdk.submissions import contributor
 
 SHOWN = build_squares()
@@ -28,7 +28,7 @@ async def test_simnet__gate_closed_then_opened__evaluated_on_its_data_and_paid(n
     published = await open_project(net, artefacts=WITH_DATA, terms=replace(TERMS, gate=gate.address))
     client = net.open_client(CONTRIBUTOR_KEYS[0])
     cid = await client.writer.add(BETTER_PARAMETERS)
-    ticket = await contributor.draw_ticket(client, published.project_id, cid, salt=SALT)
+    ticket = await contributor.create_ticket(client, published.project_id, cid, salt=SALT)
     index = await contributor.commit(client, ticket)
 
     async def is_waiting() -> bool:
@@ -39,11 +39,11 @@ async def test_simnet__gate_closed_then_opened__evaluated_on_its_data_and_paid(n
     assert waiting.status is SubmissionStatus.COMMITTED
 
     await net.open_client(OWNER_KEY).writer.add(HIDDEN)
-    await gate.open(name_data(HIDDEN))
+    await gate.open(compute_data_digest(HIDDEN))
     await contributor.reveal(client, ticket, index)
     submission = await net.wait_for_outcome(published.project_id, FIRST)
     assert submission.outcome is Outcome.IMPROVED
     assert await net.fetch_credit(CONTRIBUTOR_KEYS[0]) == TERMS.bond + TERMS.max_reward
     evidence = await collect_evidence(client.reader, published.project_id, FIRST, evaluate=evaluate)
-    assert evidence.task.input.data == name_data(HIDDEN)
+    assert evidence.task.input.data == compute_data_digest(HIDDEN)
     assert check_evidence(evidence) == dict.fromkeys(CHECKS, "")

@@ -36,7 +36,7 @@ _TOPIC: Final = re.compile(rb"[A-Za-z0-9._-]{1,249}")
 
 
 @dataclass(frozen=True)
-class PutBack:
+class RetryRecord:
     """A parsed retry record: the original delivery, and when to try it again."""
 
     delivery: Delivery
@@ -94,18 +94,18 @@ def build_replay(letter: Delivery, *, topic: str, now_ms: int) -> Record:
     kept = {name: value for name, value in headers.items() if name not in past}
     again: dict[str, bytes] = {Header.ATTEMPT: b"1", Header.NOT_BEFORE: str(now_ms).encode()}
     record = replace(letter.record, topic=topic, headers=kept | again)
-    parse_put_back(replace(letter, record=record))
+    parse_retry_record(replace(letter, record=record))
     return record
 
 
-def parse_put_back(delivery: Delivery) -> PutBack:
+def parse_retry_record(delivery: Delivery) -> RetryRecord:
     """Parse a record from a retry topic. Raises Invalid(UNPARSABLE) if its retry headers are missing or malformed."""
     headers = delivery.record.headers
     topic = headers.get(Header.SOURCE_TOPIC, b"")
     if not _TOPIC.fullmatch(topic):
         raise Invalid(Reason.UNPARSABLE, "header is not a topic name", header=Header.SOURCE_TOPIC.value)
 
-    return PutBack(
+    return RetryRecord(
         delivery=Delivery(
             record=replace(delivery.record, topic=topic.decode(), headers=_drop_retry_headers(delivery.record)),
             partition=_parse_number(delivery, Header.SOURCE_PARTITION),

@@ -93,7 +93,7 @@ class Lease:
         """
         return self._term
 
-    def keep_only(self, choose_state: ChooseState) -> None:
+    def set_state_filter(self, choose_state: ChooseState) -> None:
         """Set a filter for the leader's state records, since anyone can write to a Kafka topic without ACLs.
 
         Call this before `renew`.

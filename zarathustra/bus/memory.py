@@ -116,7 +116,7 @@ class MemoryBroker:
     def get_end(self, partition: Partition) -> int:
         return len(self._logs[partition.topic][partition.number])
 
-    async def wait_for_news(self) -> None:
+    async def wait_for_change(self) -> None:
         """Wait until a record is appended, a group rebalances or a partition is resumed."""
         await self._news.wait()
 
@@ -233,7 +233,7 @@ class MemoryConsumer:
         try:
             async with asyncio.timeout(timeout_s):
                 while not (deliveries := self._read_next_records(max_records)):
-                    await self._broker.wait_for_news()
+                    await self._broker.wait_for_change()
         except TimeoutError:
             return []
         self._fetched_epoch = self._epoch

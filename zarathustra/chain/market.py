@@ -17,8 +17,8 @@ from zarathustra.chain.stored import (
     RewardStatus,
     StoredProject,
     StoredSubmission,
-    WithheldPlace,
     WithheldReward,
+    WithheldRewardRef,
 )
 from zarathustra.core.digests import terms_hash
 from zarathustra.core.errors import Invalid
@@ -252,7 +252,7 @@ class MarketReader:
         committed = await self._history.find_committed(project_id, commitment, first, head.number)
         return None if committed is None else committed.index
 
-    async def fetch_withheld_rewards(self) -> Sequence[WithheldPlace]:
+    async def fetch_withheld_rewards(self) -> Sequence[WithheldRewardRef]:
         """Return all rewards that are currently withheld for their dispute period."""
         limits = [await self._fetch_market_limits(market) for market in self._deployment.markets]
         head = await fetch_head(self._rpc)
@@ -261,7 +261,7 @@ class MarketReader:
         places = [(one.project_id, one.index) for one in await self._history.fetch_withheld_between(first, head.number)]
         rewards = await asyncio.gather(*(self.fetch_withheld(*place) for place in places))
         return [
-            WithheldPlace(*place, reward.until)
+            WithheldRewardRef(*place, reward.until)
             for place, reward in zip(places, rewards, strict=True)
             if reward.status is not RewardStatus.NONE
         ]

@@ -163,7 +163,7 @@ class MarketLimits:
 
 
 @dataclass(frozen=True)
-class WithheldPlace:
+class WithheldRewardRef:
     """Identifies a submission whose reward is withheld, with the block from which it can be released."""
 
     project_id: ProjectId

@@ -19,13 +19,13 @@ from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.chain.deployments.deployment import load_record
 from zarathustra.cli.output import (
     Steps,
-    echo_answer,
+    echo_command_result,
     echo_json,
     echo_rows,
     echo_table,
     format_time,
+    ignore_output_errors,
     json_option,
-    outlive_output,
     wrap,
 )
 from zarathustra.core.config_files import unquote
@@ -45,13 +45,13 @@ from zarathustra.signing.keystore import find_address, load_ecdsa_keystore
 # The printing helpers of `output` are re-exported, so that commands need only one import.
 __all__ = [
     "Steps",
-    "echo_answer",
+    "echo_command_result",
     "echo_json",
     "echo_rows",
     "echo_table",
     "format_time",
+    "ignore_output_errors",
     "json_option",
-    "outlive_output",
     "wrap",
 ]
 
@@ -123,7 +123,7 @@ class PlainFileType(PathType):
         return path
 
 
-class WholeRange(click.IntRange):
+class StrictIntRange(click.IntRange):
     """A click parameter type for an integer in plain digits. Python's `int` alone would read 1_0 as 10."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
@@ -194,8 +194,8 @@ FOLDER = PathType(file_okay=False, path_type=Path)
 NEW_FILE = PathType(dir_okay=False, path_type=Path)
 FILE = PlainFileType(exists=True, dir_okay=False)
 PASSWORD_FILE = PathType(exists=True, dir_okay=False, path_type=Path)  # may be a pipe from a password manager
-ID = WholeRange(min=0, max=MAX_PROJECT)  # a project id
-INDEX = WholeRange(min=0, max=2**32 - 1)  # a submission index
+ID = StrictIntRange(min=0, max=MAX_PROJECT)  # a project id
+INDEX = StrictIntRange(min=0, max=2**32 - 1)  # a submission index
 SECONDS = SecondsType(min=0)
 ADDRESS = AddressType()
 OPERATOR = OperatorType()

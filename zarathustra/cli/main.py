@@ -119,10 +119,10 @@ def main(arguments: Sequence[str] | None = None) -> None:
 
 def _exit_with_error(error: ZarathustraError, *, as_json: bool) -> NoReturn:
     from zarathustra.cli.errors import describe_error, find_status, to_document
-    from zarathustra.cli.output import echo_json, outlive_output
+    from zarathustra.cli.output import echo_json, ignore_output_errors
 
     click.echo(describe_error(error), err=True)
-    with outlive_output():
+    with ignore_output_errors():
         if as_json:
             echo_json({"error": to_document(error)})
         click.echo(nl=False)  # flush now, or a full disk would raise again at exit

@@ -24,7 +24,7 @@ def json_option(command: F) -> F:
 
 
 @contextmanager
-def outlive_output() -> Iterator[None]:
+def ignore_output_errors() -> Iterator[None]:
     """Context manager that ignores a closed pipe or a full disk on standard output, so that the command continues."""
     try:
         yield
@@ -44,7 +44,7 @@ def echo_rows(rows: Mapping[str, object]) -> None:
         echo_plain(f"{name:<{width}}  {value}".rstrip())
 
 
-def echo_answer(document: object, rows: Mapping[str, object], *, as_json: bool) -> None:
+def echo_command_result(document: object, rows: Mapping[str, object], *, as_json: bool) -> None:
     """Print a command's result as JSON if `as_json` is set, and otherwise as two columns."""
     if as_json:
         echo_json(document)
@@ -107,7 +107,7 @@ class Steps:
         """
         self.note(**facts)
         if not self.as_json:
-            with outlive_output():
+            with ignore_output_errors():
                 echo_plain(f"{name:<15} {text}")
 
     def note(self, **facts: object) -> None:

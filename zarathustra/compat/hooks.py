@@ -15,12 +15,13 @@ from types import FrameType, ModuleType
 from typing import Any, Final
 
 from zarathustra.compat.modules import MOVED, REPLACED_BY_PACKAGE
-from zarathustra.compat.names import RENAMED
+from zarathustra.compat.names import RENAMED, RENAMED_METHODS
 
 _OLD_PARENTS: Final = frozenset(old.rpartition(".")[0] for old in MOVED)
 _MODULES_WITH_OLD_NAMES: Final = frozenset(old.rpartition(".")[0] for old in RENAMED)
+_MODULES_WITH_OLD_METHODS: Final = frozenset(old.rsplit(".", 2)[0] for old in RENAMED_METHODS)
 _LISTED_PACKAGE: Final = "zarathustra.sdk"
-_PATCHED: Final = _MODULES_WITH_OLD_NAMES | REPLACED_BY_PACKAGE.keys() | {_LISTED_PACKAGE}
+_PATCHED: Final = _MODULES_WITH_OLD_NAMES | _MODULES_WITH_OLD_METHODS | REPLACED_BY_PACKAGE.keys() | {_LISTED_PACKAGE}
 
 
 def install_aliases() -> None:
@@ -52,7 +53,7 @@ class _AliasFinder(MetaPathFinder, Loader):
 
 
 class _PatchingLoader(SourceFileLoader):
-    """Loader that gives a current module a `__getattr__` for its old names."""
+    """Loader that gives a current module a `__getattr__` for its old names, and its classes their old methods."""
 
     def exec_module(self, module: ModuleType) -> None:
         if module.__name__ == _LISTED_PACKAGE:
@@ -60,6 +61,21 @@ class _PatchingLoader(SourceFileLoader):
         get = _get_from_replaced_module if module.__name__ in REPLACED_BY_PACKAGE else _get_renamed
         vars(module)["__getattr__"] = partial(get, module.__name__)
         super().exec_module(module)
+        for old in RENAMED_METHODS:
+            owner, cls, method = old.rsplit(".", 2)
+            if owner == module.__name__:
+                setattr(getattr(module, cls), method, _RenamedMethod(old))
+
+
+class _RenamedMethod:
+    """Descriptor that forwards a method's or property's old name to its new one."""
+
+    def __init__(self, old: str) -> None:
+        self._old = old
+
+    def __get__(self, instance: object, owner: type | None = None) -> Any:
+        _warn(self._old, RENAMED_METHODS[self._old])
+        return getattr(owner if instance is None else instance, RENAMED_METHODS[self._old])
 
 
 class _AliasLister:

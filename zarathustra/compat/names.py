@@ -5,6 +5,20 @@ from typing import Final
 # "module.old_name" -> "module.new_name". If the module itself moved too, use its current path on the left.
 RENAMED: Final[dict[str, str]] = {
     "services.aggregator.early_records.Patience": "services.aggregator.early_records.EarlyRecordPolicy",
+    "services.aggregator.wiring.note_recovery": "services.aggregator.wiring.watch_recovery",
+    "services.dropbox.handlers.DropBox": "services.dropbox.handlers.UploadService",
+    "services.evaluator.wiring.keep_ready": "services.evaluator.wiring.keep_workers_running",
+    "services.notifier.apprise_channel.PeopleChannel": "services.notifier.apprise_channel.AppriseChannel",
+    "services.notifier.apprise_channel.put_rare_first": "services.notifier.apprise_channel.interleave_by_type",
+    "services.notifier.dispatch.Courier": "services.notifier.dispatch.OutboxSender",
+    "services.notifier.dispatch.Teller": "services.notifier.dispatch.NotificationDispatcher",
+    "services.notifier.dispatch.keep_reminding": "services.notifier.dispatch.run_reminder_loop",
+    "services.performer.web_api.parse_question": "services.performer.web_api.parse_request_body",
+    "services.portal.api.cache.SharedAnswers": "services.portal.api.cache.SingleFlightCache",
+    "services.portal.api.endpoints.read_question": "services.portal.api.endpoints.read_request",
+    "services.portal.api.endpoints.read_wish": "services.portal.api.endpoints.parse_project_filter",
+    "services.portal.api.responses.tag_answer": "services.portal.api.responses.build_cache_headers",
+    "services.portal.artefacts.FileKeeper": "services.portal.artefacts.FileFetcher",
     "services.portal.handlers.ADDRESS": "services.portal.pages.home.ADDRESS",
     "services.portal.handlers.Find": "services.portal.pages.server.Find",
     "services.portal.handlers.find_all": "services.portal.pages.home.find_all",
@@ -13,12 +27,90 @@ RENAMED: Final[dict[str, str]] = {
     "services.portal.handlers.find_operators": "services.portal.pages.network.find_operators",
     "services.portal.handlers.find_submission": "services.portal.pages.submission.find_submission",
     "services.portal.handlers.find_submissions": "services.portal.pages.leaderboard.find_submissions",
-    "services.portal.pages.formatting.tell_verdict": "services.portal.pages.verdict.tell_verdict",
+    "services.portal.pages.formatting.name_submission": "services.portal.pages.formatting.format_submission_name",
+    "services.portal.pages.formatting.name_test_data": "services.portal.pages.formatting.format_test_data_label",
+    "services.portal.pages.formatting.show_amount": "services.portal.pages.formatting.format_token_amount",
+    "services.portal.pages.formatting.show_price": "services.portal.pages.formatting.format_max_reward",
+    "services.portal.pages.formatting.show_prose": "services.portal.pages.formatting.format_message_html",
+    "services.portal.pages.formatting.show_score": "services.portal.pages.formatting.format_raw_score",
+    "services.portal.pages.formatting.show_seconds": "services.portal.pages.formatting.format_duration",
+    "services.portal.pages.formatting.show_status": "services.portal.pages.formatting.format_status",
+    "services.portal.pages.formatting.show_step": "services.portal.pages.formatting.format_step",
+    "services.portal.pages.formatting.show_time": "services.portal.pages.formatting.format_utc_time",
+    "services.portal.pages.formatting.tell_verdict": "services.portal.pages.verdict.describe_verdict",
+    "services.portal.pages.home.address_choice": "services.portal.pages.home.build_toggle_url",
+    "services.portal.pages.home.address_wish": "services.portal.pages.home.build_filter_url",
+    "services.portal.pages.home.name_token": "services.portal.pages.home.format_token_name",
+    "services.portal.pages.home.read_wish": "services.portal.pages.home.parse_project_filter",
+    "services.portal.pages.metric.show_number": "services.portal.pages.metric.format_significant",
+    "services.portal.pages.plot.choose_marks": "services.portal.pages.plot.choose_ticks",
+    "services.portal.pages.render.address_static": "services.portal.pages.render.build_static_url",
+    "services.portal.pages.verdict.VerdictPicture": "services.portal.pages.verdict.VerdictDiagram",
+    "services.portal.pages.verdict.show_signed": "services.portal.pages.verdict.format_signed",
+    "services.portal.pages.verdict.tell_verdict": "services.portal.pages.verdict.describe_verdict",
+    "services.portal.projection.fold.note_tip": "services.portal.projection.fold.store_tip",
+    "services.portal.projection.money.find_lost": "services.portal.projection.money.find_lost_bond",
+    "services.portal.projection.reads.conduct.count_lateness": (
+        "services.portal.projection.reads.conduct.build_latency_histogram"
+    ),
+    "services.portal.projection.reads.offers.Wish": "services.portal.projection.reads.offers.ProjectFilter",
+    "services.portal.projection.reads.pulse.Pulse": "services.portal.projection.reads.pulse.VerdictStats",
+    "services.portal.projection.reads.pulse.build_pulse": "services.portal.projection.reads.pulse.build_verdict_stats",
+    "services.portal.projection.reads.pulse.read_pulse": "services.portal.projection.reads.pulse.read_verdict_stats",
+    "services.portal.projection.reads.story.VerdictPlace": "services.portal.projection.reads.story.VerdictLocation",
+    "services.portal.projection.views.answer_project": "services.portal.projection.views.build_project_response",
+    "services.signer.handlers.VoteDesk": "services.signer.handlers.VoteSigningHandler",
+    "services.store.handlers.answer_errors": "services.store.handlers.convert_errors_to_kubo",
+    "services.validator.admission.PendingAnswer": "services.validator.admission.PendingResponse",
+    "services.validator.web_api.parse_question": "services.validator.web_api.parse_request_body",
+    "zarathustra.bus.dead_letters.PutBack": "zarathustra.bus.dead_letters.RetryRecord",
+    "zarathustra.bus.dead_letters.parse_put_back": "zarathustra.bus.dead_letters.parse_retry_record",
+    "zarathustra.bus.kafka.batches.count_packed_batches": "zarathustra.bus.kafka.batches.count_skipped_batches",
+    "zarathustra.bus.kafka.batches.pass_short_records": "zarathustra.bus.kafka.batches.skip_short_records",
+    "zarathustra.bus.kafka.batches.pass_unreadable_batches": "zarathustra.bus.kafka.batches.skip_unreadable_batches",
+    "zarathustra.bus.kafka.connection.create_no_topics": "zarathustra.bus.kafka.connection.disable_topic_auto_creation",
+    "zarathustra.bus.kafka.topic_settings.format_mending": "zarathustra.bus.kafka.topic_settings.format_fix_command",
+    "zarathustra.bus.kafka.topic_settings.is_packed_by_brokers": (
+        "zarathustra.bus.kafka.topic_settings.is_compressed_by_brokers"
+    ),
+    "zarathustra.chain.events.logs.EmptyDoubted": "zarathustra.chain.events.logs.SuspectEmptyLogs",
+    "zarathustra.chain.governing.timelock.judge_state": "zarathustra.chain.governing.timelock.derive_operation_state",
+    "zarathustra.chain.nodes.gathering.GatheringRpc": "zarathustra.chain.nodes.gathering.BatchingRpc",
+    "zarathustra.chain.nodes.rpc.build_identification": "zarathustra.chain.nodes.rpc.build_chain_id_check",
     "zarathustra.chain.sealing.Backing": "zarathustra.chain.restaking.backings.Backing",
+    "zarathustra.chain.sending.wallet.PersonSender": "zarathustra.chain.sending.wallet.UserAccountSender",
+    "zarathustra.chain.stored.WithheldPlace": "zarathustra.chain.stored.WithheldRewardRef",
+    "zarathustra.cli.administrator.calls.read_checked": "zarathustra.cli.administrator.calls.read_verified",
+    "zarathustra.cli.context.WholeRange": "zarathustra.cli.context.StrictIntRange",
+    "zarathustra.cli.contributor.follow.tell_outcome": "zarathustra.cli.contributor.follow.print_outcome",
     "zarathustra.cli.contributor.session.Desk": "zarathustra.cli.contributor.session.Session",
+    "zarathustra.cli.output.echo_answer": "zarathustra.cli.output.echo_command_result",
+    "zarathustra.cli.output.outlive_output": "zarathustra.cli.output.ignore_output_errors",
+    "zarathustra.cli.owner.check.show_models": "zarathustra.cli.owner.check.with_scoring_progress",
     "zarathustra.compat.hooks.keep_old_names": "zarathustra.compat.hooks.install_aliases",
     "zarathustra.compat.hooks.look_into": "zarathustra.compat.replaced.look_into",
+    "zarathustra.compat.project_folder.fetch_named": "zarathustra.sdk.projects.download.fetch_referenced_file",
     "zarathustra.core.bounded_dict.Newest": "zarathustra.core.bounded_dict.BoundedDict",
+    "zarathustra.core.ssrf.may_reach": "zarathustra.core.ssrf.is_allowed_host",
+    "zarathustra.core.task.is_last_time": "zarathustra.core.task.is_near_deadline",
+    "zarathustra.core.unknown_keys.add_back": "zarathustra.core.unknown_keys.restore_unknown_entries",
+    "zarathustra.core.unknown_keys.find_added": "zarathustra.core.unknown_keys.find_unknown_entries",
+    "zarathustra.core.unknown_keys.find_meant": "zarathustra.core.unknown_keys.find_intended_key",
+    "zarathustra.exact.grids.add_up_sizes": "zarathustra.exact.grids.sum_magnitudes",
+    "zarathustra.exact.grids.drop_tiny": "zarathustra.exact.grids.flush_tiny_to_zero",
+    "zarathustra.exact.rows.compute_log_shares": "zarathustra.exact.rows.compute_log_softmax",
+    "zarathustra.exact.rows.compute_shares": "zarathustra.exact.rows.compute_softmax",
+    "zarathustra.formats.evaluators.augmentation.find_directions": (
+        "zarathustra.formats.evaluators.augmentation.find_spatial_axes"
+    ),
+    "zarathustra.formats.evaluators.augmentation.parse_changes": (
+        "zarathustra.formats.evaluators.augmentation.parse_augmentations"
+    ),
+    "zarathustra.formats.evaluators.data_set.deal_rows": "zarathustra.formats.evaluators.data_set.sample_row_indices",
+    "zarathustra.formats.legacy.refuse_leak": "zarathustra.formats.legacy.validate_no_leak",
+    "zarathustra.formats.ops.functions.measure_rectifier": "zarathustra.formats.ops.functions.measure_relu",
+    "zarathustra.formats.ops.layers.measure_root_norm": "zarathustra.formats.ops.layers.measure_rms_norm",
+    "zarathustra.formats.report.name_bound": "zarathustra.formats.report.get_bound_label",
     "zarathustra.operator.chain_state.task_updates.ChainMovesReader": (
         "zarathustra.operator.chain_state.task_updates.ChainUpdatesReader"
     ),
@@ -41,6 +133,7 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.runtime.consumer_loop.service.build_map_loop": (
         "zarathustra.runtime.consumer_loop.service.build_consumer_loop"
     ),
+    "zarathustra.runtime.probes.keep_probing": "zarathustra.runtime.probes.run_probe_loop",
     "zarathustra.runtime.rate_limits.dead_letters.LetterQuota": (
         "zarathustra.runtime.rate_limits.dead_letters.DeadLetterQuota"
     ),
@@ -54,14 +147,125 @@ RENAMED: Final[dict[str, str]] = {
         "zarathustra.runtime.rate_limits.per_client.ConcurrencyLimiter"
     ),
     "zarathustra.runtime.rate_limits.per_client.Shares": "zarathustra.runtime.rate_limits.per_client.RateLimiter",
+    "zarathustra.runtime.settings.list_refusals": "zarathustra.runtime.settings.collect_errors",
+    "zarathustra.runtime.web.problems.describe_wrong_address": (
+        "zarathustra.runtime.web.problems.describe_routing_error"
+    ),
+    "zarathustra.sandbox.process.JailedProcess": "zarathustra.sandbox.process.SandboxedProcess",
+    "zarathustra.sandbox.process.start_jailed": "zarathustra.sandbox.process.start_sandboxed",
+    "zarathustra.sandbox.worker.close_others": "zarathustra.sandbox.worker.close_other_descriptors",
+    "zarathustra.sandbox.worker.enter_jail": "zarathustra.sandbox.worker.enter_sandbox",
+    "zarathustra.sandbox.worker.serve_jailed": "zarathustra.sandbox.worker.serve_sandboxed",
     "zarathustra.scoring.dispatcher.Desk": "zarathustra.scoring.dispatcher.Dispatcher",
+    "zarathustra.scoring.jobs.EngineQuestion": "zarathustra.scoring.jobs.EngineRequest",
+    "zarathustra.scoring.jobs.encode_declared": "zarathustra.scoring.jobs.encode_evaluator_settings",
+    "zarathustra.scoring.jobs.encode_question": "zarathustra.scoring.jobs.encode_worker_request",
+    "zarathustra.scoring.jobs.encode_refusal": "zarathustra.scoring.jobs.encode_error_response",
+    "zarathustra.scoring.jobs.max_answer_bytes": "zarathustra.scoring.jobs.max_response_bytes",
+    "zarathustra.scoring.jobs.parse_declared": "zarathustra.scoring.jobs.parse_evaluator_settings",
+    "zarathustra.scoring.jobs.parse_engine_answer": "zarathustra.scoring.jobs.parse_engine_response",
+    "zarathustra.scoring.jobs.raise_refusal": "zarathustra.scoring.jobs.raise_if_error_response",
+    "zarathustra.scoring.jobs.read_question": "zarathustra.scoring.jobs.read_request",
+    "zarathustra.scoring.legacy_exact.ops.build_root_norm": "zarathustra.scoring.legacy_exact.ops.build_rms_norm",
+    "zarathustra.scoring.legacy_exact.ops.compute_turns": "zarathustra.scoring.legacy_exact.ops.compute_rotary_tables",
+    "zarathustra.scoring.legacy_torch.engine.find_loose_libraries": (
+        "zarathustra.scoring.legacy_torch.engine.find_unpinned_libraries"
+    ),
+    "zarathustra.scoring.legacy_torch.engine.judge_libraries": (
+        "zarathustra.scoring.legacy_torch.engine.list_cpu_specific_libraries"
+    ),
+    "zarathustra.scoring.metrics.compute_lost": "zarathustra.scoring.metrics.compute_sample_losses",
+    "zarathustra.scoring.metrics.score_lost": "zarathustra.scoring.metrics.score_sample_losses",
+    "zarathustra.scoring.next_token.lose_in_blocks": "zarathustra.scoring.next_token.compute_losses_in_blocks",
+    "zarathustra.scoring.owner_code.answers.AskedModel": "zarathustra.scoring.owner_code.answers.ModelCallHandler",
+    "zarathustra.scoring.owner_code.program.round_both_ways": (
+        "zarathustra.scoring.owner_code.program.round_inputs_and_outputs"
+    ),
     "zarathustra.scoring.worker.Desk": "zarathustra.scoring.dispatcher.Dispatcher",
+    "zarathustra.sdk.accounts.system_keyring.keep_password": "zarathustra.sdk.accounts.system_keyring.save_password",
+    "zarathustra.sdk.administration.calls.open_checked": "zarathustra.sdk.administration.calls.open_verified_rpc",
+    "zarathustra.sdk.administration.deployer.provide_adapter": (
+        "zarathustra.sdk.administration.deployer.find_or_deploy_adapter"
+    ),
+    "zarathustra.sdk.baselines.network_training.name_layers": (
+        "zarathustra.sdk.baselines.network_training.to_named_tensors"
+    ),
     "zarathustra.sdk.competitions.drafts.CONSTANT": "zarathustra.sdk.baselines.validation.CONSTANT",
     "zarathustra.sdk.competitions.drafts.DataFile": "zarathustra.sdk.datasets.data_file.DataFile",
     "zarathustra.sdk.competitions.drafts.Progress": "zarathustra.sdk.baselines.validation.Progress",
     "zarathustra.sdk.competitions.drafts.PseudoValues": "zarathustra.sdk.baselines.validation.PseudoValues",
     "zarathustra.sdk.competitions.drafts.Validation": "zarathustra.sdk.baselines.validation.Validation",
     "zarathustra.sdk.competitions.drafts.score_outputs": "zarathustra.sdk.baselines.validation.score_outputs",
+    "zarathustra.sdk.competitions.hosting.keep_test_set": "zarathustra.sdk.competitions.hosting.save_test_set_copy",
+    "zarathustra.sdk.competitions.hosting.try_test_set": (
+        "zarathustra.sdk.competitions.hosting.validate_baseline_on_test_set"
+    ),
+    "zarathustra.sdk.competitions.test_set_copies.KeptTestSets": (
+        "zarathustra.sdk.competitions.test_set_copies.LocalTestSetStore"
+    ),
+    "zarathustra.sdk.converters.columns.format_some": "zarathustra.sdk.converters.columns.format_first_values",
+    "zarathustra.sdk.converters.onnx.ops.movement.mix_along": (
+        "zarathustra.sdk.converters.onnx.ops.movement.apply_linear_along"
+    ),
+    "zarathustra.sdk.datasets.tables.layout.count_named": (
+        "zarathustra.sdk.datasets.tables.layout.count_matching_columns"
+    ),
+    "zarathustra.sdk.datasets.tables.table.draw_rows": "zarathustra.sdk.datasets.tables.table.sample_row_mask",
+    "zarathustra.sdk.evaluation.dry_runs.draw_often": "zarathustra.sdk.evaluation.dry_runs.repeat_evaluation",
+    "zarathustra.sdk.evaluation.memorization.measure_recall": (
+        "zarathustra.sdk.evaluation.memorization.measure_memorization"
+    ),
+    "zarathustra.sdk.evaluation.memorization.validate_recall": (
+        "zarathustra.sdk.evaluation.memorization.validate_memorization"
+    ),
+    "zarathustra.sdk.evaluation.preflight.try_competition": (
+        "zarathustra.sdk.evaluation.preflight.run_competition_preflight"
+    ),
+    "zarathustra.sdk.evaluation.preflight.try_drawings": "zarathustra.sdk.evaluation.preflight.score_on_random_seeds",
+    "zarathustra.sdk.evaluation.preflight.try_evaluator": (
+        "zarathustra.sdk.evaluation.preflight.run_evaluator_preflight"
+    ),
+    "zarathustra.sdk.evaluation.probes.build_wrong_probes": "zarathustra.sdk.evaluation.probes.build_invalid_probes",
+    "zarathustra.sdk.evaluation.rare_data.validate_drawings": (
+        "zarathustra.sdk.evaluation.rare_data.validate_sampled_data"
+    ),
+    "zarathustra.sdk.evaluation.win_probability.estimate_chance": (
+        "zarathustra.sdk.evaluation.win_probability.estimate_promotion_probability"
+    ),
+    "zarathustra.sdk.network.web3.Web3Door": "zarathustra.sdk.network.web3.Web3Connector",
+    "zarathustra.sdk.operators.restaking.read_stale_backings": (
+        "zarathustra.sdk.operators.restaking.refresh_stale_backings"
+    ),
+    "zarathustra.sdk.operators.transactions.fetch_seat": (
+        "zarathustra.sdk.operators.transactions.fetch_operator_set_entry"
+    ),
+    "zarathustra.sdk.projects.documents.tidy_document": "zarathustra.sdk.projects.documents.normalize_document",
+    "zarathustra.sdk.projects.download.fetch_named": "zarathustra.sdk.projects.download.fetch_referenced_file",
+    "zarathustra.sdk.projects.gates.name_data": "zarathustra.sdk.projects.gates.compute_data_digest",
+    "zarathustra.sdk.projects.gates.name_gate": "zarathustra.sdk.projects.gates.set_project_gate",
+    "zarathustra.sdk.projects.preprocessing.keep_preprocessing_link": (
+        "zarathustra.sdk.projects.preprocessing.copy_preprocessing_link"
+    ),
+    "zarathustra.sdk.projects.significance.add_level": "zarathustra.sdk.projects.significance.add_significance_level",
+    "zarathustra.sdk.projects.upload_service.DropBox": "zarathustra.sdk.projects.upload_service.UploadService",
+    "zarathustra.sdk.projects.upload_service.find_drop_box": (
+        "zarathustra.sdk.projects.upload_service.find_project_upload_service"
+    ),
+    "zarathustra.sdk.publishing.owner.warn_of_engine": "zarathustra.sdk.publishing.owner.check_engine_rounding",
+    "zarathustra.sdk.submissions.contributor.draw_ticket": "zarathustra.sdk.submissions.contributor.create_ticket",
+    "zarathustra.sdk.submissions.contributor.hand_in": "zarathustra.sdk.submissions.contributor.upload_model",
+    "zarathustra.sdk.submissions.contributor.handing_in": "zarathustra.sdk.submissions.contributor.uploading_model",
+    "zarathustra.sdk.submissions.contributor.keep_ticket": (
+        "zarathustra.sdk.submissions.contributor.save_or_reuse_ticket"
+    ),
+    "zarathustra.sdk.submissions.contributor.list_same": "zarathustra.sdk.submissions.contributor.find_open_tickets",
+    "zarathustra.sdk.submissions.contributor.read_kept_parameters": (
+        "zarathustra.sdk.submissions.contributor.read_saved_parameters"
+    ),
+    "zarathustra.sdk.submissions.flow.go_on": "zarathustra.sdk.submissions.flow.resume_submission",
+    "zarathustra.sdk.submissions.tickets.draw_salt": "zarathustra.sdk.submissions.tickets.generate_salt",
+    "zarathustra.sdk.submissions.tickets.take_bytes": "zarathustra.sdk.submissions.tickets.parse_hex_field",
+    "zarathustra.sdk.submissions.tickets.take_number": "zarathustra.sdk.submissions.tickets.parse_uint_field",
     "zarathustra.sdk.templates.public_rows.CHANNELS": "zarathustra.sdk.baselines.networks.CHANNELS",
     "zarathustra.sdk.templates.public_rows.COMPETITION_HIDDEN": "zarathustra.sdk.baselines.networks.COMPETITION_HIDDEN",
     "zarathustra.sdk.templates.public_rows.HIDDEN": "zarathustra.sdk.baselines.networks.HIDDEN",
@@ -71,6 +275,7 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.sdk.templates.public_rows.TARGET": "zarathustra.sdk.baselines.networks.TARGET",
     "zarathustra.sdk.templates.public_rows.describe_network": "zarathustra.sdk.baselines.networks.describe_network",
     "zarathustra.sdk.templates.public_rows.encode_document": "zarathustra.sdk.projects.documents.encode_document",
+    "zarathustra.sdk.templates.public_rows.name_project": "zarathustra.sdk.templates.public_rows.build_default_title",
     "zarathustra.sdk.templates.texts.MANY_REPEATS": "zarathustra.sdk.competitions.texts.MANY_REPEATS",
     "zarathustra.sdk.templates.texts.MAX_HIDDEN_SEQUENCES": "zarathustra.sdk.competitions.texts.MAX_HIDDEN_SEQUENCES",
     "zarathustra.sdk.templates.texts.PASSAGE": "zarathustra.sdk.competitions.texts.PASSAGE",
@@ -78,5 +283,52 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.sdk.templates.texts.build_text_parts": "zarathustra.sdk.competitions.texts.build_text_parts",
     "zarathustra.sdk.templates.texts.load_tokenizer": "zarathustra.sdk.datasets.tokens.load_tokenizer",
     "zarathustra.sdk.templates.texts.split_text": "zarathustra.sdk.competitions.texts.split_text",
-    "zarathustra.sdk.templates.texts.warn_of_repeats": "zarathustra.sdk.competitions.texts.warn_of_repeats",
+    "zarathustra.sdk.templates.texts.warn_of_repeats": "zarathustra.sdk.competitions.texts.check_text_overlap",
+    "zarathustra.starter_kit.brief.write_gain": "zarathustra.starter_kit.brief.format_micro_gain",
+    "zarathustra.starter_kit.brief.write_score": "zarathustra.starter_kit.brief.format_micro_score",
+    "zarathustra.store.blocks.noticing_no_room": "zarathustra.store.blocks.translate_disk_full_errors",
+    "zarathustra.store.pin_names.choose_name": "zarathustra.store.pin_names.choose_pin_name",
+    "zarathustra.store.pin_names.name_end": "zarathustra.store.pin_names.format_pin_name",
+    "zarathustra.system.sqlite_errors.noticing_full_disk": (
+        "zarathustra.system.sqlite_errors.translate_sqlite_full_errors"
+    ),
+    "zarathustra.telemetry.otlp.CalmExporter": "zarathustra.telemetry.otlp.QuietSpanExporter",
+}
+
+# "module.Class.old_method" -> new method, with the current names of the module and the class.
+RENAMED_METHODS: Final[dict[str, str]] = {
+    "services.aggregator.fold_loop.FoldLoop.forget_early": "drop_deferred",
+    "services.aggregator.fold_loop.FoldLoop.list_early": "list_deferred",
+    "services.aggregator.progress.Progress.count_unfolded": "count_unprocessed",
+    "services.aggregator.progress.Progress.note_folded": "mark_processed",
+    "services.dropbox.competitions.Competitions.name_pin_end": "fetch_pin_expiry",
+    "services.notifier.outbox.File.check_room": "check_free_space",
+    "services.notifier.outbox.Outbox.forget_old": "delete_expired",
+    "services.performer.restaking.RestakingWatcher.list_readings": "list_refresh_calls",
+    "services.validator.admission.Decisions.check_place": "check_capacity",
+    "services.validator.admission.Decisions.find_answer": "find_cached_response",
+    "zarathustra.bus.lease.Lease.keep_only": "set_state_filter",
+    "zarathustra.bus.memory.MemoryBroker.wait_for_news": "wait_for_change",
+    "zarathustra.chain.events.logs.Pace.note_refusal": "shrink_range",
+    "zarathustra.chain.events.logs.Pace.note_witness_refusal": "disable_pruning_probe",
+    "zarathustra.chain.nodes.endpoints.Endpoint.count_look": "record_head_check",
+    "zarathustra.chain.nodes.endpoints.Endpoint.get_batch": "get_batch_limit",
+    "zarathustra.chain.nodes.endpoints.Endpoint.get_rest": "get_backoff_seconds",
+    "zarathustra.chain.nodes.endpoints.Endpoint.note_batch": "limit_batch_size",
+    "zarathustra.chain.nodes.endpoints.Endpoint.note_lag": "mark_lagging",
+    "zarathustra.chain.nodes.endpoints.Endpoints.find_pause": "find_rate_limit_wait",
+    "zarathustra.chain.nodes.endpoints.Endpoints.judge_heads": "demote_lagging",
+    "zarathustra.formats.python_evaluator.PythonEvaluator.asked_samples": "max_samples_per_round",
+    "zarathustra.operator.chain_state.task_updates.TaskUpdates.fetch_news": "fetch_task_changes",
+    "zarathustra.runtime.health.Health.get_standing": "get_stalled_loops",
+    "zarathustra.runtime.health.Health.get_waiting": "get_unmet_conditions",
+    "zarathustra.runtime.rate_limits.per_block.PerBlockLimiter.has_place": "has_capacity",
+    "zarathustra.runtime.watchdog.Watchdog.keep_feeding": "run_reset_loop",
+    "zarathustra.scoring.legacy_exact.graph.Graph.iter_late": "iter_deferred_outputs",
+    "zarathustra.sdk.converters.precision.Evidence.choose_reading": "infer_precision",
+    "zarathustra.signing.signer.LocalSigner.learn_votes": "import_signed_votes",
+    "zarathustra.store.blocks.DirectoryBlocks.get_again": "get_and_touch",
+    "zarathustra.store.blocks.DirectoryBlocks.give_again": "touch_block",
+    "zarathustra.store.blocks.DirectoryBlocks.is_given_again": "touch_if_intact",
+    "zarathustra.store.blocks.DirectoryBlocks.remove_given_before": "remove_if_unused_since",
 }

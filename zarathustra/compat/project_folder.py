@@ -1,6 +1,6 @@
 """The names of `zarathustra.sdk.folder`, a released module that has since been split up."""
 
-from zarathustra.sdk.projects.download import fetch_files, fetch_named
+from zarathustra.sdk.projects.download import fetch_files, fetch_referenced_file
 from zarathustra.sdk.projects.folder import (
     ARCHITECTURE,
     BASE,
@@ -37,7 +37,7 @@ __all__ = [
     "create_from_data",
     "create_project",
     "fetch_files",
-    "fetch_named",
+    "fetch_referenced_file",
     "load_artefacts",
     "load_terms",
     "pull_project",

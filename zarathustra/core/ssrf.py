@@ -3,7 +3,7 @@
 from ipaddress import IPv6Address, ip_address
 
 
-def may_reach(host: str, *, may_be_local: bool) -> bool:
+def is_allowed_host(host: str, *, may_be_local: bool) -> bool:
     """Return whether `host` is a public IP address, or a loopback address when `may_be_local` is set.
 
     Host names are not resolved.

@@ -161,7 +161,7 @@ def is_half_over(task: Task, attempt: Attempt, block: BlockNumber) -> bool:
     return 2 * block >= attempt_begin(task, attempt) + attempt_end(task, attempt)
 
 
-def is_last_time(task: Task, block: BlockNumber) -> bool:
+def is_near_deadline(task: Task, block: BlockNumber) -> bool:
     """Return whether an evaluation task is so close to its deadline that operators may report it as UNFINISHED.
 
     This is the case once the time left is at most the length of one attempt (`attempt_blocks`).

@@ -65,7 +65,7 @@ def round_weights(xp: Namespace, weights: Array) -> Array:
     step = max(1, PART // terms)
     for start in range(0, outputs, step):
         part = xp.astype(weights[start : start + step], xp.float64)
-        sizes = add_up_sizes(xp, xp.abs(part), 1)
+        sizes = sum_magnitudes(xp, xp.abs(part), 1)
         sizes *= 1 + terms * 2.0 ** (1 - WEIGHT_BITS)  # rounding may enlarge the sum by this fraction
         rounded[start : start + step] = round_to(part, find_anchors(xp, sizes, WEIGHT_BITS))
     return rounded
@@ -76,7 +76,7 @@ def add_up(xp: Namespace, x: Array, axes: Axes) -> Array:
     return _add_up(xp, x, xp.abs(x), axes)
 
 
-def add_up_sizes(xp: Namespace, x: Array, axes: Axes) -> Array:
+def sum_magnitudes(xp: Namespace, x: Array, axes: Axes) -> Array:
     """Sum non-negative values along `axes`. Like `add_up`, but skips taking absolute values."""
     return _add_up(xp, x, x, axes)
 
@@ -92,6 +92,6 @@ def round_in_place(x: Array, anchor: float) -> Array:
     return x
 
 
-def drop_tiny(x: Array) -> Array:
+def flush_tiny_to_zero(x: Array) -> Array:
     """Flush tiny values to zero in place. Some CPUs are 100 times slower on subnormal numbers."""
     return round_in_place(x, TINY_ANCHOR)

@@ -53,7 +53,7 @@ def _is_causal(convolution: Node, architecture: Architecture) -> bool:
     return False
 
 
-def refuse_leak(architecture: Architecture, evaluator: bytes) -> None:
+def validate_no_leak(architecture: Architecture, evaluator: bytes) -> None:
     """Raise Invalid(BAD_ARGUMENT) if a new project's engine would leak future tokens to a causal model."""
     if node := find_leak(architecture, evaluator):
         fix = f'set "engine": "{SUCCESSORS[architecture.engine]}" in architecture.json, on a network that lists it'

@@ -18,7 +18,7 @@ from unicodedata import bidirectional, category
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
-from zarathustra.core.unknown_keys import find_meant
+from zarathustra.core.unknown_keys import find_intended_key
 from zarathustra.formats.strict_json import expect_list, expect_object, parse_object, validate_keys
 
 FORMAT: Final = "metadata/1"
@@ -68,7 +68,7 @@ def parse_metadata(raw: bytes) -> Metadata:
     document = parse_object(raw, max_bytes=MAX_BYTES)
     if document.get("format") != FORMAT:
         raise Invalid(Reason.BAD_FORMAT, "format is not metadata/1")
-    later = [name for name in document if find_meant(name, REQUIRED + OPTIONAL) is None]
+    later = [name for name in document if find_intended_key(name, REQUIRED + OPTIONAL) is None]
     validate_keys(document, "metadata", required=REQUIRED, optional=(*OPTIONAL, *later))
     tags = expect_list(document.get("tags", []), "tags", low=0, high=MAX_ITEMS)
     return Metadata(

@@ -62,7 +62,7 @@ class PythonEvaluator:
     has_solvers: bool = False
 
     @property
-    def asked_samples(self) -> int:
+    def max_samples_per_round(self) -> int:
         """The maximum number of samples that the evaluator may pass to the model in one round, over all its calls."""
         return self.samples * max(1, self.calls)
 

@@ -55,7 +55,7 @@ def conclude(result: EvaluateResult, *, task_id: TaskId, input_hash: bytes) -> C
         "championScore": scores.champion_score,
         "challengerScore": scores.challenger_score,
         "gainLowerBound": scores.gain_lower_bound,
-        "bound": name_bound(result.gain),
+        "bound": get_bound_label(result.gain),
         "championRounds": [*result.champion_rounds],
         "challengerRounds": [*result.challenger_rounds],
         "engine": result.engine,
@@ -84,7 +84,7 @@ def compute_scores(result: EvaluateResult) -> Scores:
     )
 
 
-def name_bound(gain: Gain | None) -> str:
+def get_bound_label(gain: Gain | None) -> str:
     """Return the label with which an evaluation report names the statistical method behind its confidence bound.
 
     Returns an empty string if no bound was computed (`gain` is None).

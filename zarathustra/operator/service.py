@@ -24,7 +24,7 @@ from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings
 from zarathustra.runtime.consumer_loop.routes import Routes
 from zarathustra.runtime.consumer_loop.service import Bus, RunLoop, build_consumer_loop, open_kafka
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
-from zarathustra.runtime.probes import Probe, keep_probing, probe_bus
+from zarathustra.runtime.probes import Probe, probe_bus, run_probe_loop
 from zarathustra.runtime.settings import setting
 from zarathustra.runtime.web.node_api import serve_node_api
 from zarathustra.signing.signer import LocalSigner
@@ -139,5 +139,5 @@ def build_task_jobs(runtime: Runtime, parts: Parts) -> dict[str, Job]:
     """Build the background jobs of a performer or validator: following the chain head and probing dependencies."""
     return {
         "clock": lambda: follow_chain(parts.chain, runtime),
-        "probes": lambda: keep_probing(parts.probes, runtime),
+        "probes": lambda: run_probe_loop(parts.probes, runtime),
     }

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.runtime.settings import list_refusals, setting
+from zarathustra.runtime.settings import collect_errors, setting
 from zarathustra.signing.address import Certificates
 
 
@@ -23,7 +23,7 @@ class CertificateSettings:
 
     def list_contradictions(self) -> list[str]:
         """Return an error message if only some of the certificate files are set."""
-        return list_refusals(lambda: self.certificates)
+        return collect_errors(lambda: self.certificates)
 
     @property
     def certificates(self) -> Certificates | None:

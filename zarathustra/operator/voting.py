@@ -71,7 +71,7 @@ class SharedSigner:
         self._lease = lease
         self._taken_over: Term | None = None
         self._one_at_a_time = asyncio.Lock()  # two conflicting votes must not both pass the check
-        lease.keep_only(self._select_new_votes)
+        lease.set_state_filter(self._select_new_votes)
 
     @property
     def operator_id(self) -> OperatorId:
@@ -84,7 +84,7 @@ class SharedSigner:
     async def take_over(self, term: Term) -> None:
         """Copy earlier leaders' votes into the local slashing-protection database. Call this on becoming leader."""
         async with self._one_at_a_time:
-            await self._signer.learn_votes([_parse_vote(key, value) for key, value in term.state.items()])
+            await self._signer.import_signed_votes([_parse_vote(key, value) for key, value in term.state.items()])
             self._taken_over = term
 
     def check_term(self) -> None:

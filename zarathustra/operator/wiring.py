@@ -9,7 +9,7 @@ from typing import Final
 
 from zarathustra.bus.lease import Lease
 from zarathustra.chain.deployments.deployment import load_record
-from zarathustra.chain.nodes.gathering import GatheringRpc
+from zarathustra.chain.nodes.gathering import BatchingRpc
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.operator_sender import ChainTaskSender
 from zarathustra.chain.port import Deployment
@@ -72,7 +72,7 @@ async def open_chain(settings: OperatorSettings, runtime: Runtime) -> AsyncItera
 
 def build_chain(settings: OperatorSettings, runtime: Runtime, rpc: Rpc, deployment: Deployment) -> OperatorChain:
     """Build an `OperatorChain` on an open RPC client."""
-    rpc = GatheringRpc(rpc)
+    rpc = BatchingRpc(rpc)
     reader = ChainTaskReader(rpc, deployment)
     watch = HeadWatch(reader.fetch_block_number, runtime, max_seconds=settings.max_head_seconds)
     clock = BlockClock(watch.fetch, poll_seconds=settings.poll_seconds)

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from zarathustra.bus.kafka.access import BusAccess, Mechanism, Protocol
-from zarathustra.runtime.settings import Secret, list_refusals, setting
+from zarathustra.runtime.settings import Secret, collect_errors, setting
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -34,7 +34,7 @@ class BusSettings:
 
     def list_contradictions(self) -> list[str]:
         """Return an error message if the Kafka settings contradict each other."""
-        return list_refusals(lambda: self.bus_access)
+        return collect_errors(lambda: self.bus_access)
 
     @property
     def bus_access(self) -> BusAccess:

@@ -51,20 +51,20 @@ class Health:
 
     @property
     def is_live(self) -> bool:
-        return not self.get_standing()
+        return not self.get_stalled_loops()
 
     @property
     def is_ready(self) -> bool:
-        return self.is_live and not self.get_waiting()
+        return self.is_live and not self.get_unmet_conditions()
 
-    def get_standing(self) -> dict[str, float]:
+    def get_stalled_loops(self) -> dict[str, float]:
         """Return the stalled loops, each with the seconds since its last heartbeat."""
         now = self._get_seconds()
         return {
             loop: round(now - turn.at_s, 1) for loop, turn in self._turns.items() if now - turn.at_s > turn.within_s
         }
 
-    def get_waiting(self) -> dict[str, str]:
+    def get_unmet_conditions(self) -> dict[str, str]:
         """Return the unmet readiness conditions, each with its reason."""
         return {condition: reason for condition, reason in self._conditions.items() if reason is not None}
 

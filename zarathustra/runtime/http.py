@@ -27,11 +27,11 @@ def build_app(
     """Build the service's application. `middlewares` apply to every route, also to /livez, /readyz and /metrics."""
 
     async def on_livez(_request: web.Request) -> web.Response:
-        standing = health.get_standing()
+        standing = health.get_stalled_loops()
         return web.json_response({"alive": not standing, "standing_for_s": standing}, status=503 if standing else 200)
 
     async def on_readyz(_request: web.Request) -> web.Response:
-        body = {"ready": health.is_ready, "waiting_for": health.get_waiting(), "roles": health.get_roles()}
+        body = {"ready": health.is_ready, "waiting_for": health.get_unmet_conditions(), "roles": health.get_roles()}
         return web.json_response(body, status=200 if health.is_ready else 503)
 
     async def on_metrics(_request: web.Request) -> web.Response:

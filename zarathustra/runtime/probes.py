@@ -34,7 +34,7 @@ def probe_bus(consumer: Consumer) -> Probe:
     return Probe(ask, Reason.BUS_UNREACHABLE)
 
 
-async def keep_probing(probes: Mapping[str, Probe], runtime: Runtime, *, pause_s: float = PROBE_PAUSE_S) -> None:
+async def run_probe_loop(probes: Mapping[str, Probe], runtime: Runtime, *, pause_s: float = PROBE_PAUSE_S) -> None:
     """Check each dependency periodically until the service stops.
 
     The service is not ready while a check fails. Each outage is logged once, when it begins.

@@ -23,7 +23,7 @@ from zarathustra.core.config_files import decode_secret, is_quoted, unquote
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, validate_length
-from zarathustra.core.unknown_keys import NEARLY_THE_SAME, find_meant
+from zarathustra.core.unknown_keys import NEARLY_THE_SAME, find_intended_key
 
 T = TypeVar("T")
 
@@ -84,7 +84,7 @@ def load_settings(settings_class: type[T], environ: Mapping[str, str]) -> T:
     return settings
 
 
-def list_refusals(build: Callable[[], object]) -> list[str]:
+def collect_errors(build: Callable[[], object]) -> list[str]:
     """Call `build`, and return a list with its error message if it raises Invalid, or an empty list."""
     try:
         build()
@@ -124,7 +124,7 @@ def _collect_known_variables(known: frozenset[str], environ: Mapping[str, str]) 
         if variable in known:
             if taken.setdefault(variable, text) != text:
                 problems.append(f"{variable} is given twice, with and without {PREFIX}")
-        elif meant := find_meant(variable, known, alike=NEARLY_THE_SAME):
+        elif meant := find_intended_key(variable, known, alike=NEARLY_THE_SAME):
             problems.append(f"{name} is not a setting of this service (did you mean {meant}?)")
     return taken, problems
 

@@ -66,12 +66,12 @@ class Watchdog:
             signal.signal(name, lambda *_: self.begin_exit())
         if self._feeding is not None:
             self._feeding.cancel()
-        self._feeding = asyncio.create_task(self.keep_feeding(health, stop))
+        self._feeding = asyncio.create_task(self.run_reset_loop(health, stop))
 
-    async def keep_feeding(self, health: Health, stop: asyncio.Event) -> None:
+    async def run_reset_loop(self, health: Health, stop: asyncio.Event) -> None:
         """Restart the timer while the service is live, until it stops."""
         while not stop.is_set():
-            if standing := health.get_standing():
+            if standing := health.get_stalled_loops():
                 get_logger(component="watchdog").error("Loops are stuck", seconds=standing)
             elif self._deadline is None:
                 self._set_timer(self._silent_s)

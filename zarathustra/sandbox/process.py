@@ -59,8 +59,8 @@ class Link:
         return await self._reader.readexactly(length)
 
 
-class JailedProcess:
-    """Handle to a running sandboxed worker or fork server (zygote), as returned by `start_jailed`."""
+class SandboxedProcess:
+    """Handle to a running sandboxed worker or fork server (zygote), as returned by `start_sandboxed`."""
 
     def __init__(self, process: Process, connection: socket.socket, link: Link) -> None:
         self._process = process
@@ -128,11 +128,11 @@ class JailedProcess:
         await self._process.wait()
 
 
-async def start_jailed(module: str, environment: Mapping[str, str]) -> tuple[JailedProcess, bytes]:
+async def start_sandboxed(module: str, environment: Mapping[str, str]) -> tuple[SandboxedProcess, bytes]:
     """Start a sandboxed process as `python -m MODULE <socket fd> <parent pid>`. Return it and its greeting.
 
     `environment` is the process's entire environment (not even PATH is inherited) and must contain no secrets. The
-    module must call `worker.serve_jailed` or `zygote.serve_forked`. Raises Retry(SANDBOX_UNAVAILABLE) if no greeting
+    module must call `worker.serve_sandboxed` or `zygote.serve_forked`. Raises Retry(SANDBOX_UNAVAILABLE) if no greeting
     arrives or the system is not Linux.
     """
     if sys.platform != "linux":
@@ -150,7 +150,7 @@ async def start_jailed(module: str, environment: Mapping[str, str]) -> tuple[Jai
             pass_fds=(theirs.fileno(),),
         )  # fmt: skip
     link = Link(await asyncio.open_unix_connection(sock=ours))
-    jailed = JailedProcess(process, ours, link)
+    jailed = SandboxedProcess(process, ours, link)
     greeting = b""
     try:
         async with asyncio.timeout(START_SECONDS):

@@ -17,7 +17,7 @@ Read = Callable[[int], bytes]
 Answer = Callable[[Read], bytes]
 
 
-def serve_jailed(
+def serve_sandboxed(
     descriptor: int, parent: int, answer: Answer, *, greeting: Mapping[str, object], limits: isolation.Limits
 ) -> None:
     """Sandbox this process and serve requests on the socket `descriptor` until it closes.
@@ -25,13 +25,13 @@ def serve_jailed(
     `answer` receives a function that reads request bytes, and returns the response. Exits with status 1 if sandboxing
     fails.
     """
-    close_others(descriptor, limits.devices)
-    enter_jail(descriptor, parent, greeting=greeting, limits=limits)
+    close_other_descriptors(descriptor, limits.devices)
+    enter_sandbox(descriptor, parent, greeting=greeting, limits=limits)
     while True:
         write_answer(descriptor, answer(lambda length: read_exactly(descriptor, length)))
 
 
-def enter_jail(descriptor: int, parent: int, *, greeting: Mapping[str, object], limits: isolation.Limits) -> None:
+def enter_sandbox(descriptor: int, parent: int, *, greeting: Mapping[str, object], limits: isolation.Limits) -> None:
     """Sandbox this process, then tell the parent in a first message (the greeting) that it is ready.
 
     If sandboxing fails, the greeting reports the cause and the process exits with status 1.
@@ -44,7 +44,7 @@ def enter_jail(descriptor: int, parent: int, *, greeting: Mapping[str, object], 
     write_answer(descriptor, encode_greeting(greeting))
 
 
-def close_others(descriptor: int, devices: Set[int] = frozenset()) -> None:
+def close_other_descriptors(descriptor: int, devices: Set[int] = frozenset()) -> None:
     """Close all descriptors except the socket and devices. Discard output, which could flood the operator's log."""
     sys.stdout.flush()
     null = os.open(os.devnull, os.O_RDWR)

@@ -17,7 +17,7 @@ from collections.abc import Callable, Mapping
 
 from zarathustra.sandbox import isolation
 from zarathustra.sandbox.frames import END, WAIT, encode_greeting, write_answer
-from zarathustra.sandbox.worker import close_others, enter_jail
+from zarathustra.sandbox.worker import close_other_descriptors, enter_sandbox
 
 Serve = Callable[[int], None]
 
@@ -31,7 +31,7 @@ def serve_forked(
     byte: the signal that killed the oldest child, or 0 for a normal exit. The children die with this process.
     """
     isolation.die_with(parent)
-    close_others(control)
+    close_other_descriptors(control)
     isolation.build_program(limits)
     gc.freeze()  # a collection in a child would otherwise write to, and so copy, every page with objects
     write_answer(control, encode_greeting(greeting))
@@ -57,7 +57,7 @@ def serve_forked(
 def _run_child(descriptor: int, zygote: int, serve: Serve, limits: isolation.Limits) -> None:
     """Run a forked child: enter the sandbox, serve its socket, and exit without returning to the zygote's loop."""
     try:
-        enter_jail(descriptor, zygote, greeting={}, limits=limits)
+        enter_sandbox(descriptor, zygote, greeting={}, limits=limits)
         serve(descriptor)
     finally:
         os._exit(0)

@@ -24,18 +24,18 @@ from zarathustra.sandbox.worker import Read
 from zarathustra.scoring.jobs import (
     MEASURED,
     Call,
-    EngineQuestion,
+    EngineRequest,
     Join,
     Load,
     Question,
     ScoringJob,
-    encode_declared,
     encode_engine,
-    encode_refusal,
+    encode_error_response,
+    encode_evaluator_settings,
     encode_run,
-    read_question,
+    read_request,
 )
-from zarathustra.scoring.owner_code.answers import AskedModel, Compute
+from zarathustra.scoring.owner_code.answers import Compute, ModelCallHandler
 from zarathustra.scoring.rounds import LoadedModel
 
 MAX_CACHED_ARCHITECTURES = 8  # all of a project's models and tasks share one; parsed values are immutable
@@ -81,15 +81,15 @@ class Dispatcher:
         self._parse = lru_cache(MAX_CACHED_ARCHITECTURES)(self._parse_architecture)
         self._loaded: LoadedModel | _PythonModel | None = None
         self._skips_failed_rounds = False
-        self._asked: AskedModel | None = None
+        self._asked: ModelCallHandler | None = None
 
     def answer(self, read: Read) -> bytes:
         """Read and handle the next request. If scoring fails, the response carries the reason code."""
-        question = read_question(read, self._unload)
+        question = read_request(read, self._unload)
         try:
             return self._handle_request(question)
         except (Invalid, MemoryError, IndexError, RuntimeError) as error:
-            return encode_refusal(self._engine.explain(error))
+            return encode_error_response(self._engine.explain(error))
 
     def score(self, job: ScoringJob) -> ModelRun:
         """Score a job's model on all rounds. Raises Invalid with the reason if it cannot be scored."""
@@ -100,7 +100,7 @@ class Dispatcher:
 
     def _handle_request(self, question: Question) -> bytes:
         match question, self._loaded:
-            case EngineQuestion(architecture), _:
+            case EngineRequest(architecture), _:
                 return encode_engine(parse_any_architecture(architecture).engine)
             case ScoringJob() as job, _ if is_python(job.evaluator):
                 return self._set_model_call_budget(self._load_for_python_evaluator(job), job.rounds)
@@ -147,8 +147,10 @@ class Dispatcher:
 
         Returns the response that tells the parent process to run that evaluator.
         """
-        self._asked = AskedModel(model.architecture, model.compute, samples=rounds * model.declared.asked_samples)
-        return encode_declared(model.declared)
+        self._asked = ModelCallHandler(
+            model.architecture, model.compute, samples=rounds * model.declared.max_samples_per_round
+        )
+        return encode_evaluator_settings(model.declared)
 
     def _unload(self) -> None:
         self._loaded = self._asked = None

@@ -16,9 +16,9 @@ from zarathustra.scoring.legacy_exact.graph import Graph as ExactGraph
 from zarathustra.scoring.next_token import (
     Columns,
     average_losses,
+    compute_losses_in_blocks,
     compute_sequence_losses,
     find_vocabulary,
-    lose_in_blocks,
 )
 
 Graph: TypeAlias = Float32Graph | ExactGraph
@@ -58,8 +58,10 @@ def iter_sequence_losses(
         for batch, lose in graph.iter_token_losses(samples, vocabulary):
             yield average_losses(lose, vocabulary, targets[batch], clips=clips)
     elif isinstance(graph, ExactGraph) and architecture.is_late:
-        for batch, read in graph.iter_late(samples):
-            yield average_losses(partial(lose_in_blocks, read, shape[1]), shape[1], targets[batch], clips=clips)
+        for batch, read in graph.iter_deferred_outputs(samples):
+            yield average_losses(
+                partial(compute_losses_in_blocks, read, shape[1]), shape[1], targets[batch], clips=clips
+            )
     else:
         for batch, outputs in graph.iter_batches(samples):
             with np.errstate(over="ignore"):

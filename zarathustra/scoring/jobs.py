@@ -90,21 +90,21 @@ class Call:
 
 
 @dataclass(frozen=True)
-class EngineQuestion:
+class EngineRequest:
     """A request to parse an architecture and return the name of its engine."""
 
     architecture: bytes
 
 
-Question = ScoringJob | Load | range | Join | Call | EngineQuestion  # a range is a slice of the loaded model's rounds
+Question = ScoringJob | Load | range | Join | Call | EngineRequest  # a range is a slice of the loaded model's rounds
 
 
-def encode_question(question: Question) -> tuple[bytes, ...]:
+def encode_worker_request(question: Question) -> tuple[bytes, ...]:
     """Encode a request to the worker as several byte strings, to avoid copying its files."""
     match question:
         case Call(message):
             return PART_HEADER.pack(CALL, len(message)), message
-        case EngineQuestion(architecture):
+        case EngineRequest(architecture):
             return PART_HEADER.pack(ARCHITECTURE, len(architecture)), architecture
         case Join(measured):
             return PART_HEADER.pack(JOIN, len(measured)), measured
@@ -120,7 +120,7 @@ def _encode_job(kind: int, job: ScoringJob) -> tuple[bytes, ...]:
     return JOB_HEADER.pack(kind, *map(len, files), job.rounds, job.seed, job.skips_failed_rounds), *files
 
 
-def read_question(read: Callable[[int], bytes], unload: Callable[[], None] = lambda: None) -> Question:
+def read_request(read: Callable[[int], bytes], unload: Callable[[], None] = lambda: None) -> Question:
     """Read the next request in the worker. `read` must return exactly the requested number of bytes.
 
     Calls `unload` first unless the request concerns the loaded model, because two large models do not fit in a worker's
@@ -133,7 +133,7 @@ def read_question(read: Callable[[int], bytes], unload: Callable[[], None] = lam
         unload()
     if kind not in (JOB, LOAD):
         body = read(PART_HEADER.unpack(first + read(PART_HEADER.size - 1))[1])
-        return Call(body) if kind == CALL else Join(body) if kind == JOIN else EngineQuestion(body)
+        return Call(body) if kind == CALL else Join(body) if kind == JOIN else EngineRequest(body)
     _, *lengths, rounds, seed, skips = JOB_HEADER.unpack(first + read(JOB_HEADER.size - 1))
     architecture, evaluator, parameters, data, base = (read(length) for length in lengths)
     job = ScoringJob(architecture, evaluator, parameters, rounds, Seed(seed), data, base, skips)
@@ -148,12 +148,12 @@ def encode_run(run: ModelRun) -> bytes:
     return header + np.array(run.scores, INTEGER).tobytes() + losses
 
 
-def encode_refusal(reason: Reason) -> bytes:
+def encode_error_response(reason: Reason) -> bytes:
     """Encode a worker error response with the reason why a model cannot be scored."""
     return bytes([REFUSAL]) + reason.code.encode()
 
 
-def encode_declared(declared: PythonEvaluator) -> bytes:
+def encode_evaluator_settings(declared: PythonEvaluator) -> bytes:
     """Encode the worker response that tells the parent to run a Python evaluator with these settings."""
     beside = declared.has_data, declared.calls, declared.difference_range, declared.has_solvers
     return PYTHON_ANSWER.pack(PYTHON, declared.samples, declared.loss_range or 0.0, *beside)
@@ -164,12 +164,12 @@ def encode_engine(engine: str) -> bytes:
     return bytes([ENGINE]) + engine.encode()
 
 
-def parse_engine_answer(body: bytes) -> str | None:
+def parse_engine_response(body: bytes) -> str | None:
     """Parse the response to an engine lookup. Returns None if the worker rejected the architecture."""
     return body[1:].decode() if body[:1] == bytes([ENGINE]) else None
 
 
-def parse_declared(body: bytes) -> PythonEvaluator | None:
+def parse_evaluator_settings(body: bytes) -> PythonEvaluator | None:
     """Parse a Python evaluator's settings from a worker response. Returns None for other kinds of response."""
     if len(body) != PYTHON_ANSWER.size or body[0] != PYTHON:
         return None
@@ -177,7 +177,7 @@ def parse_declared(body: bytes) -> PythonEvaluator | None:
     return PythonEvaluator(samples, loss_range or None, *beside)
 
 
-def max_answer_bytes(rounds: int) -> int:
+def max_response_bytes(rounds: int) -> int:
     """Return the maximum size of a worker's response to a scoring job."""
     return RUN_HEADER.size + INTEGER.itemsize * (rounds + MAX_LOSSES)
 
@@ -190,7 +190,7 @@ def max_slice_bytes(count: int, rounds: int) -> int:
     return RUN_HEADER.size + INTEGER.itemsize * count * (1 + 2 * MAX_ROUND_ELEMENTS // rounds)
 
 
-def raise_refusal(body: bytes) -> None:
+def raise_if_error_response(body: bytes) -> None:
     """Raise Invalid with the worker's reason code if `body` is an error response."""
     if body[:1] == bytes([REFUSAL]):
         raise Invalid(_parse_reason(body[1:]), "score model")
@@ -213,7 +213,7 @@ def parse_slices(bodies: Sequence[bytes], rounds: int, *, may_skip: bool = False
 
 def parse_run(body: bytes, *, may_skip: bool = False) -> ModelRun:
     """Parse a worker's scoring response. Raises Invalid with the worker's reason, or CRASH if it is malformed."""
-    raise_refusal(body)
+    raise_if_error_response(body)
     integers, rest = divmod(len(body) - RUN_HEADER.size, INTEGER.itemsize)
     if body[:1] != bytes([RUN]) or integers < 0 or rest:
         raise Invalid(Reason.CRASH, "the worker's answer is malformed")

@@ -75,7 +75,9 @@ def score_rounds(
     `losses` is `LOSSES` or `EXACT_LOSSES`. Raises Invalid(BAD_SHAPE) or Invalid(BAD_SCORE) if the score is undefined.
     """
     if has_losses(goals):
-        return score_lost(goals, compute_lost(goals, outputs, targets, losses or LOSSES), targets, rounds=rounds)
+        return score_sample_losses(
+            goals, compute_sample_losses(goals, outputs, targets, losses or LOSSES), targets, rounds=rounds
+        )
     (output,) = outputs.values()
     return _score_whole_rounds(goals[0].metric, output, targets[0], rounds)
 
@@ -85,7 +87,9 @@ def has_losses(goals: Sequence[Goal]) -> bool:
     return not any(goal.metric in WHOLE_ROUND for goal in goals)
 
 
-def compute_lost(goals: Sequence[Goal], outputs: Outputs, targets: Sequence[Columns], losses: Losses) -> Columns:
+def compute_sample_losses(
+    goals: Sequence[Goal], outputs: Outputs, targets: Sequence[Columns], losses: Losses
+) -> Columns:
     """Return each sample's loss, combined over all outputs. Raises Invalid if the targets do not fit the outputs."""
     if len(goals) == 1:
         (output,) = outputs.values()
@@ -97,7 +101,9 @@ def compute_lost(goals: Sequence[Goal], outputs: Outputs, targets: Sequence[Colu
     return total
 
 
-def score_lost(goals: Sequence[Goal], lost: Columns, targets: Sequence[Columns], *, rounds: int) -> list[Round]:
+def score_sample_losses(
+    goals: Sequence[Goal], lost: Columns, targets: Sequence[Columns], *, rounds: int
+) -> list[Round]:
     """Compute each round's score from its per-sample losses."""
     if len(goals) > 1:
         return score_losses(lost, MAX_LOSS, rounds=rounds)

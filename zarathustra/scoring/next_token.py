@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.exact.rows import compute_log_shares
+from zarathustra.exact.rows import compute_log_softmax
 from zarathustra.formats.evaluators.goals import MAX_LOSS
 
 BLOCK = 2**17  # logits processed per step, so that they stay in the CPU cache
@@ -30,7 +30,9 @@ def compute_sequence_losses(outputs: Columns, targets: Columns, *, clips: bool =
     """
     vocabulary = find_vocabulary(outputs.shape, targets)
     logits = outputs.reshape(-1, vocabulary)
-    return average_losses(partial(lose_in_blocks, logits.__getitem__, vocabulary), vocabulary, targets, clips=clips)
+    return average_losses(
+        partial(compute_losses_in_blocks, logits.__getitem__, vocabulary), vocabulary, targets, clips=clips
+    )
 
 
 def find_vocabulary(shape: tuple[int, ...], targets: Columns) -> int:
@@ -63,7 +65,7 @@ def average_losses(lose: Callable[[Tokens], Columns], vocabulary: int, targets: 
     return losses
 
 
-def lose_in_blocks(read: Callable[[slice], Columns], vocabulary: int, tokens: Tokens) -> Columns:
+def compute_losses_in_blocks(read: Callable[[slice], Columns], vocabulary: int, tokens: Tokens) -> Columns:
     """Return each position's cross entropy, reading the logits a few positions at a time."""
     step = max(POSITIONS, BLOCK // vocabulary)
     parts = [slice(start, min(start + step, tokens.size)) for start in range(0, tokens.size, step)]
@@ -72,5 +74,5 @@ def lose_in_blocks(read: Callable[[slice], Columns], vocabulary: int, tokens: To
 
 def _compute_cross_entropies(logits: Columns, tokens: Tokens) -> Columns:
     """Return the cross entropy of each position."""
-    lost: Columns = -compute_log_shares(np, logits, 1)[np.arange(tokens.size), tokens]
+    lost: Columns = -compute_log_softmax(np, logits, 1)[np.arange(tokens.size), tokens]
     return lost

@@ -27,11 +27,11 @@ from zarathustra.scoring.metrics import (
     build_failed_round,
     compute_largest_difference,
     compute_largest_loss,
-    compute_lost,
+    compute_sample_losses,
     has_losses,
     join_rounds,
-    score_lost,
     score_rounds,
+    score_sample_losses,
 )
 from zarathustra.scoring.owner_code.answers import Compute
 
@@ -128,10 +128,10 @@ def _score_round_group(architecture: Architecture, graph: Graph, goals: Sequence
         lost = [goals[0].unit * x for x in iter_sequence_losses(architecture, graph, part.samples, part.targets[0])]
     else:
         lost = [
-            compute_lost(goals, outputs, [target[batch] for target in part.targets], EXACT_LOSSES)
+            compute_sample_losses(goals, outputs, [target[batch] for target in part.targets], EXACT_LOSSES)
             for batch, outputs in graph.iter_batches(part.samples)
         ]
-    return score_lost(goals, np.concatenate(lost), part.targets, rounds=len(part.drawn))
+    return score_sample_losses(goals, np.concatenate(lost), part.targets, rounds=len(part.drawn))
 
 
 def iter_parts(evaluator: Evaluator, draw: Callable[[int], Samples], rounds: range, *, most: int) -> Iterator[Part]:

@@ -16,24 +16,24 @@ from zarathustra.core.promotion import ModelRun
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import CPU, CUDA, FLOAT32_ENGINES, LARGE_ENGINES
 from zarathustra.formats.python_evaluator import PythonEvaluator
-from zarathustra.sandbox.process import JailedProcess, start_jailed
+from zarathustra.sandbox.process import SandboxedProcess, start_sandboxed
 from zarathustra.scoring.jobs import (
     MAX_ENGINE_ANSWER_BYTES,
     Call,
-    EngineQuestion,
+    EngineRequest,
     Join,
     Load,
     Question,
     ScoringJob,
-    encode_question,
     encode_run,
-    max_answer_bytes,
+    encode_worker_request,
+    max_response_bytes,
     max_slice_bytes,
-    parse_declared,
     parse_engine,
-    parse_engine_answer,
+    parse_engine_response,
+    parse_evaluator_settings,
     parse_slices,
-    raise_refusal,
+    raise_if_error_response,
 )
 from zarathustra.scoring.owner_code.messages import MAX_MESSAGE_BYTES
 from zarathustra.scoring.owner_code.runner import ENVIRONMENT, SOLVER_MODULE, OwnerCode
@@ -76,7 +76,7 @@ class Worker:
 
     def __init__(self, program: Program) -> None:
         self._program = program
-        self._running: tuple[JailedProcess, bytes] | None = None  # the process, and its greeting
+        self._running: tuple[SandboxedProcess, bytes] | None = None  # the process, and its greeting
         self.starts = 0
         self.loaded: weakref.ref[ScoringJob] | None = None  # weak: a finished job's files must be freed
 
@@ -89,7 +89,7 @@ class Worker:
         """Whether the process is running and has no unread response left over from a cancelled request."""
         return self._running is not None and self._running[0].is_usable
 
-    async def start(self) -> tuple[JailedProcess, bytes]:
+    async def start(self) -> tuple[SandboxedProcess, bytes]:
         """Start the process if needed, and return it with its greeting. Raises Retry(SANDBOX_UNAVAILABLE)."""
         if self._running is not None and not self.is_usable:
             await self.stop()
@@ -109,10 +109,10 @@ class Worker:
         Raises WorkerDied, or Retry(SANDBOX_UNAVAILABLE) if it cannot start.
         """
         process, _ = await self.start()
-        if isinstance(question, ScoringJob | Load | EngineQuestion):
+        if isinstance(question, ScoringJob | Load | EngineRequest):
             self.loaded = None
         try:
-            return await process.ask(encode_question(question), max_bytes=max_bytes)
+            return await process.ask(encode_worker_request(question), max_bytes=max_bytes)
         except (OSError, asyncio.IncompleteReadError) as error:
             raise WorkerDied(await process.wait_for_signal()) from error
 
@@ -193,8 +193,8 @@ class Scorer:
         """
 
         async def score_whole(worker: Worker) -> ModelRun:
-            body = await worker.ask(job, max_bytes=max_answer_bytes(job.rounds))
-            if (declared := parse_declared(body)) is None:
+            body = await worker.ask(job, max_bytes=max_response_bytes(job.rounds))
+            if (declared := parse_evaluator_settings(body)) is None:
                 return parse_slices([body], job.rounds, may_skip=job.skips_failed_rounds)
             return await self._run_python_evaluator(worker, job, declared, range(job.rounds))
 
@@ -212,8 +212,8 @@ class Scorer:
             load_seconds = await _load(worker, job)
             started = time.monotonic()
             body = await worker.ask(rounds, max_bytes=max_slice_bytes(len(rounds), job.rounds))
-            raise_refusal(body)
-            if (declared := parse_declared(body)) is not None:
+            raise_if_error_response(body)
+            if (declared := parse_evaluator_settings(body)) is not None:
                 await self._get_evaluator_runner(declared).start()  # exclude startup from the timing
                 started = time.monotonic()
                 body = encode_run(await self._run_python_evaluator(worker, job, declared, rounds))
@@ -230,7 +230,7 @@ class Scorer:
         async def join(worker: Worker) -> ModelRun:
             await _load(worker, job)
             measured = Join(b"".join(memoryview(body)[1:] for body in slices))
-            return parse_slices([await worker.ask(measured, max_bytes=max_answer_bytes(job.rounds))], job.rounds)
+            return parse_slices([await worker.ask(measured, max_bytes=max_response_bytes(job.rounds))], job.rounds)
 
         return await self._run(job, join, spent=spent)
 
@@ -242,7 +242,7 @@ class Scorer:
     async def _unload(self) -> None:
         if self._worker.loaded is not None:
             with suppress(WorkerDied):
-                await self._worker.ask(EngineQuestion(b""), max_bytes=MAX_ENGINE_ANSWER_BYTES)
+                await self._worker.ask(EngineRequest(b""), max_bytes=MAX_ENGINE_ANSWER_BYTES)
 
     async def _run(self, job: ScoringJob, step: Callable[[Worker], Awaitable[T]], *, spent: float | None) -> T:
         """Run one step of a scoring job on a worker, and retry once if the worker dies.
@@ -296,8 +296,8 @@ class Scorer:
         An invalid architecture goes to the worker for the bit-exact engines, which reports the error.
         """
         if architecture not in self._engines:
-            answer = await self._worker.ask(EngineQuestion(architecture), max_bytes=MAX_ENGINE_ANSWER_BYTES)
-            self._engines[architecture] = parse_engine_answer(answer)
+            answer = await self._worker.ask(EngineRequest(architecture), max_bytes=MAX_ENGINE_ANSWER_BYTES)
+            self._engines[architecture] = parse_engine_response(answer)
         if (engine := self._engines[architecture]) in LARGE_ENGINES and not self._takes_large:
             raise Retry(Reason.TOO_LARGE, "this operator does not score models of this engine", engine=engine)
         if self._engines[architecture] not in (CPU, CUDA):
@@ -332,13 +332,13 @@ async def _load(worker: Worker, job: ScoringJob) -> float:
     if worker.loaded is not None and worker.loaded() is job:
         return 0.0
     started = time.monotonic()
-    raise_refusal(await worker.ask(Load(job), max_bytes=MAX_ENGINE_ANSWER_BYTES))
+    raise_if_error_response(await worker.ask(Load(job), max_bytes=MAX_ENGINE_ANSWER_BYTES))
     worker.loaded = weakref.ref(job)
     return time.monotonic() - started
 
 
-async def _start_worker(module: str, environment: Mapping[str, str]) -> tuple[JailedProcess, bytes]:
-    worker, greeting = await start_jailed(module, environment)
+async def _start_worker(module: str, environment: Mapping[str, str]) -> tuple[SandboxedProcess, bytes]:
+    worker, greeting = await start_sandboxed(module, environment)
     try:
         parse_engine(greeting)
     except Retry:

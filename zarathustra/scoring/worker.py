@@ -15,7 +15,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
 from zarathustra.formats.architecture import Architecture
 from zarathustra.sandbox import isolation
-from zarathustra.sandbox.worker import serve_jailed
+from zarathustra.sandbox.worker import serve_sandboxed
 from zarathustra.scoring.dispatcher import Dispatcher, Engine, find_reason
 from zarathustra.scoring.float32 import digest as float32_digest
 from zarathustra.scoring.jobs import ScoringJob
@@ -44,7 +44,7 @@ def main(descriptor: int, parent: int) -> None:
     greeting = {"engine": name_engine(), "float32": float32_digest.name_engine()}
     dispatcher = Dispatcher(ENGINE)
     dispatcher.score(REHEARSAL)
-    serve_jailed(descriptor, parent, dispatcher.answer, greeting=greeting, limits=LIMITS)
+    serve_sandboxed(descriptor, parent, dispatcher.answer, greeting=greeting, limits=LIMITS)
 
 
 def validate_engine(architecture: Architecture) -> Architecture:

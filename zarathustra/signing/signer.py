@@ -126,7 +126,7 @@ class LocalSigner:
         """
         return self._vote_log.find(task_id, attempt, input_hash) is not None
 
-    async def learn_votes(self, votes: Sequence[tuple[Vote, bytes]]) -> None:
+    async def import_signed_votes(self, votes: Sequence[tuple[Vote, bytes]]) -> None:
         """Add votes that other processes signed with this key to the slashing-protection database.
 
         This signer then never signs a vote that conflicts with them. Each item is a (vote, input hash) pair.

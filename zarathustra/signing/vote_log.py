@@ -16,7 +16,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Attempt, BlsPublicKey, TaskId, validate_length
 from zarathustra.core.vote import Vote
-from zarathustra.system.sqlite_errors import noticing_full_disk
+from zarathustra.system.sqlite_errors import translate_sqlite_full_errors
 
 # The format version, stored in SQLite's `user_version`. Files with 0 predate versioning and have format 1. Increase it
 # if an older release could miss or contradict a vote in the new format. A new column with a default is safe.
@@ -74,7 +74,7 @@ class VoteLog:
         validate_length("input_hash", input_hash, 32)
         key = (vote.task_id, vote.attempt, input_hash)
         choice = (vote.evaluation_hash, int(vote.approved))
-        with self._lock, noticing_full_disk("the vote log"):
+        with self._lock, translate_sqlite_full_errors("the vote log"):
             self._connection.execute(_INSERT, key + choice)
             recorded = self._connection.execute(
                 "SELECT evaluation_hash, approved FROM votes WHERE (task_id, attempt, input_hash) = (?, ?, ?)", key
@@ -96,7 +96,7 @@ class VoteLog:
             (vote.task_id, vote.attempt, input_hash, vote.evaluation_hash, int(vote.approved))
             for vote, input_hash in votes
         ]
-        with self._lock, noticing_full_disk("the vote log"), self._connection:  # one transaction and one sync
+        with self._lock, translate_sqlite_full_errors("the vote log"), self._connection:  # one transaction and one sync
             self._connection.execute("BEGIN")
             self._connection.executemany(_INSERT, rows)
 
@@ -129,7 +129,7 @@ class VoteLog:
 
     def _lock_and_bind_to_key(self, path: Path, public_key: BlsPublicKey) -> None:
         try:
-            with noticing_full_disk("the vote log"):
+            with translate_sqlite_full_errors("the vote log"):
                 self._lock_file()
                 self._check_version(path)
                 self._connection.executescript(_SCHEMA)

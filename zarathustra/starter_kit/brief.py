@@ -307,7 +307,7 @@ def _format_duration(seconds: int) -> str:
 def write_invitation(champion_score: Micro, min_gain: Micro, reward: str, *, is_fixed: bool) -> str:
     """Return a project's one-sentence offer, such as "Beat 0.9907 by 0.001 and get 2 ETH."."""
     most = "" if is_fixed else "up to "
-    return f"Beat {write_score(champion_score)} by {write_gain(min_gain)} and get {most}{reward}."
+    return f"Beat {format_micro_score(champion_score)} by {format_micro_gain(min_gain)} and get {most}{reward}."
 
 
 def write_competition_invitation(measure: Measure, min_gain: Micro, reward: str, *, deadline: int) -> str:
@@ -316,11 +316,11 @@ def write_competition_invitation(measure: Measure, min_gain: Micro, reward: str,
     return f"Register by {format_date(deadline)}, {beat}, and get {reward} if your model is the best."
 
 
-def write_score(score: Micro) -> str:
+def format_micro_score(score: Micro) -> str:
     """Format an on-chain score, given in millionths, with four decimal places."""
     return f"{score / ONE:.4f}".replace("-", "−")
 
 
-def write_gain(gain: Micro) -> str:
+def format_micro_gain(gain: Micro) -> str:
     """Format a score improvement, given in millionths, as a decimal without trailing zeros."""
     return f"{gain / ONE:.6f}".rstrip("0").rstrip(".")

@@ -102,21 +102,21 @@ class DirectoryBlocks:
         """Start an upload that stores several blocks together. The caller must close it."""
         return Upload(self, self._incoming / secrets.token_hex(16))
 
-    def get_again(self, block_id: BlockId) -> bytes:
+    def get_and_touch(self, block_id: BlockId) -> bytes:
         """Read a block and refresh its last-used time so that garbage collection keeps it.
 
         Raises Retry(UNAVAILABLE) if the block is missing, and Retry(CID_MISMATCH) if it is corrupt.
         """
-        self.give_again(block_id.digest)
+        self.touch_block(block_id.digest)
         return self.get(block_id)
 
     def pin(self, block_id: BlockId, name: str = "") -> None:
         """Pin the file whose root block is `block_id`, or rename the existing pin.
 
-        The caller must first read all of the file's blocks with `get_again`, so that garbage collection keeps them.
+        The caller must first read all of the file's blocks with `get_and_touch`, so that garbage collection keeps them.
         """
         unfinished = self._incoming / secrets.token_hex(16)
-        with noticing_no_room():
+        with translate_disk_full_errors():
             write_new(unfinished, name.encode(), mode=SHARED)
             unfinished.replace(self._pins / block_id.cid)
         sync_folder(self._pins)
@@ -158,7 +158,7 @@ class DirectoryBlocks:
         """
         return sum(len(os.listdir(shard)) for shard in self._blocks.iterdir())
 
-    def remove_given_before(self, digest: bytes, moment: float) -> bool:
+    def remove_if_unused_since(self, digest: bytes, moment: float) -> bool:
         """Delete a block if it was last used before `moment` (Unix time). Return whether it was deleted."""
         path = self._path(digest)
         with self._names:
@@ -172,10 +172,10 @@ class DirectoryBlocks:
         self.space.release(status.st_size)
         return True
 
-    def is_given_again(self, block_id: BlockId) -> bool:
+    def touch_if_intact(self, block_id: BlockId) -> bool:
         """Return whether an intact copy of the block is stored, and refresh its last-used time."""
         try:
-            self.get_again(block_id)
+            self.get_and_touch(block_id)
         except Retry:
             return False
         return True
@@ -198,7 +198,7 @@ class DirectoryBlocks:
         for shard in {self._path(digest).parent for digest in digests}:
             sync_folder(shard)
 
-    def give_again(self, digest: bytes) -> bool:
+    def touch_block(self, digest: bytes) -> bool:
         """Set a block's last-used time to now. Return whether the block exists."""
         now = time.time()
         with self._names:
@@ -239,12 +239,12 @@ class Upload:
             self._require_open()
             if block_id.digest in self._sizes:
                 return
-            if self._blocks.is_given_again(block_id):
+            if self._blocks.touch_if_intact(block_id):
                 self._found.add(block_id.digest)
                 return
             self._blocks.space.reserve(len(block))
             self._sizes[block_id.digest] = len(block)
-            with noticing_no_room():
+            with translate_disk_full_errors():
                 self._directory.mkdir(exist_ok=True)
                 write_new(self._directory / block_id.digest.hex(), block, mode=SHARED)
 
@@ -255,11 +255,11 @@ class Upload:
         """
         with self._lock:
             self._require_open()
-            if not all(self._blocks.give_again(digest) for digest in self._found):
+            if not all(self._blocks.touch_block(digest) for digest in self._found):
                 raise Retry(Reason.UNAVAILABLE, "a block was removed during the upload; send the file again")
             digests = list(self._sizes)
             for digest in digests:
-                with noticing_no_room():  # a new directory entry can need disk space too
+                with translate_disk_full_errors():  # a new directory entry can need disk space too
                     self._blocks.publish(self._directory / digest.hex(), digest, self._sizes[digest])
                 del self._sizes[digest]  # the reservation now belongs to the stored block
             self._blocks.sync_shards(digests)
@@ -278,7 +278,7 @@ class Upload:
 
 
 @contextmanager
-def noticing_no_room() -> Iterator[None]:
+def translate_disk_full_errors() -> Iterator[None]:
     """Convert disk-full and quota errors into Retry(STORE_FULL)."""
     try:
         yield

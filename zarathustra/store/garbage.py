@@ -17,7 +17,7 @@ def collect_garbage(blocks: DirectoryBlocks, *, before: float) -> list[bytes]:
     """
     needed = _find_reachable_blocks(blocks)
     unneeded = [stored for stored in blocks.stored() if stored.given_at < before and stored.digest not in needed]
-    return [stored.digest for stored in unneeded if blocks.remove_given_before(stored.digest, before)]
+    return [stored.digest for stored in unneeded if blocks.remove_if_unused_since(stored.digest, before)]
 
 
 def _find_reachable_blocks(blocks: DirectoryBlocks) -> set[bytes]:

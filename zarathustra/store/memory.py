@@ -5,7 +5,7 @@ from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
 from zarathustra.store.cid import BlockId, parse_cid, validate_block
-from zarathustra.store.pin_names import PinEnd, choose_name, has_ended
+from zarathustra.store.pin_names import PinEnd, choose_pin_name, has_ended
 from zarathustra.store.port import BlockReader
 from zarathustra.store.unixfs import LAYOUT_V1, FileReader, Layout, build_file
 
@@ -41,7 +41,7 @@ class MemoryStore:
         """Copy a file's missing blocks from the source, then pin the file."""
         await self.copy(cid, max_bytes=max_bytes)
         root = parse_cid(cid)
-        self._pins[root] = "" if end is None else choose_name(self._pins.get(root), end)
+        self._pins[root] = "" if end is None else choose_pin_name(self._pins.get(root), end)
 
     async def release(self, head: PinEnd) -> int:
         """Remove the pins that have expired by block number `head`, and return how many."""

@@ -13,7 +13,7 @@ OURS: Final = "zarathustra/"
 RELEASE_BLOCKS: Final = 7_200
 
 
-def name_end(chain_id: int, block: int) -> PinEnd:
+def format_pin_name(chain_id: int, block: int) -> PinEnd:
     """Return the name for a pin that expires at `block`."""
     return PinEnd(f"{OURS}{chain_id}/{block:012d}")
 
@@ -26,7 +26,7 @@ def has_ended(name: str, head: PinEnd) -> bool:
     return _is_same_chain(head, name) and name <= head
 
 
-def choose_name(held: str | None, end: PinEnd) -> str:
+def choose_pin_name(held: str | None, end: PinEnd) -> str:
     """Return the pin name that keeps a file pinned until at least `end`.
 
     `held` is the name of the file's current pin, or None if it has none.

@@ -22,7 +22,7 @@ from zarathustra.core.types import Cid
 from zarathustra.store.cid import BlockId, Codec, parse_cid, validate_block
 from zarathustra.store.dag_pb import parse_node
 from zarathustra.store.endpoints import format_multiaddr
-from zarathustra.store.pin_names import PinEnd, choose_name, has_ended
+from zarathustra.store.pin_names import PinEnd, choose_pin_name, has_ended
 from zarathustra.store.pinned_size import PinnedSize
 from zarathustra.store.port import BlockReader
 from zarathustra.store.unixfs import CHUNK_BYTES, LINKS_PER_NODE, FileReader, compute_cid
@@ -197,7 +197,7 @@ def _pin_until(client: "ipfshttpclient.Client", cid: str, end: PinEnd) -> bool:
     extended.
     """
     held = _list_pin_names(client, cid).get(cid)
-    name = choose_name(held, end)
+    name = choose_pin_name(held, end)
     if name != held:
         client.pin.add(cid, offline=True, opts={"name": name})
     return name == held or _list_pin_names(client, cid).get(cid) != ""

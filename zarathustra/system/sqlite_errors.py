@@ -12,7 +12,7 @@ _DISK_FULL_CODES: Final = frozenset({sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR})
 
 
 @contextmanager
-def noticing_full_disk(file: str) -> Iterator[None]:
+def translate_sqlite_full_errors(file: str) -> Iterator[None]:
     """Convert SQLite's disk-full errors into Retry(STORE_FULL). The failed write is rolled back."""
     try:
         yield

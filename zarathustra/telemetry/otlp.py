@@ -72,7 +72,7 @@ class _TraceIdGenerator(RandomIdGenerator):
         return self.trace_id
 
 
-class CalmExporter(OTLPSpanExporter):
+class QuietSpanExporter(OTLPSpanExporter):
     """OTLP span exporter that logs once when the collector fails, and once when it recovers."""
 
     def __init__(self, url: str, session: Session | None = None) -> None:
@@ -95,4 +95,4 @@ class CalmExporter(OTLPSpanExporter):
 
 def build_tracer(service: str, url: str) -> OtlpTracer:
     """Build a service's OTLP tracer. Pending spans are flushed when the process exits."""
-    return OtlpTracer(service, BatchSpanProcessor(CalmExporter(url)))
+    return OtlpTracer(service, BatchSpanProcessor(QuietSpanExporter(url)))

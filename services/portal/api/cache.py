@@ -8,7 +8,7 @@ K = TypeVar("K", bound=Hashable)
 T = TypeVar("T")
 
 
-class SharedAnswers(Generic[K, T]):
+class SingleFlightCache(Generic[K, T]):
     """Single-flight cache that keeps results until `clear`.
 
     It holds at most `limit` results, because anyone can send any number of different requests.

@@ -16,7 +16,7 @@ from services.portal.projection.database import Database
 from services.portal.projection.reads import queries
 from services.portal.projection.reads.accounts import read_account
 from services.portal.projection.reads.conduct import read_conduct
-from services.portal.projection.reads.offers import Wish, list_offers, sum_paid
+from services.portal.projection.reads.offers import ProjectFilter, list_offers, sum_paid
 from services.portal.projection.reads.queries import Part
 from services.portal.projection.reads.story import explain, read_story
 from services.portal.schemas import (
@@ -60,7 +60,7 @@ PARAMETERS: Final[Mapping[str, tuple[str, Mapping[str, object]]]] = {
     "text": ("Only projects with this text in title, description or tags.", {"type": "string"}),
 }
 PAGING: Final = ("after", "limit")
-WISHES: Final = tuple(field.name for field in fields(Wish))
+WISHES: Final = tuple(field.name for field in fields(ProjectFilter))
 MAX_OPTION: Final = 200  # characters; a tag has at most 120
 
 
@@ -110,11 +110,11 @@ class Endpoint:
         return getattr(self.answer, "__origin__", None) is Page
 
 
-def read_wish(options: Mapping[str, str]) -> Wish:
+def parse_project_filter(options: Mapping[str, str]) -> ProjectFilter:
     """Build a project filter from query parameters. Raises Invalid(BAD_ARGUMENT) if `token` is not an address."""
     if "token" in options:
         read_account_name(options["token"])
-    return Wish(**options)
+    return ProjectFilter(**options)
 
 
 async def find_leaders(connection: AsyncConnection, asked: Question) -> Page[LeaderboardRow]:
@@ -157,7 +157,7 @@ ENDPOINTS: Final = (
         "offers",
         "Open projects that can pay a reward, the highest reward first",
         Page[Project],
-        lambda db, q: list_offers(db, read_wish(q.options), q.part),
+        lambda db, q: list_offers(db, parse_project_filter(q.options), q.part),
         options=WISHES,
     ),
     Endpoint(
@@ -233,7 +233,7 @@ def build_health(runtime: Runtime, chain_id: int, count_behind: Callable[[], int
         health = runtime.health
         return Health(
             is_ready=health.is_ready,
-            waiting_for=health.get_waiting(),
+            waiting_for=health.get_unmet_conditions(),
             chain_id=chain_id,
             block=stats.block,
             block_at=stats.block_at,
@@ -256,7 +256,7 @@ def build_api(database: Database, bodies: Bodies, endpoints: Sequence[Endpoint])
     return [*routes, web.get(f"{API}openapi.json", on_document)]
 
 
-def read_question(request: web.Request, *, has_parts: bool, options: Sequence[str] = ()) -> Question:
+def read_request(request: web.Request, *, has_parts: bool, options: Sequence[str] = ()) -> Question:
     """Parse a request's parameters. Raises Invalid(BAD_ARGUMENT) for an invalid or unknown one."""
     given = dict(request.query)
     after, limit = (given.pop(name, None) for name in PAGING) if has_parts else (None, None)
@@ -306,7 +306,7 @@ def _build_handler(
             return endpoint.encode(await endpoint.find(connection, question))
 
     async def handle(request: web.Request) -> web.Response:
-        question = read_question(request, has_parts=endpoint.has_parts, options=endpoint.options)
+        question = read_request(request, has_parts=endpoint.has_parts, options=endpoint.options)
         search = partial(load_body, question)
         body = await (bodies.get(request.path_qs, search) if endpoint.is_shared else search())
         return respond(request, body, endpoint.content_type)

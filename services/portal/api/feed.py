@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 import msgspec
 from aiohttp import web
 
-from services.portal.api.cache import SharedAnswers
+from services.portal.api.cache import SingleFlightCache
 from services.portal.projection.database import Database
 from services.portal.projection.reads.story import find_newest, list_changes
 from zarathustra.core.errors import Invalid, Retry
@@ -34,7 +34,7 @@ class Feed:
     def __init__(self, database: Database, runtime: Runtime) -> None:
         self._database = database
         self._stop = runtime.stop
-        self._chunks = SharedAnswers[int, Chunk](MAX_CHUNKS)
+        self._chunks = SingleFlightCache[int, Chunk](MAX_CHUNKS)
         self._news = asyncio.Event()  # replaced at each change
         self._one_at_a_time = asyncio.Lock()  # clients that replay the whole history must not slow down pages
         self._readers = 0

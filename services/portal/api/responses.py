@@ -8,7 +8,7 @@ import msgspec
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
-from services.portal.api.cache import SharedAnswers
+from services.portal.api.cache import SingleFlightCache
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.runtime.rate_limits.fair_semaphore import FairSemaphore
 from zarathustra.runtime.rate_limits.per_client import name_site
@@ -17,7 +17,7 @@ from zarathustra.runtime.web.problems import (
     PROBLEM_TYPE,
     Problem,
     describe_problem,
-    describe_wrong_address,
+    describe_routing_error,
     list_allowed,
 )
 
@@ -47,7 +47,7 @@ HEADERS: Final = {
     "Cross-Origin-Opener-Policy": "same-origin",
 }
 
-Bodies = SharedAnswers[str, bytes]
+Bodies = SingleFlightCache[str, bytes]
 """The cache of response bodies, by path and query."""
 
 TakeShare = Callable[[web.Request], None]
@@ -61,8 +61,8 @@ def respond(request: web.Request, body: bytes, content_type: str) -> web.Respons
     """Build a response with an ETag, or a 304 response if the client already has this body."""
     tag = hashlib.sha256(body).hexdigest()[:32]
     if is_known(request, tag):
-        return web.Response(status=304, headers=tag_answer(tag))
-    response = web.Response(body=body, content_type=content_type, charset="utf-8", headers=tag_answer(tag))
+        return web.Response(status=304, headers=build_cache_headers(tag))
+    response = web.Response(body=body, content_type=content_type, charset="utf-8", headers=build_cache_headers(tag))
     if len(body) > PACKET_BYTES:
         response.enable_compression()  # safe from length attacks, because all content is public
         response.headers["Vary"] = "Accept-Encoding"
@@ -70,7 +70,7 @@ def respond(request: web.Request, body: bytes, content_type: str) -> web.Respons
     return response
 
 
-def tag_answer(tag: str) -> dict[str, str]:
+def build_cache_headers(tag: str) -> dict[str, str]:
     """Return the headers that let a client cache a response, but require it to revalidate."""
     return {"ETag": f'"{tag}"', "Cache-Control": "no-cache"}
 
@@ -123,7 +123,7 @@ def build_middlewares(take_share: TakeShare, show_problem: ShowProblem) -> tuple
         except web.HTTPException as error:
             if error.status < 400:
                 raise
-            response = _render_error(request, describe_wrong_address(error, request.method), show_problem)
+            response = _render_error(request, describe_routing_error(error, request.method), show_problem)
             response.headers.update(list_allowed(error))
             return response
         return _render_error(request, problem, show_problem)

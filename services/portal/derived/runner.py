@@ -10,7 +10,7 @@ from typing import Final
 
 import msgspec
 
-from services.portal.api.cache import SharedAnswers
+from services.portal.api.cache import SingleFlightCache
 from services.portal.derived.schema import REJECTED, Job, Output
 from services.portal.schemas import Project
 from zarathustra.core.errors import Invalid, Retry
@@ -64,8 +64,8 @@ class Runner:
         self._artefacts = artefacts
         self._worker = FairSemaphore(1)
         self._jobs = ConcurrencyLimiter(MAX_JOBS)
-        self._previews = SharedAnswers[_Request, bytes | Refusal](MAX_PREVIEWS)
-        self._files = SharedAnswers[_Request, bytes | Refusal](MAX_FILES)
+        self._previews = SingleFlightCache[_Request, bytes | Refusal](MAX_PREVIEWS)
+        self._files = SingleFlightCache[_Request, bytes | Refusal](MAX_FILES)
 
     async def compute(
         self, output: Output, project: Project, *, client: str, recovered: bytes = b""

@@ -3,7 +3,7 @@
 from typing import Final
 from xml.sax.saxutils import escape
 
-from services.portal.pages.formatting import PHASES, show_price
+from services.portal.pages.formatting import PHASES, format_max_reward
 from services.portal.pages.metric import find_metric
 from services.portal.schemas import Project
 
@@ -27,7 +27,7 @@ def draw_badge(project: Project) -> bytes:
     """Return the badge as SVG."""
     title = project.about.title if project.about else f"Project {project.project_id}"
     short = title if len(title) <= MAX_TITLE else f"{title[: MAX_TITLE - 1]}…"
-    prize = "no prize now" if project.obstacle else f"prize {show_price(project)}"
+    prize = "no prize now" if project.obstacle else f"prize {format_max_reward(project)}"
     colours = (*COLOURS[:2], COLOURS[3] if project.obstacle else COLOURS[2])
     champion = find_metric(project).score(project.champion_score)
     state = PHASES[project.competition.phase] if project.competition else champion

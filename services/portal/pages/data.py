@@ -9,7 +9,7 @@ from typing import Any, Final
 import msgspec
 from aiohttp import web
 
-from services.portal.api.endpoints import read_question
+from services.portal.api.endpoints import read_request
 from services.portal.api.responses import BINARY, HEADERS, respond
 from services.portal.derived.runner import Refusal, Runner
 from services.portal.derived.schema import TILE, Output, Preview
@@ -113,7 +113,7 @@ class DataPages:
         return msgspec.msgpack.decode(result, type=Preview)
 
     async def _find_project(self, request: web.Request) -> Project:
-        project_id = read_question(request, has_parts=False).get_number("project")
+        project_id = read_request(request, has_parts=False).get_number("project")
         async with self._database.read() as connection:
             return await queries.find_project(connection, project_id)
 

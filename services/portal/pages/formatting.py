@@ -49,12 +49,12 @@ PHASES: Final = {
 FAILURES: Final = {"IMPROVED": "overturned", "NOT_IMPROVED": "false", "WORSE": "false", "UNREVEALED": "not revealed"}
 
 
-def show_score(score: int | None, decimals: int = 4) -> str:
+def format_raw_score(score: int | None, decimals: int = 4) -> str:
     """Format a raw on-chain score, which is in millionths, as a decimal number."""
     return "–" if score is None else f"{score / 1_000_000:.{decimals}f}".replace("-", "−")
 
 
-def show_amount(amount: str | None, token: str = COIN, unit: Token | None = None) -> str:
+def format_token_amount(amount: str | None, token: str = COIN, unit: Token | None = None) -> str:
     """Format an amount with up to four decimals, or in the token's smallest unit if its decimals are unknown."""
     if amount is None:
         return "–"
@@ -74,9 +74,9 @@ def _format_compact_number(value: Decimal) -> str:
     return text if Decimal(text.replace(",", "")) or not value else "< 0.0001"
 
 
-def show_price(project: Project) -> str:
+def format_max_reward(project: Project) -> str:
     """Format a project's maximum reward."""
-    return show_amount(project.terms.max_reward, project.token, project.unit)
+    return format_token_amount(project.terms.max_reward, project.token, project.unit)
 
 
 def invite(project: Project) -> str:
@@ -91,24 +91,24 @@ def invite(project: Project) -> str:
 
 
 def _show_reward(project: Project) -> str:
-    return ("" if project.terms.reward_rule == RewardRule.FIXED.name else "up to ") + show_price(project)
+    return ("" if project.terms.reward_rule == RewardRule.FIXED.name else "up to ") + format_max_reward(project)
 
 
 def _write_competition_tagline(project: Project, competition: Competition) -> str:
     metric = find_metric(project)
     if competition.winner is not None:
-        reward = show_amount(competition.winner.reward, project.token, project.unit)
+        reward = format_token_amount(competition.winner.reward, project.token, project.unit)
         gain = metric.gain(competition.winner.gain_lower_bound)
         return f"The winner improved the baseline's {metric.name} by at least {gain}, and was paid {reward}."
     if project.obstacle or competition.deadline is None:
         return f"{capitalize(project.obstacle)}."
     return (
-        f"Register a model by {show_time(competition.deadline)}. "
+        f"Register a model by {format_utc_time(competition.deadline)}. "
         f"The best one that beats the baseline's {metric.name} wins {_show_reward(project)}."
     )
 
 
-def name_test_data(project: Project) -> str:
+def format_test_data_label(project: Project) -> str:
     """Return a short label for the source of a project's test data."""
     is_released = project.test_data is DataSource.HIDDEN and project.competition and project.competition.test_set_digest
     return "test set released" if is_released else TEST_DATA[project.test_data]
@@ -137,7 +137,7 @@ def describe_test_data(project: Project) -> str:
             )
         case DataSource.HIDDEN:
             release_from = project.competition.release_from if project.competition else None
-            until = f"{show_time(release_from)} at the earliest" if release_from else "registration has closed"
+            until = f"{format_utc_time(release_from)} at the earliest" if release_from else "registration has closed"
             return f"Hidden until {until}. Only the owner has the {measure.test_rows:,} test rows."
         case DataSource.GATE:
             return (
@@ -157,10 +157,10 @@ def describe_claim(claim: Claim, phase: str) -> str:
         return "unverified" if claim.submission_index is None or Phase[phase].is_over else "being verified"
     if claim.status == ClaimStatus.WON.name:
         return "verified winner"
-    return FAILURES.get(claim.outcome or "", show_status(claim.outcome or claim.status))
+    return FAILURES.get(claim.outcome or "", format_status(claim.outcome or claim.status))
 
 
-def show_prose(text: str) -> Markup:
+def format_message_html(text: str) -> Markup:
     """Convert one of our own messages to HTML, with the text between backticks as code."""
     parts = text.split("`")
     return Markup("").join(
@@ -168,18 +168,18 @@ def show_prose(text: str) -> Markup:
     )
 
 
-def show_step(text: str) -> str:
+def format_step(text: str) -> str:
     """Reword a timeline step for a page: outcomes in lower case, and attempts counted from 1."""
     text = re.sub(r"(?<=attempt )\d+", lambda number: str(int(number[0]) + 1), text)
-    return capitalize(re.sub(r"(?<=^settled: )\w+", lambda outcome: show_status(outcome[0]), text))
+    return capitalize(re.sub(r"(?<=^settled: )\w+", lambda outcome: format_status(outcome[0]), text))
 
 
-def show_time(at: datetime) -> str:
+def format_utc_time(at: datetime) -> str:
     """Format a time in UTC, such as "8 Jan 2027, 05:28 UTC"."""
     return f"{at:%-d %b %Y, %H:%M} UTC"
 
 
-def show_seconds(seconds: float | None) -> str:
+def format_duration(seconds: float | None) -> str:
     """Format a duration in its two largest units, such as "1 h 5 min"."""
     if seconds is None:
         return ""
@@ -189,7 +189,7 @@ def show_seconds(seconds: float | None) -> str:
     return f"{whole // size:,} {name}" + (f" {rest} {name_of_smaller}" if rest else "")
 
 
-def name_submission(index: int) -> str:
+def format_submission_name(index: int) -> str:
     """Return a submission's display name. Number 0 is the owner's baseline."""
     return f"Submission {index}" if index else "Baseline"
 
@@ -199,7 +199,7 @@ def shorten(text: str) -> str:
     return text if len(text) <= 14 else f"{text[:6]}…{text[-4:]}"
 
 
-def show_status(name: str) -> str:
+def format_status(name: str) -> str:
     """Format an enum name as words: NOT_IMPROVED becomes "not improved"."""
     return name.replace("_", " ").lower()
 

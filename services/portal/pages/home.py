@@ -15,7 +15,7 @@ from services.portal.api.endpoints import WISHES, Question
 from services.portal.pages.formatting import COIN, shorten
 from services.portal.pages.server import PageServer
 from services.portal.projection.reads import queries, search
-from services.portal.projection.reads.offers import Wish, count_choices, list_others, read_open, sum_paid
+from services.portal.projection.reads.offers import ProjectFilter, count_choices, list_others, read_open, sum_paid
 from services.portal.projection.tables import projects
 from services.portal.schemas import Project
 from zarathustra.core.errors import Invalid
@@ -59,7 +59,7 @@ async def find_models(connection: AsyncConnection, asked: Question) -> dict[str,
 
 async def find_offers(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
     """Load the open projects, the highest prize first. A search or filter lists closed ones after them."""
-    wish, page = read_wish(asked.options)
+    wish, page = parse_project_filter(asked.options)
     candidates = await read_open(connection)
     offers = [project for project in candidates if not project.obstacle]
     is_filtered = any(vars(wish).values())
@@ -75,8 +75,8 @@ async def find_offers(connection: AsyncConnection, asked: Question) -> dict[str,
         "is_start": is_start,
         "is_filtered": is_filtered,
         "choices": describe_choices(found, wish),
-        "more": address_wish(wish, page=str(page + 1)) if len(found) > (page + 1) * PER_PAGE else None,
-        "wish_address": partial(address_choice, wish),
+        "more": build_filter_url(wish, page=str(page + 1)) if len(found) > (page + 1) * PER_PAGE else None,
+        "wish_address": partial(build_toggle_url, wish),
         "paid": await sum_paid(connection),
         "stats": await queries.read_stats(connection) if is_start else None,
         "others": [*closed, *await list_others(connection, MAX_OTHERS)][:MAX_OTHERS] if is_start else [],
@@ -109,28 +109,30 @@ def _parse_file(text: str) -> BlockId | None:
     return None
 
 
-def read_wish(options: Mapping[str, str]) -> tuple[Wish, int]:
+def parse_project_filter(options: Mapping[str, str]) -> tuple[ProjectFilter, int]:
     """Parse the project filter and the page number from query parameters. Raises Invalid(BAD_ARGUMENT)."""
     page = options.get("page", "0")
     if not (page.isascii() and page.isdecimal() and len(page) < 4):
         raise Invalid(Reason.BAD_ARGUMENT, "page is not a number", found=page[:64])
-    return Wish(**{name: text.strip() for name, text in options.items() if name != "page"}), int(page)
+    return ProjectFilter(**{name: text.strip() for name, text in options.items() if name != "page"}), int(page)
 
 
-def address_wish(wish: Wish, **more: str) -> str:
+def build_filter_url(wish: ProjectFilter, **more: str) -> str:
     """Build the home page's URL for a project filter, with `more` query parameters."""
     chosen = {name: text for name, text in {**vars(wish), **more}.items() if text}
     return str(URL.build(path="/", query=chosen))
 
 
-def address_choice(wish: Wish, kind: str, value: str) -> str:
+def build_toggle_url(wish: ProjectFilter, kind: str, value: str) -> str:
     """Build the URL that toggles one value of the project filter."""
-    return address_wish(replace(wish, **{kind: "" if vars(wish)[kind] == value else value}))
+    return build_filter_url(replace(wish, **{kind: "" if vars(wish)[kind] == value else value}))
 
 
-def describe_choices(offers: Sequence[Project], wish: Wish) -> list[tuple[str, str, list[tuple[str, int, str]]]]:
+def describe_choices(
+    offers: Sequence[Project], wish: ProjectFilter
+) -> list[tuple[str, str, list[tuple[str, int, str]]]]:
     """Build the rows of filter links: label, parameter, and each value with its count and display name."""
-    names = {project.token: name_token(project) for project in offers}
+    names = {project.token: format_token_name(project) for project in offers}
     labels = {"tag": "Tags", "kind": "Kind", "token": "Paid in"}
     return [
         (labels[name], name, [(value, count, names.get(value, value)) for value, count in found])
@@ -139,7 +141,7 @@ def describe_choices(offers: Sequence[Project], wish: Wish) -> list[tuple[str, s
     ]
 
 
-def name_token(project: Project) -> str:
+def format_token_name(project: Project) -> str:
     """Return the symbol of a project's token, or its shortened address if it has none."""
     if project.token == COIN:
         return "ETH"

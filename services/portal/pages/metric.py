@@ -37,11 +37,11 @@ class Metric:
 
     def value(self, score: int | None) -> str:
         """Format a score, such as "548.2"."""
-        return "–" if score is None else show_number(self.to_value(score))
+        return "–" if score is None else format_significant(self.to_value(score))
 
     def gain(self, gain: int | None) -> str:
         """Format the difference between two scores. An improvement is positive, even if lower values are better."""
-        return "–" if gain is None else show_number(abs(self.factor) * gain / ONE, trim=True)
+        return "–" if gain is None else format_significant(abs(self.factor) * gain / ONE, trim=True)
 
     def score(self, score: int | None) -> str:
         """Format a score with the metric's name, such as "RMSE 548.2"."""
@@ -69,7 +69,7 @@ def find_metric(project: Project) -> Metric:
     return Metric(measure.name, measure.factor)
 
 
-def show_number(value: float, *, trim: bool = False) -> str:
+def format_significant(value: float, *, trim: bool = False) -> str:
     """Format a finite number with at least four significant digits. `trim` drops trailing zeros after the point."""
     if value and not SCIENTIFIC[0] <= abs(value) < SCIENTIFIC[1]:
         return f"{value:.3e}".replace("-", "−")

@@ -10,7 +10,7 @@ from services.portal.api.endpoints import Question
 from services.portal.pages.server import PageServer
 from services.portal.projection.reads import queries
 from services.portal.projection.reads.conduct import read_conduct
-from services.portal.projection.reads.pulse import read_pulse
+from services.portal.projection.reads.pulse import read_verdict_stats
 from zarathustra.chain.deployments.addresses import format_checksum
 from zarathustra.chain.port import Deployment
 from zarathustra.core.types import Address
@@ -33,7 +33,7 @@ def build_routes(
             "contracts": contracts,
             "agreement": agreement,
             "stats": await queries.read_stats(connection),
-            "pulse": await read_pulse(connection),
+            "pulse": await read_verdict_stats(connection),
             "has_network": has_network,
         }
 

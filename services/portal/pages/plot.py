@@ -6,7 +6,7 @@ from datetime import datetime
 from math import ceil, floor, log10
 from typing import Final, NamedTuple
 
-from services.portal.pages.formatting import name_submission
+from services.portal.pages.formatting import format_submission_name
 from services.portal.pages.metric import Metric
 from services.portal.schemas import Submission
 
@@ -28,7 +28,7 @@ class Dot(NamedTuple):
 
     def describe(self, metric: Metric) -> str:
         """Return the dot's tooltip."""
-        text = f"{name_submission(self.submission.index)}: {metric.score(self.submission.challenger_score)}"
+        text = f"{format_submission_name(self.submission.index)}: {metric.score(self.submission.challenger_score)}"
         return f"{text} (off the scale)" if self.off_scale else text
 
 
@@ -77,7 +77,7 @@ def build_plot(
     rest = [one for one in others if one.challenger_score is not None and one.index not in winners]
     times = [one.settled_at for one in (*scored, *rest) if one.settled_at]
     start, end = min(times), max(*times, until)
-    marks = choose_marks([metric.to_value(score) for score in _choose_range(scored, rest, to_beat)])
+    marks = choose_ticks([metric.to_value(score) for score in _choose_range(scored, rest, to_beat)])
 
     def to_y(value: float) -> float:
         return round(height - BOTTOM - (value - marks[0]) / (marks[-1] - marks[0]) * (height - TOP - BOTTOM), 1)
@@ -114,7 +114,7 @@ def _choose_range(champions: Iterable[Submission], others: Iterable[Submission],
     return [low, high, *(score for one in others if (score := one.challenger_score or 0) in near)]
 
 
-def choose_marks(scores: Sequence[float]) -> list[float]:
+def choose_ticks(scores: Sequence[float]) -> list[float]:
     """Return three to seven round numbers, for axis ticks, that enclose all values."""
     low, high = min(scores), max(scores)
     span = high - low or abs(high) or 1

@@ -33,26 +33,26 @@ class Renderer:
             lstrip_blocks=True,
         )
         self._templates.filters.update(
-            score=formatting.show_score,
-            amount=formatting.show_amount,
-            time=formatting.show_time,
-            duration=formatting.show_seconds,
+            score=formatting.format_raw_score,
+            amount=formatting.format_token_amount,
+            time=formatting.format_utc_time,
+            duration=formatting.format_duration,
             short=formatting.shorten,
-            status=formatting.show_status,
-            step=formatting.show_step,
+            status=formatting.format_status,
+            step=formatting.format_step,
             sentence=capitalize,
-            price=formatting.show_price,
+            price=formatting.format_max_reward,
             invite=formatting.invite,
-            prose=formatting.show_prose,
+            prose=formatting.format_message_html,
             meaning=explain_submission,
             summary=summarize,
-            data_source=formatting.name_test_data,
+            data_source=formatting.format_test_data_label,
             test_data=formatting.describe_test_data,
             claim_state=formatting.describe_claim,
         )
         self._templates.globals.update(
-            static=address_static,
-            submission_name=formatting.name_submission,
+            static=build_static_url,
+            submission_name=formatting.format_submission_name,
             metric_of=find_metric,
             explorer_url=explorer_url,
             seconds_left=formatting.estimate_seconds_left,
@@ -76,6 +76,6 @@ def read_static(name: str) -> bytes:
 
 
 @cache
-def address_static(name: str) -> str:
+def build_static_url(name: str) -> str:
     """Return a static file's URL. It contains a hash of the content, so browsers can cache the file forever."""
     return f"/static/{hashlib.sha256(read_static(name)).hexdigest()[:12]}/{name}"

@@ -7,7 +7,7 @@ from typing import Any, Final
 from aiohttp import web
 from sqlalchemy.ext.asyncio import AsyncConnection
 
-from services.portal.api.endpoints import Question, read_question
+from services.portal.api.endpoints import Question, read_request
 from services.portal.api.responses import Bodies, respond
 from services.portal.pages.render import Renderer
 from services.portal.projection.database import Database
@@ -48,7 +48,7 @@ class PageServer:
             return self._renderer.render(template, clock=clock, portal_url=portal_url, **values)
 
         async def handle(request: web.Request) -> web.Response:
-            question = read_question(request, has_parts=has_parts, options=options)
+            question = read_request(request, has_parts=has_parts, options=options)
             portal_url = self._find_url(request)  # part of the key: pages print it, and a portal can have several
             body = await self._bodies.get(f"{portal_url}{request.path_qs}", partial(render_page, question, portal_url))
             return respond(request, body, HTML)

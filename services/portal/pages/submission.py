@@ -8,9 +8,9 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 from services.portal.api.endpoints import Question
 from services.portal.pages.metric import find_metric
 from services.portal.pages.server import PageServer
-from services.portal.pages.verdict import build_verdict, tell_verdict
+from services.portal.pages.verdict import build_verdict, describe_verdict
 from services.portal.projection.history import read_rotated_keys
-from services.portal.projection.money import find_lost
+from services.portal.projection.money import find_lost_bond
 from services.portal.projection.reads import queries
 from services.portal.projection.reads.leaderboard import read_usages
 from services.portal.projection.reads.story import read_story
@@ -34,13 +34,13 @@ async def find_submission(connection: AsyncConnection, asked: Question) -> dict[
     return {
         "project": project,
         "story": story,
-        "verdict": tell_verdict(story, project),
+        "verdict": describe_verdict(story, project),
         "pictures": {
             name: picture
             for name, width in WIDTHS.items()
             if one.index and (picture := build_verdict(one, project.terms, width=width, claimed=claimed, metric=metric))
         },
-        "lost": str(find_lost(one, project.terms, story.claim)),
+        "lost": str(find_lost_bond(one, project.terms, story.claim)),
         "usage": (await read_usages(connection, project, [one])).get(one.index),
         "task": await queries.read_latest_task(connection, one),
         "operators": {f"0x{key.hex()}": f"0x{name.hex()}" for key, name in keys.items()},

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from math import asinh
 from typing import Final
 
-from services.portal.pages.formatting import show_amount
+from services.portal.pages.formatting import format_token_amount
 from services.portal.pages.metric import Metric, find_metric
 from services.portal.pages.plot import ON_CHAIN, Mark
 from services.portal.schemas import Claim, Project, Submission, SubmissionStory, Terms
@@ -14,7 +14,7 @@ MARGIN: Final = 64.0  # at both ends, for the labels beside the limits
 
 
 @dataclass(frozen=True)
-class VerdictPicture:
+class VerdictDiagram:
     """The x positions in a submission's result diagram. `middle` is its gain, between the bounds `low` and `high`."""
 
     width: int
@@ -28,7 +28,7 @@ class VerdictPicture:
 
 def build_verdict(
     submission: Submission, terms: Terms, *, width: int, claimed: int | None = None, metric: Metric = ON_CHAIN
-) -> VerdictPicture | None:
+) -> VerdictDiagram | None:
     """Lay out a diagram of a submission's gain and confidence interval; None if it has no scores.
 
     The diagram marks the thresholds for winning the reward and for losing the bond. In a competition, both thresholds
@@ -50,19 +50,19 @@ def build_verdict(
         return round(MARGIN + (width - 2 * MARGIN) * share, 1)
 
     def build_mark(value: int) -> Mark:
-        return Mark(to_x(value), show_signed(value, metric))
+        return Mark(to_x(value), format_signed(value, metric))
 
-    return VerdictPicture(
+    return VerdictDiagram(
         width, build_mark(loses), to_x(0), build_mark(wins), build_mark(low), to_x(gain), build_mark(high)
     )
 
 
-def show_signed(gain: int, metric: Metric = ON_CHAIN) -> str:
+def format_signed(gain: int, metric: Metric = ON_CHAIN) -> str:
     """Format a gain with its sign."""
     return f"{'' if gain < 0 else '+'}{metric.gain(gain)}"
 
 
-def tell_verdict(story: SubmissionStory, project: Project) -> str:
+def describe_verdict(story: SubmissionStory, project: Project) -> str:
     """Return a submission's result in one sentence."""
     one, metric = story.submission, find_metric(project)
     if one.reward_status == "RETURNED":
@@ -79,7 +79,7 @@ def _describe_outcome(one: Submission, project: Project, metric: Metric) -> str:
     proven, needed = metric.gain(one.gain_lower_bound), metric.gain(project.terms.min_gain)
     match one.outcome:
         case "IMPROVED":
-            won = show_amount(one.reward, project.token, project.unit) if one.reward else "the reward"
+            won = format_token_amount(one.reward, project.token, project.unit) if one.reward else "the reward"
             return f"The model beat the champion's {metric.name} by at least {proven}, and it won {won}."
         case "NOT_IMPROVED" if one.index == 0:
             return "The owner's initial model, accepted as the first champion."

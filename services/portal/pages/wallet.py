@@ -11,7 +11,7 @@ from sqlalchemy import and_
 from sqlalchemy.ext.asyncio import AsyncConnection
 from yarl import URL
 
-from services.portal.api.endpoints import Question, read_account_name, read_question
+from services.portal.api.endpoints import Question, read_account_name, read_request
 from services.portal.api.responses import build_policy
 from services.portal.pages.server import Find, PageHandler, PageServer
 from services.portal.projection.database import Database
@@ -93,7 +93,7 @@ class WalletPages:
         async def handle(request: web.Request) -> web.Response:
             response = await show(request)
             async with self.database.read() as connection:
-                urls = await list_urls(connection, read_question(request, has_parts=has_parts))
+                urls = await list_urls(connection, read_request(request, has_parts=has_parts))
             origins = {origin for url in (*urls, self.settings.public_upload_url or "") for origin in find_origin(url)}
             response.headers["Content-Security-Policy"] = build_policy(*sorted(origins))
             return response

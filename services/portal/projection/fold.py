@@ -33,8 +33,8 @@ from services.portal.projection.views import (
     Dated,
     OperatorStage,
     ProjectStage,
-    answer_project,
     build_offer,
+    build_project_response,
     fold_account,
     fold_operator,
     fold_project,
@@ -149,7 +149,7 @@ async def fold_message(connection: AsyncConnection, taken: TakenMessage) -> bool
     return True
 
 
-async def note_tip(connection: AsyncConnection, tip: Header) -> None:
+async def store_tip(connection: AsyncConnection, tip: Header) -> None:
     """Store the newest block that the indexer has processed."""
     values = {"block_number": tip.number, "block_hash": tip.block_hash, "block_ms": tip.timestamp_s * 1000}
     await connection.execute(update(state).values(values))
@@ -348,7 +348,7 @@ async def _refresh_projects(connection: AsyncConnection, changes: Mapping[int, S
     baselines = await _read_submissions(connection, [(one, 0) for one in found])
     counts, awaited = await _count_submissions(connection, found), await _find_projects_with_pending(connection, found)
     answers = [
-        answer_project(
+        build_project_response(
             stage,
             champion=None if stage.champion_index is None else best.get(project_id),
             baseline=baselines.get(project_id),

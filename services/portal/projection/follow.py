@@ -11,7 +11,7 @@ from typing import Final, TypeVar
 from sqlalchemy import delete, insert, select, tuple_
 
 from services.portal.projection.database import Database
-from services.portal.projection.fold import TakenEvent, TakenMessage, fold_events, fold_message, note_tip
+from services.portal.projection.fold import TakenEvent, TakenMessage, fold_events, fold_message, store_tip
 from services.portal.projection.tables import offsets
 from zarathustra.bus.port import Consumer
 from zarathustra.bus.records import Delivery, Header, Partition
@@ -114,7 +114,7 @@ class Follower:
         async with self._database.write() as connection:
             await fold_events(connection, taken)
             if tips:
-                await note_tip(connection, tips[-1])
+                await store_tip(connection, tips[-1])
         self._remove_and_announce(deliveries)
 
     async def _apply_operator_messages(self) -> None:

@@ -59,7 +59,7 @@ def fold_money(before: Money, terms: Terms, seen: Iterable[events.Fact]) -> Mone
     return Money(str(pool), str(budget), str(paid), {index: str(amount) for index, amount in withheld.items()})
 
 
-def find_lost(submission: Submission, terms: Terms, claim: Claim | None = None) -> int:
+def find_lost_bond(submission: Submission, terms: Terms, claim: Claim | None = None) -> int:
     """Return how much of a submission's bond its contributor has lost.
 
     The result is 0 before the verdict, and for the owner's baseline model, which has no bond. In a competition, the

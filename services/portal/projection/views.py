@@ -33,7 +33,7 @@ class Dated(NamedTuple):
 
 @dataclass(frozen=True)
 class ProjectStage:
-    """Snapshot of a project after some of its events. `answer_project` combines it with its submissions."""
+    """Snapshot of a project after some of its events. `build_project_response` combines it with its submissions."""
 
     project: Project | None = None
     champion_index: int | None = None  # None before the baseline is evaluated
@@ -87,7 +87,7 @@ def fold_project(before: ProjectStage, seen: Sequence[Dated]) -> ProjectStage:
     return ProjectStage(found, champion_index, money)
 
 
-def answer_project(
+def build_project_response(
     stage: ProjectStage,
     *,
     champion: Submission | None,

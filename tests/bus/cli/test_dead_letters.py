@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from tests.kit.bus.buses import KafkaBus, unique_name
-from zarathustra.bus.dead_letters import build_dead_letter, parse_put_back
+from zarathustra.bus.dead_letters import build_dead_letter, parse_retry_record
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import create_topics
 from zarathustra.bus.kafka.reading import read_topic
@@ -55,5 +55,5 @@ def test_dead_letters__given_up__are_listed_shown_and_handled_again(
     run("replay", group, "0/99", status=1)
     run("replay", group, letter["name"])
     (back,) = asyncio.run(read_all(access, group_topics(group).retry))
-    assert parse_put_back(back).delivery.record == GIVEN_UP.record
-    assert parse_put_back(back).attempt == 1
+    assert parse_retry_record(back).delivery.record == GIVEN_UP.record
+    assert parse_retry_record(back).attempt == 1

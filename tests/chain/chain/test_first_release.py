@@ -17,10 +17,10 @@ from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import BlockNumber, SubmissionIndex, Wei
 from zarathustra.sdk.submissions.contributor import (
     commit,
-    draw_ticket,
-    keep_ticket,
+    create_ticket,
     prepare_parameters,
     reveal,
+    save_or_reuse_ticket,
     withdraw,
 )
 from zarathustra.sdk.submissions.progress import fetch_progress
@@ -39,7 +39,7 @@ async def test_first_release__from_publishing_to_withdrawal__works(rpc: HttpRpc,
     project_id = await publish(market)
     cid = await prepare_parameters(contributor, project_id, parameters)
     tickets = TicketFolder(tmp_path / "tickets")
-    _path, ticket = await keep_ticket(contributor, tickets, project_id, cid, parameters)
+    _path, ticket = await save_or_reuse_ticket(contributor, tickets, project_id, cid, parameters)
     index = await commit(contributor, ticket)
     await reveal(contributor, ticket, index)
     await market.certify(IMPROVED)
@@ -59,7 +59,7 @@ async def test_reveal__becomes_the_head_before_its_block__has_gas_for_its_task(r
     contributor = open_account(market, ACCOUNTS[CONTRIBUTOR])
     project_id = await publish(market)
     cids = [await market.artefacts.add(content) for content in (b"first", b"second")]
-    first, second = [await draw_ticket(contributor, project_id, cid) for cid in cids]
+    first, second = [await create_ticket(contributor, project_id, cid) for cid in cids]
     await reveal(contributor, first, await commit(contributor, first))
     index = await commit(contributor, second)
 

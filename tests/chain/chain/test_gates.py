@@ -18,9 +18,9 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, Wei
-from zarathustra.sdk.projects.gates import name_gate
+from zarathustra.sdk.projects.gates import set_project_gate
 from zarathustra.sdk.projects.listing import fetch_listing
-from zarathustra.sdk.submissions.contributor import commit, draw_ticket, prepare_parameters, reveal, withdraw
+from zarathustra.sdk.submissions.contributor import commit, create_ticket, prepare_parameters, reveal, withdraw
 from zarathustra.sdk.submissions.progress import fetch_progress
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
@@ -41,7 +41,7 @@ async def test_gate__closed_then_opened__entry_waits_and_is_paid(market: TestMar
     assert listing.covered == TERMS.pool // TERMS.max_reward
 
     cid = await prepare_parameters(contributor, project_id, load_artefacts().parameters)
-    ticket = await draw_ticket(contributor, project_id, cid)
+    ticket = await create_ticket(contributor, project_id, cid)
     index = await commit(contributor, ticket)
     await mine(market.rpc, 20)
     assert not await contributor.reader.market.fetch_can_reveal(project_id, index)
@@ -70,7 +70,7 @@ async def test_gate__names_data_that_nobody_has__model_stays_hidden(market: Test
     artefacts = replace(load_artefacts(), evaluator=data_evaluator(data), data=data)
     project_id = await publish(market, replace(GATED, gate=gate.address), artefacts=artefacts)
     cid = await prepare_parameters(contributor, project_id, artefacts.parameters)
-    ticket = await draw_ticket(contributor, project_id, cid)
+    ticket = await create_ticket(contributor, project_id, cid)
     index = await commit(contributor, ticket)
     await gate.open(DATA)
     await mine(market.rpc, 20)
@@ -120,5 +120,5 @@ async def test_name_gate__contracts_of_the_first_release__says_that_they_cannot(
     market = open_market(rpc, await deploy_first_release(rpc))
     owner = open_account(market, ACCOUNTS[OWNER])
     with pytest.raises(Invalid) as caught:
-        await name_gate(owner, ProjectId(1), market.deployment.administration, blocks=10)
+        await set_project_gate(owner, ProjectId(1), market.deployment.administration, blocks=10)
     assert caught.value.reason is Reason.EARLIER_CONTRACTS

@@ -21,7 +21,7 @@ from zarathustra.core.competition import Phase
 from zarathustra.core.entrant import Stage
 from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.sdk.accounts.profiles import Profile
-from zarathustra.sdk.competitions.hosting import keep_test_set
+from zarathustra.sdk.competitions.hosting import save_test_set_copy
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import NetworkFile, load_network, save_network
 from zarathustra.sdk.submissions.tickets import TicketFolder
@@ -66,7 +66,7 @@ async def shell(anvil: Anvil, market: TestMarket, tmp_path: Path, monkeypatch) -
             owner.writer.fetch = owner.reader.artefacts.fetch  # the test market reads and writes through one object
             async with prepare_contest(replace(market, artefacts=owner.writer), tmp_path) as contest:
                 save_network(replace(network, upload_url=contest.upload_url), tmp_path / "network.json")
-                keep_test_set(contest.test_set)
+                save_test_set_copy(contest.test_set)
                 yield Shell(await contest.publish(), tmp_path)
 
 

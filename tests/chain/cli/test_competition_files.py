@@ -25,7 +25,7 @@ from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.evaluators.holdout import FORMAT
-from zarathustra.sdk.competitions.test_set_copies import KeptTestSets, compute_seal
+from zarathustra.sdk.competitions.test_set_copies import LocalTestSetStore, compute_seal
 from zarathustra.sdk.evaluation.dry_runs import ScoredOn, try_model
 from zarathustra.sdk.network.client import open_reader
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, save_network
@@ -89,7 +89,7 @@ async def test_publish__killed_while_paying__pays_once_seals_the_test_set_and_ne
         competition = await reader.holdout.fetch_competition(ProjectId(1))
     assert (competition.phase, competition.seal) == (Phase.REGISTRATION, compute_seal(TEST_SET))
     assert format_date(competition.deadline) in result.stdout
-    assert KeptTestSets(owner.home / "zarathustra" / "test-sets").find(competition.seal) == TEST_SET
+    assert LocalTestSetStore(owner.home / "zarathustra" / "test-sets").find(competition.seal) == TEST_SET
     stored = b"".join(path.read_bytes() for path in (owner.home / "store").rglob("*") if path.is_file())
     assert (owner.home / "squares" / "data.safetensors").read_bytes()[-200:] in stored
     assert TEST_SET[-200:] not in stored

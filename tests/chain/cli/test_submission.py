@@ -20,7 +20,7 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.types import Cid, ProjectId, Wei
 from zarathustra.sdk.network.client import open_client, open_reader
 from zarathustra.sdk.network.config import NetworkFile, save_network
-from zarathustra.sdk.submissions.contributor import keep_ticket
+from zarathustra.sdk.submissions.contributor import save_or_reuse_ticket
 from zarathustra.sdk.submissions.tickets import TicketFolder
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
@@ -133,7 +133,7 @@ async def test_resume__malformed_ticket__is_a_reason_and_the_others_are_finished
     (shell.folder / TICKETS).mkdir()
     (shell.folder / TICKETS / f"{shell.network.record.chain_id}-0-junk.json").write_text('{"format": "ticket/1"}')
     async with open_client(shell.network.network, ACCOUNTS[CONTRIBUTOR], poll_seconds=0.01) as client:
-        await keep_ticket(client, TicketFolder(shell.folder / TICKETS), ProjectId(1), CID, b"")
+        await save_or_reuse_ticket(client, TicketFolder(shell.folder / TICKETS), ProjectId(1), CID, b"")
     run = await shell.run("resume")
     assert run.status == 1
     assert "bad_ticket" in run.err

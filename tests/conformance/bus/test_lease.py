@@ -110,7 +110,7 @@ async def test_lease__stranger_writes_to_its_topic__state_has_only_what_is_genui
         return [record for record in records if record.value == b"ours"]
 
     async with open_candidate(bus, topic) as (lease, _):
-        lease.keep_only(choose_ours)
+        lease.set_state_filter(choose_ours)
         assert (await take(lease)).state == {b"a": b"ours"}
 
 

@@ -16,7 +16,7 @@ from zarathustra.core.errors import Retry
 from zarathustra.store.cid import Codec, compute_block_id
 from zarathustra.store.endpoints import format_multiaddr
 from zarathustra.store.memory import MemoryStore
-from zarathustra.store.pin_names import name_end
+from zarathustra.store.pin_names import format_pin_name
 from zarathustra.store.unixfs import CHUNK_BYTES, LAYOUT_V0, build_file, compute_cid
 from zarathustra.store.writer import CONTENT_STORE, Writer
 
@@ -101,7 +101,7 @@ async def test_pin__add_list_remove__change_the_list(url: str) -> None:
 async def test_pin__name_of_another_program__is_told_and_kept(url: str) -> None:
     cid = (await ask(url, "add", io.BytesIO(fresh(100)), raw_leaves=True, cid_version=1))["Hash"]
     await ask(url, "pin.add", cid, opts={"name": "mine"})
-    await Writer(url, source=MemoryStore()).pin(cid, end=name_end(1, 10))
+    await Writer(url, source=MemoryStore()).pin(cid, end=format_pin_name(1, 10))
     answers = [await ask(url, "pin.ls", cid, opts={"names": names}) for names in ("true", "false")]
     assert [answer["Keys"][cid]["Name"] for answer in answers] == ["mine", ""]
 

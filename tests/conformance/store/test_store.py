@@ -13,11 +13,11 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.store.cid import Codec, compute_block_id, parse_cid
-from zarathustra.store.pin_names import PinEnd, name_end
+from zarathustra.store.pin_names import PinEnd, format_pin_name
 from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
 
 CHAIN_ID = int.from_bytes(os.urandom(6))  # a real node keeps the pins of earlier runs
-END, LATER, ELSEWHERE = name_end(CHAIN_ID, 99), name_end(CHAIN_ID, 100), name_end(CHAIN_ID + 1, 99)
+END, LATER, ELSEWHERE = format_pin_name(CHAIN_ID, 99), format_pin_name(CHAIN_ID, 100), format_pin_name(CHAIN_ID + 1, 99)
 SIZES = (0, 1, CHUNK_BYTES - 1, CHUNK_BYTES, CHUNK_BYTES + 1, 3 * CHUNK_BYTES + 7)
 
 

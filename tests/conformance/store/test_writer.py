@@ -11,7 +11,7 @@ from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.http import serve_http
 from zarathustra.store.memory import MemoryStore
-from zarathustra.store.pin_names import name_end
+from zarathustra.store.pin_names import format_pin_name
 from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
 from zarathustra.store.writer import Writer
 
@@ -89,5 +89,7 @@ async def test_pin__node_tells_no_names__pins_for_good(is_refused: bool) -> None
     app = web.Application()
     app.add_routes([web.post("/api/v0/pin/{command}", on_pin)])
     async with serve_http(app, "127.0.0.1:0") as port:
-        await Writer(f"http://127.0.0.1:{port}", source=MemoryStore()).pin(compute_cid(b"x"), end=name_end(1, 10))
+        await Writer(f"http://127.0.0.1:{port}", source=MemoryStore()).pin(
+            compute_cid(b"x"), end=format_pin_name(1, 10)
+        )
     assert pins == {compute_cid(b"x"): ""}

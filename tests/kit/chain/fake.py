@@ -15,7 +15,7 @@ from tests.kit.derived import derive_bytes
 from tests.kit.scoring.fake_models import Artefacts
 from tests.kit.waiting import let_others_run, until
 from zarathustra.chain.port import Posting, Receipt, SeedHeader
-from zarathustra.chain.stored import StoredProject, WithheldPlace
+from zarathustra.chain.stored import StoredProject, WithheldRewardRef
 from zarathustra.core.digests import input_hash, seed
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.messages import CertificateIssued, ConflictFound
@@ -64,7 +64,7 @@ class FakeChain:
         self.project_count = 0
         self.pending_steps: dict[ProjectId, int] = {}  # the steps that `advance` has left to do
         self.projects: dict[ProjectId, StoredProject] = {}  # projects not listed here are always open
-        self.withheld: set[WithheldPlace] = set()
+        self.withheld: set[WithheldRewardRef] = set()
         self.coming: tuple[Operator, ...] | None = operators.operators  # the next set; None if too early to seal
         self.moves: set[tuple[int, ProjectId]] = set()  # (block, project) of each submission that was revealed or ended
         self.refused_calls: set[tuple[str, ProjectId]] = set()  # keeper calls that always revert
@@ -229,7 +229,7 @@ class FakeChain:
         self.project_reads += 1
         return self.projects.get(project_id) or build_stored_project(pending=self.pending_steps.get(project_id, 0))
 
-    async def fetch_withheld_rewards(self) -> Sequence[WithheldPlace]:
+    async def fetch_withheld_rewards(self) -> Sequence[WithheldRewardRef]:
         self._check_reachable()
         return list(self.withheld)
 

@@ -5,7 +5,7 @@ import sys
 
 from tests.kit.sandbox.attacker import QUESTION_HEADER, attack
 from zarathustra.sandbox import isolation
-from zarathustra.sandbox.worker import Read, serve_jailed
+from zarathustra.sandbox.worker import Read, serve_sandboxed
 from zarathustra.scoring.legacy_torch import warmup
 from zarathustra.scoring.legacy_torch.engine import configure_torch, name_engine
 from zarathustra.scoring.legacy_torch.worker import LIMITS
@@ -20,4 +20,4 @@ if __name__ == "__main__":
     isolation.die_with(int(sys.argv[2]))
     configure_torch()
     engine = name_engine(warmup.run_every_op())
-    serve_jailed(int(sys.argv[1]), int(sys.argv[2]), answer, greeting={"engine": engine}, limits=LIMITS)
+    serve_sandboxed(int(sys.argv[1]), int(sys.argv[2]), answer, greeting={"engine": engine}, limits=LIMITS)

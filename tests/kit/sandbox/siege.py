@@ -20,9 +20,9 @@ from tests.kit.sandbox.corpus import PROGRAMS
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.sandbox.isolation import NOBODY
-from zarathustra.sandbox.process import start_jailed
-from zarathustra.sandbox.worker import close_others
-from zarathustra.scoring.jobs import encode_refusal, parse_engine
+from zarathustra.sandbox.process import start_sandboxed
+from zarathustra.sandbox.worker import close_other_descriptors
+from zarathustra.scoring.jobs import encode_error_response, parse_engine
 from zarathustra.scoring.owner_code.messages import RoundJob
 from zarathustra.scoring.owner_code.runner import OwnerCode
 from zarathustra.scoring.worker_environment import PINS
@@ -83,7 +83,7 @@ def attack_unjailed(targets: Mapping[str, object]) -> Reports:
         ours, theirs = socket.socketpair()
         child = os.fork()
         if child == 0:
-            close_others(theirs.fileno())
+            close_other_descriptors(theirs.fileno())
             report.write_text(attack(program, targets))
             os._exit(0)
         os.waitpid(child, 0)
@@ -112,7 +112,7 @@ async def attack_from_child(targets: Mapping[str, object]) -> Reports:
 async def attack_from_worker(targets: Mapping[str, object]) -> Reports:
     """Run each program in the sandboxed worker that runs untrusted models."""
     reports = {}
-    worker, greeting = await start_jailed("tests.kit.sandbox.hostile_worker", PINS)
+    worker, greeting = await start_sandboxed("tests.kit.sandbox.hostile_worker", PINS)
     parse_engine(greeting)
     try:
         for name, program in PROGRAMS.items():
@@ -134,7 +134,7 @@ def evaluate(model, rng):
 
 
 async def refuse_call(_: bytes) -> bytes:
-    return encode_refusal(Reason.CRASH)
+    return encode_error_response(Reason.CRASH)
 
 
 if __name__ == "__main__":

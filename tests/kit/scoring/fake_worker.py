@@ -14,17 +14,17 @@ from zarathustra.core.types import Micro
 from zarathustra.formats.architecture import CPU, EXACT
 from zarathustra.formats.python_evaluator import PythonEvaluator
 from zarathustra.sandbox import isolation
-from zarathustra.sandbox.worker import Read, serve_jailed
+from zarathustra.sandbox.worker import Read, serve_sandboxed
 from zarathustra.scoring.jobs import (
     Call,
-    EngineQuestion,
+    EngineRequest,
     Load,
     ScoringJob,
-    encode_declared,
     encode_engine,
-    encode_refusal,
+    encode_error_response,
+    encode_evaluator_settings,
     encode_run,
-    read_question,
+    read_request,
 )
 from zarathustra.scoring.owner_code.arrays import encode_arrays, parse_arrays
 from zarathustra.scoring.owner_code.messages import Kind
@@ -38,10 +38,10 @@ loaded: list[ScoringJob] = []
 
 
 def answer(read: Read) -> bytes:
-    job = read_question(read)
+    job = read_request(read)
     if isinstance(job, Call):
         return answer_call(job.message)
-    if isinstance(job, EngineQuestion):
+    if isinstance(job, EngineRequest):
         return encode_engine(CPU if job.architecture == PINNED else EXACT)
     if isinstance(job, Load):
         loaded[:] = [job.job]
@@ -53,7 +53,7 @@ def score(job: ScoringJob, rounds: int) -> bytes:
     match job.parameters:
         case b"\1" | b"\2" | b"\3":
             reasons = {REFUSE: Reason.NOT_FINITE, LACK_MEMORY: Reason.MEMORY, LACK_GPU: Reason.NO_GPU}
-            return encode_refusal(reasons[job.parameters])
+            return encode_error_response(reasons[job.parameters])
         case b"\4":
             ctypes.string_at(0)
         case b"\5":
@@ -64,7 +64,7 @@ def score(job: ScoringJob, rounds: int) -> bytes:
             os.closerange(3, 256)
             time.sleep(60)
         case b"\x08":
-            return encode_declared(PythonEvaluator(256, None))
+            return encode_evaluator_settings(PythonEvaluator(256, None))
     return encode_run(ModelRun((Micro(7),) * rounds, None, Micro(1)))
 
 
@@ -77,4 +77,4 @@ def answer_call(call: bytes) -> bytes:
 
 if __name__ == "__main__":
     greeting = {"message": "no jail"} if "REFUSES" in os.environ else {"engine": os.environ.get("ENGINE", "fake")}
-    serve_jailed(int(sys.argv[1]), int(sys.argv[2]), answer, greeting=greeting, limits=isolation.Limits(256 << 20))
+    serve_sandboxed(int(sys.argv[1]), int(sys.argv[2]), answer, greeting=greeting, limits=isolation.Limits(256 << 20))

@@ -5,7 +5,7 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Final
 
-from services.signer.handlers import VoteDesk
+from services.signer.handlers import VoteSigningHandler
 from services.signer.wiring import serve_votes
 from tests.kit.chain.deployment import DOMAIN
 from tests.kit.signing.values import KEYS, make_signer, open_log
@@ -60,7 +60,7 @@ async def open_holder(broker: MemoryBroker, log: Path) -> AsyncIterator[SharedSi
 @asynccontextmanager
 async def open_desk(signer: SharedSigner, listen: str, certificates: Certificates | None = None) -> AsyncIterator[str]:
     """Serve `signer` as the signer service does, and yield its address."""
-    routes = VoteDesk(signer, Metrics("signer")).build_routes(signer_path(DOMAIN, signer.operator_id))
+    routes = VoteSigningHandler(signer, Metrics("signer")).build_routes(signer_path(DOMAIN, signer.operator_id))
     async with serve_votes(routes, listen, certificates) as port:
         yield f"tcp:localhost:{port}" if port else listen
 

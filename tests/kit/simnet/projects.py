@@ -65,12 +65,14 @@ class PublishedProject:
         """Reveal a submission again after a reorg dropped its reveal."""
         client = self.net.open_client(CONTRIBUTOR_KEYS[by])
         cid = await client.writer.add(parameters)
-        await contributor.reveal(client, await contributor.draw_ticket(client, self.project_id, cid, salt=SALT), index)
+        await contributor.reveal(
+            client, await contributor.create_ticket(client, self.project_id, cid, salt=SALT), index
+        )
         await self.net.wait_quiet()
 
     async def submit_cid(self, client: Client, cid: Cid) -> SubmissionIndex:
         """Commit and reveal a model by its CID."""
-        ticket = await contributor.draw_ticket(client, self.project_id, cid, salt=SALT)
+        ticket = await contributor.create_ticket(client, self.project_id, cid, salt=SALT)
         index = await contributor.commit(client, ticket)
         await self.net.wait_quiet()
         await contributor.reveal(client, ticket, index)

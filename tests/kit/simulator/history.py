@@ -149,7 +149,7 @@ async def enter(published: PublishedProject, parameters: bytes, *, by: int, name
     net = published.net
     client = net.open_client(CONTRIBUTOR_KEYS[by])
     cid = compute_cid(parameters) if parameters == LOST_MODEL else await client.writer.add(parameters)
-    ticket = await contributor.draw_ticket(client, published.project_id, cid, salt=derive_bytes(32, "salt", name))
+    ticket = await contributor.create_ticket(client, published.project_id, cid, salt=derive_bytes(32, "salt", name))
     while True:
         with suppress(Invalid, Retry):  # a read can fail too, if its block was just reorged
             if not await contributor.is_unfinished(client.reader, ticket):

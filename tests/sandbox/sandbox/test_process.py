@@ -9,17 +9,17 @@ from tests.kit.scoring import fake_worker
 from tests.kit.waiting import let_others_run, until
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.sandbox.process import start_jailed
+from zarathustra.sandbox.process import start_sandboxed
 
 
 async def test_start_jailed__program_ends_before_its_greeting__is_no_sandbox() -> None:
     with pytest.raises(Retry) as caught:
-        await start_jailed("zarathustra.no_such_module", {})
+        await start_sandboxed("zarathustra.no_such_module", {})
     assert caught.value.reason is Reason.SANDBOX_UNAVAILABLE
 
 
 async def test_start_jailed__cancelled_before_the_greeting__leaves_no_process() -> None:
-    starting = asyncio.create_task(start_jailed(*fake_worker.PROGRAM))
+    starting = asyncio.create_task(start_sandboxed(*fake_worker.PROGRAM))
     await until(lambda: bool(psutil.Process().children()))
     await let_others_run()
     starting.cancel()

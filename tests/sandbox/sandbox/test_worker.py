@@ -10,7 +10,7 @@ import pytest
 from tests.kit.sandbox.jailed import LIMITS, list_open, serve_in_fork, wait_for_end
 from zarathustra.sandbox import isolation
 from zarathustra.sandbox.frames import read_answer
-from zarathustra.sandbox.worker import Read, close_others, enter_jail, list_descriptors, serve_jailed
+from zarathustra.sandbox.worker import Read, close_other_descriptors, enter_sandbox, list_descriptors, serve_sandboxed
 
 
 def test_serve_jailed__questions__are_answered_until_the_socket_closes() -> None:
@@ -18,7 +18,7 @@ def test_serve_jailed__questions__are_answered_until_the_socket_closes() -> None
         return read(read(1)[0])[::-1]
 
     parent = os.getpid()
-    with serve_in_fork(lambda link: serve_jailed(link, parent, answer, greeting={"a": 1}, limits=LIMITS)) as (
+    with serve_in_fork(lambda link: serve_sandboxed(link, parent, answer, greeting={"a": 1}, limits=LIMITS)) as (
         link,
         child,
     ):
@@ -38,7 +38,7 @@ def test_serve_jailed__descriptors_of_its_parent__are_closed() -> None:
             read(1)
             return json.dumps({"own": [link], "open": list_open()}).encode()
 
-        serve_jailed(link, parent, answer, greeting={}, limits=LIMITS)
+        serve_sandboxed(link, parent, answer, greeting={}, limits=LIMITS)
 
     with secret, other, serve_in_fork(serve) as (link, _):
         link.sendall(b"?")
@@ -53,7 +53,7 @@ def test_close_others__keeps_the_socket_and_the_devices_and_discards_output() ->
     def report(link: int) -> None:
         for output in (0, 1, 2):
             os.dup2(secret.fileno(), output)
-        close_others(link, {device.fileno()})
+        close_other_descriptors(link, {device.fileno()})
         null = os.stat(os.devnull).st_rdev
         outputs = [os.fstat(descriptor).st_rdev == null for descriptor in (0, 1, 2)]
         os.write(link, json.dumps([outputs, sorted(list_descriptors() - {0, 1, 2, link})]).encode())
@@ -70,7 +70,7 @@ def test_enter_jail__impossible__greets_with_the_cause_and_exits(is_jailed: bool
             isolation.enter(LIMITS, parent=parent)
         else:
             threading.Thread(target=threading.Event().wait, daemon=True).start()
-        enter_jail(link, parent, greeting={}, limits=LIMITS)
+        enter_sandbox(link, parent, greeting={}, limits=LIMITS)
 
     with serve_in_fork(enter) as (link, child):
         cause = json.loads(read_answer(link.fileno()))["message"]

@@ -15,7 +15,7 @@ from tests.kit.waiting import until
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.python_evaluator import parse_python_evaluator
-from zarathustra.scoring.jobs import ScoringJob, encode_refusal
+from zarathustra.scoring.jobs import ScoringJob, encode_error_response
 from zarathustra.scoring.owner_code.arrays import encode_arrays, parse_arrays
 from zarathustra.scoring.owner_code.messages import Deal, Kind, RoundJob
 from zarathustra.scoring.owner_code.runner import SOLVER_MODULE, OwnerCode
@@ -44,7 +44,7 @@ async def square(call: bytes) -> bytes:
 
 
 async def refuse(_: bytes) -> bytes:
-    return encode_refusal(Reason.NOT_FINITE)
+    return encode_error_response(Reason.NOT_FINITE)
 
 
 async def refuse_noise(call: bytes) -> bytes:

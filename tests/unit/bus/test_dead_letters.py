@@ -7,11 +7,11 @@ import pytest
 from zarathustra.bus.dead_letters import (
     MAX_ERROR_BYTES,
     MAX_KEPT_BYTES,
-    PutBack,
+    RetryRecord,
     build_dead_letter,
     build_replay,
     build_retry,
-    parse_put_back,
+    parse_retry_record,
 )
 from zarathustra.bus.records import Delivery, Header, Record
 from zarathustra.core.errors import Invalid, Retry
@@ -92,8 +92,8 @@ def test_put_back__again_and_again__gives_the_original() -> None:
     for attempt in (2, 3):
         record = build_retry(delivery, BUSY, topic="g.retry.v1", attempt=attempt, not_before_ms=10 * attempt)
         assert record.headers[Header.REASON] == b"evaluator_busy"
-        put_back = parse_put_back(Delivery(record, 9, 99, DELIVERY.timestamp_ms))
-        assert put_back == PutBack(DELIVERY, attempt, 10 * attempt)
+        put_back = parse_retry_record(Delivery(record, 9, 99, DELIVERY.timestamp_ms))
+        assert put_back == RetryRecord(DELIVERY, attempt, 10 * attempt)
         delivery = put_back.delivery
 
 
@@ -104,13 +104,13 @@ def test_put_back__number_is_forged__is_refused(header: Header, value: bytes) ->
     forged = Record(record.topic, record.key, record.value, {**record.headers, header: value})
 
     with pytest.raises(Invalid, match=r"^unparsable:"):
-        parse_put_back(Delivery(forged, 0, 0, 0))
+        parse_retry_record(Delivery(forged, 0, 0, 0))
 
 
 def test_replay__dead_letter__is_the_original_again_at_its_first_attempt() -> None:
     letter = build_dead_letter(DELIVERY, BUSY, topic="g.dlq.v1", attempt=12, reason=Reason.TOO_MANY_FAILURES)
     again = build_replay(replace(DELIVERY, record=letter), topic="g.retry.v1", now_ms=5)
-    put_back = parse_put_back(Delivery(again, 0, 0, DELIVERY.timestamp_ms))
+    put_back = parse_retry_record(Delivery(again, 0, 0, DELIVERY.timestamp_ms))
     assert (again.topic, put_back.delivery, put_back.attempt, put_back.not_before_ms) == ("g.retry.v1", DELIVERY, 1, 5)
     assert again.headers.keys().isdisjoint({Header.REASON, Header.CAUSE, Header.ERROR})
 

@@ -260,11 +260,11 @@ def test_pace__many_logs__ranges_stay_as_long(log_count: int, length: int) -> No
 
 def test_pace__refused__is_not_asked_again_until_it_is_long_ago() -> None:
     pace = Pace()
-    pace.note_refusal(4)
+    pace.shrink_range(4)
     for _ in range(FORGET_AFTER - 1):
         pace.note_success(0)
     assert pace.length == 2
-    pace.note_refusal(2)
+    pace.shrink_range(2)
     pace.note_success(0)
     assert pace.length == 1
 

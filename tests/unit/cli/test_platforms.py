@@ -10,7 +10,7 @@ from tests.kit.paths import ROOT
 from zarathustra.cli.main import cli
 from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.reasons import Reason
-from zarathustra.sandbox.process import start_jailed
+from zarathustra.sandbox.process import start_sandboxed
 
 # Hides the modules and names that Python lacks on Windows, then imports everything that a client may load.
 PROGRAM = """
@@ -36,7 +36,7 @@ def test_import__modules_of_unix_are_missing__clients_load() -> None:
 async def test_start_jailed__no_linux__says_so(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "platform", "darwin")
     with pytest.raises(ZarathustraError, match="requires Linux") as caught:
-        await start_jailed("zarathustra.scoring.worker", {})
+        await start_sandboxed("zarathustra.scoring.worker", {})
     assert caught.value.reason is Reason.SANDBOX_UNAVAILABLE
 
 

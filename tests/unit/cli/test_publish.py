@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from zarathustra.cli.owner.publish import show_models
+from zarathustra.cli.owner.publish import with_scoring_progress
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.types import Micro, Seed
 from zarathustra.scoring.jobs import ScoringJob
@@ -36,7 +36,7 @@ async def test_show_models__each_model__is_counted_on_a_terminal_only(
 ) -> None:
     shown = stream()
     monkeypatch.setattr(sys, "stderr", shown)
-    open_shown = show_models(open_scorer)
+    open_shown = with_scoring_progress(open_scorer)
     for _process in range(2):
         async with open_shown() as score:
             assert await score(JOB) == RUN

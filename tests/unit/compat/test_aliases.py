@@ -12,7 +12,7 @@ from tests.kit.paths import ROOT
 from tools.stubs import build_stubs
 from zarathustra import sdk
 from zarathustra.compat.modules import MOVED
-from zarathustra.compat.names import RENAMED
+from zarathustra.compat.names import RENAMED, RENAMED_METHODS
 
 pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated. use :DeprecationWarning")
 
@@ -95,3 +95,9 @@ def test_imports__of_our_own_code__use_no_old_path_or_name() -> None:
         for package, names, module in IMPORT.findall(path.read_text(encoding="utf-8")):
             imported |= {package, module, *(f"{package}.{name}" for name in re.findall(r"\w+", names))}
     assert imported & (MOVED.keys() | RENAMED.keys()) == set()
+
+
+def test_old_method_names_resolve_to_the_renamed_methods() -> None:
+    for old, new in RENAMED_METHODS.items():
+        cls, _, method = old.rpartition(".")
+        assert getattr(resolve(cls), method) == getattr(resolve(cls), new)

@@ -3,7 +3,7 @@ from fractions import Fraction
 import numpy as np
 import pytest
 
-from zarathustra.exact.grids import FLOOR, add_up, count_bits, drop_tiny, round_groups, round_weights
+from zarathustra.exact.grids import FLOOR, add_up, count_bits, flush_tiny_to_zero, round_groups, round_weights
 
 
 def draw(*shape: int) -> np.ndarray:
@@ -48,4 +48,10 @@ def test_round_groups__group_whose_products_could_overflow__becomes_nan(largest:
 
 
 def test_drop_tiny__numbers_that_products_could_make_denormal__become_zero() -> None:
-    assert drop_tiny(np.array([1.0, 1 / 3, 2.0**-300, 2.0**-500, 5e-324])).tolist() == [1.0, 1 / 3, 2.0**-300, 0, 0]
+    assert flush_tiny_to_zero(np.array([1.0, 1 / 3, 2.0**-300, 2.0**-500, 5e-324])).tolist() == [
+        1.0,
+        1 / 3,
+        2.0**-300,
+        0,
+        0,
+    ]

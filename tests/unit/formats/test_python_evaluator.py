@@ -158,7 +158,7 @@ SIMULATOR = b"SAMPLES = 8\nCALLS = 1000\nLOSS_RANGE = 4\nDIFFERENCE_RANGE = 1\nG
 def test_parse__simulator__declares_its_calls_and_may_play_few_episodes() -> None:
     declared = parse_python_evaluator(SIMULATOR, "exact")
     assert (declared.samples, declared.calls, declared.difference_range) == (8, 1000, 1.0)
-    assert declared.asked_samples == 8000
+    assert declared.max_samples_per_round == 8000
 
 
 @pytest.mark.parametrize(

@@ -47,7 +47,7 @@ async def test_fetch__nodes_go_away_and_return__health_follows() -> None:
     node.is_there = False
     with pytest.raises(Retry):
         await watch.fetch()
-    assert runtime.health.get_waiting() == {"chain": "rpc_unreachable"}
+    assert runtime.health.get_unmet_conditions() == {"chain": "rpc_unreachable"}
 
     node.is_there = True
     await watch.fetch()
@@ -64,7 +64,7 @@ async def test_fetch__head_stands_for_too_long__is_not_ready_until_it_moves() ->
 
     node.now_ms += 1
     await watch.fetch()
-    assert runtime.health.get_waiting() == {"chain": "stale_head"}
+    assert runtime.health.get_unmet_conditions() == {"chain": "stale_head"}
 
     node.head = BlockNumber(2)
     await watch.fetch()
@@ -79,7 +79,7 @@ async def test_fetch__nodes_stand_at_different_heights__is_not_ready() -> None:
     assert runtime.health.is_ready
     node.now_ms += 1000
     await watch.fetch()
-    assert runtime.health.get_waiting() == {"chain": "stale_head"}
+    assert runtime.health.get_unmet_conditions() == {"chain": "stale_head"}
 
 
 async def test_fetch__clock_is_set_back_while_the_chain_stands__is_not_ready_in_time() -> None:
@@ -87,7 +87,7 @@ async def test_fetch__clock_is_set_back_while_the_chain_stands__is_not_ready_in_
     for now_ms in (0, -3_600_000, -3_600_000 + 1000 * MAX_SECONDS + 1):
         node.now_ms = now_ms
         await watch.fetch()
-    assert runtime.health.get_waiting() == {"chain": "stale_head"}
+    assert runtime.health.get_unmet_conditions() == {"chain": "stale_head"}
 
 
 async def test_follow_chain__no_node_answered_yet__is_not_ready() -> None:
@@ -102,7 +102,7 @@ async def test_follow_chain__no_node_answered_yet__is_not_ready() -> None:
     clock = BlockClock(fetch, poll_seconds=0.001)
     chain = OperatorChain(rpc, ChainTaskReader(rpc, DEPLOYMENT), clock, DEPLOYMENT, DOMAIN)
     following = asyncio.create_task(follow_chain(chain, runtime))
-    await until(lambda: runtime.health.get_waiting() == {"chain": "rpc_unreachable"})
+    await until(lambda: runtime.health.get_unmet_conditions() == {"chain": "rpc_unreachable"})
     answers.set()
     await until(lambda: runtime.health.is_ready and clock.head == node.head)
     runtime.stop.set()

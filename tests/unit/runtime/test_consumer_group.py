@@ -21,7 +21,7 @@ def test_join_group__no_broker_answers__waits_for_one_or_for_the_stop(comes_back
         async with AsyncExitStack() as stack:
             joining = asyncio.create_task(join_group(consumer, stack, runtime=runtime, stop=stop, name="group"))
             await asyncio.sleep(60)
-            assert runtime.health.get_waiting() == {"group": "bus_unreachable"}
+            assert runtime.health.get_unmet_conditions() == {"group": "bus_unreachable"}
             broker.is_reachable = comes_back
             if not comes_back:
                 stop.set()

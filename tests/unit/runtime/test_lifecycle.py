@@ -93,7 +93,7 @@ async def test_run_jobs__draining__is_not_ready_and_expects_no_more_turns() -> N
         while runtime.health.is_ready:
             await asyncio.sleep(0)
         now[0] = TURN_SECONDS + 1
-        seen.append((runtime.health.is_live, runtime.health.get_waiting()))
+        seen.append((runtime.health.is_live, runtime.health.get_unmet_conditions()))
 
     await within(runtime.run_jobs({"job": job}))
     assert seen == [(True, {"lifecycle": "draining"})]
@@ -154,7 +154,7 @@ def test_health__condition_not_fulfilled__says_what_it_waits_for_until_it_is() -
     health.wait_for("bus", "bus_unreachable")
     health.fulfil("chain")
     assert not health.is_ready
-    assert health.get_waiting() == {"bus": "bus_unreachable"}
+    assert health.get_unmet_conditions() == {"bus": "bus_unreachable"}
     for _ in range(2):
         health.fulfil("bus")
     assert health.is_ready
@@ -169,14 +169,14 @@ def test_health__loop_stands__is_neither_live_nor_ready() -> None:
     now[0] = 110.5
     assert not health.is_live
     assert not health.is_ready
-    assert health.get_standing() == {"clock": 10.5}
+    assert health.get_stalled_loops() == {"clock": 10.5}
     health.note_turn("clock", within_s=10)
     assert health.is_ready
 
 
 def test_health__given_answer__cannot_be_changed_from_outside() -> None:
     health = Health()
-    health.get_waiting()["x"] = "y"
+    health.get_unmet_conditions()["x"] = "y"
     assert health.is_ready
 
 

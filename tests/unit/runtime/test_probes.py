@@ -14,7 +14,7 @@ from zarathustra.bus.records import Partition
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.lifecycle import Runtime
-from zarathustra.runtime.probes import PROBE_PAUSE_S, PROBE_TIMEOUT_S, Probe, keep_probing, probe_bus
+from zarathustra.runtime.probes import PROBE_PAUSE_S, PROBE_TIMEOUT_S, Probe, probe_bus, run_probe_loop
 from zarathustra.telemetry.log import configure_logging
 
 
@@ -32,7 +32,7 @@ class Dependency:
 @asynccontextmanager
 async def probing(dependency: Dependency, runtime: Runtime) -> AsyncIterator[None]:
     probes = {"store": Probe(dependency.ask, Reason.UNAVAILABLE)}
-    job = asyncio.create_task(keep_probing(probes, runtime, pause_s=0.001))
+    job = asyncio.create_task(run_probe_loop(probes, runtime, pause_s=0.001))
     try:
         yield
     finally:
@@ -43,7 +43,7 @@ async def probing(dependency: Dependency, runtime: Runtime) -> AsyncIterator[Non
 async def test_keep_probing__goes_away_and_returns__health_follows() -> None:
     dependency, runtime = Dependency(is_there=False), Runtime("test")
     async with probing(dependency, runtime):
-        await until(lambda: runtime.health.get_waiting() == {"store": "unavailable"})
+        await until(lambda: runtime.health.get_unmet_conditions() == {"store": "unavailable"})
         dependency.is_there = True
         await until(lambda: runtime.health.is_ready)
         dependency.is_there = False
@@ -64,11 +64,11 @@ def test_keep_probing__never_answers__is_away_after_a_while() -> None:
     async def play() -> None:
         runtime = Runtime("test")
         probes = {"store": Probe(asyncio.Event().wait, Reason.UNAVAILABLE)}
-        job = asyncio.create_task(keep_probing(probes, runtime))
+        job = asyncio.create_task(run_probe_loop(probes, runtime))
         await asyncio.sleep(1)
-        assert runtime.health.get_waiting() == {"store": "starting"}
+        assert runtime.health.get_unmet_conditions() == {"store": "starting"}
         await asyncio.sleep(PROBE_TIMEOUT_S)
-        assert runtime.health.get_waiting() == {"store": "unavailable"}
+        assert runtime.health.get_unmet_conditions() == {"store": "unavailable"}
         runtime.stop.set()
         await job
 
@@ -78,7 +78,7 @@ def test_keep_probing__never_answers__is_away_after_a_while() -> None:
 def test_keep_probing__answers_each_time__is_asked_with_pauses() -> None:
     async def play() -> int:
         dependency, runtime = Dependency(), Runtime("test")
-        job = asyncio.create_task(keep_probing({"store": Probe(dependency.ask, Reason.UNAVAILABLE)}, runtime))
+        job = asyncio.create_task(run_probe_loop({"store": Probe(dependency.ask, Reason.UNAVAILABLE)}, runtime))
         await asyncio.sleep(5.5 * PROBE_PAUSE_S)
         runtime.stop.set()
         await job

@@ -19,7 +19,7 @@ from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
-from zarathustra.core.unknown_keys import NEARLY_THE_SAME, find_meant
+from zarathustra.core.unknown_keys import NEARLY_THE_SAME, find_intended_key
 from zarathustra.runtime.bus_settings import BusSettings
 from zarathustra.runtime.settings import (
     Secret,
@@ -305,7 +305,7 @@ def test_services__settings_of_one__are_never_taken_for_a_misspelling_in_another
     for settings_class in SERVICES:
         known = list_variables(settings_class)
         others = CLIENT.union(*map(list_variables, SERVICES)) - known
-        slips = {name: find_meant(name, known, alike=NEARLY_THE_SAME) for name in others}
+        slips = {name: find_intended_key(name, known, alike=NEARLY_THE_SAME) for name in others}
         assert not any(slips.values()), slips
 
 

@@ -13,7 +13,7 @@ def test_watchdog__loop_falls_silent_then_service_stops__is_fed_only_while_live(
         health, stop = Health(asyncio.get_running_loop().time), asyncio.Event()
         watchdog = Watchdog(set_timer=timers.append)
         health.note_turn("fold", within_s=2.5 * FEED_SECONDS)
-        feeding = asyncio.create_task(watchdog.keep_feeding(health, stop))
+        feeding = asyncio.create_task(watchdog.run_reset_loop(health, stop))
         await asyncio.sleep(10.5 * FEED_SECONDS)
         assert timers == [SILENT_SECONDS] * 3
 

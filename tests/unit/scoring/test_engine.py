@@ -14,10 +14,12 @@ from tests.kit.paths import ROOT
 from tests.kit.sandbox.jailed import run_in_fork
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.scoring.legacy_torch.engine import configure_torch, judge_libraries, name_engine
+from zarathustra.scoring.legacy_torch.engine import configure_torch, list_cpu_specific_libraries, name_engine
 from zarathustra.scoring.worker_environment import PINS
 
-SCRIPT = "from zarathustra.scoring.legacy_torch.engine import find_loose_libraries; print(*find_loose_libraries())"
+SCRIPT = (
+    "from zarathustra.scoring.legacy_torch.engine import find_unpinned_libraries; print(*find_unpinned_libraries())"
+)
 
 
 def find_loose(environment: dict[str, str]) -> set[str]:
@@ -61,7 +63,7 @@ def test_name_engine__process_without_pins__is_refused() -> None:
 def test_judge_libraries__one_chooses_by_processor__names_it(
     torch_kernels: str, numpy_features: list[bool], mkl_branch: int | None, loose: list[str]
 ) -> None:
-    assert judge_libraries(torch_kernels, numpy_features, mkl_branch) == loose
+    assert list_cpu_specific_libraries(torch_kernels, numpy_features, mkl_branch) == loose
 
 
 def test_find_loose_libraries__pinned_process__has_none() -> None:

@@ -15,20 +15,20 @@ from zarathustra.formats.python_evaluator import PythonEvaluator
 from zarathustra.scoring.jobs import (
     MAX_ENGINE_LENGTH,
     Call,
-    EngineQuestion,
+    EngineRequest,
     Join,
     Load,
     ScoringJob,
-    encode_declared,
-    encode_question,
-    encode_refusal,
+    encode_error_response,
+    encode_evaluator_settings,
     encode_run,
-    max_answer_bytes,
-    parse_declared,
+    encode_worker_request,
+    max_response_bytes,
     parse_engine,
+    parse_evaluator_settings,
     parse_run,
     parse_slices,
-    read_question,
+    read_request,
 )
 
 SCORES = (Micro(1), Micro(-2))
@@ -36,15 +36,15 @@ SCORES = (Micro(1), Micro(-2))
 
 def test_read_question__each_kind__comes_back_one_after_the_other() -> None:
     job = ScoringJob(b"a", b"ev", b"par", 128, Seed(bytes(range(32))), b"data", b"basis")
-    questions = [job, Load(job), range(2, 5), Join(b"rows"), Call(b"call"), Call(b""), EngineQuestion(b"{}")]
-    sent = BytesIO(b"".join(part for question in questions for part in encode_question(question)))
-    assert [read_question(sent.read) for _ in questions] == questions
+    questions = [job, Load(job), range(2, 5), Join(b"rows"), Call(b"call"), Call(b""), EngineRequest(b"{}")]
+    sent = BytesIO(b"".join(part for question in questions for part in encode_worker_request(question)))
+    assert [read_request(sent.read) for _ in questions] == questions
     assert not sent.read()
 
 
 def test_max_answer_bytes__most_losses__are_the_longest_answer() -> None:
     longest = ModelRun(SCORES, np.broadcast_to(np.int64(0), MAX_LOSSES))
-    assert max_answer_bytes(len(SCORES)) == len(encode_run(longest))
+    assert max_response_bytes(len(SCORES)) == len(encode_run(longest))
 
 
 def test_parse_run__losses__come_back() -> None:
@@ -85,7 +85,7 @@ def test_parse_slices__rounds_or_losses_do_not_fit__is_a_crash(sizes: list[tuple
 
 def test_parse_run__workers_reason__is_raised() -> None:
     with pytest.raises(Invalid, match=r"^not_finite:"):
-        parse_run(encode_refusal(Reason.NOT_FINITE))
+        parse_run(encode_error_response(Reason.NOT_FINITE))
 
 
 def test_parse_engine__greeting__names_the_engine() -> None:
@@ -112,9 +112,9 @@ def test_parse_engine__no_engine__is_no_sandbox(greeting: object, cause: str) ->
 
 @pytest.mark.parametrize("declared", [PythonEvaluator(256, 0.5), PythonEvaluator(65_536, None, has_data=True)])
 def test_parse_declared__python_evaluator__comes_back(declared: PythonEvaluator) -> None:
-    assert parse_declared(encode_declared(declared)) == declared
+    assert parse_evaluator_settings(encode_evaluator_settings(declared)) == declared
 
 
-@pytest.mark.parametrize("body", [b"", frame(1, 2), encode_refusal(Reason.CRASH), b"\x02", b"\x01" + bytes(13)])
+@pytest.mark.parametrize("body", [b"", frame(1, 2), encode_error_response(Reason.CRASH), b"\x02", b"\x01" + bytes(13)])
 def test_parse_declared__other_answer__is_none(body: bytes) -> None:
-    assert parse_declared(body) is None
+    assert parse_evaluator_settings(body) is None

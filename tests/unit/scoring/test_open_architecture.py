@@ -20,7 +20,7 @@ from zarathustra.scoring.dispatcher import Dispatcher
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.evaluation import build_jobs, evaluate
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.owner_code.answers import AskedModel
+from zarathustra.scoring.owner_code.answers import ModelCallHandler
 from zarathustra.scoring.owner_code.arrays import encode_arrays
 from zarathustra.scoring.rounds import load_model
 from zarathustra.sdk.evaluation.preflight import score_in_process
@@ -63,7 +63,7 @@ async def test_evaluate__champion_out_of_range_on_a_new_test_set__fails_the_proj
 def test_answer__integer_beyond_the_projects_range__is_refused_whatever_the_graph() -> None:
     project = parse_any_architecture(open_architecture(Input("word", (1,), True, num_values=5)))
     graph, tensors = read_model(project, build_parabola())
-    model = AskedModel(graph, load_model(graph, tensors, SEED), samples=2)
+    model = ModelCallHandler(graph, load_model(graph, tensors, SEED), samples=2)
     model.answer(encode_arrays(b"\0\0", [np.ones((1, 1)), np.full((1, 1), 4)]))
     with pytest.raises(Invalid, match="outside the project's range"):
         model.answer(encode_arrays(b"\0\0", [np.ones((1, 1)), np.full((1, 1), 5)]))

@@ -31,10 +31,10 @@ from zarathustra.scoring.jobs import (
     Call,
     Question,
     ScoringJob,
-    encode_declared,
-    encode_question,
-    encode_refusal,
+    encode_error_response,
+    encode_evaluator_settings,
     encode_run,
+    encode_worker_request,
 )
 from zarathustra.scoring.legacy_torch.warmup import build_every_op, build_every_op_evaluator, build_tensors
 from zarathustra.scoring.legacy_torch.worker import explain
@@ -49,36 +49,36 @@ TOKENS = architecture(
 
 
 def ask(dispatcher: Dispatcher, question: Question) -> bytes:
-    return dispatcher.answer(BytesIO(b"".join(encode_question(question))).read)
+    return dispatcher.answer(BytesIO(b"".join(encode_worker_request(question))).read)
 
 
 def test_answer__declared_evaluator__is_the_models_run() -> None:
     job = square_job()
     assert ask(Dispatcher(ENGINE), job) == encode_run(score_job(job))
-    assert ask(Dispatcher(ENGINE), replace(job, parameters=b"")) == encode_refusal(Reason.BAD_HEADER)
+    assert ask(Dispatcher(ENGINE), replace(job, parameters=b"")) == encode_error_response(Reason.BAD_HEADER)
 
 
 def test_answer__python_evaluator__may_ask_that_model_until_the_next_job() -> None:
     dispatcher, job = Dispatcher(ENGINE), replace(square_job(), evaluator=PYTHON_EVALUATOR)
     call = Call(encode_arrays(bytes([Kind.CALL, 0]), [np.full((256 * 16, 1), 2.0)]))
-    assert ask(dispatcher, call) == encode_refusal(Reason.CRASH)  # there is no model yet
-    assert ask(dispatcher, job) == encode_declared(PythonEvaluator(256, 4.0))
+    assert ask(dispatcher, call) == encode_error_response(Reason.CRASH)  # there is no model yet
+    assert ask(dispatcher, job) == encode_evaluator_settings(PythonEvaluator(256, 4.0))
     (output,) = parse_arrays(ask(dispatcher, call), 1)
     assert output.tolist() == [[4.0]] * 256 * 16
-    assert ask(dispatcher, call) == encode_refusal(Reason.TOO_EXPENSIVE)
+    assert ask(dispatcher, call) == encode_error_response(Reason.TOO_EXPENSIVE)
     ask(dispatcher, square_job())
-    assert ask(dispatcher, call) == encode_refusal(Reason.CRASH)
+    assert ask(dispatcher, call) == encode_error_response(Reason.CRASH)
 
 
 def test_answer__index_that_names_no_row__is_out_of_range() -> None:
     dispatcher = Dispatcher(ENGINE)
     parameters = constant_parameters(TOKENS, 1.0)
-    assert ask(dispatcher, ScoringJob(TOKENS, PYTHON_EVALUATOR, parameters, 16, SEED)) == encode_declared(
+    assert ask(dispatcher, ScoringJob(TOKENS, PYTHON_EVALUATOR, parameters, 16, SEED)) == encode_evaluator_settings(
         PythonEvaluator(256, 4.0)
     )
     for index in (4, -1):
         call = Call(encode_arrays(bytes([Kind.CALL, 0]), [np.array([[index]])]))
-        assert ask(dispatcher, call) == encode_refusal(Reason.OUT_OF_RANGE)
+        assert ask(dispatcher, call) == encode_error_response(Reason.OUT_OF_RANGE)
 
 
 @pytest.mark.parametrize(

@@ -115,6 +115,6 @@ def test_stored__block_is_removed_meanwhile__is_skipped(tmp_path: Path) -> None:
         seen = next(listing).digest
         others = [block_id.digest for block_id, _ in shard if block_id.digest != seen]
         assert others
-        assert all(blocks.remove_given_before(digest, inf) for digest in others)
-        assert not any(blocks.remove_given_before(digest, inf) for digest in others)
+        assert all(blocks.remove_if_unused_since(digest, inf) for digest in others)
+        assert not any(blocks.remove_if_unused_since(digest, inf) for digest in others)
         assert list(listing) == []

@@ -89,7 +89,7 @@ def test_collect_garbage__root_of_a_pin_is_gone__removes_what_is_left(tmp_path: 
         root = build_file(PINNED, blocks.put).block_id
         blocks.pin(root)
         age_all(tmp_path)
-        blocks.remove_given_before(root.digest, MOMENT)
+        blocks.remove_if_unused_since(root.digest, MOMENT)
         assert len(collect_garbage(blocks, before=MOMENT)) == 3
 
 

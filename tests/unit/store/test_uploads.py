@@ -131,7 +131,7 @@ def test_upload__one_of_two_found_blocks_is_removed_meanwhile__fails(tmp_path: P
         for block in (FIRST, SECOND):
             blocks.put(id_of(block), block)
             upload.put(id_of(block), block)
-        blocks.remove_given_before(id_of(FIRST).digest, time.time() + 60)
+        blocks.remove_if_unused_since(id_of(FIRST).digest, time.time() + 60)
         with pytest.raises(Retry):
             upload.commit()
 
@@ -141,5 +141,5 @@ def test_remove_given_before__given_at_that_moment__stays(tmp_path: Path) -> Non
         blocks.put(id_of(FIRST), FIRST)
         [path] = tmp_path.glob("blocks/*/*")
         os.utime(path, (1000, 1000))
-        assert not blocks.remove_given_before(id_of(FIRST).digest, 1000.0)
-        assert blocks.remove_given_before(id_of(FIRST).digest, 1000.1)
+        assert not blocks.remove_if_unused_since(id_of(FIRST).digest, 1000.0)
+        assert blocks.remove_if_unused_since(id_of(FIRST).digest, 1000.1)

@@ -15,7 +15,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.runtime.settings import Secret
 from zarathustra.telemetry.log import configure_logging, get_logger
 from zarathustra.telemetry.metrics import Metrics
-from zarathustra.telemetry.otlp import CalmExporter
+from zarathustra.telemetry.otlp import QuietSpanExporter
 
 TASK = b"\xab" * 32
 
@@ -63,7 +63,7 @@ class Collector(HTTPAdapter):
 def test_exporter__collector_refuses_for_a_while__is_said_at_both_ends(lines: Lines) -> None:
     session, statuses = Session(), (200, 401, 401, 200, 200, 401)
     session.mount("http://", Collector(*statuses))
-    exporter = CalmExporter("http://collector", session)
+    exporter = QuietSpanExporter("http://collector", session)
     for _ in statuses:
         exporter.export([])
     assert [line["level"] for line in lines.parse()] == ["error", "info", "error"]

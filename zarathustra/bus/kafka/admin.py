@@ -13,7 +13,12 @@ from aiokafka.protocol.admin import CreateAclsRequest
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.connection import build_options, kafka_errors
 from zarathustra.bus.kafka.grants import Grant
-from zarathustra.bus.kafka.topic_settings import PACKING, describe_wrong_settings, format_mending, is_packed_by_brokers
+from zarathustra.bus.kafka.topic_settings import (
+    PACKING,
+    describe_wrong_settings,
+    format_fix_command,
+    is_compressed_by_brokers,
+)
 from zarathustra.bus.topics import (
     Profile,
     ProfileSpec,
@@ -95,8 +100,8 @@ async def check_topics(access: BusAccess, names: Sequence[str]) -> None:
         if missing := [name for name in names if name not in existing]:
             raise unknown_topics(missing)
         settings = await _fetch_settings(admin, names)
-    if packed := [name for name in names if is_packed_by_brokers(settings[name])]:
-        commands = [format_mending(name, {PACKING: "producer"}) for name in packed]
+    if packed := [name for name in names if is_compressed_by_brokers(settings[name])]:
+        commands = [format_fix_command(name, {PACKING: "producer"}) for name in packed]
         raise Invalid(
             Reason.BAD_SETTING, "brokers compress these topics, and services skip compressed records", fix=commands
         )

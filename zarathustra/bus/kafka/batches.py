@@ -83,17 +83,17 @@ class ReadableRecords(fetcher.PartitionRecords):  # type: ignore[misc]  # aiokaf
                 self.next_fetch_offset = self._records.last.next_offset
 
 
-def pass_unreadable_batches() -> None:
+def skip_unreadable_batches() -> None:
     """Make all consumers in this process skip unreadable batches. Idempotent. Call it before opening a consumer."""
     fetcher.PartitionRecords, fetcher.MemoryRecords = ReadableRecords, Answer
 
 
-def pass_short_records() -> None:
+def skip_short_records() -> None:
     """Make consumers also skip batches on signed topics whose records are too short for an envelope. Idempotent."""
     _enveloped.update(SIGNED)
 
 
-def count_packed_batches() -> Mapping[str, int]:
+def count_skipped_batches() -> Mapping[str, int]:
     """Return the number of compressed or too-short batches that this process has skipped, per topic."""
     return dict(_packed_batches)
 

@@ -107,7 +107,7 @@ def _read_certificates(access: BusAccess) -> ssl.SSLContext:
     return context
 
 
-def create_no_topics() -> None:
+def disable_topic_auto_creation() -> None:
     """Disable topic auto-creation for all clients in this process. Idempotent. Call it before opening a client.
 
     Brokers with default settings would create the topic with their own partition count, which could not be fixed later.
@@ -132,7 +132,7 @@ async def _find_coordinator(self: Any, *key: Any) -> Any:
 
 def build_options(access: BusAccess) -> dict[str, Any]:
     """Patch aiokafka, and return the connection and authentication options that all its clients share."""
-    create_no_topics()
+    disable_topic_auto_creation()
     wait_for_fenced_brokers()
     client.create_conn = _connect
     client.AIOKafkaClient._metadata_update = _find_brokers

@@ -12,7 +12,7 @@ from aiokafka.coordinator.assignors.roundrobin import RoundRobinPartitionAssigno
 
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import check_topics
-from zarathustra.bus.kafka.batches import pass_unreadable_batches
+from zarathustra.bus.kafka.batches import skip_unreadable_batches
 from zarathustra.bus.kafka.connection import build_options, kafka_errors, start_client, stop_client
 from zarathustra.bus.kafka.membership import Membership
 from zarathustra.bus.kafka.records import pack_records
@@ -126,7 +126,7 @@ class KafkaConsumer:
 
     async def __aenter__(self) -> Self:
         await check_topics(self._access, self._topics)
-        pass_unreadable_batches()
+        skip_unreadable_batches()
         consumer = AIOKafkaConsumer(
             **build_options(self._access),
             group_id=self._group,

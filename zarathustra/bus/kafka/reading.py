@@ -13,7 +13,7 @@ from aiokafka import AIOKafkaConsumer, TopicPartition
 
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import fetch_layout
-from zarathustra.bus.kafka.batches import pass_unreadable_batches
+from zarathustra.bus.kafka.batches import skip_unreadable_batches
 from zarathustra.bus.kafka.connection import build_options, kafka_errors, start_client, stop_client
 from zarathustra.bus.kafka.records import parse_delivery
 from zarathustra.bus.records import Delivery
@@ -55,7 +55,7 @@ async def fetch_records(access: BusAccess, topic: str, places: Iterable[tuple[in
 async def _connect(access: BusAccess, topic: str) -> AsyncIterator[tuple[Any, dict[TopicPartition, int]]]:
     """Open a consumer on all partitions of a topic, and yield it with the current end offsets."""
     partitions = [TopicPartition(topic, number) for number in range((await fetch_layout(access, topic)).partitions)]
-    pass_unreadable_batches()
+    skip_unreadable_batches()
     consumer = AIOKafkaConsumer(**build_options(access), auto_offset_reset="earliest")
     with kafka_errors("read topic"):
         await start_client(consumer)

@@ -18,7 +18,7 @@ _FOR_NEW: Final = "message.timestamp.type"  # differs on topics created by 0.1.0
 _AT_LEAST: Final = frozenset({"min.insync.replicas", *_FOR_DELETION})  # 0.1.0 kept certificates forever
 
 
-def is_packed_by_brokers(settings: Mapping[str, str]) -> bool:
+def is_compressed_by_brokers(settings: Mapping[str, str]) -> bool:
     """Return whether the brokers compress a topic, which would make our consumers skip all its records."""
     return settings.get(PACKING, "producer") not in AS_SENT
 
@@ -38,10 +38,10 @@ def describe_wrong_settings(plan: TopicPlan, settings: Mapping[str, str]) -> str
     if not wrong:
         return ""
     facts = ", ".join(f"{name} is {settings[name]}, not {planned}" for name, planned in wrong.items())
-    return f"{plan.name}: {facts}; fix it with `{format_mending(plan.name, wrong)}`"
+    return f"{plan.name}: {facts}; fix it with `{format_fix_command(plan.name, wrong)}`"
 
 
-def format_mending(topic: str, settings: Mapping[str, str]) -> str:
+def format_fix_command(topic: str, settings: Mapping[str, str]) -> str:
     """Return the `kafka-configs` command that applies these settings to a topic."""
     pairs = ",".join(f"{name}={value}" for name, value in settings.items())
     return (

@@ -53,7 +53,7 @@ from zarathustra.core.config_files import decode_text, parse_json
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber
-from zarathustra.core.unknown_keys import NEARLY_THE_SAME, find_meant
+from zarathustra.core.unknown_keys import NEARLY_THE_SAME, find_intended_key
 
 FORMAT: Final = "deployment/1"
 MARKETS_FORMAT: Final = "deployment/2"
@@ -295,7 +295,7 @@ def validate_names(what: str, document: Any, names: Sequence[str], *, optional: 
         raise ValueError(f"{what} is not an object")
     absent = {*optional} - document.keys()
     for name in document:
-        if meant := find_meant(name, absent, alike=NEARLY_THE_SAME):
+        if meant := find_intended_key(name, absent, alike=NEARLY_THE_SAME):
             raise ValueError(f"{what} has the unknown name {name!r}: write {meant!r}")
     if missing := [name for name in names if name not in document]:
         raise ValueError(f"{what} lacks {', '.join(missing)}")

@@ -86,7 +86,7 @@ class LogFilter:
         return log.address in self.addresses and first in self.first_topics and is_long and is_next
 
 
-class EmptyDoubted(Retry):
+class SuspectEmptyLogs(Retry):
     """A node returned no logs for a block whose bloom filter suggests that it has some."""
 
 
@@ -112,13 +112,13 @@ class Pace:
     _ceiling: int | None = None  # the most recently rejected length, which is also the shortest
     _served: int = 0  # successful ranges since the last rejection
 
-    def note_refusal(self, length: int) -> None:
+    def shrink_range(self, length: int) -> None:
         """Halve the range size after the provider rejected a range of `length` blocks."""
         self._ceiling = length
         self._served = 0
         self.length = max(1, length // 2)
 
-    def note_witness_refusal(self) -> None:
+    def disable_pruning_probe(self) -> None:
         """Stop checking for pruned logs for a while, because the provider rejects the extra query."""
         self.is_witnessed = False
         self._served = 0
@@ -138,7 +138,7 @@ async def fetch_logs_of_block(
 ) -> tuple[Log, ...]:
     """Return a block's matching logs in order. Raises Retry(RPC_ERROR) if the node does not know the block.
 
-    If the header's `bloom` suggests matching logs, an empty result causes a failover. Raises EmptyDoubted if every
+    If the header's `bloom` suggests matching logs, an empty result causes a failover. Raises SuspectEmptyLogs if every
     endpoint returns an empty result.
     """
     (logs,) = await rpc.call_many([build_block_call(log_filter, block_hash, bloom)])
@@ -150,7 +150,7 @@ def build_block_call(
 ) -> Call:
     """Build the `eth_getLogs` call for one block.
 
-    If the result is empty although the block's `bloom` filter matches, the call raises EmptyDoubted. With
+    If the result is empty although the block's `bloom` filter matches, the call raises SuspectEmptyLogs. With
     `is_doubt_raised=False`, its result is None instead.
     """
 
@@ -160,7 +160,7 @@ def build_block_call(
             return logs
         if not is_doubt_raised:
             return None
-        raise EmptyDoubted(
+        raise SuspectEmptyLogs(
             Reason.RPC_ERROR, "the block's bloom matches, but no logs were returned", block=block_hash.hex()
         )
 
@@ -271,7 +271,7 @@ async def scan_spans(
             timeouts += error.reason is Reason.RPC_TIMEOUT
             if error.reason not in _NARROWING or end == start or timeouts > MAX_TIMEOUTS:
                 raise
-            pace.note_refusal(end - start + 1)
+            pace.shrink_range(end - start + 1)
             continue
         pace.note_success(len(logs))
         yield Span(start, end, logs)
@@ -288,7 +288,7 @@ async def _fetch_with_pruning_probe(
     except Refused as error:
         if witness is None or not _ADDRESS_WORD.search(error.message):
             raise
-    pace.note_witness_refusal()
+    pace.disable_pruning_probe()
     return await _fetch_untruncated(rpc, log_filter, first, last, None)
 
 

@@ -16,10 +16,10 @@ from zarathustra.chain.calls import (
 from zarathustra.chain.events.blooms import BLOOM_LENGTH
 from zarathustra.chain.events.facts import DecodeFact, build_fact_decoder
 from zarathustra.chain.events.logs import (
-    EmptyDoubted,
     Log,
     LogFilter,
     Pace,
+    SuspectEmptyLogs,
     build_block_call,
     fetch_logs_of_block,
     scan_spans,
@@ -117,7 +117,7 @@ class ChainScanner:
         bloom = self._blooms[header.block_hash]
         try:
             return await fetch_logs_of_block(self._rpc, self._filter, header.block_hash, bloom)
-        except EmptyDoubted:
+        except SuspectEmptyLogs:
             return await fetch_logs_in_receipts(self._rpc, self._filter, header.block_hash, bloom)
 
     async def scan_final(self, first: BlockNumber, last: BlockNumber) -> AsyncGenerator[ScannedSpan, None]:

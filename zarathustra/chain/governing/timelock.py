@@ -88,7 +88,7 @@ class ScheduledOperation:
     seconds_left: int  # measured from the latest block's timestamp
 
 
-def judge_state(timestamp: int, now: int) -> OperationState:
+def derive_operation_state(timestamp: int, now: int) -> OperationState:
     """Derive a scheduled operation's state from the result of `getTimestamp`."""
     if timestamp == 0:
         return OperationState.CANCELLED
@@ -170,7 +170,7 @@ def _build_scheduled(operation_id: bytes, operation: Operation, timestamp: int, 
     return ScheduledOperation(
         operation=operation,
         operation_id=operation_id,
-        state=judge_state(timestamp, now),
+        state=derive_operation_state(timestamp, now),
         ready_at=timestamp if timestamp > DONE_TIMESTAMP else 0,
         seconds_left=max(0, timestamp - now),
     )

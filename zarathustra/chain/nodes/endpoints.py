@@ -88,26 +88,26 @@ class Endpoint:
         self.is_barred = error.reason in _BARRING
         self.rests_until = now + self._compute_backoff(error)
 
-    def note_lag(self, now: float) -> None:
+    def mark_lagging(self, now: float) -> None:
         """Try this endpoint last for a while, because its latest block is far behind or implausible."""
         self.lags_until = now + FAR_BEHIND_S
 
-    def count_look(self) -> None:
+    def record_head_check(self) -> None:
         """Update the count of consecutive checks in which the endpoint's latest block has not changed."""
         self.still_looks = self.still_looks + 1 if self.head == self._last_head else 0
         self._last_head = self.head
 
-    def get_rest(self, now: float) -> float:
+    def get_backoff_seconds(self, now: float) -> float:
         """Return the seconds that remain of the endpoint's backoff."""
         return max(0.0, self.rests_until - now, self.lags_until - now)
 
-    def get_batch(self, now: float) -> int:
+    def get_batch_limit(self, now: float) -> int:
         """Return the maximum number of calls in one batch for this endpoint."""
         return self._batch if now < self._batch_until else MAX_BATCH
 
-    def note_batch(self, length: int, now: float) -> None:
+    def limit_batch_size(self, length: int, now: float) -> None:
         """Limit this endpoint's batches to `length` calls for the next REMEMBER_S seconds."""
-        self._batch = min(length, self.get_batch(now))
+        self._batch = min(length, self.get_batch_limit(now))
         self._batch_until = now + REMEMBER_S
 
     def _compute_backoff(self, error: Retry) -> float:
@@ -128,34 +128,34 @@ class Endpoints:
     def list_usable(self, now: float) -> list[Endpoint]:
         """Return the endpoints in the order to try: the last one that worked, the others, then those in backoff."""
         usable = [item for item in self.all if not (item.is_barred and now < item.rests_until)]
-        return sorted(usable, key=lambda item: (item.get_rest(now), item is not self._current))
+        return sorted(usable, key=lambda item: (item.get_backoff_seconds(now), item is not self._current))
 
     def prefer(self, endpoint: Endpoint) -> None:
         """Try this endpoint first from now on."""
         self._current = endpoint
 
-    def find_pause(self, now: float) -> float | None:
+    def find_rate_limit_wait(self, now: float) -> float | None:
         """Return the seconds until the first rate-limited endpoint can be retried, or None if none is rate-limited."""
         limited = [max(0.0, item.rests_until - now) for item in self.all if _is_rate_limited(item)]
         return min(limited, default=None)
 
-    def judge_heads(self, now: float) -> None:
+    def demote_lagging(self, now: float) -> None:
         """Compare the endpoints' latest blocks, and deprioritize endpoints that lag or have stalled.
 
         The highest block is the reference. If it is implausible, its endpoint is deprioritized instead of the others.
         """
         known = sorted((item for item in self.all if item.head is not None), key=_get_head)
         for item in known:
-            item.count_look()
+            item.record_head_check()
         while _is_highest_implausible(known):
-            known.pop().note_lag(now)
+            known.pop().mark_lagging(now)
             self._forget_heads_above(known)
         if not known:
             return
         expected = self._find_lag_threshold(_get_head(known[-1]), now)
         for item in known:
             if _get_head(item) < expected:
-                item.note_lag(now)
+                item.mark_lagging(now)
 
     def _forget_heads_above(self, believed: Sequence[Endpoint]) -> None:
         """Discard an implausibly high block number, and stop treating the other endpoints as lagging."""

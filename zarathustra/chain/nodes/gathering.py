@@ -26,7 +26,7 @@ class _Batch:
     answering: asyncio.Task[list[Any]] | None = None
 
 
-class GatheringRpc(Rpc):
+class BatchingRpc(Rpc):
     """An `Rpc` wrapper that merges concurrent calls into batch requests. Results and errors are unchanged."""
 
     def __init__(self, rpc: Rpc) -> None:

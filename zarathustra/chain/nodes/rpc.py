@@ -194,12 +194,12 @@ class HttpRpc(Rpc):
                 try:
                     return await self._call_endpoint(endpoint, calls)
                 except Retry as error:
-                    length = min(len(calls), endpoint.get_batch(_now()))
+                    length = min(len(calls), endpoint.get_batch_limit(_now()))
                     if has_waited and length > 1 and isinstance(error, RateLimited):
-                        endpoint.note_batch(length // 2, _now())  # the limit counts each call in a batch
+                        endpoint.limit_batch_size(length // 2, _now())  # the limit counts each call in a batch
                     endpoint.note_failure(error, _now())
                     failures.append(error)
-            pause_s = self._endpoints.find_pause(_now())
+            pause_s = self._endpoints.find_rate_limit_wait(_now())
             if pause_s is None or _now() + pause_s > deadline:
                 raise _pick_failure(failures or [item.failure for item in self._endpoints.all if item.failure])
             await asyncio.sleep(pause_s)
@@ -222,14 +222,14 @@ class HttpRpc(Rpc):
     async def _check_chain_id(self, endpoint: Endpoint) -> None:
         """Check an endpoint's chain id on first use and after a failure. Raises Retry(BAD_SETTING) on a mismatch."""
         if self._chain_id is not None and not endpoint.is_identified:
-            await self._send_request(endpoint, [build_identification(self._chain_id)])
+            await self._send_request(endpoint, [build_chain_id_check(self._chain_id)])
             endpoint.is_identified = True
 
     async def _watch_heads(self) -> None:
         """Periodically compare the endpoints' latest blocks, until cancelled."""
         while True:
             await asyncio.gather(*map(self._probe_head, self._endpoints.all))
-            self._endpoints.judge_heads(_now())
+            self._endpoints.demote_lagging(_now())
             self._has_heads.set()
             await asyncio.sleep(self._heads_every_s)
 
@@ -257,7 +257,7 @@ class HttpRpc(Rpc):
         """Send calls in batches of the size that the endpoint accepts. If it rate-limits us midway, wait and retry."""
         results: list[Any] = []
         while len(results) < len(calls):
-            batch = calls[len(results) : len(results) + endpoint.get_batch(_now())]
+            batch = calls[len(results) : len(results) + endpoint.get_batch_limit(_now())]
             try:
                 results += await self._send_or_split_batch(endpoint, batch)
             except RateLimited as error:
@@ -275,14 +275,14 @@ class HttpRpc(Rpc):
         except Retry as error:
             half = len(calls) // 2
             if len(calls) > 2 and error.reason is Reason.RPC_TIMEOUT:  # splitting a pair would not make it faster
-                endpoint.note_batch(half, _now())  # shrink the next attempt; retrying now would take too long
+                endpoint.limit_batch_size(half, _now())  # shrink the next attempt; retrying now would take too long
             if not half or error.reason is not Reason.RPC_ERROR:
                 raise
         results = await self._send_or_split_batch(endpoint, calls[:half]) + await self._send_or_split_batch(
             endpoint, calls[half:]
         )
         if not any(map(_refers_to_block_hash, calls)):  # otherwise a lagging node may have caused the failure
-            endpoint.note_batch(len(calls) - half, _now())  # both halves worked, so the size was at fault
+            endpoint.limit_batch_size(len(calls) - half, _now())  # both halves worked, so the size was at fault
         return results
 
     async def _send_request(self, endpoint: Endpoint, calls: Sequence[Call]) -> list[Any]:
@@ -323,14 +323,14 @@ async def validate_chain_id(rpc: Rpc, chain_id: int) -> None:
     if isinstance(rpc, HttpRpc):
         rpc.require_chain(chain_id)
     try:
-        await rpc.call_many([build_identification(chain_id)])
+        await rpc.call_many([build_chain_id_check(chain_id)])
     except Retry as error:
         if error.reason is not Reason.BAD_SETTING:
             raise
         raise Invalid(Reason.BAD_SETTING, error.message, **error.details) from error
 
 
-def build_identification(chain_id: int) -> Call:
+def build_chain_id_check(chain_id: int) -> Call:
     """Build an `eth_chainId` call that raises Retry(BAD_SETTING) on a mismatch, so that another endpoint is tried."""
 
     def parse(answer: Any) -> int:

@@ -27,7 +27,7 @@ REVEALS: Final = (b"\xde\x4e\x14\x3b", b"\x67\x6d\xba\x41")  # `reveal`, `reveal
 WAITS: Final = "this account has a pending transaction: wait until it is mined, or cancel it in your wallet"
 
 
-class PersonSender(Sender):
+class UserAccountSender(Sender):
     """Transaction sender for a user's account, which other programs may be using at the same time.
 
     It waits for their pending transactions instead of replacing them, except when it has to reveal a model. A pending
@@ -67,7 +67,7 @@ class PersonSender(Sender):
         return self._next_nonce or max(self._in_flight, default=NO_NONCE) + 1
 
 
-class WalletSender(PersonSender):
+class WalletSender(UserAccountSender):
     """Sender that uses `eth_sendTransaction`, for an account whose key is held by a wallet or node."""
 
     def __init__(self, rpc: Rpc, address: Address, *, chain_id: int, poll_s: float = DEFAULT_POLL_S) -> None:

@@ -9,13 +9,13 @@ from zarathustra.chain.governing.administration import set_stake_source
 from zarathustra.chain.port import Receipt
 from zarathustra.chain.restaking.deploy import AdapterParameters, load_adapter_parameters
 from zarathustra.cli.administrator.results import Result, format_ready, operation_to_document
-from zarathustra.cli.context import FILE, Account, echo_answer, owner_options
+from zarathustra.cli.context import FILE, Account, echo_command_result, owner_options
 from zarathustra.cli.running import run_with
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
 from zarathustra.sdk.administration.calls import Administrator, open_administrator, perform
-from zarathustra.sdk.administration.deployer import provide_adapter
+from zarathustra.sdk.administration.deployer import find_or_deploy_adapter
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.signing.keys import EcdsaSecretKey
 
@@ -33,7 +33,7 @@ def deploy_adapter(parameters: Path, network: NetworkFile, account: Account, as_
     if chosen is None:
         raise Invalid(Reason.BAD_SETTING, "the file has no table [eigenlayer]", path=parameters)
     document, rows = install_adapter(network, account.unlock(), chosen)
-    echo_answer(document, rows, as_json=as_json)
+    echo_command_result(document, rows, as_json=as_json)
 
 
 def install_adapter(
@@ -46,7 +46,7 @@ def install_adapter(
     """
 
     async def install(administrator: Administrator) -> tuple[Address, bool, Result | None]:
-        adapter, is_active = await provide_adapter(administrator, chosen)
+        adapter, is_active = await find_or_deploy_adapter(administrator, chosen)
         if is_active:
             return adapter, True, None
         try:

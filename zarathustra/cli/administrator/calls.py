@@ -16,7 +16,7 @@ from zarathustra.sdk.administration.calls import (
     Administrator,
     execute_call,
     open_administrator,
-    open_checked,
+    open_verified_rpc,
     perform,
 )
 from zarathustra.sdk.network.config import NetworkFile
@@ -32,9 +32,9 @@ def call_options(command: F) -> F:
     return execute(owner_options(command))
 
 
-def read_checked(network: NetworkFile, work: Callable[[Rpc], Awaitable[T]]) -> T:
+def read_verified(network: NetworkFile, work: Callable[[Rpc], Awaitable[T]]) -> T:
     """Verify the contracts against the network file, then run the async callback `work` with the RPC connection."""
-    return run_with(open_checked(network), work)
+    return run_with(open_verified_rpc(network), work)
 
 
 def administrate(network: NetworkFile, account: Account, work: Callable[[Administrator], Awaitable[T]]) -> T:

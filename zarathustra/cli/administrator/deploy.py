@@ -17,7 +17,15 @@ from zarathustra.chain.port import Receipt
 from zarathustra.chain.restaking.deploy import load_adapter_parameters
 from zarathustra.cli.administrator.adapter import install_adapter
 from zarathustra.cli.administrator.results import format_holders
-from zarathustra.cli.context import FILE, NEW_FILE, Account, WholeRange, account_options, echo_answer, json_option
+from zarathustra.cli.context import (
+    FILE,
+    NEW_FILE,
+    Account,
+    StrictIntRange,
+    account_options,
+    echo_command_result,
+    json_option,
+)
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import ENGINES
@@ -73,7 +81,10 @@ class Outputs:
 @click.argument("parameters", type=FILE)
 @click.option("--rpc-url", "rpc_urls", multiple=True, required=True, help="An RPC node's URL. Can be repeated.")
 @click.option(
-    "--chain-id", type=WholeRange(1), required=True, help="The expected chain id. A node on another chain is rejected."
+    "--chain-id",
+    type=StrictIntRange(1),
+    required=True,
+    help="The expected chain id. A node on another chain is rejected.",
 )
 @click.option("--out", type=NEW_FILE, required=True, help="The deployment file to write.")
 @click.option("--network-out", type=NEW_FILE, help="Also write a network file, for --network. Needs --ipfs-api-url.")
@@ -140,7 +151,7 @@ def deploy(parameters: Path, account: Account, chain_id: int, force: bool, as_js
             click.echo(f"{outputs.deployment} is written. Continue with `zarathustra admin deploy-adapter`.", err=True)
             raise
         document, rows = document | {"eigenlayer": installed}, rows | more_rows
-    echo_answer(document, rows, as_json=as_json)
+    echo_command_result(document, rows, as_json=as_json)
 
 
 def describe_deployment(record: DeploymentRecord) -> dict[str, object]:

@@ -13,14 +13,14 @@ from zarathustra.chain.deployments.deployment import MAX_MARKET, DeploymentRecor
 from zarathustra.chain.deployments.fitness import validate_chain
 from zarathustra.chain.governing import administration
 from zarathustra.cli.administrator.calls import administrate, call_options, make_call
-from zarathustra.cli.context import NEW_FILE, Account, WholeRange, echo_answer, owner_options
+from zarathustra.cli.context import NEW_FILE, Account, StrictIntRange, echo_command_result, owner_options
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.administration.calls import Administrator
 from zarathustra.sdk.files.user_files import reserve_file
 from zarathustra.sdk.network.config import NetworkFile, dump_network
 
-number_argument = click.argument("number", type=WholeRange(1, MAX_MARKET))
+number_argument = click.argument("number", type=StrictIntRange(1, MAX_MARKET))
 
 
 @click.command("deploy-market")
@@ -46,7 +46,7 @@ def deploy(network: NetworkFile, account: Account, number: int, out: Path, as_js
         write(dump_network(replace(network, record=record)))
     rows = {name: format_address(address) for name, address in find_market(record, number).addresses.items()}
     then_run = f"zarathustra admin admit-market {number} --network {out}"
-    echo_answer(to_document(record), {**rows, "written to": out, "then run": then_run}, as_json=as_json)
+    echo_command_result(to_document(record), {**rows, "written to": out, "then run": then_run}, as_json=as_json)
 
 
 @click.command("admit-market")

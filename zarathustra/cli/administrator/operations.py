@@ -5,7 +5,7 @@ import click
 from zarathustra.chain.governing.administration import describe_call
 from zarathustra.chain.governing.timelock import ScheduledOperation
 from zarathustra.chain.nodes.quantities import format_data
-from zarathustra.cli.administrator.calls import administrate, read_checked
+from zarathustra.cli.administrator.calls import administrate, read_verified
 from zarathustra.cli.administrator.results import echo_receipt, format_ready, operation_to_document
 from zarathustra.cli.context import HASH, Account, echo_json, echo_rows, json_option, network_file_option, owner_options
 from zarathustra.sdk.administration.calls import PENDING, build_timelock_reader, cancel_operation, execute_operation
@@ -18,7 +18,7 @@ from zarathustra.sdk.network.config import NetworkFile
 @network_file_option
 def operations(network: NetworkFile, is_all: bool, as_json: bool) -> None:
     """List the timelock's pending operations, with their calls and the time from which they can be executed."""
-    every = read_checked(network, lambda rpc: build_timelock_reader(rpc, network.record).fetch_operations())
+    every = read_verified(network, lambda rpc: build_timelock_reader(rpc, network.record).fetch_operations())
     shown = [found for found in every if is_all or found.state in PENDING]
     calls = [[describe_call(network.record, call) for call in found.operation.calls] for found in shown]
     if as_json:

@@ -18,8 +18,8 @@ from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.reader import CenterParameters
 from zarathustra.chain.stored import MarketLimits
-from zarathustra.cli.administrator.calls import call_options, make_call, read_checked
-from zarathustra.cli.context import ADDRESS, WholeRange, echo_answer, json_option, network_file_option
+from zarathustra.cli.administrator.calls import call_options, make_call, read_verified
+from zarathustra.cli.context import ADDRESS, StrictIntRange, echo_command_result, json_option, network_file_option
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.types import Address, Wei
 from zarathustra.sdk.administration.calls import format_time
@@ -42,19 +42,25 @@ def show(network: NetworkFile, tokens: tuple[Address, ...], as_json: bool) -> No
         fees = {format_data(token): await fetch_min_fee(rpc, network.record, token) for token in tokens}
         return await fetch_settings(rpc, network.record), fees
 
-    settings, fees = read_checked(network, fetch_settings_and_fees)
+    settings, fees = read_verified(network, fetch_settings_and_fees)
     document = {"settings": settings, "token_min_fees": fees}
-    echo_answer(document, describe_settings(settings, fees), as_json=as_json)
+    echo_command_result(document, describe_settings(settings, fees), as_json=as_json)
 
 
 @params.command("set")
-@click.option("--min-operators", type=WholeRange(1, 128), help="Minimum size of the operator set for new tasks.")
-@click.option("--turn-blocks", type=WholeRange(1, 2**32 - 1), help="Length of an operator's turn to post, in blocks.")
-@click.option("--guilty-slash-bps", type=WholeRange(0, 10_000), help="Slash for a rejected proposal, in basis points.")
-@click.option("--conflict-slash-bps", type=WholeRange(0, 10_000), help="Slash for conflicting votes, in basis points.")
+@click.option("--min-operators", type=StrictIntRange(1, 128), help="Minimum size of the operator set for new tasks.")
+@click.option(
+    "--turn-blocks", type=StrictIntRange(1, 2**32 - 1), help="Length of an operator's turn to post, in blocks."
+)
+@click.option(
+    "--guilty-slash-bps", type=StrictIntRange(0, 10_000), help="Slash for a rejected proposal, in basis points."
+)
+@click.option(
+    "--conflict-slash-bps", type=StrictIntRange(0, 10_000), help="Slash for conflicting votes, in basis points."
+)
 @click.option(
     "--overturned-slash-bps",
-    type=WholeRange(0, 10_000),
+    type=StrictIntRange(0, 10_000),
     help="Slash for signing an overturned verdict, in basis points.",
 )
 @call_options
@@ -68,13 +74,13 @@ def set_command(network: NetworkFile, **options: Any) -> None:
     changes = {name: value for name in names if (value := options.pop(name)) is not None}
     if not changes:
         raise click.UsageError("pass at least one parameter")
-    now = read_checked(network, lambda rpc: fetch_settings(rpc, network.record)).center
+    now = read_verified(network, lambda rpc: fetch_settings(rpc, network.record)).center
     make_call(set_center_parameters(replace(now, **changes)), network=network, **options)
 
 
 @params.command("set-token")
 @click.argument("token", type=ADDRESS)
-@click.argument("min_fee", type=WholeRange(0, 2**96 - 1))
+@click.argument("min_fee", type=StrictIntRange(0, 2**96 - 1))
 @call_options
 def set_token_command(token: Address, min_fee: int, **options: Any) -> None:
     """Set the minimum fee of new projects that pay in TOKEN, in its smallest unit. A fee of 0 disallows the token.

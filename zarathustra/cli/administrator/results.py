@@ -11,7 +11,7 @@ from zarathustra.chain.governing.administration import AdminCall, describe_call
 from zarathustra.chain.governing.timelock import OperationState, ScheduledOperation
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.port import Receipt
-from zarathustra.cli.context import echo_answer, echo_json, echo_rows
+from zarathustra.cli.context import echo_command_result, echo_json, echo_rows
 from zarathustra.core.types import Address
 from zarathustra.sdk.administration.calls import NEVER, format_time
 
@@ -33,7 +33,7 @@ def echo_result(result: Result, what: str, *, as_json: bool) -> None:
 def echo_receipt(receipt: Receipt, what: Mapping[str, str], *, as_json: bool) -> None:
     """Print a successful transaction's hash and block."""
     rows = {**what, "transaction": format_data(receipt.transaction_hash), "block": receipt.block_number}
-    echo_answer({**rows, "gas_used": receipt.gas_used}, rows, as_json=as_json)
+    echo_command_result({**rows, "gas_used": receipt.gas_used}, rows, as_json=as_json)
 
 
 def describe(call: AdminCall, record: DeploymentRecord) -> str:

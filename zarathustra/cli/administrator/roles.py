@@ -12,9 +12,9 @@ from zarathustra.chain.deployments.wiring import Change, fetch_changes, format_v
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.restaking.backings import fetch_backings
 from zarathustra.chain.restaking.eigenlayer import Adapter, fetch_adapter
-from zarathustra.cli.administrator.calls import read_checked
+from zarathustra.cli.administrator.calls import read_verified
 from zarathustra.cli.administrator.results import format_holders
-from zarathustra.cli.context import echo_answer, json_option, network_file_option
+from zarathustra.cli.context import echo_command_result, json_option, network_file_option
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address
@@ -27,8 +27,8 @@ from zarathustra.sdk.network.config import NetworkFile
 def roles(network: NetworkFile, as_json: bool) -> None:
     """Show who holds each role now, and who held it at deployment."""
     record = network.record
-    now = read_checked(network, lambda rpc: fetch_role_holders(rpc, record.addresses, record.deployed_at))
-    echo_answer(roles_to_document(record, now), describe_roles(record, now), as_json=as_json)
+    now = read_verified(network, lambda rpc: fetch_role_holders(rpc, record.addresses, record.deployed_at))
+    echo_command_result(roles_to_document(record, now), describe_roles(record, now), as_json=as_json)
 
 
 @click.command()
@@ -51,7 +51,7 @@ def check(network: NetworkFile, as_json: bool) -> None:
             raise Invalid(Reason.WRONG_DEPLOYMENT, "the stake source is another network's adapter, so slashes fail")
         return await fetch_changes(rpc, record), source, adapter
 
-    changes, source, adapter = read_checked(network, inspect_deployment)
+    changes, source, adapter = read_verified(network, inspect_deployment)
     addresses = {name: contract.address for name, contract in list_contracts(record)}
     rows = {name: f"{format_address(address)}  as in the file" for name, address in addresses.items()}
     rows |= {f"{change.contract}.{change.getter}": _describe_change(change) for change in changes}
@@ -60,7 +60,7 @@ def check(network: NetworkFile, as_json: bool) -> None:
         "changes": [_change_to_document(change) for change in changes],
     }
     document |= {"stake_source": source, "adapter": adapter}
-    echo_answer(document, rows | _describe_source(source, adapter), as_json=as_json)
+    echo_command_result(document, rows | _describe_source(source, adapter), as_json=as_json)
 
 
 def _describe_source(source: Address, adapter: Adapter | None) -> dict[str, str]:

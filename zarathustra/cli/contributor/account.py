@@ -7,7 +7,15 @@ import click
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.nodes.quantities import format_data
-from zarathustra.cli.context import ADDRESS, Account, echo_answer, echo_json, echo_table, format_time, signing_options
+from zarathustra.cli.context import (
+    ADDRESS,
+    Account,
+    echo_command_result,
+    echo_json,
+    echo_table,
+    format_time,
+    signing_options,
+)
 from zarathustra.cli.running import act, read
 from zarathustra.core.events import Credited, Withdrawn
 from zarathustra.core.formatting.amounts import format_ether, format_payment
@@ -48,7 +56,7 @@ def show(network: Network, account: Account, token: Address, as_json: bool) -> N
         "credit": format_payment(token, credit),
     }
     document = {"address": address, "balance": balance, "credit": credit, "token": token}
-    echo_answer(document, rows, as_json=as_json)
+    echo_command_result(document, rows, as_json=as_json)
 
 
 @account.command("withdraw")
@@ -58,7 +66,7 @@ def withdraw_command(network: Network, account: Account, token: Address, as_json
     """Transfer all your credit to your account: rewards, refunded bonds and leftover escrow."""
     amount = act(network, account.unlock(), lambda client: withdraw(client, token=token))
     rows = {"withdrawn": format_payment(token, amount)}
-    echo_answer({"withdrawn": amount, "token": token}, rows, as_json=as_json)
+    echo_command_result({"withdrawn": amount, "token": token}, rows, as_json=as_json)
 
 
 @account.command()

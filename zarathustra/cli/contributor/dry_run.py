@@ -4,7 +4,7 @@ from pathlib import Path
 
 import click
 
-from zarathustra.cli.context import FILE, ID, NEW_FILE, echo_answer, json_option, network_option, wrap
+from zarathustra.cli.context import FILE, ID, NEW_FILE, echo_command_result, json_option, network_option, wrap
 from zarathustra.cli.contributor.notices import print_engine_warning
 from zarathustra.cli.output import showing_progress
 from zarathustra.cli.running import read
@@ -41,7 +41,7 @@ def dry_run(network: Network, project_id: int, parameters: Path, save: Path | No
     document = {"project_id": project_id, "is_promoted": trial.is_promoted, **vars(trial)}
     rows = describe_trial(trial) | ({"size": trial.usage.describe()} if trial.usage else {})
     indent = max(map(len, rows)) + 2
-    echo_answer(document, {name: wrap(text, indent=indent) for name, text in rows.items()}, as_json=as_json)
+    echo_command_result(document, {name: wrap(text, indent=indent) for name, text in rows.items()}, as_json=as_json)
 
 
 def describe_trial(trial: Trial) -> dict[str, str]:

@@ -11,7 +11,7 @@ from zarathustra.cli.context import (
     NEW_FILE,
     Account,
     account_options,
-    echo_answer,
+    echo_command_result,
     echo_rows,
     network_option,
     signing_options,
@@ -65,4 +65,4 @@ def pay(network: Network, account: Account, file: Path, as_json: bool) -> None:
     entry = load_entry(file)
     index = act(network, account.unlock(), lambda client: pay_entry(client, entry))
     document = {"project_id": entry.project_id, "index": index, "author": entry.author}
-    echo_answer(document, {"entered": f"submission {index} of project {entry.project_id}"}, as_json=as_json)
+    echo_command_result(document, {"entered": f"submission {index} of project {entry.project_id}"}, as_json=as_json)

@@ -15,7 +15,7 @@ from zarathustra.cli.context import (
     Account,
     Steps,
     account_options,
-    echo_answer,
+    echo_command_result,
     echo_json,
     echo_rows,
     echo_table,
@@ -88,7 +88,7 @@ def quote(network: Network, account: Account, project_id: int, as_json: bool) ->
         "your balance": format_ether(found.balance),
     }
     document = {"project_id": project_id, "bond": found.payment, "gas_cost": found.gas_cost, **terms, **offer}
-    echo_answer(document, rows, as_json=as_json)
+    echo_command_result(document, rows, as_json=as_json)
 
 
 def _echo_competition_quote(project_id: int, params: ProjectParams, competition: Competition, *, as_json: bool) -> None:
@@ -100,7 +100,7 @@ def _echo_competition_quote(project_id: int, params: ProjectParams, competition:
         "gain needed": format_score(params.min_gain),
     }
     terms = {"bond": params.bond, "max_reward": params.max_reward, "min_gain": params.min_gain}
-    echo_answer({"project_id": project_id, **terms, "competition": competition}, rows, as_json=as_json)
+    echo_command_result({"project_id": project_id, **terms, "competition": competition}, rows, as_json=as_json)
 
 
 @click.command("list")
@@ -170,7 +170,7 @@ def watch(network: Network, project_id: int, index: int, timeout: float | None, 
     if as_json:
         _echo_progress(progress, as_json=True)
     else:
-        tell_outcome(Steps(as_json=False), progress)
+        print_outcome(Steps(as_json=False), progress)
 
 
 async def follow_progress(
@@ -195,7 +195,7 @@ async def follow_progress(
         raise Retry(error.reason, error.message, **details) from error
 
 
-def tell_outcome(steps: Steps, progress: Progress) -> None:
+def print_outcome(steps: Steps, progress: Progress) -> None:
     """Print a final submission's outcome, its scores if it has any, and what to do next."""
     final = progress.submission
     steps.add("outcome", final.outcome.name, outcome=final.outcome)
@@ -225,7 +225,7 @@ def _echo_progress(progress: Progress, *, as_json: bool) -> None:
     echo_table(names, [_describe_step(step, after) for step, after in followed])
     if submission.outcome is not Outcome.NONE:
         click.echo()
-        tell_outcome(Steps(as_json=False), progress)
+        print_outcome(Steps(as_json=False), progress)
 
 
 def _describe_step(step: Step, after: Step | None) -> tuple[str, str, str, str, str]:

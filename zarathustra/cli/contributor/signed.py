@@ -24,7 +24,7 @@ from zarathustra.core.types import SubmissionIndex
 from zarathustra.sdk.files.user_files import reserve_file
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.submissions.contributor import hand_in, read_kept_parameters
+from zarathustra.sdk.submissions.contributor import read_saved_parameters, upload_model
 from zarathustra.sdk.submissions.flow import fetch_standing
 from zarathustra.sdk.submissions.signed_reveals import load_reveal, pack_reveal, send_reveal, sign_reveal
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
@@ -58,9 +58,9 @@ def sign(
         ticket = await _find_unrevealed(client.reader, session, project_id, index)
         path, model = tickets.find_parameters(ticket), None
         if upload or path is None:  # with no local copy, this only calls the pinning service
-            await hand_in(client, ticket, path)
+            await upload_model(client, ticket, path)
         else:
-            model = read_kept_parameters(ticket, path)
+            model = read_saved_parameters(ticket, path)
         write(pack_reveal(sign_reveal(key, ticket, SubmissionIndex(index), model)))
 
     with reserve_file(file, mode=PRIVATE) as write:

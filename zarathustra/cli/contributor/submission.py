@@ -28,7 +28,7 @@ from zarathustra.cli.contributor.competition import compete, register_model
 from zarathustra.cli.contributor.dispute import dispute
 from zarathustra.cli.contributor.dry_run import dry_run
 from zarathustra.cli.contributor.entries import consent, pay
-from zarathustra.cli.contributor.follow import follow_progress, list_command, quote, show, tell_outcome, watch
+from zarathustra.cli.contributor.follow import follow_progress, list_command, print_outcome, quote, show, watch
 from zarathustra.cli.contributor.notices import INDENT, print_engine_warning, print_notice, print_reveal
 from zarathustra.cli.contributor.session import GO_ON, Session, is_interruption, tickets_option
 from zarathustra.cli.contributor.signed import send, sign
@@ -41,7 +41,7 @@ from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.submissions.converting import convert_model
 from zarathustra.sdk.submissions.extending import Extender
-from zarathustra.sdk.submissions.flow import Entered, Standing, enter, fetch_standing, go_on
+from zarathustra.sdk.submissions.flow import Entered, Standing, enter, fetch_standing, resume_submission
 from zarathustra.sdk.submissions.progress import Progress, fetch_progress
 from zarathustra.sdk.submissions.retrying import Notice, retry
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
@@ -170,7 +170,7 @@ def resume(
         tell, notify = partial(_print_commit_progress, run.steps), partial(print_notice, run.steps)
         with failures.tell(run.steps):
             try:
-                entered = await go_on(client, tickets, run.path, run.ticket, tell, notify=notify)
+                entered = await resume_submission(client, tickets, run.path, run.ticket, tell, notify=notify)
             finally:
                 run.is_entered.set()
             entered.end(tickets, is_final=await _follow_submission(client, entered, run.steps, wait, max_extensions))
@@ -301,7 +301,7 @@ async def _follow_submission(
     steps.note(status=progress.status)
     is_final = progress.submission.status is SubmissionStatus.FINAL
     if is_final:
-        tell_outcome(steps, progress)
+        print_outcome(steps, progress)
     elif wait is None:
         steps.add("then run", f"zarathustra submission watch {project_id} {index}")
         if client.reader.deployment.get_release(project_id).protects_contributors:

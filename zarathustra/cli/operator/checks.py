@@ -27,7 +27,7 @@ from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.sdk.operators.key_folder import KeyFolder
 from zarathustra.sdk.operators.restaking import fetch_restaking
-from zarathustra.sdk.operators.transactions import fetch_seat
+from zarathustra.sdk.operators.transactions import fetch_operator_set_entry
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
 
@@ -113,7 +113,7 @@ async def check_restaking(setup: Setup) -> str:
 
 async def check_seat(setup: Setup) -> str:
     standing = await setup.fetch_standing()
-    seat = await fetch_seat(setup.reader, standing)
+    seat = await fetch_operator_set_entry(setup.reader, standing)
     if seat is None:
         raise Invalid(Reason.NOT_ACTIVE, "the operator is not in the newest sealed set", version=standing.set_version)
     if seat.operator_id != setup.keys.operator_id:

@@ -41,7 +41,7 @@ from zarathustra.sdk.operators.key_folder import KeyFolder, create_keys
 from zarathustra.sdk.operators.kubernetes import VALUES_FILE, Kubernetes
 from zarathustra.sdk.operators.restaking import Restaking, fetch_restaking, restake
 from zarathustra.sdk.operators.service_settings import ServiceSettings, build_settings
-from zarathustra.sdk.operators.transactions import fetch_seat
+from zarathustra.sdk.operators.transactions import fetch_operator_set_entry
 
 POLL_SECONDS: Final = 3.0
 
@@ -250,7 +250,7 @@ class Setup:
         async def describe(reader: Reader) -> tuple[str, str]:
             standing = await fetch_standing(reader.rpc, reader.deployment, self.keys.operator_id)
             stake = format_payment(self.network.record.parameters.stake_token, standing.record.stake)
-            if await fetch_seat(reader, standing):
+            if await fetch_operator_set_entry(reader, standing):
                 return stake, f"in operator set {standing.set_version}"
             return stake, f"from the first operator set sealed after block {standing.record.active_from}"
 

@@ -15,7 +15,7 @@ from zarathustra.cli.administrator.results import echo_receipt
 from zarathustra.cli.context import (
     AMOUNT,
     FOLDER,
-    echo_answer,
+    echo_command_result,
     echo_json,
     json_option,
     network_file_option,
@@ -46,7 +46,7 @@ def keygen(folder: Path, as_json: bool) -> None:
     signing, keeper = Address(keys.operator_id), keys.keeper_address
     rows = {"folder": folder, "signing": format_address(signing), "keeper": format_address(keeper)}
     document = {"folder": str(folder), "signing": signing, "keeper": keeper, "voting_key": keys.voting_key}
-    echo_answer(document, {**rows, "voting key": format_data(keys.voting_key)}, as_json=as_json)
+    echo_command_result(document, {**rows, "voting key": format_data(keys.voting_key)}, as_json=as_json)
 
 
 @click.command()
@@ -69,7 +69,7 @@ def fund(folder: Path, amount: Wei, as_json: bool, **options: Any) -> None:
     with paying_once(*payments, as_json=as_json):
         run_with_account(send_funds, **options)
         rows = {"funded": ", ".join(map(format_address, accounts)), "each with": format_ether(amount)}
-        echo_answer({"funded": accounts, "amount": amount}, rows, as_json=as_json)
+        echo_command_result({"funded": accounts, "amount": amount}, rows, as_json=as_json)
 
 
 @click.command()

@@ -4,7 +4,7 @@ import click
 
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
-from zarathustra.cli.context import WholeRange
+from zarathustra.cli.context import StrictIntRange
 from zarathustra.core.formatting.amounts import format_payment
 from zarathustra.core.types import Wei
 from zarathustra.sdk.operators.restaking import Restaking
@@ -13,7 +13,7 @@ restake_option = click.option(
     "--restake",
     "percent",
     metavar="PERCENT",
-    type=WholeRange(1, 100),
+    type=StrictIntRange(1, 100),
     help="Also vote with this percentage of the stake delegated to your account in EigenLayer. It becomes slashable.",
 )
 

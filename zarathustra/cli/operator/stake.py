@@ -20,7 +20,7 @@ from zarathustra.cli.context import (
     FOLDER,
     OPERATOR,
     Account,
-    echo_answer,
+    echo_command_result,
     json_option,
     network_file_option,
     owner_options,
@@ -39,7 +39,7 @@ from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.sdk.operators import transactions as operators
 from zarathustra.sdk.operators.joining import Costs, add_restaking, fetch_costs, fetch_obstacles, register_keys
 from zarathustra.sdk.operators.key_folder import KeyFolder
-from zarathustra.sdk.operators.restaking import Restaking, fetch_restaking, read_stale_backings, restake
+from zarathustra.sdk.operators.restaking import Restaking, fetch_restaking, refresh_stale_backings, restake
 
 T = TypeVar("T")
 
@@ -98,7 +98,7 @@ def register(
             restaking, record.parameters
         )
         document |= {"restaking": build_document(restaking, record.parameters)}
-    echo_answer(document, rows, as_json=as_json)
+    echo_command_result(document, rows, as_json=as_json)
 
 
 async def _plan_registration(
@@ -125,14 +125,18 @@ def status(network: NetworkFile, operator: Address, as_json: bool) -> None:
 
     async def fetch_operator_status(reader: Reader) -> tuple[Standing, Operator | None, Restaking | None]:
         standing = await fetch_standing(reader.rpc, reader.deployment, OperatorId(operator))
-        return standing, await operators.fetch_seat(reader, standing), await fetch_restaking(reader, standing.operator)
+        return (
+            standing,
+            await operators.fetch_operator_set_entry(reader, standing),
+            await fetch_restaking(reader, standing.operator),
+        )
 
     (standing, seat, restaking), parameters = read(network.network, fetch_operator_status), network.record.parameters
     document = {**vars(standing), "unclaimed": standing.unclaimed, "sealed_stake": seat and seat.stake}
     rows = {**_describe(standing, seat, parameters.stake_token), **describe_restaking(restaking, parameters)}
     if restaking and (problems := restaking.list_problems()):
         rows["warning"] = ". ".join(problems)
-    echo_answer(document | {"restaking": build_document(restaking, parameters)}, rows, as_json=as_json)
+    echo_command_result(document | {"restaking": build_document(restaking, parameters)}, rows, as_json=as_json)
 
 
 def _describe(standing: Standing, seat: Operator | None, stake_token: Address) -> Mapping[str, object]:
@@ -248,11 +252,11 @@ def seal(as_json: bool, **options: Any) -> None:
     """
 
     async def update_stakes_and_seal(client: Client) -> SetVersion:
-        await read_stale_backings(client)
+        await refresh_stale_backings(client)
         return await operators.seal_operator_set(client)
 
     version = run_with_account(update_stakes_and_seal, **options)
-    echo_answer({"set_version": version}, {"sealed set": version}, as_json=as_json)
+    echo_command_result({"set_version": version}, {"sealed set": version}, as_json=as_json)
 
 
 def send_call(

@@ -40,7 +40,7 @@ def check(network: Network | None, folder: Path, seed: bytes | None, test_set: P
 
     Without a network, it checks everything that does not need one and lists the rest.
     """
-    first_seed, scorer = None if seed is None else Seed(seed), show_models(open_jailed)
+    first_seed, scorer = None if seed is None else Seed(seed), with_scoring_progress(open_jailed)
     with showing_progress("reading the project"):
         project = load_project(folder, test_set)
         report = asyncio.run(run_checks(project, network, seed=first_seed, open_scorer=scorer, progress=show_progress))
@@ -54,7 +54,7 @@ def check(network: Network | None, folder: Path, seed: bytes | None, test_set: P
     echo_rows({**wrapped, "then run": f"zarathustra project publish {shlex.join(arguments)}"})
 
 
-def show_models(open_scorer: OpenScorer) -> OpenScorer:
+def with_scoring_progress(open_scorer: OpenScorer) -> OpenScorer:
     """Wrap a scorer to show its progress. A check scores about a dozen models, and a large one takes minutes."""
     numbers, started = count(1), time.monotonic()
 

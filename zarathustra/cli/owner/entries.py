@@ -5,11 +5,11 @@ from typing import Any, Final
 
 import click
 
-from zarathustra.cli.context import ADDRESS, WholeRange
+from zarathustra.cli.context import ADDRESS, StrictIntRange
 from zarathustra.cli.owner.escrow import call_options, send_call
 from zarathustra.core.project import MAX_OPEN_BLOCKS
 from zarathustra.core.types import Address
-from zarathustra.sdk.projects.gates import name_gate
+from zarathustra.sdk.projects.gates import set_project_gate
 
 MAX_PLACES: Final = 2**32 - 1
 
@@ -18,7 +18,7 @@ MAX_PLACES: Final = 2**32 - 1
 @call_options
 @click.option(
     "--blocks",
-    type=WholeRange(1, MAX_OPEN_BLOCKS),
+    type=StrictIntRange(1, MAX_OPEN_BLOCKS),
     default=100_000,
     show_default=True,
     help="Cancel submissions that are still waiting for the gate after this many blocks.",
@@ -30,13 +30,13 @@ def gate(project_id: int, address: Address, blocks: int, **options: Any) -> None
     You can do this only once, while the project's baseline is being evaluated. To do it when you publish, set `gate` in
     terms.toml.
     """
-    send_call("gate named", project_id, partial(name_gate, gate=address, blocks=blocks), **options)
+    send_call("gate named", project_id, partial(set_project_gate, gate=address, blocks=blocks), **options)
 
 
 @click.command()
 @call_options
 @click.argument("address", type=ADDRESS)
-@click.argument("places", metavar="COUNT", type=WholeRange(0, MAX_PLACES))
+@click.argument("places", metavar="COUNT", type=StrictIntRange(0, MAX_PLACES))
 def sponsor(project_id: int, address: Address, places: int, **options: Any) -> None:
     """Let the account ADDRESS pay the bonds of up to COUNT pending submissions, by any contributors.
 

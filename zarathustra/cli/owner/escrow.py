@@ -8,7 +8,7 @@ import click
 
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.port import Receipt
-from zarathustra.cli.context import AMOUNT, ID, Account, F, echo_answer, signing_options
+from zarathustra.cli.context import AMOUNT, ID, Account, F, echo_command_result, signing_options
 from zarathustra.cli.paying import open_payment, paying_once
 from zarathustra.cli.running import act
 from zarathustra.core.types import ProjectId, Wei
@@ -67,4 +67,4 @@ def send_call(
     receipt = act(network, account.unlock(), lambda client: work(client, ProjectId(project_id)))
     sent = {"transaction": format_data(receipt.transaction_hash), "block": receipt.block_number}
     document = {"project_id": project_id, "done": done, **sent}
-    echo_answer(document, {done: f"project {project_id}", **sent}, as_json=as_json)
+    echo_command_result(document, {done: f"project {project_id}", **sent}, as_json=as_json)

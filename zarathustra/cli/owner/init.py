@@ -187,7 +187,7 @@ def _build_public_test_project(data: Path, options: Mapping[str, Any], *, as_jso
     from zarathustra.sdk.datasets.features import build_features
     from zarathustra.sdk.datasets.sources import load_table
     from zarathustra.sdk.datasets.tokens import is_text_file
-    from zarathustra.sdk.templates.public_rows import build_start, name_project
+    from zarathustra.sdk.templates.public_rows import build_default_title, build_start
     from zarathustra.sdk.templates.texts import build_text_start
 
     is_text = options["tokenizer"] or (is_text_file(data) and options["target"] is None)
@@ -203,7 +203,7 @@ def _build_public_test_project(data: Path, options: Mapping[str, Any], *, as_jso
         show_progress("encoding the rows")
         features = build_features(table, has_classes=options["has_classes"])
         show_progress("choosing the noise")
-        return build_start(features, name_project(table, data))
+        return build_start(features, build_default_title(table, data))
 
 
 def _init_competition(

@@ -9,7 +9,7 @@ from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.cli.context import (
     ID,
     SECONDS,
-    WholeRange,
+    StrictIntRange,
     echo_json,
     echo_rows,
     echo_table,
@@ -96,7 +96,7 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
 
 
 @project.command("list")
-@click.option("--limit", type=WholeRange(1, 1_000), default=20, show_default=True, help="How many to list.")
+@click.option("--limit", type=StrictIntRange(1, 1_000), default=20, show_default=True, help="How many to list.")
 @json_option
 @network_option
 def list_command(network: Network, limit: int, as_json: bool) -> None:

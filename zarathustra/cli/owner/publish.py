@@ -8,7 +8,7 @@ import click
 
 from zarathustra.cli.context import FOLDER, Account, Steps, signing_options, wrap
 from zarathustra.cli.output import showing_progress
-from zarathustra.cli.owner.check import check, show_models, test_set_option
+from zarathustra.cli.owner.check import check, test_set_option, with_scoring_progress
 from zarathustra.cli.paying import paying_once
 from zarathustra.cli.running import act, read
 from zarathustra.core.formatting.amounts import format_ether, format_payment
@@ -26,9 +26,9 @@ from zarathustra.sdk.publishing.folders import (
     pay_for_project,
     validate_unpaid,
 )
-from zarathustra.sdk.publishing.owner import warn_of_engine
+from zarathustra.sdk.publishing.owner import check_engine_rounding
 
-__all__ = ["check", "publish", "show_models"]
+__all__ = ["check", "publish", "with_scoring_progress"]
 
 INDENT: Final = 16  # the column where the texts of `Steps` start
 KEEP_IT: Final = (
@@ -62,7 +62,9 @@ def publish(network: Network, account: Account, folder: Path, test_set: Path | N
     steps.add("gas", f"at most {format_ether(quote.gas_cost)}", gas_cost=quote.gas_cost)
     if not payment.is_begun:
         with showing_progress("scoring the baseline, locally"):
-            missing = read(network, lambda reader: validate_unpaid(reader, address, project, show_models(open_jailed)))
+            missing = read(
+                network, lambda reader: validate_unpaid(reader, address, project, with_scoring_progress(open_jailed))
+            )
         if missing is not None:
             steps.add("not tried", f"the evaluator: {missing.long}", not_tried=missing.code)
     if not yes:
@@ -77,7 +79,7 @@ def publish(network: Network, account: Account, folder: Path, test_set: Path | N
 def _show_offer(steps: Steps, project: LocalProject) -> None:
     terms = project.terms
     steps.add("test data", wrap(project.test_data, indent=INDENT))
-    if warning := warn_of_engine(project.artefacts):
+    if warning := check_engine_rounding(project.artefacts):
         steps.add("engine", wrap(warning, indent=INDENT), engine_warning=warning)
     if project.test_set:
         steps.add("deadline", format_date(terms.deadline), deadline=terms.deadline)

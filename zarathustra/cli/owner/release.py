@@ -4,7 +4,7 @@ from pathlib import Path
 
 import click
 
-from zarathustra.cli.context import FILE, ID, Account, echo_answer, signing_options
+from zarathustra.cli.context import FILE, ID, Account, echo_command_result, signing_options
 from zarathustra.cli.output import showing_progress
 from zarathustra.cli.running import act
 from zarathustra.core.formatting.dates import format_date
@@ -38,4 +38,4 @@ def release(network: Network, account: Account, project_id: int, file: Path | No
         "then run": f"zarathustra project watch {project_id}",
     }
     document = {"project_id": project_id, "data": competition.data, "claims_until": competition.claims_until}
-    echo_answer(document, rows, as_json=as_json)
+    echo_command_result(document, rows, as_json=as_json)

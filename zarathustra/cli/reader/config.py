@@ -13,7 +13,7 @@ from zarathustra.cli.context import (
     Account,
     account_options,
     ask_password,
-    echo_answer,
+    echo_command_result,
     echo_json,
     echo_table,
     json_option,
@@ -34,7 +34,7 @@ from zarathustra.sdk.accounts.profiles import (
     read_password,
     validate_name,
 )
-from zarathustra.sdk.accounts.system_keyring import keep_password
+from zarathustra.sdk.accounts.system_keyring import save_password
 from zarathustra.sdk.network.config import load_network_file
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import find_address, load_ecdsa_keystore, read_address, save_ecdsa_keystore
@@ -118,8 +118,8 @@ def keep_password_command(account: Account, as_json: bool) -> None:
     password = find_file_password(account.profile) or ask_password(f"Password of {account.key_file}")
     load_ecdsa_keystore(account.key_file, password)  # never store a wrong password
     address = read_address(account.key_file)  # the keyring entry's name
-    keep_password(address, password)
-    echo_answer({"address": address}, {"kept": f"the password of {format_address(address)}"}, as_json=as_json)
+    save_password(address, password)
+    echo_command_result({"address": address}, {"kept": f"the password of {format_address(address)}"}, as_json=as_json)
 
 
 @click.group()
@@ -180,7 +180,7 @@ def _echo_profile(name: str, profile: Profile, path: Path, *, as_json: bool) -> 
     password = texts["password_file"] or "asked for"
     rows = {"profile": name, "network": shown["network"], "key": shown["key_file"], "password": password}
     document = {"profile": name, "file": str(path), **texts}
-    echo_answer(document, {**rows, "address": shown["address"], "file": path}, as_json=as_json)
+    echo_command_result(document, {**rows, "address": shown["address"], "file": path}, as_json=as_json)
 
 
 def _describe_profile(profile: Profile) -> dict[str, str | None]:

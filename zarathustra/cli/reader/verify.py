@@ -6,7 +6,7 @@ from typing import Final
 
 import click
 
-from zarathustra.cli.context import ID, INDEX, NEW_FILE, echo_answer, json_option, network_option
+from zarathustra.cli.context import ID, INDEX, NEW_FILE, echo_command_result, json_option, network_option
 from zarathustra.cli.running import read
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.sdk.audits.receipts import MAX_RECEIPT_BYTES, build_receipt, verify_receipt
@@ -45,6 +45,6 @@ def verify(network: Network, subject: str, submission: int | None, save: Path | 
         named = {"project_id": project_id, "submission": submission}
         problems = check_evidence(evidence)
     rows = {name: problem or "ok" for name, problem in problems.items()}
-    echo_answer({**named, "checks": problems}, rows, as_json=as_json)
+    echo_command_result({**named, "checks": problems}, rows, as_json=as_json)
     if any(problems.values()):
         sys.exit(REFUSED)

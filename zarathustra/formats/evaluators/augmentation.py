@@ -45,13 +45,13 @@ class Change:
     is_paired: bool = False
 
 
-def parse_changes(value: object) -> tuple[Change, ...]:
+def parse_augmentations(value: object) -> tuple[Change, ...]:
     """Parse an input's list of augmentations (`augment`). Raises Invalid(BAD_JSON) or Invalid(BAD_EVALUATOR)."""
     changes = expect_list(value, "augment", low=0, high=MAX_CHANGES)
     return tuple(_parse_change(expect_object(one, "a change")) for one in changes)
 
 
-def find_directions(rank: int) -> range:
+def find_spatial_axes(rank: int) -> range:
     """Return the spatial axes that shifts and crops apply to, for samples of this rank. Axis 0 is the batch."""
     return range(rank - 1 if rank >= 3 else rank, rank + 1)
 
@@ -59,7 +59,7 @@ def find_directions(rank: int) -> range:
 def add_margin(shape: Shape, changes: tuple[Change, ...]) -> Shape:
     """Return the stored shape of a sample, given its shape after augmentation."""
     margin = sum(change.margin for change in changes)
-    directions = find_directions(len(shape))
+    directions = find_spatial_axes(len(shape))
     return tuple(size + margin * (axis in directions) for axis, size in enumerate(shape, start=1))
 
 
@@ -89,7 +89,7 @@ _ARGUMENTS: Mapping[str, str] = {"shift": "by", "crop": "by", "flip": "", "noise
 
 
 def _shift(random: Random, values: Values, by: int) -> Values:
-    for axis in find_directions(values.ndim - 1):
+    for axis in find_spatial_axes(values.ndim - 1):
         size = values.shape[axis]
         places = random.integers(-by, by, (len(values), 1), endpoint=True) + np.arange(size)
         is_inside = _reshape_for_broadcast((places >= 0) & (places < size), values, axis)
@@ -98,7 +98,7 @@ def _shift(random: Random, values: Values, by: int) -> Values:
 
 
 def _crop(random: Random, values: Values, by: int) -> Values:
-    for axis in find_directions(values.ndim - 1):
+    for axis in find_spatial_axes(values.ndim - 1):
         places = random.integers(0, by, (len(values), 1), endpoint=True) + np.arange(values.shape[axis] - by)
         values = _gather_per_sample(values, places, axis)
     return values

@@ -23,7 +23,7 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
 from zarathustra.formats.architecture import Input
-from zarathustra.formats.evaluators.augmentation import Change, add_margin, parse_changes
+from zarathustra.formats.evaluators.augmentation import Change, add_margin, parse_augmentations
 from zarathustra.formats.evaluators.numbers import MAX_BOUND, parse_integer
 from zarathustra.formats.evaluators.random_stream import Random
 from zarathustra.formats.evaluators.token_stream import NEXT, read_stream
@@ -83,7 +83,7 @@ class DataSet:
 
     def deal(self, random: Random, rounds: int, samples: int) -> Rows:
         """Randomly assign row indices to each round of an evaluation, without replacement."""
-        return deal_rows(random, self.rows, (rounds, samples * self.rows_per_sample))
+        return sample_row_indices(random, self.rows, (rounds, samples * self.rows_per_sample))
 
     def change(self, random: Random, rows: Rows) -> Drawn:
         """Build samples from the given rows, applying each input's augmentations in the evaluator's order."""
@@ -94,7 +94,7 @@ class DataSet:
         return {name: values[: len(rows) // self.rows_per_sample] for name, values in drawn.items()}
 
 
-def deal_rows(random: Random, rows: int, shape: tuple[int, int]) -> Rows:
+def sample_row_indices(random: Random, rows: int, shape: tuple[int, int]) -> Rows:
     """Sample row indices without replacement, in the given shape (rounds × rows). There must be enough rows.
 
     The samples are then as independent as the rows themselves, so a confidence bound on the gain holds for the
@@ -120,7 +120,7 @@ def parse_data_set(value: object, inputs: Mapping[str, dict[str, object]]) -> Da
         cid=Cid(fields["cid"]),
         rows=parse_integer(fields["rows"], "rows", low=1, high=MAX_DATA_BYTES),
         labels=_parse_labels(fields.get("labels", {}), inputs),
-        changes={name: parse_changes(one.get("augment", [])) for name, one in inputs.items()},
+        changes={name: parse_augmentations(one.get("augment", [])) for name, one in inputs.items()},
         is_stream=is_stream,
     )
 

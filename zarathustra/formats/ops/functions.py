@@ -48,7 +48,7 @@ def measure_adaptive_pool(shapes: list[Shape], arguments: Arguments) -> Cost:
     return Cost((shape[0], size, size), WINDOW_FLOPS * read + 64 * shape[0] * size * size)
 
 
-def measure_rectifier(shapes: list[Shape], arguments: Arguments) -> Cost:
+def measure_relu(shapes: list[Shape], arguments: Arguments) -> Cost:
     """Validate the input shapes of ReLU, and return the output shape and cost.
 
     takes: (*sizes)

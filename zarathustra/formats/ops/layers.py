@@ -173,7 +173,7 @@ def measure_layer_norm(shapes: list[Shape], arguments: Arguments) -> Cost:
     return Cost(shape, flops, (TensorSpec("weight", (size,)), TensorSpec("bias", (size,))))
 
 
-def measure_root_norm(shapes: list[Shape], arguments: Arguments) -> Cost:
+def measure_rms_norm(shapes: list[Shape], arguments: Arguments) -> Cost:
     """Validate the input shapes of RMSNorm, and return the output shape and cost.
 
     takes: (*rest, normalized_shape)

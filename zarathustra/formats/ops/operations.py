@@ -148,7 +148,7 @@ OPERATIONS: Mapping[str, Operation] = {
         prices.ATTENTION,
         {"embed_dim": Integer(), "num_heads": Integer(high=128), "causal": Flag(default=False)},
     ),
-    "ReLU": Operation("max(0, x)", functions.measure_rectifier, prices.MOVE),
+    "ReLU": Operation("max(0, x)", functions.measure_relu, prices.MOVE),
     "GELU": Operation(
         "x · Φ(x), Φ the standard normal distribution function", functions.measure_elementwise, prices.FUNCTION
     ),
@@ -243,7 +243,7 @@ OPERATIONS: Mapping[str, Operation] = {
     ),
     "RMSNorm": Operation(
         "x / √(mean of x² + eps) · weight, over the last dimension",
-        layers.measure_root_norm,
+        layers.measure_rms_norm,
         prices.SUM,
         {"normalized_shape": Integer(), "eps": Number(1e-12, 1.0, default=1e-6)},
         is_exact=True,

@@ -98,7 +98,7 @@ class TaskUpdates:
             if head >= until:
                 return
             try:
-                news = await self.fetch_news(head)
+                news = await self.fetch_task_changes(head)
             except Retry:
                 continue
             # Other waiters may have consumed updates while the caller was busy, and those are not repeated.
@@ -107,7 +107,7 @@ class TaskUpdates:
                 return
             known = head
 
-    async def fetch_news(self, head: BlockNumber) -> News:
+    async def fetch_task_changes(self, head: BlockNumber) -> News:
         """Return the tasks that changed since the last check. Callers at the same head share one successful query.
 
         Raises Retry if no node responds.

@@ -108,7 +108,7 @@ class ChainView:
 
     async def _evict_changed_tasks(self, moves: TaskUpdates) -> None:
         head = self._clock.head
-        news = await moves.fetch_news(head)
+        news = await moves.fetch_task_changes(head)
         if news.tasks is None or news.since != self._looked_at:
             self._open.clear()
         else:

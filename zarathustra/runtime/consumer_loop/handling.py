@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from random import Random
 from typing import Any
 
-from zarathustra.bus.dead_letters import build_dead_letter, build_retry, parse_put_back
+from zarathustra.bus.dead_letters import build_dead_letter, build_retry, parse_retry_record
 from zarathustra.bus.port import Producer
 from zarathustra.bus.records import Delivery, Record
 from zarathustra.bus.topics import group_topics
@@ -135,7 +135,7 @@ class Handling:
         """Build the job for a delivery. Raises Invalid if the record is oversized or has malformed retry headers."""
         size = delivery.record.count_bytes()
         if delivery.record.topic == self._topics.retry:
-            put_back = parse_put_back(delivery)
+            put_back = parse_retry_record(delivery)
             route = self._routes.get(put_back.delivery.record.topic, _OF_LATER_RELEASES)
             lane = _find_lane(route, put_back.delivery)
             return Job(put_back.delivery, put_back.attempt, put_back.not_before_ms, route, lane, is_put_back=True)

@@ -6,7 +6,7 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
 
 from zarathustra.bus.kafka.admin import check_topics
-from zarathustra.bus.kafka.batches import pass_short_records
+from zarathustra.bus.kafka.batches import skip_short_records
 from zarathustra.bus.kafka.member import KafkaConsumer, KafkaProducer
 from zarathustra.bus.port import Consumer, Producer
 from zarathustra.bus.topics import group_topics
@@ -45,7 +45,7 @@ async def open_kafka(
 
     The dead-letter topic is checked now, because without it the loop would hang on the first invalid record.
     """
-    pass_short_records()
+    skip_short_records()
     access, instance_id = settings.bus_access, settings.kafka_instance_id
     consumer = KafkaConsumer(access, group=group, topics=list_topics(topics, group), instance_id=instance_id)
     candidate = build_candidate(access, group, runtime, instance_id=instance_id)

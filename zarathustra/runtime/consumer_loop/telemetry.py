@@ -5,7 +5,7 @@ from contextlib import contextmanager
 
 import structlog
 
-from zarathustra.bus.kafka.batches import count_packed_batches
+from zarathustra.bus.kafka.batches import count_skipped_batches
 from zarathustra.bus.records import Delivery, Header, Partition
 from zarathustra.core.errors import Retry, TooEarly, ZarathustraError
 from zarathustra.core.reasons import Reason
@@ -33,7 +33,7 @@ class LoopTelemetry:
         self._open = metrics.gauge("records_in_flight", "Records in flight")
         metrics.gauge(
             "packed_batches", "Record batches skipped because they were compressed or too short"
-        ).set_function(lambda: sum(count_packed_batches().values()))
+        ).set_function(lambda: sum(count_skipped_batches().values()))
         self._put_back = metrics.gauge("put_back_records", "Records waiting for their next delivery attempt")
 
     @contextmanager

@@ -36,7 +36,7 @@ class PerBlockLimiter:
         if thing not in caused and len(caused) >= self._share:
             raise Invalid(Reason.TOO_MANY_RECORDS, "too many records of one sender in a block")
 
-    def has_place(self, name: Hashable, thing: Hashable, block: BlockNumber, *, share: int) -> bool:
+    def has_capacity(self, name: Hashable, thing: Hashable, block: BlockNumber, *, share: int) -> bool:
         """Return whether the item is new in this block and the sender has fewer than `share` items so far."""
         caused = self._list_counted_items(name, block)
         return thing not in caused and len(caused) < share

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 import aiohttp
 
-from zarathustra.core.ssrf import may_reach
+from zarathustra.core.ssrf import is_allowed_host
 
 
 def build_guarded_connector(*, may_be_local: bool) -> aiohttp.TCPConnector:
@@ -19,7 +19,7 @@ def build_guarded_connector(*, may_be_local: bool) -> aiohttp.TCPConnector:
 def _guard_sockets(*, may_be_local: bool) -> Callable[[aiohttp.AddrInfoType], socket.socket]:
     def open_socket(target: aiohttp.AddrInfoType) -> socket.socket:
         family, kind, protocol, _name, address = target
-        if not may_reach(str(address[0]), may_be_local=may_be_local):
+        if not is_allowed_host(str(address[0]), may_be_local=may_be_local):
             raise PermissionError(f"{address[0]} is not a public address")
         return socket.socket(family, kind, protocol)
 

@@ -50,7 +50,7 @@ def list_statuses(health: Health) -> dict[str, Status]:
 
 def find_node_code(health: Health) -> int:
     """Return the node's health as an HTTP status: 503 if stalled or stopping, 206 if not ready, otherwise 200."""
-    if not health.is_live or DRAINING in health.get_waiting().values():
+    if not health.is_live or DRAINING in health.get_unmet_conditions().values():
         return UNHEALTHY
     return HEALTHY if health.is_ready else PARTIALLY_HEALTHY
 

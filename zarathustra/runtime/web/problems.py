@@ -35,7 +35,7 @@ def list_allowed(error: web.HTTPException) -> Mapping[str, str]:
     return {name: value for name, value in error.headers.items() if name == "Allow"}
 
 
-def describe_wrong_address(error: web.HTTPException, method: str) -> Problem:
+def describe_routing_error(error: web.HTTPException, method: str) -> Problem:
     """Convert aiohttp's routing errors, for an unknown path or method, into a `Problem`."""
     if error.status == HTTPStatus.NOT_FOUND:
         return describe_problem(Reason.NOT_FOUND, error.status, "nothing is at this address")

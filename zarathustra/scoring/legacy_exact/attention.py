@@ -14,7 +14,7 @@ from zarathustra.exact.grids import (
     round_groups,
     round_in_place,
 )
-from zarathustra.exact.rows import compute_shares
+from zarathustra.exact.rows import compute_softmax
 
 SHARE_BITS: Final = 26  # softmax weights sum to 1, so both they and the values can have this many bits
 QUERIES: Final = 64  # queries per block
@@ -42,7 +42,7 @@ def attend(xp: Namespace, query: Array, key: Array, value: Array, *, heads: int,
             weights = xp.matmul(keys[some, None, :seen], queries[some, :, :, now])  # a column for each query
             if is_causal:
                 weights[..., start:, :] += _build_causal_mask(xp, now.stop - start, query)
-            shares = round_in_place(compute_shares(xp, weights, 2, terms=key.shape[1]), find_anchor(SHARE_BITS))
+            shares = round_in_place(compute_softmax(xp, weights, 2, terms=key.shape[1]), find_anchor(SHARE_BITS))
             mixed[some, :, :, now] = xp.matmul(values[some, None, :, :seen], shares)
     return xp.permute_dims(xp.reshape(mixed, (samples, width, length)), (0, 2, 1))
 

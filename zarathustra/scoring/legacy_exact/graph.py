@@ -52,7 +52,7 @@ class Graph:
             values = self._run_steps(inputs, self._steps)
             yield batch, {name: self._flatten_output(values[name]) for name in self._architecture.outputs}
 
-    def iter_late(self, samples: Samples) -> Iterator[tuple[slice, Callable[[slice], NDArray[np.float64]]]]:
+    def iter_deferred_outputs(self, samples: Samples) -> Iterator[tuple[slice, Callable[[slice], NDArray[np.float64]]]]:
         """Run all but the final layer in batches, and yield each batch's sample range and a function for its logits.
 
         The function applies the final layer to the given positions.

@@ -19,15 +19,15 @@ from zarathustra.exact.grids import (
     Array,
     Namespace,
     add_up,
-    add_up_sizes,
     count_bits,
-    drop_tiny,
     find_anchor,
+    flush_tiny_to_zero,
     round_groups,
     round_to,
     round_weights,
+    sum_magnitudes,
 )
-from zarathustra.exact.rows import EPSILON, compute_log_shares, compute_shares, normalise
+from zarathustra.exact.rows import EPSILON, compute_log_softmax, compute_softmax, normalise
 from zarathustra.exact.windows import cut_windows, pad
 from zarathustra.formats.ops.costs import Arguments, get_integer, get_shape
 from zarathustra.scoring.legacy_exact.attention import attend
@@ -158,7 +158,7 @@ def build_lstm(xp: Namespace, arguments: Arguments, tensors: Tensors) -> Run:
         gates = given + recalled
         entered, kept = xp.reshape(activations.sigmoid(xp, gates[: 2 * size]), (2, size, -1))
         new = activations.tanh(xp, gates[2 * size : 3 * size])
-        cell = drop_tiny(kept * cell + entered * new)
+        cell = flush_tiny_to_zero(kept * cell + entered * new)
         return activations.sigmoid(xp, gates[3 * size :]) * activations.tanh(xp, cell), cell
 
     return _build_recurrent_layer(xp, tensors, step)
@@ -170,7 +170,7 @@ def build_gru(xp: Namespace, arguments: Arguments, tensors: Tensors) -> Run:
     def step(given: Array, recalled: Array, state: Array, cell: Array) -> tuple[Array, Array]:
         reset, kept = xp.reshape(activations.sigmoid(xp, given[: 2 * size] + recalled[: 2 * size]), (2, size, -1))
         new = activations.tanh(xp, given[2 * size :] + reset * recalled[2 * size :])
-        return drop_tiny((1 - kept) * new + kept * state), cell
+        return flush_tiny_to_zero((1 - kept) * new + kept * state), cell
 
     return _build_recurrent_layer(xp, tensors, step)
 
@@ -218,17 +218,17 @@ def build_rotation(xp: Namespace, arguments: Arguments, tensors: Tensors) -> Run
     def run(x: Array) -> Array:
         samples, length, width = x.shape
         if length not in turns:
-            turns[length] = compute_turns(xp, length, size, base, x)
+            turns[length] = compute_rotary_tables(xp, length, size, base, x)
         cosines, sines = turns[length]
         heads = xp.reshape(xp.permute_dims(x, (2, 0, 1)), (-1, 2, size // 2, samples, length))
         first, second = heads[:, 0], heads[:, 1]
         turned = xp.stack([first * cosines - second * sines, second * cosines + first * sines], axis=1)
-        return drop_tiny(xp.permute_dims(xp.reshape(turned, (width, samples, length)), (1, 2, 0)))
+        return flush_tiny_to_zero(xp.permute_dims(xp.reshape(turned, (width, samples, length)), (1, 2, 0)))
 
     return run
 
 
-def compute_turns(xp: Namespace, length: int, size: int, base: float, like: Array) -> tuple[Array, Array]:
+def compute_rotary_tables(xp: Namespace, length: int, size: int, base: float, like: Array) -> tuple[Array, Array]:
     """Return the cosine and sine tables for rotary embeddings, each as pairs × 1 × length."""
     pairs = xp.arange(size // 2, dtype=xp.float64, device=like.device)
     logarithm = functions.log(xp, xp.full((1,), base, dtype=xp.float64, device=like.device))
@@ -244,7 +244,7 @@ def build_batch_norm(xp: Namespace, arguments: Arguments, tensors: Tensors) -> R
     names = ("weight", "bias", "running_mean", "running_var")
     weight, bias, mean, variance = (_to_float64(xp, tensors[name]) for name in names)
     scale = weight / functions.sqrt(xp, variance + EPSILON)
-    return lambda x: drop_tiny(_scale_shift(xp, scale, bias - mean * scale, 1, x))
+    return lambda x: flush_tiny_to_zero(_scale_shift(xp, scale, bias - mean * scale, 1, x))
 
 
 def build_layer_norm(xp: Namespace, arguments: Arguments, tensors: Tensors) -> Run:
@@ -252,11 +252,11 @@ def build_layer_norm(xp: Namespace, arguments: Arguments, tensors: Tensors) -> R
     return lambda x: _scale_shift(xp, weight, bias, -1, normalise(xp, x, -1))
 
 
-def build_root_norm(xp: Namespace, arguments: Arguments, tensors: Tensors) -> Run:
+def build_rms_norm(xp: Namespace, arguments: Arguments, tensors: Tensors) -> Run:
     weight, epsilon = _to_float64(xp, tensors["weight"]), cast(float, arguments["eps"])
 
     def run(x: Array) -> Array:
-        mean_square = add_up_sizes(xp, x * x, -1) * (1 / x.shape[-1])
+        mean_square = sum_magnitudes(xp, x * x, -1) * (1 / x.shape[-1])
         return x * (1 / functions.sqrt(xp, mean_square + epsilon)) * weight
 
     return run
@@ -338,16 +338,16 @@ def build_mean_pool(xp: Namespace, arguments: Arguments, tensors: Tensors) -> Ru
 
 
 def build_softmax(xp: Namespace, arguments: Arguments, tensors: Tensors) -> Run:
-    return partial(compute_shares, xp, axis=get_integer(arguments, "dim"))
+    return partial(compute_softmax, xp, axis=get_integer(arguments, "dim"))
 
 
 def build_log_softmax(xp: Namespace, arguments: Arguments, tensors: Tensors) -> Run:
-    return partial(compute_log_shares, xp, axis=get_integer(arguments, "dim"))
+    return partial(compute_log_softmax, xp, axis=get_integer(arguments, "dim"))
 
 
 def build_leaky_relu(xp: Namespace, arguments: Arguments, tensors: Tensors) -> Run:
     slope = cast(float, arguments["negative_slope"])
-    return lambda x: xp.maximum(x, drop_tiny(x * slope))
+    return lambda x: xp.maximum(x, flush_tiny_to_zero(x * slope))
 
 
 def _build_function(function: Callable[[Namespace, Array], Array]) -> Build:
@@ -423,7 +423,7 @@ BUILDERS: Mapping[str, Build] = {
     "Transpose": build_transpose,
     "MeanPool": build_mean_pool,
     "Add": _build_combination(lambda first, second: first + second),
-    "Mul": _build_combination(lambda first, second: drop_tiny(first * second)),
+    "Mul": _build_combination(lambda first, second: flush_tiny_to_zero(first * second)),
     "Concat": build_concatenation,
     "LSTM": build_lstm,
     "GRU": build_gru,
@@ -434,7 +434,7 @@ BUILDERS: Mapping[str, Build] = {
     "MatMul": build_matrix_product,
     "Slice": build_slice,
     "Attention": build_attention,
-    "RMSNorm": build_root_norm,
+    "RMSNorm": build_rms_norm,
     "Rotary": build_rotation,
     "FastGELU": _build_function(activations.fast_gelu),
 }

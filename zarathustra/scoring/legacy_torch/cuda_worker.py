@@ -11,7 +11,7 @@ import torch
 
 from zarathustra.formats.architecture import CUDA
 from zarathustra.sandbox import isolation
-from zarathustra.sandbox.worker import list_descriptors, serve_jailed
+from zarathustra.sandbox.worker import list_descriptors, serve_sandboxed
 from zarathustra.scoring.dispatcher import Dispatcher
 from zarathustra.scoring.legacy_torch import warmup
 from zarathustra.scoring.legacy_torch.engine import configure_torch, name_engine
@@ -34,7 +34,7 @@ def main(descriptor: int, parent: int) -> None:
     configure_gpu()
     engine += f", {torch.cuda.get_device_name()}, bits {warmup.run_every_op(CUDA)}"
     reserve_memory()
-    serve_jailed(
+    serve_sandboxed(
         descriptor,
         parent,
         Dispatcher(ENGINE).answer,

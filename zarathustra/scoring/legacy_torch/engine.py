@@ -36,7 +36,7 @@ def name_engine(probe: str) -> str:
     `probe` is a digest of this process's results on known inputs. Raises Retry(SANDBOX_UNAVAILABLE) if a library still
     picks CPU-specific kernels.
     """
-    loose = find_loose_libraries() if platform.machine() == "x86_64" else []
+    loose = find_unpinned_libraries() if platform.machine() == "x86_64" else []
     if loose:
         raise Retry(Reason.SANDBOX_UNAVAILABLE, "libraries choose their kernels by processor", libraries=loose)
     return f"torch {torch.__version__}, numpy {np.__version__}, {platform.machine()}, bits {probe}"
@@ -47,14 +47,16 @@ def has_gpu() -> bool:
     return bool(torch.cuda.is_initialized())  # type: ignore[no-untyped-call]  # torch's
 
 
-def find_loose_libraries() -> list[str]:
+def find_unpinned_libraries() -> list[str]:
     """Return the libraries that still pick CPU-specific kernels in this process."""
     dispatch = np._core._multiarray_umath  # type: ignore[attr-defined]  # numpy has no public way to ask
     features = [dispatch.__cpu_features__[name] for name in dispatch.__cpu_dispatch__]
-    return judge_libraries(torch.backends.cpu.get_cpu_capability(), features, _get_mkl_branch())
+    return list_cpu_specific_libraries(torch.backends.cpu.get_cpu_capability(), features, _get_mkl_branch())
 
 
-def judge_libraries(torch_kernels: str, numpy_features: Sequence[bool], mkl_branch: int | None) -> list[str]:
+def list_cpu_specific_libraries(
+    torch_kernels: str, numpy_features: Sequence[bool], mkl_branch: int | None
+) -> list[str]:
     """Return the libraries that pick CPU-specific kernels, given the settings that torch, NumPy and MKL report."""
     followed = {
         "torch": torch_kernels == "DEFAULT",

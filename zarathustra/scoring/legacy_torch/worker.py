@@ -11,7 +11,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import CUDA, EXACT, Architecture
 from zarathustra.sandbox import isolation
-from zarathustra.sandbox.worker import serve_jailed
+from zarathustra.sandbox.worker import serve_sandboxed
 from zarathustra.scoring.dispatcher import Dispatcher, Engine, find_reason
 from zarathustra.scoring.legacy_torch import warmup
 from zarathustra.scoring.legacy_torch.engine import configure_torch, has_gpu, name_engine
@@ -27,7 +27,7 @@ def main(descriptor: int, parent: int) -> None:
     isolation.die_with(parent)
     configure_torch()
     engine = name_engine(warmup.run_every_op())
-    serve_jailed(
+    serve_sandboxed(
         descriptor,
         parent,
         Dispatcher(ENGINE).answer,

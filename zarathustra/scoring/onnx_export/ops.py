@@ -13,7 +13,7 @@ from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.ops.trees import read_forest
 from zarathustra.formats.parameters import Tensors
-from zarathustra.scoring.legacy_exact.ops import compute_turns
+from zarathustra.scoring.legacy_exact.ops import compute_rotary_tables
 from zarathustra.scoring.onnx_export.graph import ML_DOMAIN, GraphBuilder
 from zarathustra.scoring.onnx_export.trees import add_forest
 
@@ -182,7 +182,7 @@ def _export_attention(graph: GraphBuilder, layer: Layer) -> str:
 
 def _export_rotary(graph: GraphBuilder, layer: Layer) -> str:
     (length, width), size = layer.shape, layer.arguments["size"]
-    turns = compute_turns(np, length, size, layer.arguments["base"], np.empty(0))
+    turns = compute_rotary_tables(np, length, size, layer.arguments["base"], np.empty(0))
     cosines, sines = (one.T.astype(np.float32)[:, :, None] for one in turns)  # length × 1 × 1 × pairs
     halves = graph.add("Reshape", layer.x, [SAME, length, width // size, 2, size // 2])
     swapped = graph.add("Mul", graph.add("Gather", halves, [1, 0], axis=3), np.concatenate([-sines, sines], axis=2))

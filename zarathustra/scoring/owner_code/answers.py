@@ -16,7 +16,7 @@ from zarathustra.scoring.owner_code.messages import MAX_MESSAGE_BYTES, Kind
 Compute = Callable[[Samples, bool], Outputs]  # `True` requests the stability check's noise, if the engine has it
 
 
-class AskedModel:
+class ModelCallHandler:
     """Runs a model on the inputs that a project owner's Python evaluator sends, up to a budget of `samples` samples.
 
     The job's cost estimate is based on that budget. Calls for the numerical stability check, which adds noise to the

@@ -16,7 +16,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.exact.elementwise import snap
-from zarathustra.formats.evaluators.data_set import deal_rows, read_arrays
+from zarathustra.formats.evaluators.data_set import read_arrays, sample_row_indices
 from zarathustra.formats.evaluators.random_stream import RandomStream
 from zarathustra.sandbox.frames import read_answer, write_answer
 from zarathustra.scoring.metrics import Round, score_losses, to_micro
@@ -61,12 +61,12 @@ def run(job: RoundJob, model: Model) -> Round:
     names: dict[str, Any] = {"__name__": "evaluator"}
     exec(compile_source(job.source), names)  # noqa: S102  (this process is jailed for it)
     if "GRID" in names:
-        model = round_both_ways(model, names["GRID"])
+        model = round_inputs_and_outputs(model, names["GRID"])
     data = [Data(job)] if job.data else []
     return measure(names["evaluate"](model, np.random.Generator(build_philox(job.key)), *data), job)
 
 
-def round_both_ways(model: Model, grid: float) -> Model:
+def round_inputs_and_outputs(model: Model, grid: float) -> Model:
     """Wrap a model to round its inputs and outputs to `grid`, so small differences between machines rarely grow."""
 
     def call(*inputs: Any) -> Array | tuple[Array, ...]:
@@ -95,7 +95,9 @@ class Data(dict[str, Array]):
         count = min(len(values) for values in self.values())
         if deal.rounds * samples > count:
             raise ValueError(f"{deal.rounds} rounds of {samples} samples need more than the {count} rows there are")
-        rows: Array = deal_rows(RandomStream(build_philox(deal.key)), count, (deal.rounds, samples))[deal.number]
+        rows: Array = sample_row_indices(RandomStream(build_philox(deal.key)), count, (deal.rounds, samples))[
+            deal.number
+        ]
         return rows
 
 

@@ -15,8 +15,8 @@ from zarathustra.formats.evaluators.evaluator import DEALING
 from zarathustra.formats.python_evaluator import MAX_CALLS, PythonEvaluator
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.sandbox.frames import MAX_GREETING_BYTES
-from zarathustra.sandbox.process import JailedProcess, Link, start_jailed
-from zarathustra.scoring.jobs import ScoringJob, encode_refusal
+from zarathustra.sandbox.process import Link, SandboxedProcess, start_sandboxed
+from zarathustra.scoring.jobs import ScoringJob, encode_error_response
 from zarathustra.scoring.metrics import NANO, Round, build_failed_round, join_rounds, validate_stability
 from zarathustra.scoring.owner_code.messages import (
     MAX_MESSAGE_BYTES,
@@ -69,7 +69,7 @@ class OwnerCode:
         self._module = module
         self._environment = environment
         self._round_seconds = round_seconds
-        self._zygote: JailedProcess | None = None
+        self._zygote: SandboxedProcess | None = None
         self._next: Link | None = None  # the next round's child, which starts up while this round runs
 
     async def __aenter__(self) -> "OwnerCode":
@@ -78,12 +78,12 @@ class OwnerCode:
     async def __aexit__(self, *_: object) -> None:
         await self.stop()
 
-    async def start(self) -> JailedProcess:
+    async def start(self) -> SandboxedProcess:
         """Start the zygote (fork server) if it is not running. Raises Retry(SANDBOX_UNAVAILABLE)."""
         if self._zygote is not None and not self._zygote.is_usable:
             await self.stop()
         if self._zygote is None:
-            self._zygote, _ = await start_jailed(self._module, self._environment)
+            self._zygote, _ = await start_sandboxed(self._module, self._environment)
         return self._zygote
 
     async def stop(self) -> None:
@@ -188,7 +188,7 @@ class Conversation:
                 await link.answer(await self._forward_model_call(message))
             self._last = message
 
-    async def end_child(self, zygote: JailedProcess) -> int:
+    async def end_child(self, zygote: SandboxedProcess) -> int:
         """End the sandboxed evaluator process, and return the signal that killed it unexpectedly, or else 0.
 
         A process that has sent its result is killed at once. Otherwise this method waits for the process to exit.
@@ -209,7 +209,7 @@ class Conversation:
                 return answer
             is_noisy = call[1:2] == b"\1"
             self._refusal = Reason.UNSTABLE if is_noisy else _find_reason(answer[1:], MODEL_REASONS)
-        return encode_refusal(self._refusal)
+        return encode_error_response(self._refusal)
 
     def conclude(self, signal_number: int) -> tuple[Round, Micro]:
         """Return the child's result. Raises Invalid with the reason if it failed, or Retry if a signal killed it."""

@@ -23,7 +23,7 @@ import tomli_w
 from zarathustra.core.config_files import decode_secret, decode_text, parse_toml, unquote
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.unknown_keys import add_back, find_added, find_meant
+from zarathustra.core.unknown_keys import find_intended_key, find_unknown_entries, restore_unknown_entries
 from zarathustra.sdk.accounts.system_keyring import find_password
 from zarathustra.sdk.files.user_files import read_file, reserve_file
 from zarathustra.sdk.network.config import dump_network, load_network_file
@@ -162,7 +162,7 @@ def load_config(folder: Path) -> Config:
         document = parse_toml(decode_text(read_file(path, max_bytes=MAX_CONFIG_BYTES)))
         profiles = {name: _parse_profile(name, value) for name, value in document.get("profiles", {}).items()}
         config = Config(str(document.get("use", DEFAULT_NAME)), profiles)
-        return replace(config, added=find_added(document, _to_document(config)))
+        return replace(config, added=find_unknown_entries(document, _to_document(config)))
     except (ValueError, AttributeError, RuntimeError) as error:
         raise Invalid(Reason.BAD_SETTING, "cannot read the profiles", path=path, cause=str(error)[:200]) from error
 
@@ -171,7 +171,7 @@ def save_config(folder: Path, config: Config) -> Path:
     """Write the profiles to `config.toml`, and return its path. Raises Invalid(BAD_SETTING) if that fails."""
     _create_private_folder(folder)
     with reserve_file(folder / "config.toml", is_overwriting=True) as write:
-        write(tomli_w.dumps(add_back(_to_document(config), config.added)))
+        write(tomli_w.dumps(restore_unknown_entries(_to_document(config), config.added)))
     return folder / "config.toml"
 
 
@@ -216,7 +216,7 @@ def _parse_profile(profile: str, value: Mapping[str, object]) -> Profile:
     known = list(VARIABLES)
     for name in set(value).difference(known):
         begun = (one for one in known if one.startswith(name.lower()))  # `key` for `key_file`
-        if meant := find_meant(name.lower(), known) or next(begun, None):
+        if meant := find_intended_key(name.lower(), known) or next(begun, None):
             raise ValueError(f"profile {profile!r} has the unknown name {name!r}: write {meant!r}")
     texts = {name: value[name] for name in known if name in value}
     if not all(isinstance(text, str) and text for text in texts.values()):

@@ -23,7 +23,7 @@ def find_password(account: Address) -> str | None:
         return None
 
 
-def keep_password(account: Address, password: str) -> None:
+def save_password(account: Address, password: str) -> None:
     """Save a password, replacing any earlier one. Raises Invalid(BAD_SETTING) if no keyring is available."""
     try:
         import keyring

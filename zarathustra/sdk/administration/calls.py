@@ -32,7 +32,7 @@ from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
 from zarathustra.chain.port import Receipt
 from zarathustra.chain.sending.transactions import DEFAULT_POLL_S, Sender
-from zarathustra.chain.sending.wallet import PersonSender
+from zarathustra.chain.sending.wallet import UserAccountSender
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
@@ -65,7 +65,7 @@ class Administrator:
 
 
 @asynccontextmanager
-async def open_checked(file: NetworkFile) -> AsyncIterator[Rpc]:
+async def open_verified_rpc(file: NetworkFile) -> AsyncIterator[Rpc]:
     """Connect to a network's RPC nodes. Raises Invalid if the contracts on chain differ from the network file."""
     async with HttpRpc(file.rpc_urls, chain_id=file.record.chain_id) as rpc:
         await validate_deployment(rpc, file.record)
@@ -80,8 +80,8 @@ async def open_administrator(
 
     Use a key in only one connection at a time.
     """
-    async with open_checked(file) as rpc:
-        sender = PersonSender(
+    async with open_verified_rpc(file) as rpc:
+        sender = UserAccountSender(
             rpc, key.reveal(), chain_id=file.record.chain_id, on_intent=log_intent, poll_s=poll_seconds
         )
         yield Administrator(rpc, file.record, sender)

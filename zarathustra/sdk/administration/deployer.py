@@ -23,7 +23,12 @@ from zarathustra.sdk.files.user_files import WriteFile, reserve_file
 from zarathustra.sdk.network.client import log_intent
 from zarathustra.signing.keys import EcdsaSecretKey
 
-__all__ = ["WriteFile", "deploy_contracts", "provide_adapter", "reserve_file"]  # 0.1.0 exported the last one here
+__all__ = [
+    "WriteFile",
+    "deploy_contracts",
+    "find_or_deploy_adapter",
+    "reserve_file",
+]  # 0.1.0 exported the last one here
 
 
 async def deploy_contracts(
@@ -41,7 +46,7 @@ async def deploy_contracts(
     Before sending anything, it raises Invalid(BAD_SETTING) if the node is not on `chain_id`, and Invalid(UNFIT_CHAIN)
     if the chain cannot supply randomness for evaluation seeds. If the chain is too new to have enough blocks for the
     randomness check, that check is repeated after the deployment. The `eigenlayer` parameters are validated before
-    anything is sent, but the EigenLayer adapter is deployed separately, by `provide_adapter`.
+    anything is sent, but the EigenLayer adapter is deployed separately, by `find_or_deploy_adapter`.
     """
     async with HttpRpc(rpc_urls, chain_id=chain_id) as rpc:
         await validate_chain_id(rpc, chain_id)
@@ -55,7 +60,7 @@ async def deploy_contracts(
         return record
 
 
-async def provide_adapter(administrator: Administrator, chosen: AdapterParameters) -> tuple[Address, bool]:
+async def find_or_deploy_adapter(administrator: Administrator, chosen: AdapterParameters) -> tuple[Address, bool]:
     """Find or deploy the adapter contract that lets operators use stake from EigenLayer.
 
     Returns the adapter's address, and whether the network already uses it as its source of restaked stake. An adapter

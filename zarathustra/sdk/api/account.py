@@ -21,7 +21,7 @@ from zarathustra.sdk.submissions.tickets import TicketFolder
 
 if TYPE_CHECKING:
     from zarathustra.chain.sending.transactions import Signer
-    from zarathustra.sdk.network.web3 import Web3Door
+    from zarathustra.sdk.network.web3 import Web3Connector
 
 
 class Zarathustra(Connection):
@@ -65,13 +65,13 @@ class Zarathustra(Connection):
         Raises:
             Invalid: There is no network file, or it is malformed.
         """
-        from zarathustra.sdk.network.web3 import Web3Door
+        from zarathustra.sdk.network.web3 import Web3Connector
 
         profile = load_profile() if network is None else Profile(network=Path(network))
-        return cls._open(profile, getpass, Web3Door(w3, signer, is_for_one_loop=True))
+        return cls._open(profile, getpass, Web3Connector(w3, signer, is_for_one_loop=True))
 
     @classmethod
-    def _open(cls, profile: Profile, ask: Callable[[str], str], door: "Web3Door | None" = None) -> "Zarathustra":
+    def _open(cls, profile: Profile, ask: Callable[[str], str], door: "Web3Connector | None" = None) -> "Zarathustra":
         if profile.network is None:
             raise Invalid(Reason.BAD_SETTING, "no network is set; run `zarathustra config init`")
         return cls(load_network(profile.network), profile, TicketFolder(find_folder() / "tickets"), ask, door)

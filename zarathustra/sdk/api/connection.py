@@ -16,7 +16,7 @@ from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import load_ecdsa_keystore
 
 if TYPE_CHECKING:
-    from zarathustra.sdk.network.web3 import Web3Door
+    from zarathustra.sdk.network.web3 import Web3Connector
 
 T = TypeVar("T")
 
@@ -30,7 +30,7 @@ class Connection:
         profile: Profile,
         tickets: TicketFolder,
         ask: Callable[[str], str],
-        door: "Web3Door | None" = None,
+        door: "Web3Connector | None" = None,
     ) -> None:
         """Store the connection settings without connecting.
 

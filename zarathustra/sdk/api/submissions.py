@@ -14,7 +14,7 @@ from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import wait_for_outcome
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.submissions.extending import Extender
-from zarathustra.sdk.submissions.flow import Entered, find_ticket, go_on
+from zarathustra.sdk.submissions.flow import Entered, find_ticket, resume_submission
 from zarathustra.sdk.submissions.progress import Progress, fetch_progress
 from zarathustra.sdk.submissions.tickets import TicketFolder
 
@@ -101,7 +101,7 @@ class SubmissionHandle:
         submission = await client.reader.market.fetch_submission(self.project_id, self.index)
         is_claim = await is_in_competition(client.reader, self.project_id)
         if not is_claim and (found := await find_ticket(client, tickets, self.project_id, self.index)):
-            return await go_on(client, tickets, *found)
+            return await resume_submission(client, tickets, *found)
         if submission.status is SubmissionStatus.COMMITTED and submission.contributor == client.address:
             advice = "call the project's `resume`" if is_claim else "use the machine that has its ticket"
             raise Invalid(Reason.BAD_TICKET, f"to reveal submission {self.index}, {advice}")

@@ -41,7 +41,7 @@ from zarathustra.formats.limits import (
 from zarathustra.formats.report import check_report, compute_scores
 from zarathustra.sdk.evaluation.dry_runs import Evaluate, evaluate_jailed, judge
 from zarathustra.sdk.network.client import Reader
-from zarathustra.sdk.projects.download import fetch_named
+from zarathustra.sdk.projects.download import fetch_referenced_file
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.submissions.progress import fetch_events
@@ -171,8 +171,8 @@ async def _fetch_request(reader: Reader, task: Task, task_seed: Seed) -> Evaluat
         rounds=given.rounds,
         k=given.k,
         alpha_ppm=given.alpha_ppm,
-        data=await fetch_named(reader, evaluator, data=given.data),
-        base=await fetch_named(reader, architecture),
+        data=await fetch_referenced_file(reader, evaluator, data=given.data),
+        base=await fetch_referenced_file(reader, architecture),
     )
 
 

@@ -57,10 +57,10 @@ def train_mlp(architecture: bytes, inputs: Array, targets: Array, options: Train
         raise Invalid(Reason.BAD_SHAPE, "the inputs do not fit the architecture and the targets", shape=inputs.shape)
     with threadpool_limits(THREADS):
         layers = fit_mlp(inputs, targets, [node.cost.shape[-1] for node in nodes], options or Training())
-    return bytes(save(name_layers([node.id for node in nodes], layers)))
+    return bytes(save(to_named_tensors([node.id for node in nodes], layers)))
 
 
-def name_layers(names: Sequence[str], layers: Layers) -> dict[str, Array]:
+def to_named_tensors(names: Sequence[str], layers: Layers) -> dict[str, Array]:
     """Convert (weight, bias) pairs to float32 tensors named `<layer>.weight` and `<layer>.bias`."""
     return {
         f"{name}.{kind}": np.ascontiguousarray(values, np.float32)

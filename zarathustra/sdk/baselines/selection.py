@@ -30,8 +30,8 @@ from zarathustra.sdk.baselines.network_training import (
     fit_linear,
     fit_mlp,
     has_classes,
-    name_layers,
     run_layers,
+    to_named_tensors,
 )
 from zarathustra.sdk.baselines.networks import INPUT, describe_network
 from zarathustra.sdk.baselines.sklearn_models import (
@@ -234,7 +234,7 @@ class _NetworkCandidates:
         layers = self._fit_layers(name, np.arange(len(self._features))[-MAX_ROWS:])
         (weight, bias), *rest = embed_linear(layers, self._widths) if name == LINEAR else layers
         first = (weight / self._scale, bias - weight @ self._mean / self._scale)  # undoes the features' scaling
-        return bytes(save(self._tensors | name_layers([node.id for node in self._head], [first, *rest])))
+        return bytes(save(self._tensors | to_named_tensors([node.id for node in self._head], [first, *rest])))
 
     def _fit_layers(self, name: str, rows: Rows) -> Layers:
         features, targets = self._features[rows], self._problem.targets[rows]

@@ -73,7 +73,7 @@ from zarathustra.sdk.projects.documents import encode_document
 from zarathustra.sdk.projects.folder import require_empty
 from zarathustra.sdk.templates.ceilings import describe_open_architecture, import_own_model
 from zarathustra.sdk.templates.folders import upgrade_engine, write_competition
-from zarathustra.sdk.templates.public_rows import describe_inputs, describe_project, name_project
+from zarathustra.sdk.templates.public_rows import build_default_title, describe_inputs, describe_project
 
 __all__ = ["Draft", "Options", "build_competition", "init_competition"]
 
@@ -130,7 +130,7 @@ def build_competition(data: Path | Any, options: Options) -> Draft:
     elif options.tokenizer:
         raise Invalid(Reason.BAD_SETTING, "a tokenizer is for a text file, and this is a table")
     table, keys = _load_table_and_split_keys(data, options)
-    title = name_project(table, data) if isinstance(data, Path) else table.target
+    title = build_default_title(table, data) if isinstance(data, Path) else table.target
     return build_draft(_build_competition_files(table, keys, options, title=title), options)
 
 

@@ -38,21 +38,21 @@ from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.sdk.accounts.payments import prepare_payment
-from zarathustra.sdk.competitions.test_set_copies import KeptTestSets
+from zarathustra.sdk.competitions.test_set_copies import LocalTestSetStore
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.projects.definition import Artefacts
-from zarathustra.sdk.projects.download import fetch_named
+from zarathustra.sdk.projects.download import fetch_referenced_file
 from zarathustra.sdk.projects.scoring import fetch_test_set
 from zarathustra.sdk.projects.upload_service import find_upload_service, validate_upload
 from zarathustra.sdk.submissions.contributor import (
-    draw_ticket,
+    create_ticket,
+    find_open_tickets,
     fit_to_project,
-    hand_in,
-    handing_in,
-    list_same,
-    read_kept_parameters,
+    read_saved_parameters,
+    upload_model,
+    uploading_model,
 )
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.sdk.submissions.turns import fetch_turn
@@ -102,13 +102,13 @@ async def register(client: Client, tickets: TicketFolder, project_id: ProjectId,
     """
     parameters = await fit_to_project(client.reader, project_id, parameters)
     cid = compute_cid(parameters)
-    known = list_same(client, tickets, project_id, cid)
+    known = find_open_tickets(client, tickets, project_id, cid)
     if known and await _is_registered(client.reader, known[0][1]):
         tickets.keep_parameters(known[0][1], parameters)
         return known[0][1]
     await _validate_registration(client.reader, project_id, len(parameters))
     if not known:
-        known = [tickets.create_once(await draw_ticket(client, project_id, cid), parameters, known=())]
+        known = [tickets.create_once(await create_ticket(client, project_id, cid), parameters, known=())]
     path, ticket = known[0]
     try:
         await _send_registration(client, ticket)
@@ -185,7 +185,7 @@ async def _fetch_baseline(reader: Reader, project_id: ProjectId) -> Artefacts:
         parameters=await fetch(params.parameters_cid, max_bytes=MAX_PARAMETERS_BYTES),
         evaluator=await fetch(params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES),
         metadata=b"",
-        base=await fetch_named(reader, architecture),
+        base=await fetch_referenced_file(reader, architecture),
     )
 
 
@@ -211,7 +211,7 @@ class Entrant:
         self._folder = tickets
         self._project_id = project_id
         self._tell = tell
-        self._test_sets = KeptTestSets(tickets.path / TEST_SETS)
+        self._test_sets = LocalTestSetStore(tickets.path / TEST_SETS)
         self._scored: tuple[Ticket, Scores] | None = None
         self._may_have_claimed = False
         self._uploaded: SubmissionIndex | None = None
@@ -296,7 +296,7 @@ class Entrant:
     async def _score(self, competition: Competition) -> tuple[Ticket, Scores]:
         reader = self._client.reader
         tickets = [one for one in self._tickets.values() if await _is_registered(reader, one)]
-        models = [read_kept_parameters(one, self._require_model(one)) for one in tickets]
+        models = [read_saved_parameters(one, self._require_model(one)) for one in tickets]
         baseline = await _fetch_baseline(reader, self._project_id)
         test_set = await self._load_test_set(competition)
         try:
@@ -339,7 +339,7 @@ class Entrant:
             if choose_action(await fetch_turn(client.reader, ticket, index)) is Action.STOP_CLOCK:
                 await client.market.advance_if_due(self._project_id)
             raise
-        async with handing_in(client, ticket, index, self._require_model(ticket)):
+        async with uploading_model(client, ticket, index, self._require_model(ticket)):
             await client.market.reveal(*reveal)
         self._uploaded = index
 
@@ -348,7 +348,7 @@ class Entrant:
         ticket, index = _get_ticket(position), position.competition.index
         self._may_have_claimed = True  # a model that operators cannot fetch counts as a false claim
         if choose_action(await fetch_turn(self._client.reader, ticket, index)) is Action.UPLOAD:
-            await hand_in(self._client, ticket, self._folder.find_parameters(ticket))
+            await upload_model(self._client, ticket, self._folder.find_parameters(ticket))
             self._uploaded = index
 
     async def _refund(self, position: Position) -> None:

@@ -13,12 +13,12 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId
 from zarathustra.formats.evaluators.holdout import BLOCKS, FORMAT, find_holdout
 from zarathustra.sdk.accounts.profiles import find_folder
-from zarathustra.sdk.competitions.test_set_copies import KeptTestSets, compute_seal
+from zarathustra.sdk.competitions.test_set_copies import LocalTestSetStore, compute_seal
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import wait_for_time
 from zarathustra.sdk.projects.definition import Artefacts, Terms
-from zarathustra.sdk.projects.gates import name_data
+from zarathustra.sdk.projects.gates import compute_data_digest
 from zarathustra.sdk.projects.terms import DAYS_AFTER_DEADLINE, MAX_BLOCK_SECONDS
 from zarathustra.sdk.projects.upload_service import find_upload_service
 
@@ -55,7 +55,7 @@ async def validate_competition(reader: Reader, artefacts: Artefacts, terms: Term
     await count_open_blocks(reader, terms.deadline)
 
 
-async def try_test_set(artefacts: Artefacts, test_set: bytes) -> None:
+async def validate_baseline_on_test_set(artefacts: Artefacts, test_set: bytes) -> None:
     """Score the baseline on the test set, and raise Invalid if that fails. A published test set cannot be replaced."""
     if find_holdout(artefacts.evaluator) is None:
         raise Invalid(Reason.WRONG_TEST_SET, "the evaluator declares no hidden test set; see `project init --holdout`")
@@ -101,7 +101,7 @@ async def open_competition(client: Client, project_id: ProjectId, test_set: byte
             raise
 
 
-def keep_test_set(test_set: bytes) -> Path:
+def save_test_set_copy(test_set: bytes) -> Path:
     """Save a private copy of the test set in the user's configuration folder, where `release_test_set` finds it."""
     return _open_test_set_folder().keep(test_set)
 
@@ -111,7 +111,7 @@ async def release_test_set(
 ) -> Competition:
     """Publish a competition's test set after the deadline, which starts the period for claiming the prize.
 
-    It is safe to call this more than once. By default the file is the copy that `keep_test_set` saved. Nothing is
+    It is safe to call this more than once. By default the file is the copy that `save_test_set_copy` saved. Nothing is
     uploaded until the contract would accept the publication. With `wait`, a call that comes too early sleeps until
     then.
 
@@ -126,7 +126,7 @@ async def release_test_set(
     if not competition.is_released:
         await _validate_release(client, project_id, competition, test_set)
         await uploads.probe(0)  # the claim period must not start while entrants cannot get the file
-        await client.holdout.release(project_id, name_data(test_set))
+        await client.holdout.release(project_id, compute_data_digest(test_set))
     await uploads.put_test_set(test_set)
     if client.writer is not None:
         await client.writer.add(test_set)
@@ -152,7 +152,7 @@ async def _validate_release(client: Client, project_id: ProjectId, competition: 
     if competition.phase is Phase.NO_WINNER:
         raise Invalid(Reason.WRONG_PHASE, "the project was closed before the release, so the competition is over")
     try:
-        await client.holdout.validate_release(project_id, name_data(test_set))
+        await client.holdout.validate_release(project_id, compute_data_digest(test_set))
     except Invalid as error:
         if (await fetch_head(client.reader.rpc)).timestamp_s >= competition.release_from:
             raise
@@ -160,5 +160,5 @@ async def _validate_release(client: Client, project_id: ProjectId, competition: 
         raise Invalid(Reason.WRONG_PHASE, message) from error
 
 
-def _open_test_set_folder() -> KeptTestSets:
-    return KeptTestSets(find_folder() / "test-sets")
+def _open_test_set_folder() -> LocalTestSetStore:
+    return LocalTestSetStore(find_folder() / "test-sets")

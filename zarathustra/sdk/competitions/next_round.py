@@ -56,7 +56,7 @@ from zarathustra.sdk.competitions.creation import (
     split_rows,
 )
 from zarathustra.sdk.competitions.drafts import Draft, Options, Parts, build_draft, count_scorable_rows
-from zarathustra.sdk.competitions.texts import split_text, warn_of_repeats
+from zarathustra.sdk.competitions.texts import check_text_overlap, split_text
 from zarathustra.sdk.datasets.features import HEADER_BYTES, list_categories, take_rows
 from zarathustra.sdk.datasets.images import load_images
 from zarathustra.sdk.datasets.sources import Kind, is_image_folder, load_fitted_rows, load_rows
@@ -196,7 +196,7 @@ def _build_next_round_from_text(last: FinishedRound, fitted: TextPreprocessing, 
         training=training,
         test_set=test_set,
         notes={"sequences": f"{training.rows:,} public, {test_set.rows:,} hidden", **text.notes},
-        warnings=warn_of_repeats(public, hidden, fitted.length),
+        warnings=check_text_overlap(public, hidden, fitted.length),
     )
 
 

@@ -22,7 +22,7 @@ def compute_seal(test_set: bytes) -> bytes:
     return keccak(parse_cid(compute_cid(test_set)).digest)
 
 
-class KeptTestSets:
+class LocalTestSetStore:
     """A folder of test sets that only the user can read."""
 
     def __init__(self, folder: Path) -> None:

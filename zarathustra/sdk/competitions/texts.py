@@ -72,7 +72,7 @@ def build_text_parts(corpus: Path, options: Options) -> Parts:
         test_set=test_set,
         validation=validation,
         notes=notes,
-        warnings=warn_of_repeats(public, hidden, fitted.length),
+        warnings=check_text_overlap(public, hidden, fitted.length),
     )
 
 
@@ -86,7 +86,7 @@ def split_text(fitted: TextPreprocessing, tokens: Array, share: float, *, most: 
     return tokens[:cut], tokens[cut:]
 
 
-def warn_of_repeats(public: Array, hidden: Array, length: int) -> list[str]:
+def check_text_overlap(public: Array, hidden: Array, length: int) -> list[str]:
     """Return a warning if many passages sampled from the hidden test text also occur in the training text."""
     text, size = public.astype(np.int32).tobytes(), max(length, PASSAGE)
     starts = np.linspace(0, len(hidden) - size, SAMPLED_PASSAGES, dtype=int)

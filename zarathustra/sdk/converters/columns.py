@@ -107,7 +107,7 @@ class Columns:
         if is_text.any() and not self.described:
             numbers = np.arange(len(known), dtype=np.float64)
         elif is_text.any():
-            found = format_some(np.array(known, object)[is_text])
+            found = format_first_values(np.array(known, object)[is_text])
             why = f"{self.describe(feature)} holds numbers in the project, but the model was fitted on {found}"
             raise Invalid(Reason.BAD_SHAPE, why)
         values = [one for one, number in zip(known, numbers, strict=True) if not np.isnan(number)] or [other]
@@ -124,8 +124,8 @@ class Columns:
         if own and (codes < 0).all():
             codes = find_codes(_to_numbers(known), feature.values[:-2].tolist())
         if own and (codes < 0).all():
-            why = f"{self.describe(feature)} has the categories {format_some(labels)}"
-            raise Invalid(Reason.BAD_SHAPE, f"{why}, but the model was fitted on {format_some(known)}")
+            why = f"{self.describe(feature)} has the categories {format_first_values(labels)}"
+            raise Invalid(Reason.BAD_SHAPE, f"{why}, but the model was fitted on {format_first_values(known)}")
         values = np.array([*labels, missing, missing], object)
         # The project merges spellings that differ in case. If the model has several, the project's own wins.
         for code, one in sorted(zip(codes, known, strict=True), key=lambda pair: pair[1] == labels[pair[0]]):
@@ -165,7 +165,7 @@ def encode_codes(feature: Feature, known: Sequence[Any]) -> Feature:
     return feature.encode(np.where(codes < 0, np.nan, codes))
 
 
-def format_some(values: Iterable[Any]) -> str:
+def format_first_values(values: Iterable[Any]) -> str:
     """Format the first few values of a list for an error message."""
     items = [repr(one.item() if isinstance(one, np.generic) else one) for one in values]
     return ", ".join(items[:6]) + (f" and {len(items) - 6} more" if len(items) > 6 else "")
@@ -193,7 +193,7 @@ def _match_names(names: Sequence[str], described: Sequence[RawColumn]) -> list[i
     if unknown := [name for name in names if name and name not in exact and _normalize_name(name) not in loose]:
         raise Invalid(
             Reason.BAD_SHAPE,
-            f"the model needs columns that the project does not have: {format_some(unknown)}. Fit it on the "
+            f"the model needs columns that the project does not have: {format_first_values(unknown)}. Fit it on the "
             "project's columns, and put encoders and other preprocessing into a scikit-learn Pipeline",
         )
     return [IGNORED if not name else exact[name] if name in exact else loose[_normalize_name(name)] for name in names]

@@ -172,7 +172,7 @@ def _convert_tabular(
         why = f"the model takes {count} columns, but the project has {len(columns.indices)}"
         raise Invalid(Reason.BAD_SHAPE, f"{why}. To use only some, fit it on a DataFrame with their names")
     prediction = converter.convert(model, columns.frame, columns)
-    if (read := columns.evidence.choose_reading()) is not columns.read:
+    if (read := columns.evidence.infer_precision()) is not columns.read:
         columns = _declare_columns(architecture, described, names, real, read)
         prediction = converter.convert(model, columns.frame, columns)
 

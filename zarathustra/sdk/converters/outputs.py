@@ -15,7 +15,7 @@ from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.preprocessing import match_categories
 from zarathustra.sdk.converters.arithmetic import affine, clip, divide, elementwise, linear, softmax, total
 from zarathustra.sdk.converters.builder import Array, Value
-from zarathustra.sdk.converters.columns import format_some
+from zarathustra.sdk.converters.columns import format_first_values
 
 MIN_PROBABILITY: Final = 1e-9  # in place of 0, whose logarithm is infinite
 
@@ -125,8 +125,10 @@ def _match_classes(prediction: Prediction, count: int, labels: Sequence[str], *,
     for codes in candidates:
         if (codes >= 0).all() and len(set(codes)) == len(codes):
             return codes
-    wanted = format_some(labels or range(count))
-    raise Invalid(Reason.BAD_SHAPE, f"the model has the classes {format_some(found)}, but the project has {wanted}")
+    wanted = format_first_values(labels or range(count))
+    raise Invalid(
+        Reason.BAD_SHAPE, f"the model has the classes {format_first_values(found)}, but the project has {wanted}"
+    )
 
 
 def _to_logits(prediction: Prediction, codes: Array, size: int) -> Value:

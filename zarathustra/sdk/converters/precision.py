@@ -65,7 +65,7 @@ class Evidence:
     short: Array = field(default_factory=lambda: np.zeros(len(READINGS)))
     attained: Array = field(default_factory=lambda: np.zeros(len(READINGS)))
 
-    def choose_reading(self) -> Reading:
+    def infer_precision(self) -> Reading:
         if not self.total:  # a model without trees is checked against its most precise predictions
             return read_as_float64
         if self.short.max() > self.total / 4 or not self.at_values:

@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.sdk.datasets.tables.table import Table, clean_text, draw_rows, import_optional, refuse
+from zarathustra.sdk.datasets.tables.table import Table, clean_text, import_optional, refuse, sample_row_mask
 
 MAX_IMAGES: Final = 20_000  # at least as many as a data set holds in colour
 MAX_SIDE: Final = 32  # pixels
@@ -42,7 +42,7 @@ def load_image_table(folder: Path) -> Table:
     paths = list(classes)
     if len(paths) > MAX_IMAGES:
         notes["sampled"] = f"{MAX_IMAGES} of {len(paths)} images, at random"
-        paths = list(compress(paths, draw_rows(len(paths), MAX_IMAGES)))
+        paths = list(compress(paths, sample_row_mask(len(paths), MAX_IMAGES)))
     images = _read_all(folder, paths, notes)
     names = [classes[path] for path in images]
     if empty := {*classes.values(), *_list_classes_without_images(others, classes)} - set(names):

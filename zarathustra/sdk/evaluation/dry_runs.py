@@ -27,7 +27,7 @@ from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.evaluation.holdout import validate_test_set
 from zarathustra.sdk.evaluation.preflight import score_in_process
-from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_chance
+from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
 from zarathustra.sdk.files.weights import fit_submission
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
@@ -116,7 +116,7 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) ->
         trial = await _try_in_competition(reader, project_id, project, request)
     else:
         async with Scorer() as scorer:
-            result, pairs = await draw_often(scorer.score, request, await scorer.start(request.architecture))
+            result, pairs = await repeat_evaluation(scorer.score, request, await scorer.start(request.architecture))
         level = find_level(request.evaluator) if pairs else None
         trial = build_trial(compute_scores(result), result.reason, project, pairs, level=level)
         trial = replace(trial, scored_on=ScoredOn.PUBLIC_ROWS if request.data else ScoredOn.GENERATED)
@@ -174,7 +174,7 @@ def _build_request(project: Project, files: Mapping[str, bytes], parameters: byt
     )
 
 
-async def draw_often(score: Score, request: EvaluateRequest, engine: str) -> tuple[EvaluateResult, Pairs]:
+async def repeat_evaluation(score: Score, request: EvaluateRequest, engine: str) -> tuple[EvaluateResult, Pairs]:
     """Repeat a local evaluation with new random seeds while time allows. Stop early if one gives no scores.
 
     Returns the last evaluation's result, and a pair of score records for each seed: those of the project's best model,
@@ -253,7 +253,7 @@ def build_trial(
 
 def _estimate_chance(pairs: Pairs, rule: Rule) -> float:
     champions, challengers = zip(*pairs, strict=True)
-    return estimate_chance(Pool.of(champions), Pool.of(challengers), rule)
+    return estimate_promotion_probability(Pool.of(champions), Pool.of(challengers), rule)
 
 
 def judge(scores: Scores, *, min_gain: Micro, worse_tolerance: Micro) -> Outcome:

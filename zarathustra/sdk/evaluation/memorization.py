@@ -48,7 +48,7 @@ class Recall:
         return Micro(self.seen_score - self.other_score)
 
 
-def measure_recall(artefacts: Artefacts, *, rounds: int) -> Recall | None:
+def measure_memorization(artefacts: Artefacts, *, rounds: int) -> Recall | None:
     """Measure how much a model's score rises from memorizing a project's public rows.
 
     Returns None for a text, generated data, a hidden test set, or a Python evaluator, whose use of the data is unknown.
@@ -68,7 +68,7 @@ def measure_recall(artefacts: Artefacts, *, rounds: int) -> Recall | None:
     )
 
 
-def validate_recall(recall: Recall) -> None:
+def validate_memorization(recall: Recall) -> None:
     """Raise Invalid(BAD_EVALUATOR) if memorizing the rows gains more than MAX_GAIN."""
     if recall.gain > MAX_GAIN:
         raise Invalid(

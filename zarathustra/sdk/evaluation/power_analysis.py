@@ -13,7 +13,7 @@ from zarathustra.formats.architecture import CPU
 from zarathustra.formats.evaluators.evaluator import MAX_SAMPLES, parse_evaluator
 from zarathustra.formats.python_evaluator import is_python, parse_python_evaluator
 from zarathustra.formats.work import MAX_ROUNDS
-from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_chance
+from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
 
 ONE: Final = Micro(1_000_000)
 NANO: Final = 10**9
@@ -61,7 +61,7 @@ def advise(
     def detects_gain(gain: Micro, rule: Rule) -> bool:
         score = float(champion.scores.mean()) + gain
         return (champion.losses is None or score < best) and (
-            estimate_chance(champion, other.lift(score, best), rule) >= USUAL
+            estimate_promotion_probability(champion, other.lift(score, best), rule) >= USUAL
         )
 
     found = next((gain for gain in (Micro(rule.min_gain << n) for n in DOUBLINGS) if detects_gain(gain, rule)), None)

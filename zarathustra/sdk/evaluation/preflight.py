@@ -34,9 +34,9 @@ from zarathustra.scoring.scorer import Scorer
 from zarathustra.scoring.worker_environment import PLAIN
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.evaluation.power_analysis import Advice, advise
-from zarathustra.sdk.evaluation.probes import NEIGHBOUR, build_probes, build_wrong_probes
-from zarathustra.sdk.evaluation.rare_data import validate_drawings
-from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_chance
+from zarathustra.sdk.evaluation.probes import NEIGHBOUR, build_invalid_probes, build_probes
+from zarathustra.sdk.evaluation.rare_data import validate_sampled_data
+from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
 from zarathustra.sdk.projects.defaults import compute_scoring_work
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 
@@ -90,13 +90,13 @@ class CompetitionPreflight:
     needed_blocks: int
 
 
-async def try_drawings(artefacts: Artefacts, terms: Terms, open_scorer: OpenScorer) -> None:
+async def score_on_random_seeds(artefacts: Artefacts, terms: Terms, open_scorer: OpenScorer) -> None:
     """Score the initial model on many random seeds. Raises Invalid, naming the seed, if any run fails."""
     async with open_scorer() as score:
         await _score_on_many_seeds(score, _build_job(artefacts, terms, None))
 
 
-async def try_evaluator(
+async def run_evaluator_preflight(
     artefacts: Artefacts,
     terms: Terms,
     open_scorer: OpenScorer,
@@ -143,13 +143,15 @@ async def try_evaluator(
         needed_blocks=needed_blocks,
         untrained={name: None if run is None else mean_score(run.scores) for name, run in found.items()},
         paid_for_nothing=tuple(
-            name for name, run in found.items() if run and estimate_chance(champion, Pool.of([run]), rule) > 0.5
+            name
+            for name, run in found.items()
+            if run and estimate_promotion_probability(champion, Pool.of([run]), rule) > 0.5
         ),
         advice=advise(artefacts.evaluator, Pool.of(runs), champion, found[NEIGHBOUR], rule, engine=engine),
     )
 
 
-async def try_competition(
+async def run_competition_preflight(
     artefacts: Artefacts, terms: Terms, test_set: bytes, *, block_seconds: float = ETHEREUM_BLOCK_SECONDS
 ) -> CompetitionPreflight:
     """Score the baseline as operators will: on the training rows after publishing, and later on the test set.
@@ -205,7 +207,7 @@ def _build_job(artefacts: Artefacts, terms: Terms, seed: Seed | None) -> Scoring
     architecture = parse_any_architecture(artefacts.architecture)
     if not is_python(artefacts.evaluator):
         evaluator = prepare_evaluator(architecture, artefacts.evaluator, artefacts.data, terms.rounds)
-        validate_drawings(architecture, evaluator, terms.rounds)
+        validate_sampled_data(architecture, evaluator, terms.rounds)
     return ScoringJob(
         architecture=artefacts.architecture,
         evaluator=artefacts.evaluator,
@@ -252,7 +254,7 @@ async def _score_initial(score: Score, job: ScoringJob) -> ModelRun:
 
 async def _require_invalid_models_rejected(score: Score, job: ScoringJob) -> None:
     """Raise Invalid if the evaluator gives a score to an invalid model, such as one with NaN weights."""
-    for name, probe in build_wrong_probes(job.architecture, job.parameters).items():
+    for name, probe in build_invalid_probes(job.architecture, job.parameters).items():
         if await _score_probe(score, replace(job, parameters=probe)) is not None:
             raise Invalid(Reason.BAD_EVALUATOR, "the evaluator gives a score to an invalid model", parameters=name)
 

@@ -41,7 +41,7 @@ def build_probes(architecture: bytes, initial: bytes) -> Mapping[str, bytes]:
     }
 
 
-def build_wrong_probes(architecture: bytes, initial: bytes) -> Mapping[str, bytes]:
+def build_invalid_probes(architecture: bytes, initial: bytes) -> Mapping[str, bytes]:
     """Build invalid probe models by name, which every evaluator must reject."""
     if is_open_architecture(architecture):
         return {"NaN": _scale_outputs(architecture, initial, np.nan)}

@@ -37,7 +37,7 @@ def validate_integers(architecture: AnyArchitecture, evaluator: Evaluator) -> No
                 _validate_targets(architecture, evaluator, samples)
 
 
-def validate_drawings(architecture: AnyArchitecture, evaluator: Evaluator, rounds: int) -> None:
+def validate_sampled_data(architecture: AnyArchitecture, evaluator: Evaluator, rounds: int) -> None:
     """Sample the data of many evaluations. Raises Invalid(BAD_EVALUATOR) with the seed of one that fails."""
     if evaluator.data is not None and evaluator.data.is_stream:
         return  # each token of a text was compared with the vocabulary when it was loaded

@@ -67,7 +67,7 @@ class Pool:
         return replace(self, scores=scores, losses=_clip_and_round(self.losses * share, MAX_LOSS_NANO))
 
 
-def estimate_chance(champion: Pool, challenger: Pool, rule: Rule) -> float:
+def estimate_promotion_probability(champion: Pool, challenger: Pool, rule: Rule) -> float:
     """Return the fraction of simulated evaluations that promote the challenger.
 
     The two pools must be paired by round.

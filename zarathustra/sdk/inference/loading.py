@@ -17,7 +17,7 @@ from zarathustra.sdk.files.user_files import read_parameters, read_text
 from zarathustra.sdk.inference.predictor import Predictor
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.documents import read_document
-from zarathustra.sdk.projects.download import fetch_named
+from zarathustra.sdk.projects.download import fetch_referenced_file
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, INITIAL, PREPROCESSING, read_model_file
 from zarathustra.sdk.projects.preprocessing import fetch_preprocessing
 
@@ -33,7 +33,7 @@ async def fetch_predictor(reader: Reader, project_id: ProjectId) -> Predictor:
     parameters = await reader.artefacts.fetch(parameters_cid, max_bytes=MAX_PARAMETERS_BYTES)
     preprocessing = await fetch_preprocessing(reader, project_id)
     return Predictor(
-        *read_model(parse_any_architecture(document), parameters, await fetch_named(reader, document)),
+        *read_model(parse_any_architecture(document), parameters, await fetch_referenced_file(reader, document)),
         parse_preprocessing(preprocessing) if preprocessing else None,
         await _fetch_description(reader, project_id, project.champion_index),
     )

@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.exact.rows import compute_shares
+from zarathustra.exact.rows import compute_softmax
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.parameters import Tensors
 from zarathustra.formats.preprocessing import (
@@ -121,7 +121,7 @@ class Predictor:
         if not target.classes:
             return Predictions(target.name, decode_target(target, outputs), files=files, unseen=unseen)
         logits = np.hstack([np.zeros_like(outputs), outputs]) if outputs.shape[1] == 1 else outputs
-        probabilities = dict(zip(target.classes, compute_shares(np, logits, 1).T, strict=True))
+        probabilities = dict(zip(target.classes, compute_softmax(np, logits, 1).T, strict=True))
         return Predictions(target.name, decode_target(target, logits), probabilities, files, unseen)
 
     def to_onnx(self) -> bytes:

@@ -11,7 +11,7 @@ from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.chain.sending.transactions import DEFAULT_POLL_S, Intent, Sender
-from zarathustra.chain.sending.wallet import PersonSender
+from zarathustra.chain.sending.wallet import UserAccountSender
 from zarathustra.core.types import Address
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.pinning import PinningService, find_pinning_service
@@ -96,7 +96,7 @@ async def open_client(
 ) -> AsyncIterator[Client]:
     """Connect to a network with an account. Use only one client per key at a time, because it assigns the nonces."""
     async with open_reader(network) as reader:
-        sender = PersonSender(
+        sender = UserAccountSender(
             reader.rpc, key.reveal(), chain_id=network.deployment.chain_id, on_intent=log_intent, poll_s=poll_seconds
         )
         yield build_client(reader, sender)

@@ -27,7 +27,7 @@ from zarathustra.chain.port import Deployment
 from zarathustra.core.config_files import decode_text, parse_json
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.unknown_keys import add_back, find_added, find_meant
+from zarathustra.core.unknown_keys import find_intended_key, find_unknown_entries, restore_unknown_entries
 from zarathustra.formats.architecture import CPU, ENGINES, EXACT, FLOAT32, FLOAT32_ENGINES
 from zarathustra.sdk.files.user_files import read_file, write_file
 from zarathustra.store.endpoints import is_loopback
@@ -127,7 +127,7 @@ def parse_network_file(text: str, folder: Path) -> NetworkFile:
         formats=_parse_formats(document.get("formats", [])),
         upload_url=_parse_url("upload_url", document["upload_url"]) if "upload_url" in document else "",
     )
-    return replace(file, added=find_added(document, _to_document(file)))
+    return replace(file, added=find_unknown_entries(document, _to_document(file)))
 
 
 def save_network(file: NetworkFile, path: Path) -> None:
@@ -137,7 +137,7 @@ def save_network(file: NetworkFile, path: Path) -> None:
 
 def dump_network(file: NetworkFile) -> str:
     """Format a network file as a JSON document."""
-    return json.dumps(add_back(_to_document(file), file.added), indent=2) + "\n"
+    return json.dumps(restore_unknown_entries(_to_document(file), file.added), indent=2) + "\n"
 
 
 def _to_document(file: NetworkFile) -> dict[str, Any]:
@@ -168,7 +168,7 @@ def _parse_engines(value: Any) -> tuple[str, ...]:
         raise ValueError(f"engines is not a list of names, such as {' and '.join(PROCESSOR_ENGINES)}")
     absent = set(ENGINES).difference(value)
     for name in set(value).difference(ENGINES):
-        if meant := find_meant(name.lower(), absent):
+        if meant := find_intended_key(name.lower(), absent):
             raise ValueError(f"engines has {name!r}: write {meant!r}")
     return tuple(value)
 

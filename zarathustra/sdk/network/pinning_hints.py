@@ -10,7 +10,7 @@ from typing import Any, Final
 import aiohttp
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.ssrf import may_reach
+from zarathustra.core.ssrf import is_allowed_host
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.store.endpoints import rpc_endpoint
 from zarathustra.store.fetch import read_bounded
@@ -54,4 +54,4 @@ async def _call_ipfs_api(ipfs_api_url: str, command: str, **arguments: str) -> d
 def _is_public(address: str) -> bool:
     """Return whether a multiaddr such as /ip4/203.0.113.1/tcp/4001/p2p/12D3… is publicly reachable."""
     _, protocol, host, *_ = [*address.split("/"), "", "", ""]
-    return protocol.startswith("dns") or may_reach(host, may_be_local=False)
+    return protocol.startswith("dns") or is_allowed_host(host, may_be_local=False)

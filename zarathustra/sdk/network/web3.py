@@ -10,7 +10,7 @@ from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.chain.nodes.rpc import validate_chain_id
 from zarathustra.chain.nodes.web3_rpc import Web3Rpc
 from zarathustra.chain.sending.transactions import DEFAULT_POLL_S, Sender, Signer
-from zarathustra.chain.sending.wallet import PersonSender, WalletSender
+from zarathustra.chain.sending.wallet import UserAccountSender, WalletSender
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.network.client import Client, Reader, build_client, log_intent, open_reader
@@ -18,7 +18,7 @@ from zarathustra.sdk.network.config import Network
 
 
 @dataclass(frozen=True)
-class Web3Door:
+class Web3Connector:
     """Opens SDK connections through `w3`, which is a `Web3` or an `AsyncWeb3`.
 
     `signer` is an object with `address` and `sign_transaction`, such as eth_account's `LocalAccount` or a hardware
@@ -60,4 +60,6 @@ class Web3Door:
         if isinstance(self.signer, str):
             address = parse_address(self.signer)
             return WalletSender(reader.rpc, address, chain_id=chain_id, poll_s=self.poll_seconds)
-        return PersonSender(reader.rpc, self.signer, chain_id=chain_id, on_intent=log_intent, poll_s=self.poll_seconds)
+        return UserAccountSender(
+            reader.rpc, self.signer, chain_id=chain_id, on_intent=log_intent, poll_s=self.poll_seconds
+        )

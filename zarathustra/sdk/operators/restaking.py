@@ -189,7 +189,7 @@ async def fetch_restaking(reader: Reader, operator: OperatorId) -> Restaking | N
     return Restaking(backings.block, backed, allocation, slashes)
 
 
-async def read_stale_backings(client: Client) -> None:
+async def refresh_stale_backings(client: Client) -> None:
     """Update on chain the restaked stake of every operator whose amount has changed. Reverted updates are skipped.
 
     Operators' maintenance jobs (keepers) make the same updates before they take a new snapshot of the operator set.

@@ -93,7 +93,7 @@ async def rotate_signing_key(
     )
 
 
-async def fetch_seat(reader: Reader, standing: Standing) -> Operator | None:
+async def fetch_operator_set_entry(reader: Reader, standing: Standing) -> Operator | None:
     """Return the operator's entry in the newest snapshot of the operator set, or None if it is not in it.
 
     The entry is found by the operator's slot number, which stays the same when its keys are rotated. No other operator

@@ -45,10 +45,10 @@ def read_document(path: Path, *, max_bytes: int) -> bytes:
         document = parse_object(raw, max_bytes=max_bytes)
     except Invalid as error:
         raise Invalid(error.reason, error.message, path=path, **error.details) from error
-    return tidy_document(raw, document)
+    return normalize_document(raw, document)
 
 
-def tidy_document(raw: bytes, document: Mapping[str, Any]) -> bytes:
+def normalize_document(raw: bytes, document: Mapping[str, Any]) -> bytes:
     """Normalize the keywords, numbers and URLs of a JSON document. Return `raw` itself if nothing changes."""
     tidy = _normalize_value(document, "")
     if list(_iter_values(tidy)) == list(_iter_values(document)):

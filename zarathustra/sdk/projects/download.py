@@ -23,8 +23,8 @@ async def fetch_files(reader: Reader, project_id: ProjectId) -> Mapping[str, byt
     evaluator = await fetch(project.params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
     metadata = await fetch(metadata_cid, max_bytes=MAX_METADATA_BYTES)
     named = {
-        BASE: await fetch_named(reader, architecture),
-        DATA: await fetch_named(reader, evaluator),
+        BASE: await fetch_referenced_file(reader, architecture),
+        DATA: await fetch_referenced_file(reader, evaluator),
         PREPROCESSING: await fetch_linked_preprocessing(reader, metadata),
     }
     return {
@@ -36,7 +36,7 @@ async def fetch_files(reader: Reader, project_id: ProjectId) -> Mapping[str, byt
     }
 
 
-async def fetch_named(reader: Reader, artefact: bytes, *, data: bytes = b"") -> bytes:
+async def fetch_referenced_file(reader: Reader, artefact: bytes, *, data: bytes = b"") -> bytes:
     """Download the base model or data set that an architecture or evaluator file refers to by CID.
 
     Returns empty bytes if `artefact` refers to no file. Some projects have a contract (a gate) that chooses the test

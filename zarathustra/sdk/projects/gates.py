@@ -20,12 +20,12 @@ async def validate_gate(reader: Reader, gate: Address) -> None:
         raise Invalid(Reason.BAD_TERMS, "gate: no contract has this address", address=format_data(gate))
 
 
-def name_data(content: bytes) -> bytes:
+def compute_data_digest(content: bytes) -> bytes:
     """Return the 32-byte digest of a data set's CID, which is how a gate contract identifies the data set."""
     return parse_cid(compute_cid(content)).digest
 
 
-async def name_gate(client: Client, project_id: ProjectId, gate: Address, *, blocks: int) -> Receipt:
+async def set_project_gate(client: Client, project_id: ProjectId, gate: Address, *, blocks: int) -> Receipt:
     """Set a project's gate, the contract that supplies its test data.
 
     Only the owner can do this, once, while the baseline is being evaluated. If the gate supplies no test data for a

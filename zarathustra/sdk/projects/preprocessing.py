@@ -25,7 +25,7 @@ async def fetch_linked_preprocessing(reader: Reader, metadata: bytes) -> bytes:
     return await reader.artefacts.fetch(cid, max_bytes=MAX_BYTES)
 
 
-async def keep_preprocessing_link(reader: Reader, project_id: ProjectId, metadata: bytes) -> bytes:
+async def copy_preprocessing_link(reader: Reader, project_id: ProjectId, metadata: bytes) -> bytes:
     """Copy the published link to the preprocessing file into new metadata. Predicting raw rows needs that link."""
     published = await fetch_metadata(reader, project_id, await reader.market.fetch_project(project_id))
     if published is None or published.preprocessing_cid is None:

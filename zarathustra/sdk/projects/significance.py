@@ -12,7 +12,7 @@ from zarathustra.formats.versions import DECLARATION, EVALUATOR_1, EVALUATOR_3, 
 from zarathustra.sdk.projects.definition import Terms
 
 
-def add_level(evaluator: bytes) -> bytes:
+def add_significance_level(evaluator: bytes) -> bytes:
     """Upgrade a generated evaluator file to the format `evaluator/3`, and set the default significance level in it."""
     if not is_python(evaluator):
         return evaluator.replace(f'"{EVALUATOR_1}",'.encode(), f'"{EVALUATOR_3}",\n "level": {LEVEL},'.encode(), 1)

@@ -37,7 +37,7 @@ BLOCK_SECONDS: Final = ETHEREUM_BLOCK_SECONDS
 
 
 @dataclass(frozen=True)
-class DropBox:
+class UploadService:
     """Client of the upload service for one project. All methods raise Retry(DROP_BOX_FAILED) on failure."""
 
     address: str
@@ -126,7 +126,7 @@ class DropBox:
         return answer
 
 
-def find_upload_service(reader: Reader, project_id: ProjectId) -> DropBox:
+def find_upload_service(reader: Reader, project_id: ProjectId) -> UploadService:
     """Return the operators' upload service, from the network file. Raises Invalid(NO_DROP_BOX) if that names none.
 
     Competitions never use an upload service of the project's owner, because the owner could then read the winning model
@@ -134,10 +134,10 @@ def find_upload_service(reader: Reader, project_id: ProjectId) -> DropBox:
     """
     if not reader.network.upload_url:
         raise Invalid(Reason.NO_DROP_BOX, "the network file has no upload_url, which competitions need")
-    return DropBox(reader.network.upload_url, project_id, may_be_local=reader.network.is_local)
+    return UploadService(reader.network.upload_url, project_id, may_be_local=reader.network.is_local)
 
 
-async def find_drop_box(reader: Reader, project_id: ProjectId) -> DropBox:
+async def find_project_upload_service(reader: Reader, project_id: ProjectId) -> UploadService:
     """Return the upload service that a project's metadata names, or else the network's.
 
     Raises Invalid(NO_DROP_BOX) if there is neither, and Retry if the metadata is unavailable, because it might name
@@ -148,7 +148,7 @@ async def find_drop_box(reader: Reader, project_id: ProjectId) -> DropBox:
     address = metadata.drop_box or reader.network.upload_url
     if not address:
         raise Invalid(Reason.NO_DROP_BOX, "neither project nor network has an upload service", project_id=project_id)
-    return DropBox(address, project_id, may_be_local=reader.network.is_local)
+    return UploadService(address, project_id, may_be_local=reader.network.is_local)
 
 
 def validate_upload(length: int, reveal_blocks: int, block_seconds: float = BLOCK_SECONDS) -> None:

@@ -24,7 +24,7 @@ from zarathustra.sdk.projects.defaults import choose_fee
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.publishing.folders import LocalProject
-from zarathustra.sdk.publishing.owner import warn_of_engine
+from zarathustra.sdk.publishing.owner import check_engine_rounding
 
 
 @dataclass(frozen=True)
@@ -82,7 +82,7 @@ def _to_document(report: CheckReport) -> dict[str, object]:
         "baseline": asdict(tried) if isinstance(tried, CompetitionPreflight) else None,
         "recall": report.recall and asdict(report.recall),
         "reversal": report.reversal and asdict(report.reversal),
-        "engine_warning": warn_of_engine(project.artefacts) or None,
+        "engine_warning": check_engine_rounding(project.artefacts) or None,
         "not_checked": report.not_checked or None,
     }
 
@@ -93,7 +93,7 @@ def _describe(report: CheckReport) -> dict[str, str]:
     rows = {**_describe_artefacts(project), "test data": project.test_data, **scoring, **public_rows}
     if "warning" in scoring and "warning" in public_rows:
         rows["warning"] = f"{scoring['warning']}. Also, {public_rows['warning']}"
-    if warning := warn_of_engine(project.artefacts):
+    if warning := check_engine_rounding(project.artefacts):
         rows["engine"] = warning
     if project.test_set:
         rows |= {"rewards": describe_rewards(terms, project.measure), "deadline": format_date(terms.deadline)}

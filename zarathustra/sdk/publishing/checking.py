@@ -10,14 +10,14 @@ from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
 from zarathustra.sdk.competitions.hosting import validate_competition
-from zarathustra.sdk.evaluation.memorization import measure_recall, validate_recall
+from zarathustra.sdk.evaluation.memorization import measure_memorization, validate_memorization
 from zarathustra.sdk.evaluation.preflight import (
     CANNOT_SCORE,
     OpenScorer,
     Preflight,
     open_jailed,
-    try_competition,
-    try_evaluator,
+    run_competition_preflight,
+    run_evaluator_preflight,
 )
 from zarathustra.sdk.evaluation.ranking import find_reversal
 from zarathustra.sdk.network.client import OpenReader, open_reader
@@ -47,13 +47,13 @@ async def run_checks(
     artefacts, terms = project.artefacts, project.terms
     if project.test_set:
         progress("scoring the baseline on the hidden test set, locally")
-        scored = await try_competition(artefacts, terms, project.test_set, block_seconds=block_seconds)
+        scored = await run_competition_preflight(artefacts, terms, project.test_set, block_seconds=block_seconds)
         return CheckReport(project, scored, block_seconds, not_checked)
     tried = await _try_evaluator(project, open_scorer, seed, block_seconds)
     progress("checking for memorization")
-    recall = measure_recall(artefacts, rounds=terms.rounds)
+    recall = measure_memorization(artefacts, rounds=terms.rounds)
     if recall is not None:
-        validate_recall(recall)
+        validate_memorization(recall)
     reversal = find_reversal(artefacts, rounds=terms.rounds)
     return CheckReport(project, tried, block_seconds, not_checked, recall, reversal)
 
@@ -82,7 +82,7 @@ async def _try_evaluator(
 ) -> Preflight | Reason:
     """Test the project's evaluator locally, or return the reason why this machine cannot run it."""
     try:
-        return await try_evaluator(
+        return await run_evaluator_preflight(
             project.artefacts, project.terms, open_scorer, seed=seed, block_seconds=block_seconds
         )
     except ZarathustraError as error:

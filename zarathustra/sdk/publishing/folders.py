@@ -18,12 +18,18 @@ from zarathustra.sdk.accounts.payment_journal import Payment, PaymentFolder
 from zarathustra.sdk.accounts.profiles import find_folder
 from zarathustra.sdk.competitions.hosting import (
     is_competition,
-    keep_test_set,
+    save_test_set_copy,
     validate_competition,
     validate_competition_terms,
 )
 from zarathustra.sdk.evaluation.holdout import validate_test_set
-from zarathustra.sdk.evaluation.preflight import CANNOT_SCORE, OpenScorer, open_jailed, try_competition, try_drawings
+from zarathustra.sdk.evaluation.preflight import (
+    CANNOT_SCORE,
+    OpenScorer,
+    open_jailed,
+    run_competition_preflight,
+    score_on_random_seeds,
+)
 from zarathustra.sdk.files.user_files import read_file
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.projects.definition import Artefacts, Terms
@@ -162,10 +168,10 @@ async def validate_unpaid(
     validate_funds(await quote_project(reader, account, project.terms))
     if project.test_set:
         block_seconds = await fetch_block_seconds(reader.rpc)
-        await try_competition(project.artefacts, project.terms, project.test_set, block_seconds=block_seconds)
+        await run_competition_preflight(project.artefacts, project.terms, project.test_set, block_seconds=block_seconds)
         return None
     try:
-        await try_drawings(project.artefacts, project.terms, open_scorer)
+        await score_on_random_seeds(project.artefacts, project.terms, open_scorer)
     except ZarathustraError as error:
         if error.reason not in CANNOT_SCORE:
             raise
@@ -176,5 +182,5 @@ async def validate_unpaid(
 async def pay_for_project(client: Client, project: LocalProject, payment: Payment) -> ProjectId:
     """Save a private copy of the hidden test set, and publish. Call `payment.finish` once the user knows the result."""
     if project.test_set:
-        keep_test_set(project.test_set)
+        save_test_set_copy(project.test_set)
     return await publish_project(client, project.artefacts, project.terms, payment=payment, test_set=project.test_set)

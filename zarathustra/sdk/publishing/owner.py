@@ -14,7 +14,7 @@ from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, Cid, Micr
 from zarathustra.formats.architecture import CUDA, OPEN_FORMAT, SUCCESSORS, Architecture
 from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.goals import Goal
-from zarathustra.formats.legacy import describe_small_columns, refuse_leak
+from zarathustra.formats.legacy import describe_small_columns, validate_no_leak
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.named_file import find_named_cid
@@ -30,15 +30,15 @@ from zarathustra.sdk.competitions.hosting import (
     get_newest_holdout,
     is_competition,
     open_competition,
-    try_test_set,
+    validate_baseline_on_test_set,
     validate_competition,
 )
 from zarathustra.sdk.evaluation.rare_data import validate_integers
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.definition import Artefacts, Terms
-from zarathustra.sdk.projects.gates import name_gate, validate_gate
-from zarathustra.sdk.projects.preprocessing import keep_preprocessing_link
+from zarathustra.sdk.projects.gates import set_project_gate, validate_gate
+from zarathustra.sdk.projects.preprocessing import copy_preprocessing_link
 from zarathustra.sdk.projects.significance import validate_level
 from zarathustra.store.port import ArtefactWriter
 from zarathustra.store.unixfs import compute_cid
@@ -50,10 +50,10 @@ __all__ = [
     "build_params",
     "change_metadata",
     "check_artefacts",
+    "check_engine_rounding",
     "publish_project",
     "top_up",
     "validate_engine",
-    "warn_of_engine",
 ]
 
 CUDA_TOLERANCE = Micro(10)  # GPU models use different kernels, so their scores differ slightly
@@ -66,7 +66,7 @@ def check_artefacts(artefacts: Artefacts, *, rounds: int) -> None:
     """
     architecture = parse_any_architecture(artefacts.architecture)
     if isinstance(architecture, Architecture):
-        refuse_leak(architecture, artefacts.evaluator)
+        validate_no_leak(architecture, artefacts.evaluator)
     _validate_referenced_cid(artefacts.architecture, artefacts.base, "the architecture must name the CID of the base")
     _validate_referenced_cid(artefacts.evaluator, artefacts.data, "the evaluator must name the CID of the data set")
     if is_python(artefacts.evaluator):
@@ -106,7 +106,7 @@ def _validate_rows(data: DataSet | None, goal: Goal, *, classes: int) -> None:
         raise Invalid(Reason.BAD_DATA, why, row=row, label=float(targets[row, 0]))
 
 
-def warn_of_engine(artefacts: Artefacts) -> str:
+def check_engine_rounding(artefacts: Artefacts) -> str:
     """Return a warning if a legacy engine would round small-valued columns to zero. The artefacts must be valid."""
     architecture = parse_any_architecture(artefacts.architecture)
     tensors = load(artefacts.data) if artefacts.data and architecture.engine in SUCCESSORS else {}
@@ -157,7 +157,7 @@ async def publish_project(
         await validate_gate(client.reader, terms.gate)
     project_id = await _upload_and_create_project(client, artefacts, terms, payment)
     if terms.gate != ZERO_ADDRESS and await client.reader.market.find_gate(project_id) is None:
-        await name_gate(client, project_id, terms.gate, blocks=terms.gate_blocks)
+        await set_project_gate(client, project_id, terms.gate, blocks=terms.gate_blocks)
     return project_id
 
 
@@ -167,7 +167,7 @@ async def _publish_competition(
     if not await _is_paid(client, payment):
         await validate_competition(client.reader, artefacts, terms)
         terms = replace(terms, open_blocks=await count_open_blocks(client.reader, terms.deadline))
-    await try_test_set(artefacts, test_set)
+    await validate_baseline_on_test_set(artefacts, test_set)
     project_id = await _upload_and_create_project(
         client, artefacts, terms, payment, gate=get_newest_holdout(client.reader)
     )
@@ -220,7 +220,7 @@ async def change_metadata(client: Client, project_id: ProjectId, metadata: bytes
     Raises Invalid if the metadata is invalid, and Invalid(BAD_SETTING) without an IPFS node.
     """
     parse_metadata(metadata)
-    metadata = await keep_preprocessing_link(client.reader, project_id, metadata)
+    metadata = await copy_preprocessing_link(client.reader, project_id, metadata)
     return await client.market.set_metadata(project_id, await _require_ipfs_writer(client).add(metadata))
 
 

@@ -37,13 +37,13 @@ from zarathustra.sdk.files.user_files import read_file
 from zarathustra.sdk.files.weights import fit_submission
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import POLL_SECONDS
-from zarathustra.sdk.projects.download import fetch_named
+from zarathustra.sdk.projects.download import fetch_referenced_file
 from zarathustra.sdk.projects.quotes import quote_submission, validate_funds
 from zarathustra.sdk.projects.scoring import is_in_competition
-from zarathustra.sdk.projects.upload_service import find_drop_box, find_upload_service, validate_upload
+from zarathustra.sdk.projects.upload_service import find_project_upload_service, find_upload_service, validate_upload
 from zarathustra.sdk.submissions.converting import fetch_architecture
 from zarathustra.sdk.submissions.retrying import retry
-from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder, draw_salt
+from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder, generate_salt
 from zarathustra.sdk.submissions.turns import fetch_turn, wait_for_action
 from zarathustra.store.unixfs import compute_cid
 
@@ -67,7 +67,7 @@ async def check_parameters(client: Client, project_id: ProjectId, parameters: by
         raise Invalid(Reason.WRONG_PHASE, f"{why}. Wait with `zarathustra project watch {project_id} --until-open`")
     parameters = await fit_to_project(client.reader, project_id, parameters)
     if client.writer is None:
-        await (await find_drop_box(client.reader, project_id)).probe(len(parameters))
+        await (await find_project_upload_service(client.reader, project_id)).probe(len(parameters))
     return parameters
 
 
@@ -87,7 +87,7 @@ async def prepare_parameters(client: Client, project_id: ProjectId, parameters: 
     return cid
 
 
-async def keep_ticket(
+async def save_or_reuse_ticket(
     client: Client,
     tickets: TicketFolder,
     project_id: ProjectId,
@@ -108,7 +108,7 @@ async def keep_ticket(
     if the commit would fail, and Invalid(BAD_TICKET) if the ticket cannot be saved.
     """
     parameters = _PREPARED.get(cid, parameters)  # with the architecture's tensor names
-    found = list_same(client, tickets, project_id, cid)
+    found = find_open_tickets(client, tickets, project_id, cid)
     known = [path for path, _ticket in found] if known is None else known
     for path, ticket in found:
         is_going_on = path not in known or tickets.find_parameters(ticket) is not None
@@ -117,11 +117,13 @@ async def keep_ticket(
                 tickets.keep_parameters(ticket, parameters)
             return path, ticket
     await _validate_entry(client, project_id, len(parameters))
-    ticket = await draw_ticket(client, project_id, cid)
+    ticket = await create_ticket(client, project_id, cid)
     return tickets.create_once(ticket, parameters or None, known=known)
 
 
-def list_same(client: Client, tickets: TicketFolder, project_id: ProjectId, cid: Cid) -> list[tuple[Path, Ticket]]:
+def find_open_tickets(
+    client: Client, tickets: TicketFolder, project_id: ProjectId, cid: Cid
+) -> list[tuple[Path, Ticket]]:
     """Return the account's unfinished local submission records (tickets) for this model in this project."""
     found = tickets.list_open(client.reader.deployment, client.address).tickets
     return [(path, one) for path, one in found if (one.project_id, one.parameters_cid) == (project_id, cid)]
@@ -139,7 +141,7 @@ async def _validate_entry(client: Client, project_id: ProjectId, length: int) ->
     await client.market.validate_commit(project_id, value=value)
 
 
-async def draw_ticket(
+async def create_ticket(
     client: Client, project_id: ProjectId, parameters_cid: Cid, *, salt: bytes | None = None
 ) -> Ticket:
     """Create a ticket: the record of a model's CID and a salt, random by default. Save it before you commit."""
@@ -150,7 +152,7 @@ async def draw_ticket(
         contributor=client.address,
         project_id=project_id,
         parameters_cid=parameters_cid,
-        salt=draw_salt() if salt is None else salt,
+        salt=generate_salt() if salt is None else salt,
         drawn_at=await client.reader.tasks.fetch_block_number(),
     )
 
@@ -252,7 +254,7 @@ async def show(
         shown = (ticket.project_id, index, ticket.parameters_cid, ticket.salt)
         try:
             await client.market.validate_reveal(*shown, signature=signature)
-            async with handing_in(client, ticket, index, parameters):
+            async with uploading_model(client, ticket, index, parameters):
                 if signature is None:
                     await client.market.reveal(*shown)
                 else:
@@ -275,11 +277,11 @@ async def _require_test_data(reader: Reader, project_id: ProjectId, index: Submi
     if data := await reader.market.find_data(project_id, index):
         project = await reader.market.fetch_project(project_id)
         evaluator = await reader.artefacts.fetch(project.params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
-        await fetch_named(reader, evaluator, data=data)
+        await fetch_referenced_file(reader, evaluator, data=data)
 
 
 @asynccontextmanager
-async def handing_in(
+async def uploading_model(
     client: Client, ticket: Ticket, index: SubmissionIndex, parameters: Path | bytes | None
 ) -> AsyncIterator[None]:
     """Context manager that uploads a model before the `with` block sends its reveal transaction.
@@ -291,7 +293,7 @@ async def handing_in(
         yield
         await _upload_when_evaluation_starts(client, ticket, index, parameters)
         return
-    working = asyncio.create_task(hand_in(client, ticket, parameters))
+    working = asyncio.create_task(upload_model(client, ticket, parameters))
     try:
         while not await _has_succeeded_after_wait(working) and await _can_wait_for_upload(client.reader, ticket, index):
             if working.done():
@@ -308,7 +310,7 @@ async def _upload_when_evaluation_starts(
     """Upload a revealed submission's model once its evaluation starts, unless the submission ends first."""
     has_upload = parameters is not None or ticket.parameters_cid in _PREPARED or client.pinning is not None
     if has_upload and await wait_for_action(client, ticket, index) is not Action.NOTHING:
-        await hand_in(client, ticket, parameters)
+        await upload_model(client, ticket, parameters)
 
 
 async def _has_succeeded_after_wait(working: asyncio.Task[None]) -> bool:
@@ -326,14 +328,14 @@ async def _can_wait_for_upload(reader: Reader, ticket: Ticket, index: Submission
     return turn.status is not SubmissionStatus.FINAL and not turn.must_reveal_first
 
 
-async def hand_in(client: Client, ticket: Ticket, parameters: Path | bytes | None) -> None:
+async def upload_model(client: Client, ticket: Ticket, parameters: Path | bytes | None) -> None:
     """Upload a model to the account's IPFS node, or else to the project's upload service, and pin it.
 
     Uploading makes the model public, and this does not check that its evaluation is due; the function `show` does. In a
     competition, the operators' upload service is used instead of the owner's, and always gets a copy. If `parameters`
     is None, only a model that was passed to `prepare_parameters` is uploaded.
     """
-    content = read_kept_parameters(ticket, parameters) if isinstance(parameters, Path) else parameters
+    content = read_saved_parameters(ticket, parameters) if isinstance(parameters, Path) else parameters
     content = content or _PREPARED.get(ticket.parameters_cid)
     if content is not None:
         if client.writer is not None:
@@ -342,13 +344,15 @@ async def hand_in(client: Client, ticket: Ticket, parameters: Path | bytes | Non
             uploads = find_upload_service(client.reader, ticket.project_id)
             await uploads.put(content, ticket.parameters_cid, salt=ticket.salt)
         elif client.writer is None:
-            await (await find_drop_box(client.reader, ticket.project_id)).put(content, ticket.parameters_cid)
+            await (await find_project_upload_service(client.reader, ticket.project_id)).put(
+                content, ticket.parameters_cid
+            )
     if client.pinning is not None:
         await client.pinning.pin(ticket.parameters_cid)
     _PREPARED.pop(ticket.parameters_cid, None)
 
 
-def read_kept_parameters(ticket: Ticket, path: Path) -> bytes:
+def read_saved_parameters(ticket: Ticket, path: Path) -> bytes:
     """Read the local copy of a submitted model. Raises Invalid(BAD_TICKET) if it is not the committed model."""
     content = read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
     if compute_cid(content) != ticket.parameters_cid:

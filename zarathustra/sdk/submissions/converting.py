@@ -20,7 +20,7 @@ from zarathustra.sdk.files.arrays import decode_arrays
 from zarathustra.sdk.files.reading import WHOLE_MODELS, describe_content, read_file
 from zarathustra.sdk.files.weights import encode_model
 from zarathustra.sdk.network.client import Reader
-from zarathustra.sdk.projects.download import fetch_named
+from zarathustra.sdk.projects.download import fetch_referenced_file
 from zarathustra.sdk.projects.preprocessing import fetch_preprocessing
 
 SAMPLE_KEY: Final = bytes(16)  # seed of the generated samples on which a conversion is verified
@@ -77,7 +77,7 @@ async def _import_for_project(
     outputs: Literal["logits", "values"] | None = None
     if not is_python(raw):  # the inputs of a Python evaluator are unknown until it runs
         evaluator = parse_evaluator(raw, architecture.engine)
-        data = await fetch_named(reader, raw)
+        data = await fetch_referenced_file(reader, raw)
         rows = decode_arrays(data) if data else evaluator.draw(architecture.inputs, SAMPLE_KEY)
         if len(evaluator.goals) == 1:
             outputs = "values" if evaluator.goals[0].metric in ERROR_POWERS else "logits"

@@ -1,7 +1,7 @@
 """The commit-reveal flow of a submission, shared by the command line and the Python API.
 
     check ─ save ticket and model ─ commit and pay the bond ─ wait for the turn ─ upload the model ─ reveal it
-                  └─ from here on, `go_on` resumes an interrupted submission, in this process or in another one
+└─ from here on, `resume_submission` resumes an interrupted submission, in this process or in another one
 
 The ticket is on disk before anything is paid, and progress is read from the chain, so nothing is paid twice.
 """
@@ -23,7 +23,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
 from zarathustra.sdk.evaluation.dry_runs import try_model
 from zarathustra.sdk.network.client import Client, Reader
-from zarathustra.sdk.submissions.contributor import check_parameters, commit, find_submission, keep_ticket
+from zarathustra.sdk.submissions.contributor import check_parameters, commit, find_submission, save_or_reuse_ticket
 from zarathustra.sdk.submissions.retrying import Notice, Notify, log_notice, retry
 from zarathustra.sdk.submissions.revealing import Revealer, TryModel, has_python_evaluator
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
@@ -117,13 +117,13 @@ async def enter(
     model.
     """
     path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, notify)
-    return await go_on(client, tickets, path, ticket, tell, notify=notify, score=score)
+    return await resume_submission(client, tickets, path, ticket, tell, notify=notify, score=score)
 
 
 async def commit_model(
     client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, notify: Notify = log_notice
 ) -> SubmissionIndex:
-    """Commit to a model and pay the bond, without revealing it. Call `go_on` afterwards to reveal it.
+    """Commit to a model and pay the bond, without revealing it. Call `resume_submission` afterwards to reveal it.
 
     Raises Invalid before anything is saved or paid if operators or the contracts would reject the model.
     """
@@ -151,10 +151,10 @@ async def _validate_and_save_model(
         await client.reader.artefacts.probe()  # the account's own IPFS node must accept the model after the commit
     if await has_python_evaluator(client.reader, project_id):
         notify(Notice("warning", PYTHON_WARNING, is_warning=True))
-    return await keep_ticket(client, tickets, project_id, compute_cid(parameters), parameters, known=known)
+    return await save_or_reuse_ticket(client, tickets, project_id, compute_cid(parameters), parameters, known=known)
 
 
-async def go_on(
+async def resume_submission(
     client: Client,
     tickets: TicketFolder,
     path: Path,

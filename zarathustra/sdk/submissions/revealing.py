@@ -28,7 +28,7 @@ from zarathustra.formats.python_evaluator import is_python
 from zarathustra.sdk.evaluation.dry_runs import Trial
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import POLL_SECONDS
-from zarathustra.sdk.submissions.contributor import find_submission, read_kept_parameters, show
+from zarathustra.sdk.submissions.contributor import find_submission, read_saved_parameters, show
 from zarathustra.sdk.submissions.retrying import Notice, Notify, can_never_reveal, retry
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.sdk.submissions.turns import fetch_turn, wait_for_action
@@ -162,7 +162,7 @@ class Revealer:
             raise Invalid(Reason.BAD_EVALUATOR, "the public rows of a gated project do not predict its verdict")
         if await has_python_evaluator(reader, self._project_id):
             raise Invalid(Reason.BAD_EVALUATOR, "the owner's Python code runs only when you ask for it, by `dry-run`")
-        return await self._score(reader, self._project_id, read_kept_parameters(self._ticket, model))
+        return await self._score(reader, self._project_id, read_saved_parameters(self._ticket, model))
 
     async def _give_up(self, index: SubmissionIndex) -> None:
         ticket = self._ticket

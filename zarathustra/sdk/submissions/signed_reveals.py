@@ -29,9 +29,9 @@ from zarathustra.sdk.submissions.tickets import (
     Ticket,
     encode_ticket,
     parse_document,
+    parse_hex_field,
     parse_ticket,
-    take_bytes,
-    take_number,
+    parse_uint_field,
 )
 from zarathustra.sdk.submissions.turns import fetch_turn
 from zarathustra.signing.ecdsa import SIGNATURE_LENGTH, recover_address, sign_digest
@@ -107,8 +107,8 @@ def load_reveal(path: Path) -> SignedReveal:
     document = parse_document(text, WITH_MODEL if has_model else FORMAT)
     signed = SignedReveal(
         ticket=parse_ticket(json.dumps(document.get("ticket"))),
-        index=SubmissionIndex(take_number(document, "index")),
-        signature=EcdsaSignature(take_bytes(document, "signature", SIGNATURE_LENGTH)),
+        index=SubmissionIndex(parse_uint_field(document, "index")),
+        signature=EcdsaSignature(parse_hex_field(document, "signature", SIGNATURE_LENGTH)),
         parameters=model if has_model else None,
     )
     signer = recover_address(_compute_digest(signed.ticket, signed.index), signed.signature)

@@ -22,11 +22,11 @@ from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.submissions.contributor import (
     REORGANISED_BLOCKS,
     check_parameters,
-    draw_ticket,
+    create_ticket,
+    find_open_tickets,
     is_unfinished,
-    list_same,
 )
-from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder, parse_document, take_bytes, take_number
+from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder, parse_document, parse_hex_field, parse_uint_field
 from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.store.unixfs import compute_cid
@@ -67,11 +67,11 @@ async def prepare_entry(client: Client, tickets: TicketFolder, project_id: Proje
     """
     parameters = await check_parameters(client, project_id, parameters)
     cid = compute_cid(parameters)
-    for _path, ticket in list_same(client, tickets, project_id, cid):
+    for _path, ticket in find_open_tickets(client, tickets, project_id, cid):
         if await is_unfinished(client.reader, ticket):
             break
     else:
-        ticket = await draw_ticket(client, project_id, cid)
+        ticket = await create_ticket(client, project_id, cid)
         tickets.leave_to_payer(ticket)  # written first, so that `resume` cannot pay after a crash here
         tickets.create(ticket, parameters)
     tickets.leave_to_payer(ticket)
@@ -148,12 +148,12 @@ def load_entry(path: Path) -> SignedEntry:
     """
     document = parse_document(read_text(path, max_bytes=MAX_BYTES), FORMAT)
     return SignedEntry(
-        chain_id=take_number(document, "chain_id"),
-        market=Address(take_bytes(document, "market", 20)),
-        project_id=ProjectId(take_number(document, "project_id")),
-        commitment=take_bytes(document, "commitment", COMMITMENT_LENGTH),
-        author=Address(take_bytes(document, "author", 20)),
-        payer=Address(take_bytes(document, "payer", 20)),
-        drawn_at=BlockNumber(take_number(document, "drawn_at")),
-        signature=take_bytes(document, "signature"),
+        chain_id=parse_uint_field(document, "chain_id"),
+        market=Address(parse_hex_field(document, "market", 20)),
+        project_id=ProjectId(parse_uint_field(document, "project_id")),
+        commitment=parse_hex_field(document, "commitment", COMMITMENT_LENGTH),
+        author=Address(parse_hex_field(document, "author", 20)),
+        payer=Address(parse_hex_field(document, "payer", 20)),
+        drawn_at=BlockNumber(parse_uint_field(document, "drawn_at")),
+        signature=parse_hex_field(document, "signature"),
     )

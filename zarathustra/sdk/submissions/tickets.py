@@ -99,13 +99,13 @@ def parse_ticket(text: str) -> Ticket:
     except Invalid as error:
         raise Invalid(Reason.BAD_TICKET, "parameters_cid is not a CID") from error
     return Ticket(
-        chain_id=take_number(document, "chain_id"),
-        market=Address(take_bytes(document, "market", 20)),
-        contributor=Address(take_bytes(document, "contributor", 20)),
-        project_id=ProjectId(take_number(document, "project_id")),
+        chain_id=parse_uint_field(document, "chain_id"),
+        market=Address(parse_hex_field(document, "market", 20)),
+        contributor=Address(parse_hex_field(document, "contributor", 20)),
+        project_id=ProjectId(parse_uint_field(document, "project_id")),
         parameters_cid=cid,
-        salt=take_bytes(document, "salt", SALT_LENGTH),
-        drawn_at=BlockNumber(take_number(document, "drawn_at")),
+        salt=parse_hex_field(document, "salt", SALT_LENGTH),
+        drawn_at=BlockNumber(parse_uint_field(document, "drawn_at")),
     )
 
 
@@ -120,7 +120,7 @@ def parse_document(text: str, form: str) -> dict[str, Any]:
     return document
 
 
-def draw_salt() -> bytes:
+def generate_salt() -> bytes:
     """Return a new random salt."""
     return secrets.token_bytes(SALT_LENGTH)
 
@@ -295,7 +295,7 @@ def load_ticket(path: Path) -> Ticket:
         raise Invalid(Reason.BAD_TICKET, error.message, path=path) from error
 
 
-def take_number(document: dict[str, Any], name: str) -> int:
+def parse_uint_field(document: dict[str, Any], name: str) -> int:
     """Return a JSON field that must be a uint256. Raises Invalid(BAD_TICKET)."""
     value = document.get(name)
     if type(value) is not int or not 0 <= value < 2**256:
@@ -310,7 +310,7 @@ def _take_text(document: dict[str, Any], name: str) -> str:
     return value
 
 
-def take_bytes(document: dict[str, Any], name: str, length: int | None = None) -> bytes:
+def parse_hex_field(document: dict[str, Any], name: str, length: int | None = None) -> bytes:
     """Decode a JSON field of 0x-prefixed hex. Raises Invalid(BAD_TICKET) if it is malformed or not `length` bytes."""
     digits = _take_text(document, name).removeprefix("0x")
     if _HEX.fullmatch(digits) is None:

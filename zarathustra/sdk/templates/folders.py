@@ -23,7 +23,7 @@ from zarathustra.formats.versions import EVALUATOR_3
 from zarathustra.sdk.network.config import LEGACY_ENGINES
 from zarathustra.sdk.projects.defaults import build_random_parameters, count_attempt_blocks
 from zarathustra.sdk.projects.definition import Artefacts
-from zarathustra.sdk.projects.documents import read_document, tidy_document
+from zarathustra.sdk.projects.documents import normalize_document, read_document
 from zarathustra.sdk.projects.folder import (
     ARCHITECTURE,
     BASE,
@@ -40,7 +40,7 @@ from zarathustra.sdk.projects.folder import (
     write_folder,
 )
 from zarathustra.sdk.projects.prizes import MIN_FULL_GAIN, Prize
-from zarathustra.sdk.projects.significance import add_level
+from zarathustra.sdk.projects.significance import add_significance_level
 from zarathustra.sdk.projects.terms import set_terms
 from zarathustra.sdk.templates.ceilings import fit_example_terms, import_for_generated_data
 from zarathustra.starter_kit.training import SCRIPT, write_owner_script
@@ -193,7 +193,7 @@ def _choose_engine(files: Mapping[str, bytes], engines: Sequence[str]) -> dict[s
 def _upgrade_evaluator_format(files: Mapping[str, bytes], formats: Sequence[str]) -> dict[str, bytes]:
     """Upgrade the evaluator to `evaluator/3`, which has a fixed significance level, if the network supports that."""
     name = EVALUATOR if EVALUATOR in files else PYTHON_EVALUATOR
-    return {**files, name: add_level(files[name]) if EVALUATOR_3 in formats else files[name]}
+    return {**files, name: add_significance_level(files[name]) if EVALUATOR_3 in formats else files[name]}
 
 
 def upgrade_engine(architecture: bytes, engines: Sequence[str]) -> bytes:
@@ -217,6 +217,6 @@ def _add_upload_url(files: Mapping[str, bytes], drop_box: str) -> Mapping[str, b
 
 
 def _set_json_keys(document: bytes, **values: str) -> bytes:
-    """Return a JSON document with the given keys set, normalized by `tidy_document`."""
+    """Return a JSON document with the given keys set, normalized by `normalize_document`."""
     changed = {**json.loads(document), **values}
-    return tidy_document((json.dumps(changed, ensure_ascii=False, indent=1) + "\n").encode(), changed)
+    return normalize_document((json.dumps(changed, ensure_ascii=False, indent=1) + "\n").encode(), changed)

@@ -22,7 +22,7 @@ from zarathustra.formats.preprocessing import encode_preprocessing
 from zarathustra.sdk.baselines.networks import INPUT, OUTPUT, TARGET, describe_network
 from zarathustra.sdk.datasets.features import Features, format_count
 from zarathustra.sdk.datasets.sources import Table
-from zarathustra.sdk.evaluation.memorization import MAX_GAIN, measure_recall
+from zarathustra.sdk.evaluation.memorization import MAX_GAIN, measure_memorization
 from zarathustra.sdk.files.arrays import encode_data_set
 from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.projects.definition import Artefacts
@@ -72,7 +72,7 @@ def build_start(features: Features, title: str) -> Start:
     for noise in NOISE:
         evaluator = encode_document(_build_evaluator(features, compute_cid(data), noise))
         artefacts = Artefacts(architecture, parameters, evaluator, metadata, data, preprocessing=preprocessing)
-        recall = measure_recall(artefacts, rounds=rounds)
+        recall = measure_memorization(artefacts, rounds=rounds)
         if recall is None or recall.gain <= MAX_GAIN:
             return Start(artefacts, rounds, _build_project_notes(features, noise), _compute_max_gain(features))
     why = "each row stays recognizable despite noise, so models could memorize them all: hide a test set with --holdout"
@@ -115,7 +115,7 @@ def describe_inputs(features: Features) -> dict[str, str]:
     return {"inputs": inputs, "target": kind}
 
 
-def name_project(table: Table, data: Path) -> str:
+def build_default_title(table: Table, data: Path) -> str:
     """Return a default title, such as "Price of diamonds"."""
     return f"{capitalize(table.target)} of {data.stem}"
 

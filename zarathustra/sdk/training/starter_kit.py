@@ -33,11 +33,11 @@ from zarathustra.sdk.projects.quotes import fetch_offer
 from zarathustra.starter_kit.brief import (
     BRIEF,
     Brief,
+    format_micro_gain,
+    format_micro_score,
     write_brief,
     write_competition_invitation,
-    write_gain,
     write_invitation,
-    write_score,
 )
 from zarathustra.starter_kit.training import write_training
 
@@ -102,9 +102,9 @@ def _build_brief(project_id: ProjectId, project: StoredProject, about: Metadata,
         title=about.title,
         description=about.description,
         measure=measure,
-        champion_score=write_score(project.champion_score),
-        min_gain=write_gain(project.min_gain),
-        worse_tolerance=write_gain(project.worse_tolerance),
+        champion_score=format_micro_score(project.champion_score),
+        min_gain=format_micro_gain(project.min_gain),
+        worse_tolerance=format_micro_gain(project.worse_tolerance),
         bond=format_payment(project.token, project.bond),
         fee=format_payment(project.token, project.fee),
         owner_pays_misses=project.owner_pays_misses,

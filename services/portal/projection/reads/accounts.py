@@ -9,7 +9,7 @@ from sqlalchemy import RowMapping, Select, and_, func, select, tuple_
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.actions import RESUME, get_title, list_entrant_actions
-from services.portal.projection.money import find_lost
+from services.portal.projection.money import find_lost_bond
 from services.portal.projection.reads.queries import (
     Part,
     cut,
@@ -135,7 +135,7 @@ async def _read_entry(connection: AsyncConnection, row: RowMapping, project: Pro
         next_step=step.text,
         deadline=step.deadline,
         token=project.token,
-        lost=str(find_lost(submission, project.terms, await read_claim(connection, submission))),
+        lost=str(find_lost_bond(submission, project.terms, await read_claim(connection, submission))),
         reason=None if reason is None else explain(reason),
         unit=project.unit,
     )
@@ -187,7 +187,7 @@ async def _read_balances(
     for row in rows:
         project, one = named[row.project_id], msgspec.json.decode(row.document, type=Submission)
         if one.payer in {None, name}:
-            sums["lost"][project.token] += find_lost(one, project.terms)
+            sums["lost"][project.token] += find_lost_bond(one, project.terms)
         if one.reward_status in {"PAID", "WITHHELD", "DISPUTED"}:
             kind = "won" if one.reward_status == "PAID" else "withheld"
             sums[kind][project.token] += int(one.reward or 0)

@@ -38,7 +38,7 @@ async def read_conduct(connection: AsyncConnection, operator_id: bytes) -> Condu
     governance = await read_events(connection, facts.c.type.in_([kind.__name__ for kind in get_args(GovernanceFact)]))
     return Conduct(
         operator=operator,
-        lateness=count_lateness(seconds for _day, seconds in votes),
+        lateness=build_latency_histogram(seconds for _day, seconds in votes),
         abstentions=await _count_abstentions(connection, is_theirs),
         earnings=await _add_token_units(connection, await _sum_earnings(connection, operator_id)),
         unclaimed=await _add_token_units(connection, await estimate_unclaimed(connection, operator, names, governance)),
@@ -60,7 +60,7 @@ async def _add_token_units(connection: AsyncConnection, earnings: Sequence[Earni
     return tuple(replace(one, unit=units.get(one.token)) for one in earnings)
 
 
-def count_lateness(seconds: Iterable[float]) -> tuple[LatenessCount, ...]:
+def build_latency_histogram(seconds: Iterable[float]) -> tuple[LatenessCount, ...]:
     """Build the histogram of vote latencies. Its last bucket has no upper limit."""
     counts = Counter(bisect_left(LIMITS, one) for one in seconds)
     return tuple(LatenessCount(limit, counts[place]) for place, limit in enumerate((*LIMITS, None)))

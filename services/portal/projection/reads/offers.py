@@ -20,7 +20,7 @@ COIN: Final = "0x" + 40 * "0"
 
 
 @dataclass(frozen=True)
-class Wish:
+class ProjectFilter:
     """A filter for projects. An empty field matches every project."""
 
     tag: str = ""
@@ -46,7 +46,7 @@ def find_kind(project: Project) -> str | None:
     return project.measure.kind if project.measure else None
 
 
-async def list_offers(connection: AsyncConnection, wish: Wish, part: Part) -> Page[Project]:
+async def list_offers(connection: AsyncConnection, wish: ProjectFilter, part: Part) -> Page[Project]:
     """List the matching projects that can be won: those that pay in ETH first, and then by highest reward."""
     (start,) = part.parse(1) or (0,)
     found = [project for project in await read_open(connection) if wish.fits(project) and not project.obstacle]

@@ -84,7 +84,7 @@ def parse_reason(document: bytes | None) -> Reason | None:
         return None
 
 
-class VerdictPlace(NamedTuple):
+class VerdictLocation(NamedTuple):
     """The location of a verdict on chain, and the block that seeded its test data."""
 
     task_id: TaskId
@@ -93,19 +93,19 @@ class VerdictPlace(NamedTuple):
     seed_block: BlockNumber
 
 
-async def find_verdict(connection: AsyncConnection, project_id: int, index: int) -> VerdictPlace | None:
+async def find_verdict(connection: AsyncConnection, project_id: int, index: int) -> VerdictLocation | None:
     """Return the location of a submission's verdict on chain; None if it has no verdict yet."""
     is_about = and_(facts.c.project_id == project_id, facts.c.submission_index == index, facts.c.is_live)
     kinds = (events.TaskOpened.__name__, events.TaskSubmitted.__name__)
     query = select(facts.c.value).where(is_about, facts.c.type.in_(kinds))
     values = await connection.scalars(query.order_by(facts.c.block_number, facts.c.log_index))
     opened: BlockNumber | None = None
-    found: VerdictPlace | None = None
+    found: VerdictLocation | None = None
     for event in (decode_as(ChainEvent, value) for value in values):
         if isinstance(event.fact, events.TaskOpened):
             opened = event.fact.seed_block
         elif isinstance(event.fact, events.TaskSubmitted) and opened is not None:
-            found = VerdictPlace(event.fact.task_id, event.transaction_hash, event.block_number, opened)
+            found = VerdictLocation(event.fact.task_id, event.transaction_hash, event.block_number, opened)
     return found
 
 

@@ -29,11 +29,11 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Micro
 from zarathustra.sdk.accounts.payment_journal import PaymentFolder
 from zarathustra.sdk.competitions.entering import Entrant, register
-from zarathustra.sdk.competitions.hosting import keep_test_set, open_competition, release_test_set
+from zarathustra.sdk.competitions.hosting import open_competition, release_test_set, save_test_set_copy
 from zarathustra.sdk.network.client import Client
-from zarathustra.sdk.projects.gates import name_data
+from zarathustra.sdk.projects.gates import compute_data_digest
 from zarathustra.sdk.publishing.owner import publish_project
-from zarathustra.sdk.submissions.contributor import draw_ticket
+from zarathustra.sdk.submissions.contributor import create_ticket
 from zarathustra.sdk.submissions.flow import enter
 from zarathustra.sdk.submissions.progress import fetch_progress
 from zarathustra.store.unixfs import compute_cid
@@ -159,7 +159,7 @@ async def test_resume__better_claim_stays_silent__next_one_wins(contest, has_ent
 )
 async def test_resume__many_better_claims__claims_unless_more_than_twenty(contest, better, stage):
     rival = contest.entrant(1)
-    tickets = [await draw_ticket(rival, contest.project_id, compute_cid(BAD)) for _ in range(better)]
+    tickets = [await create_ticket(rival, contest.project_id, compute_cid(BAD)) for _ in range(better)]
     for ticket in tickets:
         await rival.holdout.register(contest.project_id, rival.address, ticket.commitment)
     await contest.register(0, BEST)
@@ -224,7 +224,7 @@ async def test_resume__test_set_never_released__called_off_and_the_owner_is_refu
 async def test_resume__test_set_served_by_nobody__stakes_nothing_until_someone_serves_it(contest):
     await contest.register(0, BEST)
     await contest.warp((await contest.fetch()).release_from)
-    await contest.owner.holdout.release(contest.project_id, name_data(TEST_SET))
+    await contest.owner.holdout.release(contest.project_id, compute_data_digest(TEST_SET))
     with pytest.raises(Retry) as raised:
         await contest.resume(0)
     assert (raised.value.reason, await fetch_bonds(contest)) == (Reason.UNAVAILABLE, 0)
@@ -327,7 +327,7 @@ async def test_submit__too_late_or_by_the_ordinary_way__is_refused_without_a_tic
 
 
 async def test_release__too_early_or_another_file__uploads_nothing(contest):
-    keep_test_set(TEST_SET)
+    save_test_set_copy(TEST_SET)
     with pytest.raises(Invalid, match="can be released from"):
         await release_test_set(contest.owner, contest.project_id)
     await contest.warp((await contest.fetch()).release_from)

@@ -11,7 +11,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
 from zarathustra.sdk.projects.quotes import quote_submission
-from zarathustra.sdk.submissions.contributor import keep_ticket
+from zarathustra.sdk.submissions.contributor import save_or_reuse_ticket
 from zarathustra.sdk.submissions.tickets import TicketFolder
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
@@ -31,6 +31,6 @@ async def test_quote__last_reward_is_won__refuses_the_next_entry(market: TestMar
     await market.certify(IMPROVED)
     assert (await quote_submission(client.reader, client.address, project_id)).offer.reward == 0
     with pytest.raises(Invalid, match="pool") as caught:
-        await keep_ticket(client, tickets, project_id, Cid("bafksecond"), b"")
+        await save_or_reuse_ticket(client, tickets, project_id, Cid("bafksecond"), b"")
     assert caught.value.reason is Reason.NO_REWARD
     assert not tickets.list_open(market.deployment, client.address).tickets

@@ -18,7 +18,7 @@ from zarathustra.sdk.accounts.payments import prepare_payment
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.publishing.owner import publish_project, top_up
-from zarathustra.sdk.submissions.contributor import commit, draw_ticket, reveal, withdraw
+from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal, withdraw
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -94,7 +94,7 @@ async def test_token_project__from_publish_to_withdrawal__every_unit_is_where_it
     assert await there.fetch_allowance(owner) == 0
 
     await top_up(owner, project_id, pool=Wei(13), budget=Wei(17))
-    ticket = await draw_ticket(contributor, project_id, CID)
+    ticket = await create_ticket(contributor, project_id, CID)
     index = await commit(contributor, ticket)
     assert await there.fetch_balance(escrow) == POOL + BUDGET + 30 + BOND
     assert await there.fetch_balance(contributor.address) == CONTRIBUTOR_HOLDS - BOND
@@ -118,7 +118,7 @@ async def test_commit__allowance_too_small__is_replaced(open_market: OpenMarket)
     there = await open_market(RESET_FIRST)
     project_id = await there.publish()
     await there.hold(there.contributor).approve(there.market.deployment.model_submission, Wei(BOND - 1))
-    await commit(there.contributor, await draw_ticket(there.contributor, project_id, CID))
+    await commit(there.contributor, await create_ticket(there.contributor, project_id, CID))
     assert await there.fetch_balance(there.contributor.address) == CONTRIBUTOR_HOLDS - BOND
     assert await there.fetch_allowance(there.contributor) == 0
 
@@ -128,7 +128,7 @@ async def test_commit__allowance_large_enough__no_approval_is_sent(open_market: 
     project_id = await there.publish()
     await there.hold(there.contributor).approve(there.market.deployment.model_submission, Wei(BOND + 5))
     before = await there.contributor.sender.fetch_next_nonce()
-    await commit(there.contributor, await draw_ticket(there.contributor, project_id, CID))
+    await commit(there.contributor, await create_ticket(there.contributor, project_id, CID))
     assert await there.contributor.sender.fetch_next_nonce() == before + 1
     assert await there.fetch_allowance(there.contributor) == 5
 
@@ -138,7 +138,7 @@ async def test_commit__again_without_a_second_bond__returns_the_index_and_sends_
 ) -> None:
     there = await open_market(PLAIN)
     project_id = await there.publish()
-    ticket = await draw_ticket(there.contributor, project_id, CID)
+    ticket = await create_ticket(there.contributor, project_id, CID)
     index = await commit(there.contributor, ticket)
     await there.hold(there.contributor).transfer(there.owner.address, Wei(CONTRIBUTOR_HOLDS - BOND))
     before = await there.contributor.sender.fetch_next_nonce()
@@ -152,7 +152,7 @@ async def test_commit__balance_too_small__says_so_and_sends_nothing(open_market:
     await there.hold(there.contributor).transfer(there.owner.address, Wei(CONTRIBUTOR_HOLDS - BOND + 1))
     before = await there.contributor.sender.fetch_next_nonce()
     with pytest.raises(Invalid) as caught:
-        await commit(there.contributor, await draw_ticket(there.contributor, project_id, CID))
+        await commit(there.contributor, await create_ticket(there.contributor, project_id, CID))
     assert caught.value.reason is Reason.LOW_BALANCE
     assert (caught.value.details["balance"], caught.value.details["needed"]) == (BOND - 1, BOND)
     assert await there.contributor.sender.fetch_next_nonce() == before

@@ -23,8 +23,8 @@ from zarathustra.core.types import Cid, ProjectId
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.defaults import build_random_parameters
-from zarathustra.sdk.projects.upload_service import find_drop_box
-from zarathustra.sdk.submissions.contributor import commit, draw_ticket, prepare_parameters, reveal
+from zarathustra.sdk.projects.upload_service import find_project_upload_service
+from zarathustra.sdk.submissions.contributor import commit, create_ticket, prepare_parameters, reveal
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.store.memory import MemoryStore
 
@@ -74,7 +74,7 @@ async def place(market: TestMarket) -> AsyncIterator[Place]:
 async def test_submit__no_own_node__parameters_arrive_after_the_commit(place: Place, tmp_path: Path) -> None:
     client, tickets = place.client, TicketFolder(tmp_path)
     cid = await prepare_parameters(client, place.project_id, PARAMETERS)
-    ticket = await draw_ticket(client, place.project_id, cid)
+    ticket = await create_ticket(client, place.project_id, cid)
     path = tickets.create(ticket, PARAMETERS)
     index = await commit(client, ticket)
     assert not await place.has(cid)  # otherwise the upload service's operator could commit it first
@@ -101,16 +101,16 @@ async def test_submit__no_own_node__parameters_arrive_after_the_commit(place: Pl
 async def test_find_drop_box__project_names_none__is_the_networks(place: Place, market: TestMarket) -> None:
     reader, bare = place.client.reader, await publish(market)
     with pytest.raises(Invalid, match="neither project nor network"):
-        await find_drop_box(reader, bare)
+        await find_project_upload_service(reader, bare)
     reader = replace(reader, network=replace(reader.network, upload_url="http://127.0.0.1:1"))
-    assert (await find_drop_box(reader, bare)).address == reader.network.upload_url
-    assert (await find_drop_box(reader, place.project_id)).address != reader.network.upload_url
+    assert (await find_project_upload_service(reader, bare)).address == reader.network.upload_url
+    assert (await find_project_upload_service(reader, place.project_id)).address != reader.network.upload_url
 
 
 async def test_metadata__uploaded__is_validated_and_pinned_once_the_owner_sets_it(
     place: Place, market: TestMarket
 ) -> None:
-    url = f"{(await find_drop_box(place.client.reader, place.project_id)).address}/v1/projects/1/metadata"
+    url = f"{(await find_project_upload_service(place.client.reader, place.project_id)).address}/v1/projects/1/metadata"
     async with aiohttp.ClientSession() as session:
         assert (await session.post(url, json={"format": "metadata/1", "title": ""})).status == 400
         cid = (await (await session.post(url, json={"format": "metadata/1", "title": "New"})).json())["cid"]
@@ -133,7 +133,7 @@ async def test_submit__drop_box_is_away__nothing_is_paid(place: Place) -> None:
 
 async def test_reveal__kept_parameters_were_changed__is_refused(place: Place, tmp_path: Path) -> None:
     tickets = TicketFolder(tmp_path)
-    ticket = await draw_ticket(place.client, place.project_id, await MemoryStore().add(b"others"))
+    ticket = await create_ticket(place.client, place.project_id, await MemoryStore().add(b"others"))
     tickets.create(ticket, PARAMETERS)
     index = await commit(place.client, ticket)
     with pytest.raises(Invalid) as caught:

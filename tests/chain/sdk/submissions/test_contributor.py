@@ -31,7 +31,7 @@ from zarathustra.core.turn import Action, choose_action
 from zarathustra.core.types import Cid, SubmissionIndex
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.defaults import build_random_parameters
-from zarathustra.sdk.submissions.contributor import commit, draw_ticket, reveal, show
+from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal, show
 from zarathustra.sdk.submissions.signed_reveals import send_reveal, sign_reveal
 from zarathustra.sdk.submissions.tickets import Ticket
 from zarathustra.sdk.submissions.turns import fetch_turn
@@ -79,7 +79,7 @@ class Scene:
     @classmethod
     async def open(cls, market: TestMarket) -> "Scene":
         project_id, client = await publish(market, ONE_REWARD), open_account(market, ACCOUNTS[CONTRIBUTOR])
-        rival, ticket = [await draw_ticket(client, project_id, cid) for cid in (compute_cid(b"rival"), CID)]
+        rival, ticket = [await create_ticket(client, project_id, cid) for cid in (compute_cid(b"rival"), CID)]
         await reveal(client, rival, await commit(client, rival))
         return cls(market, ticket, await commit(client, ticket))
 

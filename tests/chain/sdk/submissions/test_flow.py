@@ -30,8 +30,8 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.evaluation.dry_runs import try_model
 from zarathustra.sdk.projects.definition import Artefacts
-from zarathustra.sdk.submissions.contributor import commit, draw_ticket, reveal
-from zarathustra.sdk.submissions.flow import enter, go_on
+from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal
+from zarathustra.sdk.submissions.flow import enter, resume_submission
 from zarathustra.sdk.submissions.retrying import Notice
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.keys import EcdsaSecretKey
@@ -82,14 +82,14 @@ async def overtake(market: TestMarket, folder: Path, artefacts: Artefacts, score
     """Commit a good model, let a better one win first, and resume. Return whether it was uploaded, and the notice."""
     project_id, client = await publish(market, artefacts=artefacts), open_account(market, ACCOUNTS[CONTRIBUTOR])
     rival = open_account(market, ACCOUNTS[OWNER])
-    best = await draw_ticket(rival, project_id, await rival.writer.add(BEST_PARAMETERS))
+    best = await create_ticket(rival, project_id, await rival.writer.add(BEST_PARAMETERS))
     await reveal(rival, best, await commit(rival, best))
-    tickets, ticket, notices = TicketFolder(folder), await draw_ticket(client, project_id, CID), list[Notice]()
+    tickets, ticket, notices = TicketFolder(folder), await create_ticket(client, project_id, CID), list[Notice]()
     path = tickets.create(ticket, BETTER_PARAMETERS)
     await commit(client, ticket)
     await market.certify(IMPROVED)
     for _ in range(2):  # a second `resume` must not undo the decision
-        await within(go_on(client, tickets, path, ticket, notify=notices.append, score=score))
+        await within(resume_submission(client, tickets, path, ticket, notify=notices.append, score=score))
     [notice] = notices
     try:
         return bool(await market.artefacts.fetch(CID, max_bytes=len(BETTER_PARAMETERS))), notice.text

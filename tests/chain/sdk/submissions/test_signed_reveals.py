@@ -12,7 +12,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import SubmissionIndex
-from zarathustra.sdk.submissions.contributor import commit, draw_ticket, prepare_parameters
+from zarathustra.sdk.submissions.contributor import commit, create_ticket, prepare_parameters
 from zarathustra.sdk.submissions.signed_reveals import encode_reveal, load_reveal, send_reveal, sign_reveal
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
@@ -22,7 +22,7 @@ async def test_send_reveal__by_another_account__opens_the_task(market: TestMarke
     project_id, key = await publish(market), ACCOUNTS[CONTRIBUTOR]
     sender, contributor = open_account(market, ACCOUNTS[OWNER]), open_account(market, key)
     cid = await prepare_parameters(contributor, project_id, load_artefacts().parameters)
-    ticket = await draw_ticket(contributor, project_id, cid)
+    ticket = await create_ticket(contributor, project_id, cid)
     index = await commit(contributor, ticket)
     path = tmp_path / "reveal.json"
 

@@ -21,7 +21,7 @@ from zarathustra.core.types import Cid, ProjectId, SubmissionIndex, Wei
 from zarathustra.runtime.settings import Secret
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.pinning import PinningService
-from zarathustra.sdk.submissions.contributor import LAST_BLOCKS, commit, draw_ticket, keep_ticket, reveal
+from zarathustra.sdk.submissions.contributor import LAST_BLOCKS, commit, create_ticket, reveal, save_or_reuse_ticket
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
@@ -44,7 +44,7 @@ class Place:
         return open_account(self.market, ACCOUNTS[CONTRIBUTOR], rpc=HookedRpc(self.market.rpc, **hooks))
 
     async def submit(self, client: Client) -> None:
-        _path, ticket = await keep_ticket(client, self.folder, self.project_id, CID, b"")
+        _path, ticket = await save_or_reuse_ticket(client, self.folder, self.project_id, CID, b"")
         await reveal(client, ticket, await commit(client, ticket))
 
     def list_open(self, client: Client) -> list[tuple[Path, Ticket]]:
@@ -80,7 +80,7 @@ async def test_submit__account_is_empty__keeps_no_ticket(place: Place) -> None:
 
 async def test_commit__ticket_of_another_account__is_refused(place: Place) -> None:
     client = place.open_client()
-    ticket = await draw_ticket(client, place.project_id, CID)
+    ticket = await create_ticket(client, place.project_id, CID)
     with pytest.raises(Invalid) as caught:
         await commit(open_account(place.market, ACCOUNTS[OWNER]), ticket)
     assert caught.value.reason is Reason.BAD_TICKET
@@ -88,7 +88,7 @@ async def test_commit__ticket_of_another_account__is_refused(place: Place) -> No
 
 async def test_commit__first_transaction_is_mined_just_before_the_second__returns_its_index(place: Place) -> None:
     client = place.open_client()
-    ticket = await draw_ticket(client, place.project_id, CID)
+    ticket = await create_ticket(client, place.project_id, CID)
 
     async def commit_and_close() -> None:
         await commit(place.open_client(), ticket)
@@ -99,7 +99,7 @@ async def test_commit__first_transaction_is_mined_just_before_the_second__return
 
 async def test_reveal__first_transaction_is_mined_just_before_the_second__is_done(place: Place) -> None:
     client = place.open_client()
-    ticket = await draw_ticket(client, place.project_id, CID)
+    ticket = await create_ticket(client, place.project_id, CID)
     index = await commit(client, ticket)
 
     async def reveal_first() -> None:
@@ -112,7 +112,7 @@ async def test_reveal__first_transaction_is_mined_just_before_the_second__is_don
 
 async def test_reveal__pinning_service_has_no_copy__shows_nothing_yet(place: Place) -> None:
     client = place.open_client()
-    ticket = await draw_ticket(client, place.project_id, CID)
+    ticket = await create_ticket(client, place.project_id, CID)
     index = await commit(client, ticket)
     away = PinningService("http://127.0.0.1:9", Secret("token"))
     with pytest.raises(Retry):
@@ -123,7 +123,7 @@ async def test_reveal__pinning_service_has_no_copy__shows_nothing_yet(place: Pla
 
 async def test_reveal__no_copy_in_the_last_blocks__saves_the_bond(place: Place) -> None:
     client = place.open_client()
-    ticket = await draw_ticket(client, place.project_id, CID)
+    ticket = await create_ticket(client, place.project_id, CID)
     index = await commit(client, ticket)
     await mine(place.market.rpc, UNHURRIED_BLOCKS + 1)  # gas is estimated against the previous block
     await place.market.owner_market.advance(place.project_id, 1)  # start the reveal window, as a keeper would
@@ -138,7 +138,7 @@ async def test_reveal__no_copy_in_the_last_blocks__saves_the_bond(place: Place) 
 
 async def test_reveal__market_refuses__raises(place: Place) -> None:
     client = place.open_client()
-    ticket = await draw_ticket(client, place.project_id, CID)
+    ticket = await create_ticket(client, place.project_id, CID)
     index = await commit(client, ticket)
     with pytest.raises(Invalid) as caught:
         await reveal(client, replace(ticket, salt=bytes(32)), index)

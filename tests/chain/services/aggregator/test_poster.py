@@ -6,7 +6,7 @@ from services.aggregator.poster import Poster, PosterPorts
 from tests.kit.bus.records import deliver
 from tests.kit.chain.market import OPERATOR_KEYS, TestMarket, Verdict, make_params
 from tests.kit.waiting import within
-from zarathustra.chain.nodes.gathering import GatheringRpc
+from zarathustra.chain.nodes.gathering import BatchingRpc
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.core.messages import CertificateIssued, CertificatePosted, ConflictFound
 from zarathustra.core.types import Topic
@@ -26,7 +26,7 @@ async def test_on_certificate__several_are_due_at_one_block__one_transaction_set
     for _ in range(3):
         await market.owner_market.create_project(make_params())
     await market.rpc.call("anvil_mine", "0x3")
-    reader = ChainTaskReader(GatheringRpc(market.rpc), market.deployment)
+    reader = ChainTaskReader(BatchingRpc(market.rpc), market.deployment)
     tasks = [await reader.fetch_task(task_id) for task_id in await reader.fetch_open_tasks()]
     certificates = [await market.build_certificate(task, Verdict()) for task in tasks]
 

@@ -26,7 +26,7 @@ from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.endpoints import rpc_endpoint
 from zarathustra.store.fetch import Fetcher
-from zarathustra.store.pin_names import name_end
+from zarathustra.store.pin_names import format_pin_name
 from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
 from zarathustra.store.writer import Writer
 
@@ -100,7 +100,7 @@ async def test_test_set__released__is_pinned_until_after_the_project_however_oft
         await site.competition.release()
         assert [await site.post("test-set", test_set) for _ in range(2)] == [(201, {"cid": cid})] * 2
         pins = (await site.ask_store("pin/ls?type=recursive&names=true"))["Keys"]
-    assert pins[cid]["Name"] == name_end(market.deployment.chain_id, make_params().open_until + KEPT_BLOCKS)
+    assert pins[cid]["Name"] == format_pin_name(market.deployment.chain_id, make_params().open_until + KEPT_BLOCKS)
 
 
 async def test_test_set__early_wrong_or_of_no_competition__is_refused_and_leaves_nothing(

@@ -10,7 +10,7 @@ from click.testing import CliRunner
 
 from devnet.parts.anvil import Anvil
 from services.notifier.handlers import Notification, Notifier
-from services.portal.pages.formatting import show_score, show_step
+from services.portal.pages.formatting import format_raw_score, format_step
 from tests.kit.chain.market import WORSE, TestMarket, Verdict, make_params
 from tests.kit.portal.live import open_live_site
 from tests.kit.store.stores import serve_store
@@ -73,5 +73,5 @@ async def test_submission__seen_through_every_door__has_the_same_stages_reasons_
     (message,) = [one.data for one in told if one.type == "SubmissionSettled" and one.data["index"] == index]
     for name in ("outcome", "champion_score", "challenger_score", "gain_lower_bound"):
         assert message[name] == shown["submission"][name] == answer["submission"][name], name
-    for text in (*(show_step(text) for _, text, _ in stages), show_score(message["challenger_score"])):
+    for text in (*(format_step(text) for _, text, _ in stages), format_raw_score(message["challenger_score"])):
         assert text in page

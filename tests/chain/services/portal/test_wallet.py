@@ -28,7 +28,7 @@ from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.projects.definition import Terms
-from zarathustra.sdk.submissions.contributor import commit, draw_ticket, reveal
+from zarathustra.sdk.submissions.contributor import commit, create_ticket, reveal
 from zarathustra.sdk.submissions.tickets import parse_ticket
 from zarathustra.store.unixfs import compute_cid
 
@@ -48,7 +48,7 @@ class Scene:
 
     async def enter_rival(self, *, is_revealed: bool = True) -> None:
         rival = open_account(self.market, ACCOUNTS[OWNER])
-        ticket = await draw_ticket(rival, PROJECT, Cid("bafkrival"))
+        ticket = await create_ticket(rival, PROJECT, Cid("bafkrival"))
         index = await commit(rival, ticket)
         if is_revealed:
             await reveal(rival, ticket, index)

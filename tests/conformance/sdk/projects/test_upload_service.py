@@ -19,7 +19,7 @@ from tests.kit.store.hostile import (
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.projects.upload_service import FREE_BYTES, DropBox
+from zarathustra.sdk.projects.upload_service import FREE_BYTES, UploadService
 from zarathustra.store.unixfs import compute_cid
 
 CONTENT = b"parameters"
@@ -40,7 +40,7 @@ FAILURES: dict[str, Behaviour] = {
 
 
 async def put(url: str, *, may_be_local: bool = True) -> None:
-    await DropBox(url, PROJECT, may_be_local=may_be_local, answer_seconds=0.3).put(CONTENT, CID)
+    await UploadService(url, PROJECT, may_be_local=may_be_local, answer_seconds=0.3).put(CONTENT, CID)
 
 
 async def test_put__good_answer__is_enough() -> None:
@@ -74,10 +74,10 @@ async def test_put__redirect__is_not_followed() -> None:
 
 async def test_probe__proxy_lets_only_small_files_pass__is_known_before_the_bond() -> None:
     async with hostile_server(answering("200 OK", b"{}")) as server:
-        await DropBox(server.url, PROJECT, may_be_local=True).probe(FREE_BYTES + 1)
+        await UploadService(server.url, PROJECT, may_be_local=True).probe(FREE_BYTES + 1)
     async with hostile_server(answering("413 Content Too Large", b"<html>")) as proxy:
         with pytest.raises(Retry, match="a proxy in front of the upload service"):
-            await DropBox(proxy.url, PROJECT, may_be_local=True).probe(FREE_BYTES + 1)
+            await UploadService(proxy.url, PROJECT, may_be_local=True).probe(FREE_BYTES + 1)
     assert "Expect: 100-continue" in proxy.requests[0]
 
 

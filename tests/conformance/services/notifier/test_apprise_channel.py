@@ -11,7 +11,7 @@ import pytest
 from aiohttp import web
 
 from services.notifier.announce import BAD_URL, NO_APPRISE, REFUSED, announce
-from services.notifier.apprise_channel import MAX_TEXT, PeopleChannel, join_texts
+from services.notifier.apprise_channel import MAX_TEXT, AppriseChannel, join_texts
 from services.notifier.handlers import Notification
 from services.notifier.outbox import Message
 from services.notifier.rules import Channel
@@ -43,8 +43,8 @@ async def receiving() -> AsyncIterator[tuple[str, Receiver]]:
         yield f"json://localhost:{port}/", receiver
 
 
-def open_channel(url: str, *, may_be_private: bool) -> PeopleChannel:
-    return PeopleChannel(Channel("team", Secret(url)), may_be_private=may_be_private)
+def open_channel(url: str, *, may_be_private: bool) -> AppriseChannel:
+    return AppriseChannel(Channel("team", Secret(url)), may_be_private=may_be_private)
 
 
 async def test_send__private_addresses_are_allowed__arrives() -> None:
@@ -79,7 +79,7 @@ async def test_announce__taken_or_refused__the_status_says_so() -> None:
 
 
 async def test_send__service_does_not_answer__is_given_up_in_time() -> None:
-    channel = PeopleChannel(Channel("team", Secret("json://team")), may_be_private=True, timeout_seconds=0.01)
+    channel = AppriseChannel(Channel("team", Secret("json://team")), may_be_private=True, timeout_seconds=0.01)
     before = psutil.Process().children()  # other tests may have started a broker
     with pytest.raises(Retry, match="did not answer"):
         await within(channel.send([MESSAGE]))

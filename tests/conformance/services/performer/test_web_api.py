@@ -10,7 +10,7 @@ from aiohttp import web
 
 from services.performer.handlers import Evaluated
 from services.performer.web_api import build_routes
-from services.validator.web_api import parse_question
+from services.validator.web_api import parse_request_body
 from tests.kit.signing.values import make_evaluation
 from zarathustra.core.digests import report_hash
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
@@ -49,7 +49,7 @@ async def ask(question: Any, refusal: ZarathustraError | None = None) -> tuple[i
 async def test_execute__own_attempt__answers_with_the_question_for_attesters() -> None:
     status, document = await ask(QUESTION)
     assert (status, document["error"]) == (200, False)
-    assert parse_question(json.dumps(document["data"]).encode()) == (EVALUATION, REPORT)
+    assert parse_request_body(json.dumps(document["data"]).encode()) == (EVALUATION, REPORT)
 
 
 @pytest.mark.parametrize(

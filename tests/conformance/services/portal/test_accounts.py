@@ -6,7 +6,7 @@ import msgspec
 
 from services.portal.projection.actions import Action
 from services.portal.projection.database import open_database
-from services.portal.projection.fold import note_tip
+from services.portal.projection.fold import store_tip
 from tests.kit.chain.projects import OWNER
 from tests.kit.portal.market import CONTRIBUTOR, SECONDS_PER_BLOCK, MarketChain, enter, publish
 from tests.kit.portal.site import open_site
@@ -60,7 +60,7 @@ async def test_actions__each_state_of_a_project__lead_to_the_money_and_have_date
         chain.mine(*publish(project), *blocks)
     chain.mine([events.Credited(OWNER, ZERO_ADDRESS, 1_090)])
     async with open_database(f"sqlite:///{tmp_path}/portal.sqlite") as database, database.write() as connection:
-        await note_tip(connection, Header(HEAD, ZERO32, ZERO32, GENESIS_S + HEAD * SECONDS_PER_BLOCK))
+        await store_tip(connection, Header(HEAD, ZERO32, ZERO32, GENESIS_S + HEAD * SECONDS_PER_BLOCK))
 
     async with open_site(tmp_path, chain) as site:
         await site.wait_for(f"/v1/accounts/0x{OWNER.hex()}/actions", '"WITHDRAW"')

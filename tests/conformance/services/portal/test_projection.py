@@ -14,10 +14,10 @@ from aiohttp import web
 from sqlalchemy import func, inspect, select
 
 from services.portal import artefacts
-from services.portal.artefacts import FileKeeper
+from services.portal.artefacts import FileFetcher
 from services.portal.projection.claims import START, take_snapshot
 from services.portal.projection.database import Database, empty_database, open_database
-from services.portal.projection.fold import TakenMessage, fold_message, note_tip
+from services.portal.projection.fold import TakenMessage, fold_message, store_tip
 from services.portal.projection.reads import queries
 from services.portal.projection.reads.accounts import read_account
 from services.portal.projection.reads.conduct import read_conduct
@@ -186,7 +186,7 @@ async def test_story__waits_in_the_queue__has_a_forecast_from_earlier_evaluation
     await take(database, chain.records)
     last = chain.records[-1].timestamp_s
     async with database.write() as connection:
-        await note_tip(connection, Header(BlockNumber(9), BlockHash(ZERO32), BlockHash(ZERO32), last))
+        await store_tip(connection, Header(BlockNumber(9), BlockHash(ZERO32), BlockHash(ZERO32), last))
     async with database.read() as connection:
         forecast = (await read_story(connection, 1, 4)).forecast
         assert (await read_story(connection, 1, 1)).forecast is None
@@ -203,7 +203,7 @@ async def test_snapshot__events_of_a_later_block__wait_until_the_indexer_has_fin
     places = []
     for number in (newest - 1, newest):
         async with database.write() as connection:
-            await note_tip(connection, Header(BlockNumber(number), BlockHash(ZERO32), BlockHash(ZERO32), 0))
+            await store_tip(connection, Header(BlockNumber(number), BlockHash(ZERO32), BlockHash(ZERO32), 0))
             places.append(await take_snapshot(connection, DEPLOYMENT, START))
     early, whole = places
     assert early is None
@@ -345,7 +345,7 @@ async def test_files__many_are_slow_or_withheld__a_new_one_is_asked_for_before_t
     monkeypatch.setattr(artefacts, "MAX_TOGETHER", 2)
     monkeypatch.setattr(artefacts, "FILE_SECONDS", 0.0)
     asked: list[str] = []
-    chain, keeper = MarketChain(), FileKeeper(database, {METADATA: find}, Runtime("portal"), announce=lambda: None)
+    chain, keeper = MarketChain(), FileFetcher(database, {METADATA: find}, Runtime("portal"), announce=lambda: None)
     await add_project(1, "slow")
     await add_project(2, "withheld")
     await add_project(3, "new")

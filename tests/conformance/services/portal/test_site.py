@@ -13,7 +13,7 @@ from aiohttp import StreamReader
 from services.portal.api.accounts import build_account_endpoints
 from services.portal.api.endpoints import ENDPOINTS
 from services.portal.downloads import MAX_FILES, NEW_RECEIPTS
-from services.portal.pages.render import address_static
+from services.portal.pages.render import build_static_url
 from services.portal.schemas import Health, Page, Project, SubmissionStory
 from services.portal.wiring import MAX_STREAMS
 from tests.kit.chain.deployment import DEPLOYMENT
@@ -104,7 +104,7 @@ async def test_api__large_answer__is_not_held_for_an_idle_connection(site):
 
 async def test_static__of_another_release__is_not_kept(site: Site) -> None:
     """During a rolling upgrade, a browser could otherwise cache the old script for a year under the new URL."""
-    own = await site.ask(address_static("portal.js"))
+    own = await site.ask(build_static_url("portal.js"))
     other = await site.ask("/static/0123456789ab/portal.js")
     assert (own[1]["Cache-Control"], other[1]["Cache-Control"]) == ("public, max-age=31536000, immutable", "no-store")
     assert own[2] == other[2]

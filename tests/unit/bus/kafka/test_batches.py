@@ -13,8 +13,8 @@ from zarathustra.bus.kafka.batches import (
     SIGNED_BYTES,
     Answer,
     ReadableRecords,
-    count_packed_batches,
-    pass_short_records,
+    count_skipped_batches,
+    skip_short_records,
 )
 from zarathustra.core.types import Topic
 
@@ -56,11 +56,11 @@ def test_read__header_is_no_text__other_batches_are_read_and_it_never_comes_agai
 
 
 def test_read__packed_batches__are_passed_and_counted_and_the_others_are_read() -> None:
-    before = count_packed_batches().get("t", 0)
+    before = count_skipped_batches().get("t", 0)
     assert read(build_batch(0), build_batch(2, packing=GZIP), build_batch(4)) == ([0, 1, 4, 5], 6)
     assert read(build_batch(0, packing=GZIP), spoil_header(build_batch(2))) == ([], 4)
     assert read(build_old_batch(0)) == ([], 1)
-    assert count_packed_batches()["t"] - before == 3
+    assert count_skipped_batches()["t"] - before == 3
 
 
 def test_read__packed_batch_is_damaged__is_never_unpacked() -> None:
@@ -73,16 +73,16 @@ def test_read__packed_batch_is_damaged__is_never_unpacked() -> None:
 def test_read__records_are_shorter_than_any_envelope__are_passed_where_operators_write() -> None:
     """100,000 such records fit in one MiB, and each would cost as much to process as a vote."""
     batches = build_batch(0), build_batch(2, value=bytes(SIGNED_BYTES)), build_batch(4)
-    pass_short_records()
+    skip_short_records()
     assert read(*batches, topic=Topic.ATTESTATIONS) == ([2, 3], 6)
     assert read(*batches, topic="aggregator.aa-tasks-changelog") == ([0, 1, 2, 3, 4, 5], 6)
 
 
 def test_read__marker_of_a_transaction__counts_as_no_short_record() -> None:
     """A transaction marker follows every vote that a lease holder sends."""
-    pass_short_records()
+    skip_short_records()
     marker = bytearray(build_batch(0))
     marker[22] |= 0x20
-    before = count_packed_batches()
+    before = count_skipped_batches()
     assert read(spoil_header(bytes(marker)), topic=Topic.ATTESTATIONS) == ([], 2)
-    assert count_packed_batches() == before
+    assert count_skipped_batches() == before

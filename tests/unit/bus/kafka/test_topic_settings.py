@@ -2,7 +2,7 @@
 
 import pytest
 
-from zarathustra.bus.kafka.topic_settings import describe_wrong_settings, find_wrong_settings, is_packed_by_brokers
+from zarathustra.bus.kafka.topic_settings import describe_wrong_settings, find_wrong_settings, is_compressed_by_brokers
 from zarathustra.bus.topics import Profile, TopicPlan, load_catalogue, plan_topics
 from zarathustra.core.types import Topic
 
@@ -59,4 +59,4 @@ def test_describe_wrong_settings__two_differ__names_them_and_the_command() -> No
 
 @pytest.mark.parametrize(("value", "is_packed"), [("producer", False), ("uncompressed", False), ("lz4", True)])
 def test_is_packed_by_brokers__each_way__says_so(value: str, is_packed: bool) -> None:
-    assert is_packed_by_brokers({"compression.type": value}) == is_packed
+    assert is_compressed_by_brokers({"compression.type": value}) == is_packed

@@ -25,7 +25,7 @@ from tests.kit.chain.projects import (
 from zarathustra.chain.abi import ATTESTATION_CENTER, GOVERNANCE, MODEL_SUBMISSION
 from zarathustra.chain.market import RELEASE_MARGIN, MarketReader
 from zarathustra.chain.reader import ChainTaskReader
-from zarathustra.chain.stored import MarketLimits, RewardStatus, WithheldPlace, WithheldReward
+from zarathustra.chain.stored import MarketLimits, RewardStatus, WithheldReward, WithheldRewardRef
 from zarathustra.core.digests import cid_hash
 from zarathustra.core.errors import Retry
 from zarathustra.core.events import (
@@ -298,7 +298,7 @@ async def test_fetch_withheld_rewards__released_meanwhile__is_left_out(scene: Sc
     withhold(scene.node, SubmissionIndex(2), RewardStatus.NONE)
     withhold(scene.node, SubmissionIndex(3), RewardStatus.DISPUTED)
     found = await scene.market.fetch_withheld_rewards()
-    assert found == [WithheldPlace(PROJECT, index, UNTIL) for index in (FIRST, SubmissionIndex(3))]
+    assert found == [WithheldRewardRef(PROJECT, index, UNTIL) for index in (FIRST, SubmissionIndex(3))]
 
 
 @pytest.mark.parametrize(("age", "is_found"), [(LONGEST, True), (LONGEST + 1, False)])

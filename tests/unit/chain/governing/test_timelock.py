@@ -22,7 +22,7 @@ from zarathustra.chain.governing.timelock import (
     TimelockCall,
     TimelockContract,
     TimelockReader,
-    judge_state,
+    derive_operation_state,
     rebuild_operations,
 )
 from zarathustra.chain.nodes.quantities import format_data
@@ -108,7 +108,7 @@ def test_operation_id__single_call__is_the_hash_of_the_contract() -> None:
     ],
 )
 def test_judge_state__timestamp_of_the_contract__its_state(timestamp: int, expected: OperationState) -> None:
-    assert judge_state(timestamp, now=100) is expected
+    assert derive_operation_state(timestamp, now=100) is expected
 
 
 # ---- on the chain

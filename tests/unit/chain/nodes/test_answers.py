@@ -123,7 +123,7 @@ def judge(endpoints: Endpoints, now: float, *heads: int | None) -> list[str]:
     """Report a head block for each endpoint, and return the URLs in the order in which they would be tried."""
     for endpoint, head in zip(endpoints.all, heads, strict=True):
         endpoint.head = None if head is None else BlockNumber(head)
-    endpoints.judge_heads(now)
+    endpoints.demote_lagging(now)
     return list_urls(endpoints, now)
 
 
@@ -183,7 +183,7 @@ def test_judge_heads__two_began_to_sync__their_zeros_speak_against_nobody() -> N
 
 def test_judge_heads__nobody_answers__nobody_is_left() -> None:
     endpoints = Endpoints(["a", "b"])
-    endpoints.judge_heads(0.0)
+    endpoints.demote_lagging(0.0)
     assert list_urls(endpoints, 0.0) == ["a", "b"]
 
 
@@ -197,19 +197,19 @@ def test_judge_heads__all_stand_still_or_unknown__nobody_is_left() -> None:
 def test_note_failure__own_failures_in_a_row__rests_grow_and_a_refusal_causes_none() -> None:
     endpoint = Endpoints(["a"]).all[0]
     endpoint.note_failure(Refused("range"), 0.0)
-    assert endpoint.get_rest(0.0) == 0.0
+    assert endpoint.get_backoff_seconds(0.0) == 0.0
     for factor in (1, 2, 4):
         endpoint.note_failure(Retry(Reason.RPC_TIMEOUT, "ask node"), 0.0)
-        assert endpoint.get_rest(0.0) == factor * FIRST_REST_S
+        assert endpoint.get_backoff_seconds(0.0) == factor * FIRST_REST_S
     endpoint.note_success()
-    assert endpoint.get_rest(0.0) == 0.0
+    assert endpoint.get_backoff_seconds(0.0) == 0.0
 
 
 def test_note_batch__refused_length__remembered_for_a_while() -> None:
     endpoint = Endpoints(["a"]).all[0]
-    endpoint.note_batch(3, 0.0)
-    endpoint.note_batch(12, 0.0)
-    assert [endpoint.get_batch(now) for now in (0.0, REMEMBER_S)] == [3, MAX_BATCH]
+    endpoint.limit_batch_size(3, 0.0)
+    endpoint.limit_batch_size(12, 0.0)
+    assert [endpoint.get_batch_limit(now) for now in (0.0, REMEMBER_S)] == [3, MAX_BATCH]
 
 
 @pytest.mark.parametrize("number", [None, [], {}, "1", 7])

@@ -36,7 +36,7 @@ def test_note_failure__rate_limit__is_left_as_long_as_it_asks_and_a_little_at_le
     rests = []
     for seconds in (30.0, 0.0, 0.0):
         endpoint.note_failure(RateLimited("slow down", seconds), 100.0)
-        rests.append(endpoint.get_rest(100.0))
+        rests.append(endpoint.get_backoff_seconds(100.0))
     assert rests == pytest.approx([30.0, 2 * SHORTEST_REST_S, 4 * SHORTEST_REST_S])
 
 
@@ -45,17 +45,17 @@ def test_note_success__after_failures__they_are_forgotten() -> None:
     (endpoint,) = endpoints.all
     for _ in range(3):
         endpoint.note_failure(RateLimited("slow down", None), 0.0)
-    assert endpoints.find_pause(0.0) == 4 * FIRST_REST_S
+    assert endpoints.find_rate_limit_wait(0.0) == 4 * FIRST_REST_S
     endpoint.note_success()
-    assert (endpoints.find_pause(0.0), endpoint.get_rest(0.0)) == (None, 0.0)
+    assert (endpoints.find_rate_limit_wait(0.0), endpoint.get_backoff_seconds(0.0)) == (None, 0.0)
     endpoint.note_failure(Retry(Reason.RPC_TIMEOUT, "ask node"), 0.0)
-    assert endpoint.get_rest(0.0) == FIRST_REST_S
+    assert endpoint.get_backoff_seconds(0.0) == FIRST_REST_S
 
 
 def test_note_failure__block_is_not_there_yet__says_nothing_about_the_node() -> None:
     endpoint = Endpoint("http://node", is_identified=True)
     endpoint.note_failure(Retry(Reason.STALE_HEAD, "node lacks the last block of a range"), 0.0)
-    assert (endpoint.failure, endpoint.get_rest(0.0), endpoint.is_identified) == (None, 0.0, True)
+    assert (endpoint.failure, endpoint.get_backoff_seconds(0.0), endpoint.is_identified) == (None, 0.0, True)
     endpoint.note_failure(Retry(Reason.RPC_UNREACHABLE, "ask node"), 0.0)
     assert not endpoint.is_identified  # a different node may respond at this URL next
 
@@ -64,7 +64,7 @@ def test_find_pause__two_limit_our_rate__is_the_shorter_one() -> None:
     endpoints = Endpoints(["http://slow", "http://quick"])
     for endpoint, seconds in zip(endpoints.all, (9.0, 5.0), strict=True):
         endpoint.note_failure(RateLimited("slow down", seconds), 0.0)
-    assert [endpoints.find_pause(now) for now in (0.0, 7.0)] == [5.0, 0.0]
+    assert [endpoints.find_rate_limit_wait(now) for now in (0.0, 7.0)] == [5.0, 0.0]
 
 
 def test_list_usable__barred__not_before_its_time() -> None:

@@ -8,7 +8,7 @@ import pytest
 from tests.kit.chain.fake_rpc import FakeRpc
 from tests.kit.waiting import within
 from zarathustra.chain.nodes.answers import Call, CallReverted
-from zarathustra.chain.nodes.gathering import GatheringRpc
+from zarathustra.chain.nodes.gathering import BatchingRpc
 
 
 def answer(number: int) -> int:
@@ -22,25 +22,25 @@ def node() -> FakeRpc:
     return FakeRpc({"eth_call": answer, "eth_sendRawTransaction": answer})
 
 
-async def ask(rpc: GatheringRpc, *numbers: int) -> list[Any]:
+async def ask(rpc: BatchingRpc, *numbers: int) -> list[Any]:
     return await rpc.call_many([Call("eth_call", (number,)) for number in numbers])
 
 
 async def test_call__several_in_one_moment__one_request_and_each_its_own_result(node: FakeRpc) -> None:
-    rpc = GatheringRpc(node)
+    rpc = BatchingRpc(node)
     results = await within(asyncio.gather(ask(rpc, 1, 2), rpc.call("eth_call", 3, parse=str), ask(rpc), ask(rpc, 4)))
     assert results == [[2, 4], "6", [], [8]]
     assert node.batches == [4]
 
 
 async def test_call__one_after_the_other__a_request_each(node: FakeRpc) -> None:
-    rpc = GatheringRpc(node)
+    rpc = BatchingRpc(node)
     assert [await within(ask(rpc, number)) for number in (1, 2)] == [[2], [4]]
     assert node.batches == [1, 1]
 
 
 async def test_call__one_reverts__the_others_get_their_results(node: FakeRpc) -> None:
-    rpc = GatheringRpc(node)
+    rpc = BatchingRpc(node)
     first, second, third = await within(asyncio.gather(ask(rpc, 1), ask(rpc, -1), ask(rpc, 3), return_exceptions=True))
     assert (first, third) == ([2], [6])
     assert isinstance(second, CallReverted)
@@ -48,13 +48,13 @@ async def test_call__one_reverts__the_others_get_their_results(node: FakeRpc) ->
 
 async def test_call__alone_and_reverts__is_asked_once(node: FakeRpc) -> None:
     with pytest.raises(CallReverted):
-        await within(ask(GatheringRpc(node), -1))
+        await within(ask(BatchingRpc(node), -1))
     assert node.batches == [1]
 
 
 @pytest.mark.parametrize("place", [0, 1])
 async def test_call__one_is_cancelled__the_others_get_their_results(node: FakeRpc, place: int) -> None:
-    rpc = GatheringRpc(node)
+    rpc = BatchingRpc(node)
     asking = [asyncio.create_task(ask(rpc, number)) for number in range(3)]
     await asyncio.sleep(0)
     asking.pop(place).cancel()
@@ -63,7 +63,7 @@ async def test_call__one_is_cancelled__the_others_get_their_results(node: FakeRp
 
 async def test_call__transactions__are_never_sent_together(node: FakeRpc) -> None:
     """The calls of a failed batch are retried, which would send a transaction twice."""
-    rpc = GatheringRpc(node)
+    rpc = BatchingRpc(node)
     sending = (rpc.call("eth_sendRawTransaction", number) for number in (1, 2))
     assert await within(asyncio.gather(*sending, ask(rpc, -1), return_exceptions=True))
     assert [call.params for call in node.calls if call.method == "eth_sendRawTransaction"] == [(1,), (2,)]

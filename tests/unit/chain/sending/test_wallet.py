@@ -16,7 +16,7 @@ from tests.kit.waiting import within
 from zarathustra.chain.abi import MODEL_SUBMISSION, encode_call, load_abi
 from zarathustra.chain.nodes.answers import Call, build_error
 from zarathustra.chain.sending.flights import Transaction
-from zarathustra.chain.sending.wallet import MAX_MISSES, PersonSender, WalletSender
+from zarathustra.chain.sending.wallet import MAX_MISSES, UserAccountSender, WalletSender
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Wei
@@ -56,8 +56,8 @@ def build_sender(pool: FakePool, *, poll_s: float = POLL_S) -> WalletSender:
     return WalletSender(pool, ME, chain_id=1, poll_s=poll_s)
 
 
-def build_person(pool: FakePool) -> PersonSender:
-    return PersonSender(pool, b"\x11" * 32, chain_id=1, on_intent=record_into([]), poll_s=POLL_S, patience_s=0.02)
+def build_person(pool: FakePool) -> UserAccountSender:
+    return UserAccountSender(pool, b"\x11" * 32, chain_id=1, on_intent=record_into([]), poll_s=POLL_S, patience_s=0.02)
 
 
 def mine_all(pool: FakePool) -> None:

@@ -8,7 +8,7 @@ import pytest
 from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
-from zarathustra.formats.evaluators.augmentation import add_margin, parse_changes
+from zarathustra.formats.evaluators.augmentation import add_margin, parse_augmentations
 
 SAMPLES = 200
 EVERY_CHANGE = (
@@ -28,7 +28,7 @@ def draw_images(height: int = 4, width: int = 5) -> NDArray[np.float64]:
 
 def change(values: NDArray[np.float64], *changes: Mapping[str, object]) -> NDArray[np.float64]:
     random = np.random.Generator(np.random.Philox(key=7))
-    for one in parse_changes(list(changes)):
+    for one in parse_augmentations(list(changes)):
         values = one.apply(random, values)
     return values
 
@@ -88,7 +88,7 @@ def test_changes__one_feature_or_a_sequence__move_along_the_last_direction_only(
 
 @pytest.mark.parametrize(("shape", "expected"), [((1, 8, 8), (1, 13, 13)), ((3, 8), (3, 13)), ((8,), (13,)), ((), ())])
 def test_add_margin__crops__enlarge_what_is_stored(shape: tuple[int, ...], expected: tuple[int, ...]) -> None:
-    changes = parse_changes([{"change": "crop", "by": 2}, {"change": "flip"}, {"change": "crop", "by": 3}])
+    changes = parse_augmentations([{"change": "crop", "by": 2}, {"change": "flip"}, {"change": "crop", "by": 3}])
     assert add_margin(shape, changes) == expected
 
 
@@ -118,9 +118,9 @@ def test_changes__known_key__are_the_same_bits_everywhere() -> None:
 )
 def test_parse__wrong_change__is_refused(wrong: object) -> None:
     with pytest.raises(Invalid):
-        parse_changes([wrong])
+        parse_augmentations([wrong])
 
 
 def test_parse__too_many_changes__are_refused() -> None:
     with pytest.raises(Invalid):
-        parse_changes([{"change": "flip"}] * 9)
+        parse_augmentations([{"change": "flip"}] * 9)

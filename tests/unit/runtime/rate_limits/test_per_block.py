@@ -44,4 +44,4 @@ def test_has_place__known_thing_or_none_left__is_false() -> None:
     shares = PerBlockLimiter()
     shares.admit(SENDER, 1, BLOCK)
     asked = [(1, 2), (2, 2), (2, 1)]  # (item, the sender's limit)
-    assert [shares.has_place(SENDER, thing, BLOCK, share=share) for thing, share in asked] == [False, True, False]
+    assert [shares.has_capacity(SENDER, thing, BLOCK, share=share) for thing, share in asked] == [False, True, False]

@@ -3,12 +3,12 @@
 from aiohttp import web
 
 from zarathustra.core.reasons import Reason
-from zarathustra.runtime.web.problems import describe_wrong_address, list_allowed
+from zarathustra.runtime.web.problems import describe_routing_error, list_allowed
 
 
 def test_describe_wrong_address__path_or_method_is_unknown__says_which() -> None:
-    nowhere = describe_wrong_address(web.HTTPNotFound(), "GET")
-    wrong_method = describe_wrong_address(web.HTTPMethodNotAllowed("PUT", ["GET"]), "PUT")
+    nowhere = describe_routing_error(web.HTTPNotFound(), "GET")
+    wrong_method = describe_routing_error(web.HTTPMethodNotAllowed("PUT", ["GET"]), "PUT")
     assert (nowhere.status, nowhere.title, nowhere.reason) == (404, "Not Found", Reason.NOT_FOUND.code)
     assert (wrong_method.status, wrong_method.reason) == (405, Reason.BAD_ARGUMENT.code)
     assert wrong_method.detail.startswith("PUT is not allowed here. ")

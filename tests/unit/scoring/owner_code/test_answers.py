@@ -6,7 +6,7 @@ from tests.kit.scoring.artefacts import SEED, SQUARE, TWO_OUTPUTS, square_parame
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_parameters
 from zarathustra.scoring.legacy_torch.rounds import load_model as load_pinned_model
-from zarathustra.scoring.owner_code.answers import AskedModel
+from zarathustra.scoring.owner_code.answers import ModelCallHandler
 from zarathustra.scoring.owner_code.arrays import encode_arrays, parse_arrays
 from zarathustra.scoring.owner_code.messages import Kind
 from zarathustra.scoring.rounds import load_model
@@ -15,7 +15,7 @@ from zarathustra.scoring.rounds import load_model
 def test_answer__several_outputs__come_in_the_architectures_order() -> None:
     architecture = parse_architecture(TWO_OUTPUTS)
     tensors = parse_parameters(two_output_parameters(), architecture.tensors)
-    model = AskedModel(architecture, load_model(architecture, tensors, SEED), samples=2)
+    model = ModelCallHandler(architecture, load_model(architecture, tensors, SEED), samples=2)
     sign, square = parse_arrays(model.answer(encode_arrays(bytes([Kind.CALL, 0]), [np.array([[-1.0], [2.0]])])), 1)
     assert (sign.tolist(), square.tolist()) == ([[1, 0], [0, 2]], [[1], [4]])
 
@@ -24,7 +24,7 @@ def test_answer__several_calls_under_noise__get_the_same_noise_in_a_round() -> N
     """Otherwise equal samples would get different outputs in different calls, and a tie would look unstable."""
     architecture = parse_architecture(SQUARE.replace(b"exact", b"cpu"))
     tensors = parse_parameters(square_parameters(), architecture.tensors)
-    model = AskedModel(architecture, load_pinned_model(architecture, tensors, SEED), samples=99)
+    model = ModelCallHandler(architecture, load_pinned_model(architecture, tensors, SEED), samples=99)
     official, noisy = (encode_arrays(bytes([Kind.CALL, is_noisy]), [np.full((9, 1), 0.7)]) for is_noisy in (0, 1))
     first, again, _, other_round = (model.answer(call) for call in (noisy, noisy, official, noisy))
     assert first == again != other_round

@@ -8,22 +8,22 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.scoring.legacy_torch.warmup import build_tensors
-from zarathustra.scoring.owner_code.answers import AskedModel
+from zarathustra.scoring.owner_code.answers import ModelCallHandler
 from zarathustra.scoring.owner_code.arrays import encode_arrays
 from zarathustra.scoring.owner_code.messages import Kind
 from zarathustra.scoring.rounds import load_model
 
 
-def build_model(raw: bytes = SQUARE, *, samples: int = 9) -> AskedModel:
+def build_model(raw: bytes = SQUARE, *, samples: int = 9) -> ModelCallHandler:
     parsed = parse_architecture(raw)
-    return AskedModel(parsed, load_model(parsed, build_tensors(parsed), SEED), samples=samples)
+    return ModelCallHandler(parsed, load_model(parsed, build_tensors(parsed), SEED), samples=samples)
 
 
 def call(*arrays: object, is_noisy: bool = False) -> bytes:
     return encode_arrays(bytes([Kind.CALL, is_noisy]), [np.asarray(array) for array in arrays])
 
 
-def refuse(model: AskedModel, *arrays: object) -> Reason:
+def refuse(model: ModelCallHandler, *arrays: object) -> Reason:
     with pytest.raises(Invalid) as caught:
         model.answer(call(*arrays))
     return caught.value.reason

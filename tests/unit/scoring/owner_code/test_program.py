@@ -12,7 +12,7 @@ from tests.kit.scoring.artefacts import build_squares
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.sandbox.frames import read_answer, write_answer
-from zarathustra.scoring.jobs import encode_refusal
+from zarathustra.scoring.jobs import encode_error_response
 from zarathustra.scoring.owner_code.arrays import encode_arrays, parse_arrays
 from zarathustra.scoring.owner_code.messages import (
     Deal,
@@ -139,7 +139,11 @@ def test_serve__model_with_two_outputs__gives_both(link: socket.socket) -> None:
 @pytest.mark.parametrize(
     ("body", "answer", "failure"),
     [
-        ("return model(1.0)", encode_refusal(Reason.NOT_FINITE), b"evaluator_error\nline 1: ModelRefusedError: "),
+        (
+            "return model(1.0)",
+            encode_error_response(Reason.NOT_FINITE),
+            b"evaluator_error\nline 1: ModelRefusedError: ",
+        ),
         ("return model('a')", b"", b"evaluator_error\nline 1: TypeError: the model takes numbers"),
         ("raise SystemExit", b"", b"evaluator_error\nline 1: SystemExit: "),
     ],

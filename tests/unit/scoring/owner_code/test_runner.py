@@ -11,7 +11,7 @@ from zarathustra.core.sub_seeds import sub_seed
 from zarathustra.formats.python_evaluator import MAX_CALLS, PythonEvaluator
 from zarathustra.sandbox.frames import encode_greeting
 from zarathustra.sandbox.process import Link
-from zarathustra.scoring.jobs import ScoringJob, encode_refusal
+from zarathustra.scoring.jobs import ScoringJob, encode_error_response
 from zarathustra.scoring.owner_code.messages import Kind, RoundJob
 from zarathustra.scoring.owner_code.runner import Conversation, build_round_job, clean_detail
 
@@ -45,7 +45,7 @@ async def compute(_: bytes) -> bytes:
 
 
 async def refuse(_: bytes) -> bytes:
-    return encode_refusal(Reason.NOT_FINITE)
+    return encode_error_response(Reason.NOT_FINITE)
 
 
 @pytest.mark.parametrize(
@@ -81,7 +81,7 @@ async def test_conversation__calls__are_answered_up_to_the_limit_of_both_runs() 
     link = FakeLink(*[CALL] * (2 * MAX_CALLS + 1))
     await talk(Conversation(JOB, compute), link)
     _, *answers = link.heard
-    assert answers == [OUTPUT] * (2 * MAX_CALLS) + [encode_refusal(Reason.TOO_EXPENSIVE)]
+    assert answers == [OUTPUT] * (2 * MAX_CALLS) + [encode_error_response(Reason.TOO_EXPENSIVE)]
 
 
 async def test_conclude__result_after_a_refusal__says_nothing_beside_the_reason() -> None:

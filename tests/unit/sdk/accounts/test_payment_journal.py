@@ -16,7 +16,7 @@ from tests.kit.waiting import until, within
 from zarathustra.chain.nodes.answers import Call, build_error
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.sending.flights import Intent, RecordIntent, Transaction
-from zarathustra.chain.sending.wallet import PersonSender
+from zarathustra.chain.sending.wallet import UserAccountSender
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Wei
@@ -33,8 +33,8 @@ def open_payment(folder: Path) -> Payment:
     return PaymentFolder(folder).open(DEPLOYMENT, ME, "top up project 1", 7)
 
 
-def make_sender(pool: Rpc, on_intent: RecordIntent = IGNORE) -> PersonSender:
-    return PersonSender(pool, b"\x01" * 32, chain_id=1, on_intent=on_intent, poll_s=0.001, patience_s=0.01)
+def make_sender(pool: Rpc, on_intent: RecordIntent = IGNORE) -> UserAccountSender:
+    return UserAccountSender(pool, b"\x01" * 32, chain_id=1, on_intent=on_intent, poll_s=0.001, patience_s=0.01)
 
 
 async def begin(pool: FakePool, folder: Path) -> None:

@@ -11,7 +11,7 @@ from keyring.backends.fail import Keyring as NoKeyring
 from zarathustra.cli.main import main
 from zarathustra.core.errors import Invalid
 from zarathustra.sdk.accounts.profiles import Profile, read_password
-from zarathustra.sdk.accounts.system_keyring import keep_password
+from zarathustra.sdk.accounts.system_keyring import save_password
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
@@ -52,7 +52,7 @@ def profile(tmp_path: Path) -> Profile:
 
 def test_password__kept__is_not_asked_for(profile: Profile) -> None:
     assert read_password(profile, lambda _question: "asked") == "asked"
-    keep_password(compute_address(KEY), PASSWORD)
+    save_password(compute_address(KEY), PASSWORD)
     assert read_password(profile, lambda _question: "asked") == PASSWORD
 
 
@@ -60,7 +60,7 @@ def test_password__system_has_no_keyring__is_asked_for_and_not_kept(profile: Pro
     keyring.set_keyring(NoKeyring())
     assert read_password(profile, lambda _question: "asked") == "asked"
     with pytest.raises(Invalid, match=r"^bad_setting:"):
-        keep_password(compute_address(KEY), PASSWORD)
+        save_password(compute_address(KEY), PASSWORD)
 
 
 @pytest.mark.parametrize(("password", "status"), [(PASSWORD, 0), ("wrong", 1)])

@@ -24,8 +24,8 @@ from zarathustra.scoring.onnx_export.export import export_network
 from zarathustra.sdk.competitions.creation import Draft, Options, build_competition
 from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.evaluation.holdout import score_test_set
-from zarathustra.sdk.evaluation.preflight import try_competition
-from zarathustra.sdk.evaluation.probes import build_probes, build_wrong_probes
+from zarathustra.sdk.evaluation.preflight import run_competition_preflight
+from zarathustra.sdk.evaluation.probes import build_invalid_probes, build_probes
 from zarathustra.sdk.inference.loading import load_predictor
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.templates.folders import create_project, write_competition
@@ -122,7 +122,7 @@ async def test_check__ceiling_raised_by_hand__needs_more_blocks_than_the_baselin
     path.write_text(json.dumps({**json.loads(path.read_text()), "max_work": 1_400_000_000}))
     local = load_project(folder)
     with pytest.raises(Invalid, match="attempt_blocks"):
-        await try_competition(local.artefacts, local.terms, local.test_set)
+        await run_competition_preflight(local.artefacts, local.terms, local.test_set)
 
 
 def test_next_round__new_categories__get_new_codes_and_the_old_ones_stay(draft: Draft, tmp_path: Path) -> None:
@@ -170,4 +170,4 @@ def test_probes__model_without_tensors__scale_its_output() -> None:
     outputs = [build_graph(*read_model(parsed, probe)).run({"x": np.array([[3.0]])})["y"].item() for probe in probes]
     assert outputs == pytest.approx([0, 36, 9.9])
     with pytest.raises(Invalid, match="NaN"):
-        read_model(parsed, build_wrong_probes(architecture, square)["NaN"])
+        read_model(parsed, build_invalid_probes(architecture, square)["NaN"])

@@ -19,7 +19,7 @@ from zarathustra.core.types import Ppm, Seed
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.sdk.datasets.features import Features, build_features
 from zarathustra.sdk.datasets.sources import load_table
-from zarathustra.sdk.evaluation.memorization import measure_recall, validate_recall
+from zarathustra.sdk.evaluation.memorization import measure_memorization, validate_memorization
 from zarathustra.sdk.projects.folder import load_artefacts
 from zarathustra.sdk.publishing.owner import check_artefacts
 
@@ -125,9 +125,9 @@ def test_init__table__can_be_published_and_its_script_makes_a_better_model(tmp_p
     assert "id (row numbers)" in ended.output
     artefacts = load_artefacts(tmp_path / "new")
     check_artefacts(artefacts, rounds=32)
-    recall = measure_recall(artefacts, rounds=32)
+    recall = measure_memorization(artefacts, rounds=32)
     assert recall
-    validate_recall(recall)
+    validate_memorization(recall)
     script = tmp_path / "new" / "train.py"
     script.write_text(script.read_text().replace("SECONDS = 30", "SECONDS = 2"))
     runpy.run_path(str(script))

@@ -15,7 +15,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, BlockNumber, Micro, SubmissionIndex, Wei
 from zarathustra.formats.report import compute_scores
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.evaluation.dry_runs import MAX_DRAWINGS, build_trial, count_earlier_tasks, draw_often
+from zarathustra.sdk.evaluation.dry_runs import MAX_DRAWINGS, build_trial, count_earlier_tasks, repeat_evaluation
 
 MIN_GAIN, WORSE_TOLERANCE = Micro(1_000), Micro(500)
 PROJECT = Project(
@@ -67,7 +67,7 @@ async def test_draw_often__model_of_a_known_score__has_its_chance(score: int, ch
         return build_run(score if job.parameters == b"challenger" else -1_000_000)
 
     request = square_request(champion=b"champion", challenger=b"challenger")
-    result, pairs = await draw_often(run, request, "engine")
+    result, pairs = await repeat_evaluation(run, request, "engine")
     trial = build_trial(compute_scores(result), result.reason, PROJECT, pairs)
     assert (trial.promotion_chance, trial.drawings) == (chance, MAX_DRAWINGS)
     assert trial.is_promoted is (chance == 1.0)
@@ -82,7 +82,9 @@ async def test_draw_often__no_score_on_one_seed__is_what_the_trial_says() -> Non
             raise Invalid(Reason.UNSTABLE, "rounding decides the score")
         return build_run(-1_000_000)
 
-    result, pairs = await draw_often(run, square_request(champion=b"champion", challenger=b"challenger"), "engine")
+    result, pairs = await repeat_evaluation(
+        run, square_request(champion=b"champion", challenger=b"challenger"), "engine"
+    )
     assert (result.code, result.reason, pairs) == (Code.INVALID, Reason.UNSTABLE, [])
 
 

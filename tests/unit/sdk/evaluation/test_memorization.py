@@ -9,7 +9,7 @@ from safetensors.numpy import save
 from tests.kit.scoring.artefacts import architecture, build_squares, data_evaluator, node
 from tests.kit.simnet.projects import ARTEFACTS
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.evaluation.memorization import Recall, measure_recall, validate_recall
+from zarathustra.sdk.evaluation.memorization import Recall, measure_memorization, validate_memorization
 from zarathustra.sdk.projects.definition import Artefacts
 
 FEATURES = 16
@@ -27,7 +27,7 @@ def build_noise(augment: list[object]) -> Artefacts:
 
 
 def measure(artefacts: Artefacts) -> Recall:
-    recall = measure_recall(artefacts, rounds=16)
+    recall = measure_memorization(artefacts, rounds=16)
     assert recall is not None
     return recall
 
@@ -37,7 +37,7 @@ def test_recall__rows_as_they_are__are_worth_knowing_and_refused() -> None:
     assert recall.seen_score == 1_000_000
     assert 400_000 < recall.other_score < 600_000
     with pytest.raises(Invalid, match=r"^bad_evaluator:"):
-        validate_recall(recall)
+        validate_memorization(recall)
 
 
 def test_recall__rows_changed_by_the_seed__are_hardly_worth_it() -> None:
@@ -50,8 +50,8 @@ def test_recall__smooth_function__is_found_without_knowing_its_rows() -> None:
     recall = measure(replace(ARTEFACTS, evaluator=data_evaluator(data), data=data))
     assert recall.other_score > 990_000
     assert recall.gain < 10_000
-    validate_recall(recall)
+    validate_memorization(recall)
 
 
 def test_recall__no_data_set__is_not_asked() -> None:
-    assert measure_recall(ARTEFACTS, rounds=16) is None
+    assert measure_memorization(ARTEFACTS, rounds=16) is None

@@ -7,7 +7,7 @@ from tests.kit.scoring.artefacts import PYTHON_EVALUATOR, evaluator
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.types import Micro, Ppm
 from zarathustra.sdk.evaluation.power_analysis import advise, find_loss_range, measure_skew
-from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_chance
+from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
 
 ROUNDS, SAMPLES = 32, 256
 RULE = Rule(ROUNDS, Micro(1_000), Ppm(10_000))
@@ -34,7 +34,10 @@ def test_lift__any_score__is_reached_by_losses_too() -> None:
 
 
 def test_estimate_chance__better_challenger__is_promoted_more_often() -> None:
-    chances = [estimate_chance(CHAMPION, Pool.of([NEIGHBOUR]).lift(MEAN + gain, ZERO), RULE) for gain in (0, 2e4, 1e5)]
+    chances = [
+        estimate_promotion_probability(CHAMPION, Pool.of([NEIGHBOUR]).lift(MEAN + gain, ZERO), RULE)
+        for gain in (0, 2e4, 1e5)
+    ]
     assert chances[0] < 0.05
     assert chances[0] <= chances[1] <= chances[2]
     assert chances[2] == 1.0
@@ -46,7 +49,7 @@ def test_advise__losses__terms_find_what_they_promise(raw: bytes) -> None:
     assert advice.found_gain is not None
     assert advice.min_gain is not None
     better = Pool.of([NEIGHBOUR]).lift(MEAN + advice.found_gain, ZERO)
-    assert estimate_chance(CHAMPION, better, RULE) >= 0.9
+    assert estimate_promotion_probability(CHAMPION, better, RULE) >= 0.9
     assert RULE.min_gain < advice.found_gain <= 2 * advice.min_gain
     assert advice.loss_range == 8
 

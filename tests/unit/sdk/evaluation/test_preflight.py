@@ -17,7 +17,7 @@ from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_parameters
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.sdk.evaluation import preflight
-from zarathustra.sdk.evaluation.preflight import MAX_DRAWINGS, OpenScorer, Preflight, Score, try_evaluator
+from zarathustra.sdk.evaluation.preflight import MAX_DRAWINGS, OpenScorer, Preflight, Score, run_evaluator_preflight
 from zarathustra.sdk.evaluation.probes import NEIGHBOUR, build_probes
 
 ARTEFACTS = load_artefacts()
@@ -51,7 +51,7 @@ def open_with(run: Callable[[ScoringJob, int], ModelRun]) -> OpenScorer:
 
 
 async def try_with(run: Callable[[ScoringJob, int], ModelRun]) -> Preflight:
-    return await try_evaluator(ARTEFACTS, TERMS, open_with(run))
+    return await run_evaluator_preflight(ARTEFACTS, TERMS, open_with(run))
 
 
 async def test_try__repeats_itself__shows_the_range_of_scores() -> None:
@@ -122,7 +122,7 @@ async def test_try__another_process_finds_something_else__is_refused(change: Cal
 
 async def test_try__attempt_is_too_short__says_how_many_blocks_it_needs() -> None:
     with pytest.raises(Invalid, match=r"^bad_terms: attempt_blocks in terms.toml") as caught:
-        await try_evaluator(ARTEFACTS, replace(TERMS, attempt_blocks=1), open_with(score_by_seed))
+        await run_evaluator_preflight(ARTEFACTS, replace(TERMS, attempt_blocks=1), open_with(score_by_seed))
     assert caught.value.details["needed_blocks"] == 6
 
 

@@ -16,7 +16,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.work import prepare_evaluator
-from zarathustra.sdk.evaluation.rare_data import validate_drawings
+from zarathustra.sdk.evaluation.rare_data import validate_sampled_data
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.publishing.owner import check_artefacts
 
@@ -64,4 +64,4 @@ def test_drawings__round_has_no_score__is_refused_with_its_seed(changes: dict[st
     parsed = parse_architecture(LINEAR)
     evaluator = prepare_evaluator(parsed, declare(**{"metric": "r2", **changes}), b"", MIN_ROUNDS)
     with pytest.raises(Invalid, match=r"undefined .*seed=[0-9a-f]{64} round=0"):
-        validate_drawings(parsed, evaluator, MIN_ROUNDS)
+        validate_sampled_data(parsed, evaluator, MIN_ROUNDS)

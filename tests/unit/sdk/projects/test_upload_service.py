@@ -12,7 +12,12 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.projects.upload_service import BLOCK_SECONDS, BYTES_PER_SECOND, find_drop_box, validate_upload
+from zarathustra.sdk.projects.upload_service import (
+    BLOCK_SECONDS,
+    BYTES_PER_SECOND,
+    find_project_upload_service,
+    validate_upload,
+)
 
 
 class AwayStore:
@@ -28,7 +33,7 @@ async def test_find_drop_box__no_node_serves_the_metadata__is_no_missing_drop_bo
     market, tasks = MarketReader(node.rpc, DEPLOYMENT), ChainTaskReader(node.rpc, DEPLOYMENT)
     reader = Reader(Network((), "", DEPLOYMENT), node.rpc, market, tasks, AwayStore())  # type: ignore[arg-type]
     with pytest.raises(Retry, match=r"^unavailable:"):
-        await find_drop_box(reader, PROJECT)
+        await find_project_upload_service(reader, PROJECT)
 
 
 def test_validate_upload__may_outlast_the_time_to_reveal__is_refused() -> None:

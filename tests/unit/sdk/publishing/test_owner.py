@@ -16,7 +16,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Micro, Wei
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.definition import Artefacts, Terms
-from zarathustra.sdk.publishing.owner import check_artefacts, validate_engine, warn_of_engine
+from zarathustra.sdk.publishing.owner import check_artefacts, check_engine_rounding, validate_engine
 
 DATA = build_squares()
 ADAPTER = replace(ARTEFACTS, architecture=ADAPTED, parameters=build_adapter(0.5), base=BASE)
@@ -75,8 +75,8 @@ def test_check__causal_model_on_exact__is_refused_with_the_fix() -> None:
 
 def test_warn_of_engine__unscaled_table__names_the_fix() -> None:
     table = replace(ARTEFACTS, data=save({"x": np.float32([[600_000, 0.1]])}))
-    assert "use the engine float32" in warn_of_engine(table)
-    assert warn_of_engine(replace(ARTEFACTS, data=DATA)) == warn_of_engine(ARTEFACTS) == ""
+    assert "use the engine float32" in check_engine_rounding(table)
+    assert check_engine_rounding(replace(ARTEFACTS, data=DATA)) == check_engine_rounding(ARTEFACTS) == ""
 
 
 def test_validate_engine__gpu__needs_operators_and_a_tolerance_of_its_own() -> None:

@@ -121,13 +121,13 @@ async def test_handle__our_node_cannot_judge_a_record_yet__those_behind_it_are_f
     world, folded = World(ALL, intake_failures=[early]), list[int]()
     for number in range(2):
         await world.loop.handle(DELIVERY, partial(folded.append, number))
-    assert (folded, world.loop.list_early()) == ([1], [DELIVERY])
+    assert (folded, world.loop.list_deferred()) == ([1], [DELIVERY])
 
     world.intake_failures = [early]
     await world.loop.tick(LATER.block)
-    assert (folded, world.loop.list_early()) == ([1], [DELIVERY])
+    assert (folded, world.loop.list_deferred()) == ([1], [DELIVERY])
     await world.loop.tick(LATER.block)
-    assert (folded, world.loop.list_early()) == ([1, 0], [])
+    assert (folded, world.loop.list_deferred()) == ([1, 0], [])
 
 
 async def test_handle__all_places_of_early_records_are_taken__the_next_one_waits_in_the_line() -> None:
@@ -135,7 +135,7 @@ async def test_handle__all_places_of_early_records_are_taken__the_next_one_waits
     for _ in range(MAX_EARLY):
         await world.loop.handle(DELIVERY)
     await world.loop.handle(DELIVERY, partial(folded.append, 1))
-    assert (folded, len(world.loop.list_early())) == ([1], MAX_EARLY)
+    assert (folded, len(world.loop.list_deferred())) == ([1], MAX_EARLY)
 
 
 async def test_handle__invalid_record__goes_to_the_dead_letters_untouched() -> None:

@@ -10,7 +10,7 @@ PARTITION = Partition("attestations.v1", 0)
 
 def fold(progress: Progress, *offsets: Any) -> list[Any]:
     for offset in offsets:
-        progress.note_folded(PARTITION, offset, offset)
+        progress.mark_processed(PARTITION, offset, offset)
     return progress.take_acknowledgements()
 
 
@@ -18,7 +18,7 @@ def test_progress__fetched_record_is_lost__is_lag_and_holds_back_later_ones() ->
     progress = Progress()
     progress.note_fetched(PARTITION, [0, 1])
     progress.note_fetched(PARTITION, [4])
-    assert (fold(progress, 0, 4), progress.count_unfolded(PARTITION)) == ([0], 1)
+    assert (fold(progress, 0, 4), progress.count_unprocessed(PARTITION)) == ([0], 1)
     assert fold(progress, 1) == [1, 4]
 
 
@@ -32,13 +32,13 @@ def test_progress__record_ends_after_a_rebalance__is_not_acknowledged() -> None:
 def test_progress__log_became_shorter__forgets_its_old_end() -> None:
     progress = Progress()
     progress.note_fetched(PARTITION, [7, 8])
-    progress.note_folded(PARTITION, 7, 7)
+    progress.mark_processed(PARTITION, 7, 7)
     progress.note_fetched(PARTITION, [0])
-    assert (fold(progress, 0), progress.count_unfolded(PARTITION)) == ([0], 0)
+    assert (fold(progress, 0), progress.count_unprocessed(PARTITION)) == ([0], 0)
 
 
 def test_progress__late_commit_covers_fetched_records__waits_only_for_the_others() -> None:
     progress = Progress()
     progress.note_fetched(PARTITION, [0, 1, 2])
     progress.note_committed(PARTITION, 2)
-    assert (progress.count_unfolded(PARTITION), fold(progress, 2)) == (1, [2])
+    assert (progress.count_unprocessed(PARTITION), fold(progress, 2)) == (1, [2])

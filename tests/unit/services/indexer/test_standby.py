@@ -193,7 +193,7 @@ async def test_replica__node_fails__not_ready_until_it_answers() -> None:
     async with consumer:
         replica = fleet.make_replica(consumer)
         running = asyncio.create_task(replica.run(runtime, poll_s=0.001))
-        await until(lambda: health.get_waiting() == {"catch-up": "rpc_error"})
+        await until(lambda: health.get_unmet_conditions() == {"catch-up": "rpc_error"})
         fleet.chain.visible = None
         await until(lambda: health.is_ready)
         assert health.get_roles() == {"indexer": "active"}
@@ -236,7 +236,7 @@ def test_replica__another_takes_the_lease__stands_by_and_is_ready_all_the_time()
         async with consumer:
             running = asyncio.create_task(fleet.make_replica(consumer).run(runtime, poll_s=1))
             await asyncio.sleep(0)
-            assert runtime.health.get_waiting() == {"catch-up": "starting"}
+            assert runtime.health.get_unmet_conditions() == {"catch-up": "starting"}
             await asyncio.sleep(5)
             async with fleet.broker.producer(fence="indexer"):
                 fleet.chain.mine([1])

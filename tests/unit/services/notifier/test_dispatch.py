@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from services.notifier.dispatch import POLL_SECONDS, Courier, Teller
+from services.notifier.dispatch import POLL_SECONDS, NotificationDispatcher, OutboxSender
 from services.notifier.handlers import Notification
 from services.notifier.message_texts import NAMES
 from services.notifier.outbox import HOUR_MS, KEEP_MS, PATIENCE_MS, Message, Outbox, open_file
@@ -55,13 +55,15 @@ class Desk:
     told: list[str] = field(default_factory=list)
 
     @contextmanager
-    def open(self) -> Iterator[tuple[Teller, Courier]]:
+    def open(self) -> Iterator[tuple[NotificationDispatcher, OutboxSender]]:
         """Start the notifier on the same outbox file, as after a restart."""
         self.runtime = Runtime("notifier", now_ms=lambda: self.now_ms)
         with closing(open_file(self.folder / "outbox.sqlite")) as connection:
             outbox, rules = Outbox(connection), Rules({"team": self.channel}, {self.rule.name: self.rule})
-            teller = Teller(rules, outbox, Subjects(connection), portal_url=self.portal_url, now_ms=lambda: self.now_ms)
-            yield teller, Courier({"team": self.send}, outbox, self.runtime)
+            dispatcher = NotificationDispatcher(
+                rules, outbox, Subjects(connection), portal_url=self.portal_url, now_ms=lambda: self.now_ms
+            )
+            yield dispatcher, OutboxSender({"team": self.send}, outbox, self.runtime)
 
     async def send(self, messages: Sequence[Message]) -> None:
         self.tried += 1
@@ -80,15 +82,20 @@ def desk(tmp_path: Path) -> Desk:
 
 
 def hear(
-    teller: Teller, fact: Fact | TaskStalled, *, name: str = "", is_retracted: bool = False, at: int = NOW_MS
+    dispatcher: NotificationDispatcher,
+    fact: Fact | TaskStalled,
+    *,
+    name: str = "",
+    is_retracted: bool = False,
+    at: int = NOW_MS,
 ) -> None:
     kind = type(fact).__name__
-    teller.hear(Notification(f"{name or kind}/{is_retracted}", kind, is_retracted, {"is": repr(fact)}), fact, at)
+    dispatcher.hear(Notification(f"{name or kind}/{is_retracted}", kind, is_retracted, {"is": repr(fact)}), fact, at)
 
 
 async def test_hear__settled__is_told_in_words_with_the_link(desk: Desk) -> None:
-    with desk.open() as (teller, courier):
-        hear(teller, SETTLED)
+    with desk.open() as (dispatcher, courier):
+        hear(dispatcher, SETTLED)
         await courier.send_due("team")
     [text] = desk.told
     assert text.startswith("Submission 2 of project 1 is settled: IMPROVED. The model is the new champion.")
@@ -97,9 +104,9 @@ async def test_hear__settled__is_told_in_words_with_the_link(desk: Desk) -> None
 
 async def test_hear__same_fact_after_a_restart__is_told_once(desk: Desk) -> None:
     for _ in range(3):
-        with desk.open() as (teller, courier):
-            hear(teller, SETTLED)
-            hear(teller, SETTLED)
+        with desk.open() as (dispatcher, courier):
+            hear(dispatcher, SETTLED)
+            hear(dispatcher, SETTLED)
             await courier.send_due("team")
     assert len(desk.told) == 1
 
@@ -110,10 +117,10 @@ async def test_hear__facts_that_name_a_task__reach_its_contributor(desk: Desk) -
     place = opened.fact.project_id, opened.fact.submission_index
     stalled = TaskStalled(opened.fact.task_id, Attempt(0), Reason.QUORUM_UNREACHABLE.code)
     for contributor in (BOB, ALICE):
-        with desk.open() as (teller, courier):
-            hear(teller, events.SubmissionCommitted(*place, contributor, bytes(32)), name=contributor.hex())
-            hear(teller, opened.fact)
-            hear(teller, stalled, name=f"stalled {contributor.hex()}")
+        with desk.open() as (dispatcher, courier):
+            hear(dispatcher, events.SubmissionCommitted(*place, contributor, bytes(32)), name=contributor.hex())
+            hear(dispatcher, opened.fact)
+            hear(dispatcher, stalled, name=f"stalled {contributor.hex()}")
             await courier.send_due("team")
     [text] = desk.told  # messages that are due together are merged
     committed, failed = text.split("; ")
@@ -124,39 +131,39 @@ async def test_hear__facts_that_name_a_task__reach_its_contributor(desk: Desk) -
 
 async def test_hear__task_without_a_verdict__author_is_told_at_once_to_prepay_another(desk: Desk) -> None:
     desk.rule = Rule("mine", "team", TOLD_NAMES, contributors=frozenset({ALICE}), digest_minutes=60)
-    with desk.open() as (teller, courier):
-        hear(teller, COMMITTED)
-        hear(teller, events.SubmissionReopened(PROJECT, INDEX))
+    with desk.open() as (dispatcher, courier):
+        hear(dispatcher, COMMITTED)
+        hear(dispatcher, events.SubmissionReopened(PROJECT, INDEX))
         await courier.send_due("team")
     [text] = desk.told
     assert "prepay a further task" in text
 
 
 async def test_hear__history_of_an_old_network__is_not_told(desk: Desk) -> None:
-    with desk.open() as (teller, courier):
-        hear(teller, SETTLED, at=NOW_MS - PATIENCE_MS - 1)
+    with desk.open() as (dispatcher, courier):
+        hear(dispatcher, SETTLED, at=NOW_MS - PATIENCE_MS - 1)
         await courier.send_due("team")
         assert desk.told == []
-        hear(teller, SETTLED, at=NOW_MS - PATIENCE_MS)
+        hear(dispatcher, SETTLED, at=NOW_MS - PATIENCE_MS)
         await courier.send_due("team")
     assert len(desk.told) == 1
 
 
 async def test_hear__no_portal__has_no_link(desk: Desk) -> None:
     desk.portal_url = ""
-    with desk.open() as (teller, courier):
-        hear(teller, events.ProjectClosed(PROJECT))
+    with desk.open() as (dispatcher, courier):
+        hear(dispatcher, events.ProjectClosed(PROJECT))
         await courier.send_due("team")
     assert desk.told == ["Project 1 is closed."]
 
 
 async def test_send__retraction_of_what_was_not_told_yet__comes_after_it(desk: Desk) -> None:
-    with desk.open() as (teller, courier):
+    with desk.open() as (dispatcher, courier):
         desk.is_up = False
-        hear(teller, SETTLED)
+        hear(dispatcher, SETTLED)
         await courier.send_due("team")
         desk.is_up = True
-        hear(teller, SETTLED, is_retracted=True)
+        hear(dispatcher, SETTLED, is_retracted=True)
         await courier.send_due("team")
         assert desk.told == []  # sending the retraction first would leave the retracted event as the last word
         desk.now_ms += HOUR_MS
@@ -168,8 +175,8 @@ async def test_send__retraction_of_what_was_not_told_yet__comes_after_it(desk: D
 
 async def test_send__channel_is_away__is_tried_for_a_day_and_not_at_every_turn(desk: Desk) -> None:
     desk.is_up = False
-    with desk.open() as (teller, courier):
-        hear(teller, SETTLED)
+    with desk.open() as (dispatcher, courier):
+        hear(dispatcher, SETTLED)
         while not desk.count("webhook_failed"):
             await courier.send_due("team")
             tried = desk.tried
@@ -187,9 +194,9 @@ async def test_send_due__channel_takes_its_time__each_message_is_a_turn(desk: De
     """Otherwise a slow chat service would fail the liveness check and get the whole notifier restarted."""
     desk.answer_ms = 60_000
     desk.channel = Channel("team", Secret("https://example.org/"), Secret("whsec_"))
-    with desk.open() as (teller, courier):
+    with desk.open() as (dispatcher, courier):
         for name in "abc":
-            hear(teller, SETTLED, name=name)
+            hear(dispatcher, SETTLED, name=name)
         await courier.send_due("team")
         turn_s = count(desk.runtime.metrics, "last_turn_timestamp_seconds", loop="channel-team")
     assert desk.now_ms - 1_000 * turn_s == desk.answer_ms
@@ -197,11 +204,11 @@ async def test_send_due__channel_takes_its_time__each_message_is_a_turn(desk: De
 
 def test_build_jobs__job_runs__sends_at_each_turn_and_forgets_after_a_month(desk: Desk) -> None:
     async def play() -> None:
-        with desk.open() as (teller, courier):
+        with desk.open() as (dispatcher, courier):
             [job] = courier.build_jobs().values()
             running = asyncio.ensure_future(job())
             for sent in (1, 2):
-                hear(teller, SETTLED, at=desk.now_ms)
+                hear(dispatcher, SETTLED, at=desk.now_ms)
                 await asyncio.sleep(1.5 * POLL_SECONDS)
                 assert len(desk.told) == sent
                 desk.now_ms += KEEP_MS + 1
@@ -216,9 +223,9 @@ def test_build_jobs__job_runs__sends_at_each_turn_and_forgets_after_a_month(desk
 async def test_send__digest_for_a_program__is_a_message_for_each_fact(desk: Desk) -> None:
     desk.rule = Rule("digest", "team", NAMES, digest_minutes=60)
     desk.channel = Channel("team", Secret("https://example.org/"), Secret("whsec_"))
-    with desk.open() as (teller, courier):
-        hear(teller, COMMITTED)
-        hear(teller, events.BondSlashed(PROJECT, INDEX, Wei(5)))
+    with desk.open() as (dispatcher, courier):
+        hear(dispatcher, COMMITTED)
+        hear(dispatcher, events.BondSlashed(PROJECT, INDEX, Wei(5)))
         desk.now_ms += HOUR_MS
         await courier.send_due("team")
     assert len(desk.told) == 2
@@ -226,9 +233,9 @@ async def test_send__digest_for_a_program__is_a_message_for_each_fact(desk: Desk
 
 async def test_send__digest__is_one_message(desk: Desk) -> None:
     desk.rule = Rule("digest", "team", NAMES, digest_minutes=60)
-    with desk.open() as (teller, courier):
-        hear(teller, COMMITTED)
-        hear(teller, events.BondSlashed(PROJECT, INDEX, Wei(5)))
+    with desk.open() as (dispatcher, courier):
+        hear(dispatcher, COMMITTED)
+        hear(dispatcher, events.BondSlashed(PROJECT, INDEX, Wei(5)))
         await courier.send_due("team")
         assert desk.told == []
         desk.now_ms += HOUR_MS
@@ -241,10 +248,10 @@ async def test_send__digest__is_one_message(desk: Desk) -> None:
 async def test_send__digest_with_messages_of_a_whole_day__gives_up_only_the_old_ones(desk: Desk) -> None:
     desk.rule = Rule("digest", "team", NAMES, digest_minutes=60)
     desk.is_up = False
-    with desk.open() as (teller, courier):
-        hear(teller, COMMITTED)
+    with desk.open() as (dispatcher, courier):
+        hear(dispatcher, COMMITTED)
         desk.now_ms += PATIENCE_MS
-        hear(teller, events.BondSlashed(PROJECT, INDEX, Wei(5)), at=desk.now_ms)
+        hear(dispatcher, events.BondSlashed(PROJECT, INDEX, Wei(5)), at=desk.now_ms)
         desk.now_ms += HOUR_MS
         await courier.send_due("team")
         desk.is_up = True
@@ -260,16 +267,16 @@ async def test_send__digest_with_messages_of_a_whole_day__gives_up_only_the_old_
 async def test_hear__every_fact_with_words__can_be_told(desk: Desk, name: str) -> None:
     example = EXAMPLES[name]
     fact = example.fact if isinstance(example, ChainEvent) else example
-    with desk.open() as (teller, courier):
-        hear(teller, fact)  # type: ignore[arg-type]
+    with desk.open() as (dispatcher, courier):
+        hear(dispatcher, fact)  # type: ignore[arg-type]
         await courier.send_due("team")
     [text] = desk.told
     assert "{" not in text
 
 
 async def test_send_due__disk_is_full__tells_nothing_rather_than_the_same_again_and_again(desk: Desk) -> None:
-    with desk.open() as (teller, courier):
-        hear(teller, SETTLED)
+    with desk.open() as (dispatcher, courier):
+        hear(dispatcher, SETTLED)
         with limit_files(100):
             for _ in range(2):
                 with pytest.raises(Retry, match="store_full"):
@@ -297,7 +304,7 @@ def test_hear__two_rules_for_one_channel__the_earlier_time_counts(
     rules = Rules({"team": Channel("team", Secret("json://team"))}, {rule.name: rule for rule in both})
     with closing(open_file(tmp_path / "outbox.sqlite")) as connection:
         outbox = Outbox(connection)
-        hear(Teller(rules, outbox, Subjects(connection), portal_url="", now_ms=lambda: NOW_MS), SETTLED)
+        hear(NotificationDispatcher(rules, outbox, Subjects(connection), portal_url="", now_ms=lambda: NOW_MS), SETTLED)
         assert not outbox.list_due("team", NOW_MS + (minutes - 1) * 60_000)
         assert len(outbox.list_due("team", NOW_MS + minutes * 60_000)) == 1
         assert len(outbox.list_due("team", NOW_MS + PATIENCE_MS)) == 1

@@ -52,7 +52,7 @@ def test_put_back__messages_of_one_digest__wait_as_long_as_the_one_that_was_trie
 def test_forget_old__message_was_told_long_ago__may_be_told_again(outbox: Outbox, later_ms: int, count: int) -> None:
     outbox.add("team", build("one"), due_ms=NOW_MS)
     outbox.end(outbox.list_due("team", NOW_MS))
-    outbox.forget_old(NOW_MS + later_ms)
+    outbox.delete_expired(NOW_MS + later_ms)
     outbox.add("team", build("one"), due_ms=NOW_MS)
     assert len(outbox.list_due("team", NOW_MS)) == count
 
@@ -62,7 +62,7 @@ async def test_outbox__disk_is_full__says_so_and_goes_on_once_there_is_room(tmp_
     with closing(open_file(path)) as connection:
         outbox, probe = Outbox(connection), probe_file(connection)
         with limit_files(100):
-            for write in (lambda: outbox.add("team", build("one"), due_ms=NOW_MS), connection.check_room):
+            for write in (lambda: outbox.add("team", build("one"), due_ms=NOW_MS), connection.check_free_space):
                 with pytest.raises(Retry, match="store_full"):
                     write()
             with pytest.raises(Retry, match="is its disk full"):
@@ -128,6 +128,6 @@ def count_steps(path: Path, waiting: int) -> int:
         connection.execute("UPDATE messages SET due_ms = NULL WHERE sequence % 2")
         connection.execute("COMMIT")
         connection.set_progress_handler(note_steps, 100)
-        outbox.forget_old(NOW_MS)
+        outbox.delete_expired(NOW_MS)
         outbox.list_due("team", NOW_MS)
     return steps

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from services.notifier.dispatch import CATCH_UP_MS, Teller
+from services.notifier.dispatch import CATCH_UP_MS, NotificationDispatcher
 from services.notifier.handlers import Notification
 from services.notifier.message_texts import REMINDER_NAMES
 from services.notifier.outbox import Outbox, open_file
@@ -48,7 +48,7 @@ class Site:
         rules = {name: replace(self.rule, channel=name, contributors=frozenset([one])) for name, one in PEOPLE.items()}
         with closing(open_file(self.path)) as file:
             self.outbox = Outbox(file)
-            self.teller = Teller(
+            self.dispatcher = NotificationDispatcher(
                 Rules(channels, rules), self.outbox, Subjects(file), portal_url="", now_ms=lambda: self.now_s * 1_000
             )
             yield
@@ -57,7 +57,7 @@ class Site:
         at = self.now_s if at is None else at
         self.now_s = max(self.now_s, at)
         notification = Notification(f"{fact}/{at}/{is_retracted}", type(fact).__name__, is_retracted, {"is": str(fact)})
-        self.teller.hear(notification, fact, at * 1_000)
+        self.dispatcher.hear(notification, fact, at * 1_000)
 
     def open_competition(self) -> None:
         """Open a competition in which Bob, Alice and Carol register, in that order."""
@@ -72,7 +72,7 @@ class Site:
     def take(self, at: int) -> list[tuple[str, str]]:
         """Advance the clock to `at`, and return the recipient and type of each message that is due."""
         self.now_s = at
-        self.teller.remind()
+        self.dispatcher.remind()
         due = [(name, message) for name in PEOPLE for message in self.outbox.list_due(name, at * 1_000)]
         self.outbox.end([message for _, message in due])
         self.texts = [message.text for _, message in due]

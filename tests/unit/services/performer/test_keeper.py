@@ -26,7 +26,7 @@ from tests.kit.signing.operators import OperatorKeys, make_keys, seal_operators
 from tests.kit.simulated_time import simulate
 from tests.kit.waiting import let_others_run, until, within
 from zarathustra.chain.market import BASELINE_INDEX
-from zarathustra.chain.stored import StoredProject, WithheldPlace
+from zarathustra.chain.stored import StoredProject, WithheldRewardRef
 from zarathustra.core.errors import Invalid
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.reasons import Reason
@@ -88,9 +88,9 @@ class Scene:
         first = KEYS.index(self.get_in_turn())
         return [KEYS[(first + rank) % len(KEYS)] for rank in range(len(KEYS))]
 
-    def withhold(self, *, until: int, project_id: ProjectId = PROJECT) -> WithheldPlace:
+    def withhold(self, *, until: int, project_id: ProjectId = PROJECT) -> WithheldRewardRef:
         """Withhold the reward of a project's first submission."""
-        place = WithheldPlace(project_id, SubmissionIndex(1), BlockNumber(until))
+        place = WithheldRewardRef(project_id, SubmissionIndex(1), BlockNumber(until))
         self.chain.withheld.add(place)
         return place
 

@@ -55,7 +55,7 @@ from zarathustra.runtime.records import read_message
 from zarathustra.signing.ecdsa import recover_address
 from zarathustra.signing.signer import EcdsaSigner
 from zarathustra.store.memory import MemoryStore
-from zarathustra.store.pin_names import name_end
+from zarathustra.store.pin_names import format_pin_name
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.telemetry.metrics import Metrics
 from zarathustra.wire.codec import encode
@@ -281,7 +281,7 @@ async def test_perform__own_attempt__pins_inputs_before_it_proposes(scene: Scene
 async def test_perform__week_after_the_project__all_that_was_pinned_may_go(scene: Scene) -> None:
     task, site = await scene.propose()
     last = max((await scene.chain.fetch_stored_project(task.project_id)).open_until, task.deadline) + 50_400
-    assert [await site.node.release(name_end(DOMAIN.chain_id, head)) for head in (last - 1, last)] == [0, 5]
+    assert [await site.node.release(format_pin_name(DOMAIN.chain_id, head)) for head in (last - 1, last)] == [0, 5]
 
 
 async def test_release_pins__node_is_away__is_asked_again_after_a_day(
@@ -299,7 +299,7 @@ async def test_release_pins__node_is_away__is_asked_again_after_a_day(
     for blocks in (0, RELEASE_BLOCKS - 1, 1):
         scene.chain.mine(blocks)
         await scene.driver.settle()
-    assert asked == [name_end(1, block) for block in (first, first + RELEASE_BLOCKS)]
+    assert asked == [format_pin_name(1, block) for block in (first, first + RELEASE_BLOCKS)]
 
 
 async def test_perform__artefacts_name_a_base_and_a_data_set__pins_those_too(scene: Scene) -> None:

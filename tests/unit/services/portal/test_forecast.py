@@ -1,6 +1,6 @@
 """Tests for the portal's estimates of waiting time, which are based on past evaluations."""
 
-from services.portal.projection.reads.conduct import count_lateness
+from services.portal.projection.reads.conduct import build_latency_histogram
 from services.portal.projection.reads.forecast import forecast
 from services.portal.projection.views import to_time
 
@@ -20,5 +20,5 @@ def test_forecast__too_few_evaluations__says_nothing() -> None:
 
 
 def test_count_lateness__votes_at_the_edges__are_in_the_lower_column() -> None:
-    counts = {column.up_to_seconds: column.votes for column in count_lateness([0, 1, 1.1, 300, 301])}
+    counts = {column.up_to_seconds: column.votes for column in build_latency_histogram([0, 1, 1.1, 300, 301])}
     assert counts == {1: 2, 5: 1, 15: 0, 60: 0, 300: 1, None: 1}

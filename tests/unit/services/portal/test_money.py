@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from services.portal.projection.money import Money, find_lost, fold_money
+from services.portal.projection.money import Money, find_lost_bond, fold_money
 from services.portal.projection.views import Dated, ProjectStage, fold_project, to_time
 from services.portal.schemas import Submission
 from tests.kit.chain.projects import OWNER, build_params
@@ -57,4 +57,4 @@ def test_lost__bond_of_an_outcome__is_what_did_not_come_back(
     outcome: str | None, returned: str | None, lost: int
 ) -> None:
     entered = Submission(1, 1, "0x", "FINAL", outcome, to_time(0))
-    assert find_lost(replace(entered, bond_returned=returned), TERMS) == lost
+    assert find_lost_bond(replace(entered, bond_returned=returned), TERMS) == lost

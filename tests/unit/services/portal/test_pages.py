@@ -7,9 +7,9 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from services.portal.pages.formatting import show_amount, show_score, show_seconds
+from services.portal.pages.formatting import format_duration, format_raw_score, format_token_amount
 from services.portal.pages.metric import Metric
-from services.portal.pages.plot import build_plot, choose_marks
+from services.portal.pages.plot import build_plot, choose_ticks
 from services.portal.pages.render import HERE, read_static
 from services.portal.pages.wallet import find_origin
 from services.portal.schemas import Submission, Token
@@ -44,22 +44,22 @@ WINNER = replace(
     ],
 )
 def test_show_amount__coin__is_in_eth(amount: str | None, text: str) -> None:
-    assert show_amount(amount) == text
+    assert format_token_amount(amount) == text
 
 
 def test_show_amount__token__is_written_as_the_token_says_and_fits_a_table() -> None:
     token = "0x" + "ab" * 20
-    assert show_amount("1000", token) == "1,000 units of 0xabab…abab"
-    assert show_amount(f"123{18 * '0'}", token) == "1.23 × 10²⁰ units of 0xabab…abab"
-    assert show_amount(f"123{18 * '0'}", token, Token("DAI", 18)) == "123 DAI"
+    assert format_token_amount("1000", token) == "1,000 units of 0xabab…abab"
+    assert format_token_amount(f"123{18 * '0'}", token) == "1.23 × 10²⁰ units of 0xabab…abab"
+    assert format_token_amount(f"123{18 * '0'}", token, Token("DAI", 18)) == "123 DAI"
 
 
 def test_show_score__negative__has_a_real_minus() -> None:
-    assert (show_score(-1_500_000), show_score(None)) == ("−1.5000", "–")
+    assert (format_raw_score(-1_500_000), format_raw_score(None)) == ("−1.5000", "–")
 
 
 def test_show_seconds__long_and_short__has_two_units() -> None:
-    assert [show_seconds(seconds) for seconds in (0, 59, 60, 61, 3_700, 90_000)] == [
+    assert [format_duration(seconds) for seconds in (0, 59, 60, 61, 3_700, 90_000)] == [
         "0 s",
         "59 s",
         "1 min",
@@ -100,7 +100,7 @@ def test_build_plot__nothing_is_scored__draws_nothing() -> None:
 
 @pytest.mark.parametrize("scores", [[0], [-(10**9), 10**9], [993_900, 791_100], [-1_485_800], [5, 6]])
 def test_choose_marks__any_scores__enclose_them_in_few_steps(scores: list[int]) -> None:
-    marks = choose_marks(scores)
+    marks = choose_ticks(scores)
     assert marks[0] <= min(scores) <= max(scores) <= marks[-1]
     assert 3 <= len(marks) <= 8
 

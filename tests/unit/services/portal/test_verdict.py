@@ -6,10 +6,17 @@ from xml.etree import ElementTree
 import pytest
 
 from services.portal.pages.badge import draw_badge
-from services.portal.pages.formatting import invite, show_prose
-from services.portal.pages.verdict import build_verdict, tell_verdict
+from services.portal.pages.formatting import format_message_html, invite
+from services.portal.pages.verdict import build_verdict, describe_verdict
 from services.portal.projection.reads.accounts import find_next_step
-from services.portal.projection.views import Dated, ProjectStage, answer_project, fold_project, fold_submission, to_time
+from services.portal.projection.views import (
+    Dated,
+    ProjectStage,
+    build_project_response,
+    fold_project,
+    fold_submission,
+    to_time,
+)
 from services.portal.schemas import About, Project, Submission, SubmissionStory
 from tests.kit.chain.projects import OWNER, build_params
 from zarathustra.core import events
@@ -21,7 +28,7 @@ STAGE = fold_project(ProjectStage(), [Dated(CREATED, BlockNumber(1), 0)])
 
 
 def build_project() -> Project:
-    found = answer_project(
+    found = build_project_response(
         replace(STAGE, champion_index=0), champion=CHAMPION, baseline=CHAMPION, submission_count=0, is_awaited=False
     )
     assert found is not None
@@ -42,7 +49,7 @@ def test_verdict__any_gain__lies_in_the_picture_between_its_limits(gain: int) ->
 def test_tell_verdict__part_of_the_bond_returned__says_that_only_a_fee_is_lost(outcome: str) -> None:
     def tell(bond_returned: str | None) -> str:
         submission = replace(CHAMPION, index=1, outcome=outcome, bond_returned=bond_returned)
-        return tell_verdict(SubmissionStory(submission, "", (), (), None, None), build_project())
+        return describe_verdict(SubmissionStory(submission, "", (), (), None, None), build_project())
 
     assert "the bond is lost" in tell(None)
     assert "one fee is lost" in tell("20")
@@ -71,4 +78,4 @@ def test_badge__hostile_title__is_a_picture_with_text() -> None:
 
 
 def test_prose__command_between_backticks__is_code_and_the_rest_is_text() -> None:
-    assert show_prose("run `a <b>` now <i>") == "run <code>a &lt;b&gt;</code> now &lt;i&gt;"
+    assert format_message_html("run `a <b>` now <i>") == "run <code>a &lt;b&gt;</code> now &lt;i&gt;"

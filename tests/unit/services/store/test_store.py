@@ -31,7 +31,7 @@ async def test_watch_space__room_left__decides_readiness(is_full: bool, waiting:
     runtime.health.wait_for("space", "starting")
     # Setting `stop` from the disk-reading thread is safe here, because nothing waits on the event yet.
     await watch_space(cast(Space, FakeSpace(is_full, runtime.stop)), runtime)
-    assert runtime.health.get_waiting() == waiting
+    assert runtime.health.get_unmet_conditions() == waiting
 
 
 @pytest.mark.parametrize(

@@ -21,11 +21,11 @@ ANSWER = Record(Topic.ATTESTATIONS, b"task", b"vote")
 
 def test_decisions__proposal_comes_again__gets_its_answer_a_few_times() -> None:
     decisions = Decisions()
-    assert decisions.find_answer(EVALUATION) is None
+    assert decisions.find_cached_response(EVALUATION) is None
     with decisions.deciding(EVALUATION) as answer:
-        assert decisions.find_answer(EVALUATION) == ()  # the first request is still being decided
+        assert decisions.find_cached_response(EVALUATION) == ()  # the first request is still being decided
         assert answer.give(ANSWER) == ANSWER
-    answers = [decisions.find_answer(EVALUATION) for _ in range(MAX_REPEATS + 1)]
+    answers = [decisions.find_cached_response(EVALUATION) for _ in range(MAX_REPEATS + 1)]
     assert answers == [(ANSWER,)] * MAX_REPEATS + [()]
 
 
@@ -33,7 +33,7 @@ def test_decisions__no_answer_was_found__the_proposal_is_decided_again() -> None
     decisions = Decisions()
     with pytest.raises(Invalid), decisions.deciding(EVALUATION):
         raise Invalid(Reason.ALREADY_VOTED, "no vote")
-    assert decisions.find_answer(EVALUATION) is None
+    assert decisions.find_cached_response(EVALUATION) is None
 
 
 def test_decisions__more_than_the_bound__only_the_oldest_is_forgotten() -> None:
@@ -42,10 +42,10 @@ def test_decisions__more_than_the_bound__only_the_oldest_is_forgotten() -> None:
     for evaluation in evaluations[:-1]:
         with decisions.deciding(evaluation) as answer:
             answer.give(ANSWER)
-    assert decisions.find_answer(evaluations[0]) == (ANSWER,)
+    assert decisions.find_cached_response(evaluations[0]) == (ANSWER,)
     with decisions.deciding(evaluations[-1]) as answer:
         answer.give(ANSWER)
-    assert [decisions.find_answer(evaluations[index]) for index in (0, 1, -1)] == [None, (ANSWER,), (ANSWER,)]
+    assert [decisions.find_cached_response(evaluations[index]) for index in (0, 1, -1)] == [None, (ANSWER,), (ANSWER,)]
 
 
 def test_decisions__forgotten_while_it_is_made__leaves_the_later_one_alone() -> None:
@@ -53,17 +53,17 @@ def test_decisions__forgotten_while_it_is_made__leaves_the_later_one_alone() -> 
     decisions = Decisions()
     with decisions.deciding(EVALUATION), decisions.deciding(EVALUATION) as later:
         later.give(ANSWER)
-    assert decisions.find_answer(EVALUATION) == (ANSWER,)
+    assert decisions.find_cached_response(EVALUATION) == (ANSWER,)
 
 
 def test_check_place__performer_holds_all_of_its_own__waits_until_one_is_free() -> None:
     decisions = Decisions()
     with ExitStack() as held:
         for _ in range(MAX_PLACES):
-            decisions.check_place(EVALUATION, BLOCK)
+            decisions.check_capacity(EVALUATION, BLOCK)
             held.enter_context(decisions.deciding(EVALUATION))
-        decisions.check_place(replace(EVALUATION, performer=OTHER), BLOCK)
+        decisions.check_capacity(replace(EVALUATION, performer=OTHER), BLOCK)
         for number in range(MAX_WAITING + 1):
             with pytest.raises(TooEarly if number < MAX_WAITING else Invalid):
-                decisions.check_place(replace(EVALUATION, attempt=Attempt(number)), BLOCK)
-    decisions.check_place(EVALUATION, BLOCK)
+                decisions.check_capacity(replace(EVALUATION, attempt=Attempt(number)), BLOCK)
+    decisions.check_capacity(EVALUATION, BLOCK)

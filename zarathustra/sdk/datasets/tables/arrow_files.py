@@ -19,9 +19,9 @@ from zarathustra.sdk.datasets.tables.table import (
     RawTable,
     Request,
     clean_names,
-    draw_rows,
     fold_name,
     refuse,
+    sample_row_mask,
 )
 
 PARQUET_ENDINGS: Final = frozenset({".parquet", ".parq", ".pq"})
@@ -50,7 +50,7 @@ def read_parquet(source: Path | bytes, request: Request) -> RawTable:
     for table in _read_batches(parts):
         raw = read_arrow(table, request)
         if not batches:
-            mask = draw_rows(total, int(MAX_CELLS / _count_cells(raw.cells)) if request.is_training else total)
+            mask = sample_row_mask(total, int(MAX_CELLS / _count_cells(raw.cells)) if request.is_training else total)
         elif set(raw.cells.column_names) != set(batches[0].cells.column_names):
             raise refuse("the Parquet files in the folder have different columns: name one file")
         batches.append(replace(raw, lines=raw.lines + rows).keep(mask[rows : rows + len(table)], {}))

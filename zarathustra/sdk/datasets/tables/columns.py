@@ -35,9 +35,9 @@ from zarathustra.sdk.datasets.tables.table import (
     RawTable,
     Table,
     clean_text,
-    draw_rows,
     find_column,
     refuse,
+    sample_row_mask,
 )
 
 SAMPLE: Final = 1_000  # cells from which a column's type is inferred
@@ -83,7 +83,7 @@ def build_table(raw: RawTable, target: str, *, decimal: str | None, texts: Seque
 
 def _sample_rows(raw: RawTable) -> RawTable:
     rows, limit = len(raw.lines), MAX_CELLS // raw.cells.num_columns
-    return raw.keep(draw_rows(rows, limit), {"sampled": f"{limit} of {rows} rows, at random"})
+    return raw.keep(sample_row_mask(rows, limit), {"sampled": f"{limit} of {rows} rows, at random"})
 
 
 def parse_columns(
@@ -172,7 +172,7 @@ def _infer_kind(name: str, strings: pa.ChunkedArray, is_typed: bool, notes: Note
 
 def _sample_present_values(strings: pa.ChunkedArray) -> pa.ChunkedArray:
     """Return a seeded random sample of a column, without its missing values."""
-    drawn = strings.filter(draw_rows(len(strings), SAMPLE)).combine_chunks()  # `take` would copy the whole column
+    drawn = strings.filter(sample_row_mask(len(strings), SAMPLE)).combine_chunks()  # `take` would copy the whole column
     return pa.chunked_array([_replace_missing_markers(drawn).drop_null()])
 
 

@@ -24,7 +24,14 @@ from pyarrow import csv as arrow_csv
 
 from zarathustra.sdk.datasets.tables.cells import MOST, POINT
 from zarathustra.sdk.datasets.tables.columns import build_table
-from zarathustra.sdk.datasets.tables.layout import HEAD_ROWS, Row, count_named, find_header, parse_header, select_data
+from zarathustra.sdk.datasets.tables.layout import (
+    HEAD_ROWS,
+    Row,
+    count_matching_columns,
+    find_header,
+    parse_header,
+    select_data,
+)
 from zarathustra.sdk.datasets.tables.table import Cell, RawTable, Request, clean_text, refuse
 from zarathustra.sdk.datasets.tables.table import find_column as find_column  # noqa: PLC0414  (it was defined here)
 
@@ -113,7 +120,7 @@ def _score_delimiter(
     start = find_header(rows, needed)
     header = rows[start][1]
     share = sum(len(cells) == len(header) for _, cells in rows[start:]) / len(rows)
-    named = count_named(header, needed) if len(header) == 1 or not is_last_resort or share > MOST else 0
+    named = count_matching_columns(header, needed) if len(header) == 1 or not is_last_resort or share > MOST else 0
     return named, not is_last_resort and (len(header) > 1 or named > 0), share, len(header)
 
 

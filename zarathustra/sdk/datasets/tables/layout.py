@@ -27,12 +27,16 @@ def find_header(rows: Sequence[Row], needed: Sequence[str]) -> int:
     width = sorted(filled)[len(filled) * 3 // 4] if rows else 0
     for position, (_, cells) in enumerate(rows):
         is_fullest = filled[position] > max(filled[:position], default=0)
-        if is_fullest and (filled[position] > 1 or len(cells) == 2 or width == 1) and count_named(cells, needed):
+        if (
+            is_fullest
+            and (filled[position] > 1 or len(cells) == 2 or width == 1)
+            and count_matching_columns(cells, needed)
+        ):
             return position
     return next((position for position, count in enumerate(filled) if 2 * count > width), 0)
 
 
-def count_named(cells: Sequence[str], needed: Sequence[str]) -> int:
+def count_matching_columns(cells: Sequence[str], needed: Sequence[str]) -> int:
     """Return how many of the needed column names a row has."""
     return len({fold_name(cell) for cell in cells} & {fold_name(name) for name in needed})
 
@@ -41,7 +45,7 @@ def parse_header(row: Row, needed: Sequence[str]) -> list[str]:
     """Return the column names. Raises Invalid(BAD_DATA) if the row is data, because the table has no header."""
     line, cells = row
     is_counting = list(cells) == [str(number) for number in range(len(cells))]  # as pandas names columns by default
-    if all(is_number(cell) for cell in cells if cell) and not (is_counting and count_named(cells, needed)):
+    if all(is_number(cell) for cell in cells if cell) and not (is_counting and count_matching_columns(cells, needed)):
         raise refuse(f"line {line} holds numbers: write the columns' names above them")
     return clean_names(cells)
 
@@ -51,7 +55,11 @@ def select_data(raw: RawTable, request: Request) -> RawTable:
     raw = _remove_non_data(raw) if request.is_training else raw
     names, columns = raw.cells.column_names, raw.cells.columns
     unused = [one for one, name in enumerate(names) if name == f"column {one + 1}" and not columns[one].drop_null()]
-    selected = [one for one in request.select(names) if one not in unused or count_named([names[one]], request.needed)]
+    selected = [
+        one
+        for one in request.select(names)
+        if one not in unused or count_matching_columns([names[one]], request.needed)
+    ]
     return replace(raw, cells=raw.cells.select(selected))
 
 

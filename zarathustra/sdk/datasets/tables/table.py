@@ -127,7 +127,7 @@ def clean_text(text: str) -> str:
     return " ".join(text.split())
 
 
-def draw_rows(rows: int, limit: int) -> NDArray[np.bool_]:
+def sample_row_mask(rows: int, limit: int) -> NDArray[np.bool_]:
     """Return the mask of a seeded random sample of at most `limit` rows."""
     mask = np.full(rows, rows <= limit)
     if rows > limit:

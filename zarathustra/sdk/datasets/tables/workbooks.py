@@ -8,7 +8,14 @@ import numpy as np
 import pyarrow as pa
 
 from zarathustra.sdk.datasets.tables.arrow_types import build_column, format_value
-from zarathustra.sdk.datasets.tables.layout import HEAD_ROWS, Row, count_named, find_header, parse_header, select_data
+from zarathustra.sdk.datasets.tables.layout import (
+    HEAD_ROWS,
+    Row,
+    count_matching_columns,
+    find_header,
+    parse_header,
+    select_data,
+)
 from zarathustra.sdk.datasets.tables.table import RawTable, Request, clean_text, import_optional, refuse
 
 Rows = Sequence[tuple[int, list[Any]]]  # row numbers and typed values
@@ -21,7 +28,7 @@ def read_workbook(content: bytes, request: Request) -> RawTable:
         raise refuse("the workbook has no visible sheet with data")
     heads = {name: _format_head(rows) for name, rows in sheets.items()}
     starts = {name: find_header(head, request.needed) for name, head in heads.items()}
-    chosen = max(sheets, key=lambda name: count_named(heads[name][starts[name]][1], request.needed))
+    chosen = max(sheets, key=lambda name: count_matching_columns(heads[name][starts[name]][1], request.needed))
     start = starts[chosen]
     names = parse_header(heads[chosen][start], request.needed)
     rows = sheets[chosen][start + 1 :]

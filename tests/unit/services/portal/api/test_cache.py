@@ -5,7 +5,7 @@ import asyncio
 import pytest
 from aiohttp import web
 
-from services.portal.api.cache import SharedAnswers
+from services.portal.api.cache import SingleFlightCache
 from services.portal.api.responses import MAX_ANSWERED, take_turns
 from tests.kit.waiting import let_others_run
 
@@ -27,7 +27,7 @@ class Library:
 
 
 async def test_shared_answers__many_ask_and_one_leaves__the_others_get_one_answer() -> None:
-    library, answers = Library(), SharedAnswers[str, int](limit=9)
+    library, answers = Library(), SingleFlightCache[str, int](limit=9)
     readers = [asyncio.create_task(answers.get("same", library.find)) for _ in range(5)]
     await let_others_run()
     readers[0].cancel()
@@ -36,7 +36,7 @@ async def test_shared_answers__many_ask_and_one_leaves__the_others_get_one_answe
 
 
 async def test_shared_answers__something_changed_meanwhile__later_readers_get_a_new_one() -> None:
-    library, answers = Library(), SharedAnswers[str, int](limit=9)
+    library, answers = Library(), SingleFlightCache[str, int](limit=9)
     early = asyncio.create_task(answers.get("same", library.find))
     await let_others_run()
     answers.clear()
@@ -46,7 +46,7 @@ async def test_shared_answers__something_changed_meanwhile__later_readers_get_a_
 
 
 async def test_shared_answers__failure__is_not_kept() -> None:
-    library, answers = Library(), SharedAnswers[str, int](limit=9)
+    library, answers = Library(), SingleFlightCache[str, int](limit=9)
     library.asked = 2
     library.door.set()
     with pytest.raises(ValueError):  # noqa: PT011  (it has no text)
@@ -55,7 +55,7 @@ async def test_shared_answers__failure__is_not_kept() -> None:
 
 
 async def test_shared_answers__too_many_questions__are_forgotten() -> None:
-    library, answers = Library(), SharedAnswers[int, int](limit=1)
+    library, answers = Library(), SingleFlightCache[int, int](limit=1)
     library.door.set()
     assert [await answers.get(question, library.find) for question in (1, 2)] == [1, 2]
     library.asked = 8

@@ -178,7 +178,7 @@ def convert_resize(
     for axis, (size, target) in enumerate(zip(x.shape, np.asarray(sizes if has_sizes else scales), strict=True)):
         if target != (size if has_sizes else 1):
             given = (empty, np.array([size, target])) if has_sizes else (np.array([1, target], np.float32),)
-            x = mix_along(x, axis, call.evaluate(np.eye(size, dtype=np.float32), empty, *given).T)
+            x = apply_linear_along(x, axis, call.evaluate(np.eye(size, dtype=np.float32), empty, *given).T)
     return x
 
 
@@ -190,7 +190,7 @@ def convert_upsample(x: Value, scales: Array | list[float], *, mode: str = "near
     return convert_resize(x, None, np.array(scales, np.float32), call=resize)
 
 
-def mix_along(x: Value, axis: int, weight: Array) -> Value:
+def apply_linear_along(x: Value, axis: int, weight: Array) -> Value:
     """Apply a linear map along one axis of `x`. `weight` is outputs × inputs."""
     if np.array_equal(weight, np.eye(weight.shape[1])[weight.argmax(axis=1)]):
         return take(x, weight.argmax(axis=1), axis)

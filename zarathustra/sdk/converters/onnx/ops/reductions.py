@@ -22,7 +22,7 @@ from zarathustra.sdk.converters.arithmetic import (
 )
 from zarathustra.sdk.converters.builder import Array, Value, apply, require
 from zarathustra.sdk.converters.onnx.ops.elementwise import absolute
-from zarathustra.sdk.converters.onnx.ops.movement import mix_along
+from zarathustra.sdk.converters.onnx.ops.movement import apply_linear_along
 from zarathustra.sdk.converters.onnx.registry import Call, Integers, Tensor, converts
 from zarathustra.sdk.converters.shaping import apply_along, broadcast, concatenate, move_axis, take
 
@@ -122,7 +122,7 @@ def convert_arg_extremum(
 @converts("CumSum")
 def convert_cumulative_sum(x: Value, axis: Array, *, exclusive: int = 0, reverse: int = 0) -> Value:
     weight = np.tri(x.shape[axis.item()], k=-exclusive)
-    return mix_along(x, axis.item(), weight.T if reverse else weight)
+    return apply_linear_along(x, axis.item(), weight.T if reverse else weight)
 
 
 @converts("Softmax", "LogSoftmax")

@@ -9,7 +9,7 @@ from zarathustra.chain.deployments.releases import NEWEST, RELEASES
 
 @pytest.mark.filterwarnings("ignore:zarathustra.* is deprecated:DeprecationWarning")  # it imports every old path
 @pytest.mark.parametrize("version", [release.name for release in RELEASES if release is not NEWEST])
-def test_promises__of_an_earlier_release__are_kept(version: str) -> None:
+def test_public_api_of_earlier_releases_stays_compatible(version: str) -> None:
     """A failure lists names that were removed or gained a required argument. Restore them beside the new ones."""
     earlier = load_promises(GOLDEN / "promises" / f"{version}.json")
     assert earlier.find_broken(read_promises(earlier)) == []
@@ -21,7 +21,7 @@ def test_new_snapshot_has_the_public_api_and_no_internal_module() -> None:
     assert [offer for offer in offers if offer.startswith("zarathustra.sdk")] == []
 
 
-def test_find_broken__gone_and_more_needed__are_named_and_additions_are_not() -> None:
+def test_removals_and_new_required_arguments_are_breaking_but_additions_are_not() -> None:
     then = Promises(frozenset({"f", "f(a)", "f(a) is number 0", "f(d)", "f(d) is None"}), frozenset())
     now = Promises(frozenset({"f", "f(b)", "f(d)", "g"}), frozenset({"f needs b", "f needs d", "g needs c"}))
     assert then.find_broken(now) == ["f needs b", "f(a)", "f(a) is number 0", "f(d) is None"]

@@ -13,7 +13,7 @@ ROOT = Path(__file__).parents[2]
 RELEASED = Path(__file__).with_name("released_modules.txt").read_text().split()
 
 
-def test_modules__released_path__exists_or_has_an_alias() -> None:
+def test_released_module_path_exists_or_has_an_alias() -> None:
     """This only checks that an alias is listed. `tests/unit/compat/test_aliases.py` imports each alias."""
     paths = {name: ROOT.joinpath(*name.split(".")) for name in RELEASED if name not in MOVED}
     gone = [
@@ -24,7 +24,7 @@ def test_modules__released_path__exists_or_has_an_alias() -> None:
     assert gone == []
 
 
-def test_import__old_paths_in_a_fresh_process__resolve() -> None:
+def test_old_import_paths_resolve_in_a_fresh_process() -> None:
     program = """
 from services.notifier import words
 from zarathustra.core.bounds import newest

@@ -45,7 +45,7 @@ BAD_TARGET = evaluator(target="__import__('os')")
     ],
     ids=["not_finite", "other_shape", "missing_tensor", "no_tensors", "no_header"],
 )
-async def test_simnet__challenger_cannot_be_evaluated__invalid_and_the_bond_is_lost(
+async def test_challenger_that_cannot_be_evaluated_is_invalid_and_loses_its_bond(
     net: Simnet, parameters: bytes, reason: Reason
 ) -> None:
     published = await open_project(net)
@@ -66,7 +66,7 @@ async def test_simnet__challenger_cannot_be_evaluated__invalid_and_the_bond_is_l
     ],
     ids=["nobody_serves_it", "not_a_cid"],
 )
-async def test_simnet__challenger_cannot_be_fetched__still_settles(
+async def test_submission_settles_even_if_the_challenger_cannot_be_fetched(
     net: Simnet, cid: str, outcome: Outcome, reason: Reason
 ) -> None:
     published = await open_project(net)
@@ -89,7 +89,7 @@ async def test_simnet__challenger_cannot_be_fetched__still_settles(
     ],
     ids=["unknown_op", "baseline_not_finite", "bad_target"],
 )
-async def test_simnet__owners_artefacts_cannot_be_evaluated__project_cancelled_and_escrow_returned(
+async def test_unusable_owner_artefacts_cancel_the_project_and_refund_the_escrow(
     net: Simnet, artefacts: Artefacts, reason: Reason
 ) -> None:
     net.start()

@@ -46,7 +46,7 @@ def aftermath(stage: Stage) -> Aftermath:
 
 
 @pytest.mark.parametrize("attack", ATTACKS, ids=lambda attack: attack.name)
-def test_simnet__bad_record__dead_letter_of_every_reader_with_its_reason(aftermath: Aftermath, attack: Attack) -> None:
+def test_every_consumer_dead_letters_a_bad_record_with_its_reason(aftermath: Aftermath, attack: Attack) -> None:
     found = aftermath.reasons.get(attack.name, {})
 
     assert found == {kind: frozenset({reason.code}) for kind, reason in attack.reasons.items()}
@@ -54,7 +54,7 @@ def test_simnet__bad_record__dead_letter_of_every_reader_with_its_reason(afterma
     assert aftermath.readers[attack.name] == {kind: groups[kind] for kind in attack.reasons}
 
 
-def test_simnet__bad_records_of_all_kinds__delay_nothing_else(aftermath: Aftermath) -> None:
+def test_bad_records_do_not_delay_other_work(aftermath: Aftermath) -> None:
     assert aftermath.outcomes == (Outcome.IMPROVED, Outcome.IMPROVED)
     assert aftermath.unexpected == 0
 

@@ -26,7 +26,7 @@ def stage_of_six(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stage]:
     yield from open_for_tests(tmp_path_factory, operator_count=6)
 
 
-async def test_simnet__attester_contradicts_itself__blamed_and_counted_for_neither(net: Simnet) -> None:
+async def test_equivocating_attester_is_reported_and_neither_vote_counts(net: Simnet) -> None:
     published, scene = await open_scene(net, silent=[2, 3])
     liar = net.operators[2]
     for is_approval in (True, False):
@@ -43,7 +43,7 @@ async def test_simnet__attester_contradicts_itself__blamed_and_counted_for_neith
     assert net.count_faults(liar) == {Fault.CONFLICTING_VOTES: 1}
 
 
-async def test_simnet__attester_contradicts_itself__its_stake_is_cut_on_chain_once(net: Simnet) -> None:
+async def test_equivocating_attester_is_slashed_on_chain_once(net: Simnet) -> None:
     published, scene = await open_scene(net, silent=[3])
     liar = net.operators[2]
     for is_approval in (True, False):
@@ -68,7 +68,7 @@ async def test_simnet__attester_contradicts_itself__its_stake_is_cut_on_chain_on
     assert proven.amount > 0
 
 
-async def test_simnet__liar_votes_on_an_invented_input__nothing_is_filed(net: Simnet) -> None:
+async def test_dishonest_vote_on_a_made_up_input_files_no_conflict_proof(net: Simnet) -> None:
     """Approvals of two evaluations of a made-up input are rejected with their proposals, and are not slashable."""
     published, scene = await open_scene(net, silent=[3])
     liar, key = net.operators[2], scene.performer.signing
@@ -84,7 +84,7 @@ async def test_simnet__liar_votes_on_an_invented_input__nothing_is_filed(net: Si
     assert (await net.market.fetch_operator(liar.operator_id)).stake == STAKE
 
 
-async def test_simnet__one_vote_sent_three_times__is_one_vote(net: Simnet) -> None:
+async def test_vote_sent_three_times_counts_once(net: Simnet) -> None:
     published, scene = await open_scene(net, silent=[1, 2, 3])
     vote = scene.attest(net.operators[1], evaluation_hash(scene.proposal.evaluation))
     for _ in range(3):
@@ -99,7 +99,7 @@ async def test_simnet__one_vote_sent_three_times__is_one_vote(net: Simnet) -> No
     assert net.count_faults(net.operators[1]) == {}
 
 
-async def test_simnet__two_signatures_that_cancel_out__both_named_and_left_out(stage_of_six: Stage) -> None:
+async def test_two_signatures_that_cancel_out_are_both_identified_and_excluded(stage_of_six: Stage) -> None:
     async with open_simnet(stage_of_six) as net:
         published, scene = await open_scene(net, silent=[5, 6])
         evaluation = scene.proposal.evaluation

@@ -36,7 +36,7 @@ def find_blocks(net: Simnet, name: str) -> list[int]:
     return [one.block_number for one in records if isinstance(one, ChainEvent) and type(one.fact).__name__ == name]
 
 
-async def test_simnet__false_claim_then_true_claim__one_keeper_ends_each_step_within_blocks(net: Simnet) -> None:
+async def test_one_keeper_promptly_ends_each_step_of_a_false_then_a_true_claim(net: Simnet) -> None:
     net.start()
     owner, entrants = net.open_client(OWNER_KEY), [net.open_client(key) for key in CONTRIBUTOR_KEYS]
     network = replace(owner.reader.network, formats=(FORMAT,), upload_url="http://127.0.0.1:1")  # never contacted

@@ -93,9 +93,7 @@ async def contribute(net: Simnet, project_id: ProjectId, number: int, folder: Pa
     return entered.index, compute_cid(model), notices
 
 
-async def test_simnet__popular_project_with_outages__nobody_loses_more_than_a_fee_or_a_model(
-    net: Simnet, tmp_path: Path
-) -> None:
+async def test_contributors_lose_at_most_a_fee_and_no_model_leaks_despite_outages(net: Simnet, tmp_path: Path) -> None:
     store, rewards = OwnersStore(net), (CONTRIBUTORS + 1) // 3  # the pool runs out before the last contributors
     async with serve_drop_box(net.rpc, net.deployment, net.artefacts, store) as (url, _runtime):
         metadata = ARTEFACTS.metadata.replace(b"}", f', "dropBox": "{url}"}}'.encode())
@@ -118,7 +116,7 @@ async def test_simnet__popular_project_with_outages__nobody_loses_more_than_a_fe
         assert any(one.facts.get("plan") == "forfeit" for one in notices) == (outcome is Outcome.UNREVEALED)
 
 
-async def test_simnet__no_verdict__client_pays_for_further_tasks_up_to_its_limit(net: Simnet, tmp_path: Path) -> None:
+async def test_client_pays_for_extensions_up_to_its_limit_if_there_is_no_verdict(net: Simnet, tmp_path: Path) -> None:
     project_id = (await open_project(net, terms=replace(TERMS, max_attempts=1))).project_id
     for number in (2, 3):
         await net.stop_operator(number)

@@ -39,7 +39,7 @@ def undisturbed(own_stage: Stage) -> Undisturbed:
     return Undisturbed(own_stage, outcome, passed)
 
 
-def test_simnet__undisturbed_twice__same_records(undisturbed: Undisturbed) -> None:
+def test_two_fault_free_runs_produce_the_same_records(undisturbed: Undisturbed) -> None:
     outcome, passed = run(undisturbed.stage)
 
     assert outcome == undisturbed.outcome
@@ -48,7 +48,7 @@ def test_simnet__undisturbed_twice__same_records(undisturbed: Undisturbed) -> No
 
 
 @pytest.mark.parametrize("service", SERVICES)
-def test_simnet__service_killed_between_two_records__same_records(
+def test_killing_a_service_between_records_produces_the_same_records(
     undisturbed: Undisturbed, service: str, record_testsuite_property: Callable[[str, object], None]
 ) -> None:
     points = list_points(undisturbed.passed, service)
@@ -63,9 +63,7 @@ def test_simnet__service_killed_between_two_records__same_records(
 
 
 @pytest.mark.parametrize("service", SERVICES)
-def test_simnet__service_down_while_it_was_needed__same_outcome_and_credits(
-    undisturbed: Undisturbed, service: str
-) -> None:
+def test_service_downtime_does_not_change_the_outcome_or_credits(undisturbed: Undisturbed, service: str) -> None:
     outcome = run_with_absence(undisturbed.stage, service)
 
     # Blocks and ids may differ, because another performer may have taken over. The outcome and credits must not.

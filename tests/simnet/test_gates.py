@@ -23,7 +23,7 @@ HIDDEN = build_squares(x=ROWS.reshape(-1, 1), y=ROWS * ROWS)
 WITH_DATA = replace(ARTEFACTS, evaluator=data_evaluator(SHOWN, augment=[{"change": "noise", "std": 0.01}]), data=SHOWN)
 
 
-async def test_simnet__gate_closed_then_opened__evaluated_on_its_data_and_paid(net: Simnet) -> None:
+async def test_submission_is_evaluated_on_gate_data_and_paid_once_the_gate_opens(net: Simnet) -> None:
     gate = await deploy_gate(net.open_client(CONTRIBUTOR_KEYS[1]).sender)
     published = await open_project(net, artefacts=WITH_DATA, terms=replace(TERMS, gate=gate.address))
     client = net.open_client(CONTRIBUTOR_KEYS[0])

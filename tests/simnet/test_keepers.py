@@ -16,7 +16,7 @@ OPEN_BLOCKS = 40
 ADDED = Wei(10**18)
 
 
-async def test_simnet__reward_is_withheld__one_keeper_releases_it_after_the_dispute_window(net: Simnet) -> None:
+async def test_one_keeper_releases_a_withheld_reward_after_the_dispute_window(net: Simnet) -> None:
     published = await open_project(net, terms=replace(TERMS, dispute_blocks=DISPUTE_BLOCKS))
     assert (await published.settle(BETTER_PARAMETERS)).outcome is Outcome.IMPROVED
     (withheld,) = net.facts(RewardWithheld)
@@ -34,7 +34,7 @@ async def test_simnet__reward_is_withheld__one_keeper_releases_it_after_the_disp
     assert count_failures(net) == 0
 
 
-async def test_simnet__project_takes_no_more_commits__one_keeper_closes_it(net: Simnet) -> None:
+async def test_one_keeper_closes_a_project_that_accepts_no_more_commits(net: Simnet) -> None:
     published = await open_project(net, terms=replace(TERMS, open_blocks=OPEN_BLOCKS))
     open_until = (await net.fetch_project(published.project_id)).open_until
     await net.wait_blocks(open_until - 1 - net.head)
@@ -51,7 +51,7 @@ async def test_simnet__project_takes_no_more_commits__one_keeper_closes_it(net: 
     assert count_failures(net) == 0
 
 
-async def test_simnet__stake_is_increased__one_keeper_seals_the_new_set(net: Simnet) -> None:
+async def test_one_keeper_seals_a_new_operator_set_after_a_stake_increase(net: Simnet) -> None:
     net.start()
     version = await net.market.fetch_latest_set_version()
     operator = net.operators[0].operator_id

@@ -39,7 +39,7 @@ WITH_BASE = replace(
     ],
     ids=["data set", "code", "data set for code", "base"],
 )
-async def test_simnet__project_of_each_kind__promotes_the_better_model_and_anyone_can_check_it(
+async def test_every_project_kind_promotes_the_better_model_verifiably(
     net: Simnet, artefacts: Artefacts, better: bytes, worse: bytes
 ) -> None:
     published = await open_project(net, artefacts=artefacts)

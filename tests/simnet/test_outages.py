@@ -36,9 +36,7 @@ def fail_bus(net: Simnet, is_failing: bool) -> None:
 
 
 @pytest.mark.parametrize("fail", [fail_stores, fail_nodes, fail_bus])
-async def test_simnet__outage_while_a_task_is_open__settles_afterwards(
-    net: Simnet, fail: Callable[[Simnet, bool], None]
-) -> None:
+async def test_task_open_during_an_outage_settles_afterwards(net: Simnet, fail: Callable[[Simnet, bool], None]) -> None:
     published = await open_project(net)
     await published.submit(BETTER_PARAMETERS)
     fail(net, True)
@@ -52,7 +50,7 @@ async def test_simnet__outage_while_a_task_is_open__settles_afterwards(
     assert not any(net.dead_letters(group) for group in net.list_groups())
 
 
-async def test_simnet__one_attester_without_its_store__abstains_and_the_others_settle(net: Simnet) -> None:
+async def test_attester_without_its_store_abstains_and_the_others_settle(net: Simnet) -> None:
     published = await open_project(net)
     await published.submit(BETTER_PARAMETERS)
     _, performer = await net.wait_for_performer()

@@ -7,7 +7,7 @@ from tests.kit.paths import ROOT
 from tests.kit.simnet.net import Simnet
 
 
-async def test_readme__its_example__passes(net: Simnet) -> None:
+async def test_readme_example_passes(net: Simnet) -> None:
     text = (ROOT / "tests" / "README.md").read_text(encoding="utf-8")
     (example,) = [part.partition("```")[0] for part in text.split("```python\n")[1:]]
     defined: dict[str, Any] = {}

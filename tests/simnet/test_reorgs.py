@@ -42,7 +42,7 @@ async def open_submission(net: Simnet, *, attempt_blocks: int = TERMS.attempt_bl
     return published, await net.fetch_open_task()
 
 
-async def test_simnet__block_of_the_reveal_taken_back__retracted_and_settled_in_its_new_block(net: Simnet) -> None:
+async def test_reorged_reveal_is_retracted_and_settles_in_its_new_block(net: Simnet) -> None:
     published, task = await open_submission(net)
     await reorganise(net.rpc, 1)
     await net.wait_blocks(BLOCKS_AWAY)
@@ -62,7 +62,7 @@ async def test_simnet__block_of_the_reveal_taken_back__retracted_and_settled_in_
     assert not any(net.dead_letters(group) for group in net.list_groups())
 
 
-async def test_simnet__task_stays_retracted__performers_give_it_up(net: Simnet) -> None:
+async def test_performers_drop_a_task_that_stays_retracted(net: Simnet) -> None:
     published, _ = await open_submission(net)
     await reorganise(net.rpc, 1)
 
@@ -79,7 +79,7 @@ async def test_simnet__task_stays_retracted__performers_give_it_up(net: Simnet) 
     assert (await net.wait_for_outcome(published.project_id, FIRST)).outcome is Outcome.IMPROVED
 
 
-async def test_simnet__seed_block_taken_back__evaluated_again_with_the_new_seed(net: Simnet) -> None:
+async def test_task_is_reevaluated_with_the_new_seed_after_a_seed_block_reorg(net: Simnet) -> None:
     published, task = await open_submission(net)
     await net.wait_blocks(task.seed_block + 1 - net.head)
     old_seed = await net.fetch_seed(task)
@@ -99,7 +99,7 @@ async def test_simnet__seed_block_taken_back__evaluated_again_with_the_new_seed(
     ]
 
 
-async def test_simnet__seed_block_taken_back__approvals_for_both_seeds_slash_no_operator(net: Simnet) -> None:
+async def test_approvals_for_both_seeds_of_a_reorg_slash_no_operator(net: Simnet) -> None:
     published, task = await open_submission(net, attempt_blocks=40)
     await net.wait_blocks(task.seed_block + 1 - net.head)
     await reorganise(net.rpc, SEED_BLOCK_WITH_ITS_PARENT)
@@ -120,7 +120,7 @@ async def test_simnet__seed_block_taken_back__approvals_for_both_seeds_slash_no_
         assert net.count_faults(operator) == {}
 
 
-async def test_simnet__settlement_taken_back__settled_again_without_a_second_opening(net: Simnet) -> None:
+async def test_reorged_settlement_is_repeated_without_reopening_the_submission(net: Simnet) -> None:
     published, task = await open_submission(net, attempt_blocks=40)
     before = await net.wait_for_outcome(published.project_id, FIRST)
     await reorganise(net.rpc, 1)
@@ -136,7 +136,7 @@ async def test_simnet__settlement_taken_back__settled_again_without_a_second_ope
     assert [fact.task_id for fact in net.facts(TaskSubmitted)].count(task.task_id) == 1
 
 
-async def test_simnet__settlement_taken_back_with_its_seed_block__evaluated_and_settled_again(net: Simnet) -> None:
+async def test_task_is_reevaluated_and_settled_after_a_reorg_of_seed_and_settlement(net: Simnet) -> None:
     published, task = await open_submission(net, attempt_blocks=40)
     await net.wait_for_outcome(published.project_id, FIRST)
     await reorganise(net.rpc, net.head - task.seed_block - 1 + SEED_BLOCK_WITH_ITS_PARENT)

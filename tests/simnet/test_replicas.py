@@ -15,7 +15,7 @@ from zarathustra.core.types import OperatorId, TaskId, Topic
 ROLES = {"performer": "keeper", "validator": "validator"}  # by service
 
 
-async def test_simnet__two_replicas_and_the_holders_are_killed__one_evaluation_and_one_vote_each(net: Simnet) -> None:
+async def test_killing_lease_holders_still_gives_one_evaluation_and_one_vote_each(net: Simnet) -> None:
     add_replicas(net)
     published = await open_project(net)
     await kill_holders(net)
@@ -27,7 +27,7 @@ async def test_simnet__two_replicas_and_the_holders_are_killed__one_evaluation_a
     assert sum(isinstance(one, EvaluationProposed) for one in net.messages(Topic.EVALUATIONS)) == 2
 
 
-async def test_simnet__signer_of_two_validators_is_killed_between_record_and_answer__the_vote_stands(
+async def test_vote_survives_a_signer_crash_between_recording_and_responding(
     net: Simnet,
 ) -> None:
     operator = net.operators[0]

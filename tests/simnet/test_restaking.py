@@ -115,7 +115,7 @@ async def wait_for_tokens(net: Simnet, folder: Folder) -> None:
     assert balance.call() == RESTAKED // 10
 
 
-async def test_restaking__conflicting_votes__a_keeper_slashes_in_eigenlayer(net: Simnet, folder: Folder) -> None:
+async def test_keeper_slashes_conflicting_votes_in_eigenlayer(net: Simnet, folder: Folder) -> None:
     assert await fetch_votes(net) == [VOTES] * 3
     await settle_with_conflict(net)
     await wait_for_tokens(net, folder)
@@ -126,7 +126,7 @@ async def test_restaking__conflicting_votes__a_keeper_slashes_in_eigenlayer(net:
 
 
 @nightly
-async def test_restaking__eigenlayer_is_paused__slash_waits_for_free_and_survives_restart_and_exit(
+async def test_slash_waits_out_an_eigenlayer_pause_for_free_despite_restart_and_exit(
     net: Simnet, folder: Folder
 ) -> None:
     await call_manager(net, folder, folder.eigenlayer.pauser, "pause", 2**256 - 1)
@@ -146,9 +146,7 @@ async def test_restaking__eigenlayer_is_paused__slash_waits_for_free_and_survive
     assert net.services[KEEPERS[0]].count("keeper_pending_slashes", call="slashBacking") == 0
 
 
-async def test_restaking__stake_is_deallocated__large_loss_is_sealed_early_and_dust_waits_for_the_epoch(
-    net: Simnet, folder: Folder
-) -> None:
+async def test_large_deallocation_is_sealed_early_and_dust_waits_for_the_epoch(net: Simnet, folder: Folder) -> None:
     net.start(*KEEPERS)
     await allocate(net, folder, 1, ETHER // 2)
     await wait_for_votes(net, [OWN + RESTAKED // 2, VOTES, VOTES])
@@ -162,7 +160,7 @@ async def test_restaking__stake_is_deallocated__large_loss_is_sealed_early_and_d
 
 
 @nightly
-async def test_restaking__too_few_stay_and_the_leaver_deallocates__its_votes_end_anyway(
+async def test_leaving_operator_that_deallocates_loses_its_votes_even_if_too_few_stay(
     net: Simnet, folder: Folder
 ) -> None:
     net.start(KEEPERS[0])
@@ -174,7 +172,7 @@ async def test_restaking__too_few_stay_and_the_leaver_deallocates__its_votes_end
 
 
 @pytest.mark.parametrize("code", ["0x5f5ffd", pytest.param("0x5b5f56", marks=nightly)], ids=["reverts", "burns gas"])
-async def test_restaking__eigenlayer_is_broken__seals_go_on_and_cost_no_reading(
+async def test_sealing_continues_without_stake_reads_when_eigenlayer_is_broken(
     net: Simnet, folder: Folder, code: str
 ) -> None:
     await net.rpc.call("anvil_setCode", folder.eigenlayer.allocation_manager.address, code)

@@ -39,7 +39,7 @@ TOPICS_WITH_IDS = (Topic.CHAIN_EVENTS, Topic.EVALUATIONS, Topic.ATTESTATIONS, To
 # ---- all operators are honest
 
 
-async def test_simnet__improved_submission__champion_moves_and_the_reward_is_credited(net: Simnet) -> None:
+async def test_improved_submission_becomes_champion_and_is_credited_the_reward(net: Simnet) -> None:
     published = await open_project(net)
     submission = await published.settle(BETTER_PARAMETERS)
 
@@ -53,7 +53,7 @@ async def test_simnet__improved_submission__champion_moves_and_the_reward_is_cre
     assert not net.facts(BondSlashed)
 
 
-async def test_simnet__undisturbed_run__every_record_once_and_every_id_unique(net: Simnet) -> None:
+async def test_fault_free_run_publishes_every_record_once_with_a_unique_id(net: Simnet) -> None:
     published = await open_project(net)
     await published.settle(BETTER_PARAMETERS)
     await net.wait_blocks(2)
@@ -70,7 +70,7 @@ async def test_simnet__undisturbed_run__every_record_once_and_every_id_unique(ne
     assert {notification.id for notification in net.notifications} <= all_ids(net)
 
 
-async def test_simnet__three_submissions_at_once__settle_in_the_order_of_their_commits(net: Simnet) -> None:
+async def test_concurrent_submissions_settle_in_commit_order(net: Simnet) -> None:
     published = await open_project(net)
     indices = [
         await published.submit(parameters, by=number)
@@ -89,7 +89,7 @@ async def test_simnet__three_submissions_at_once__settle_in_the_order_of_their_c
 # ---- an operator lies
 
 
-async def test_simnet__attester_lies__outvoted_and_in_no_certificate(net: Simnet) -> None:
+async def test_lying_attester_is_outvoted_and_appears_in_no_certificate(net: Simnet) -> None:
     liar = net.operators[2]
     net.add("validator-3", build_validator(liar, build_attesters_lie(build_assess(net, liar))))
     published = await open_project(net)
@@ -103,7 +103,7 @@ async def test_simnet__attester_lies__outvoted_and_in_no_certificate(net: Simnet
     assert {vote.reason for vote in votes if not vote.approved} == {Reason.SCORE_MISMATCH.code}
 
 
-async def test_simnet__performer_lies__rejected_and_the_next_attempt_settles(net: Simnet) -> None:
+async def test_lying_performer_is_rejected_and_the_next_attempt_settles(net: Simnet) -> None:
     for operator in net.operators:  # whichever performer is selected lies in the first attempt
         lie = build_performers_lie(build_assess(net, operator), FIRST)
         net.add(f"performer-{operator.number}", build_performer(operator, lie))
@@ -123,7 +123,7 @@ async def test_simnet__performer_lies__rejected_and_the_next_attempt_settles(net
 
 
 @pytest.mark.parametrize("number", [2, 3])
-async def test_simnet__one_operator_down__the_others_settle(net: Simnet, number: int) -> None:
+async def test_task_settles_with_one_operator_down(net: Simnet, number: int) -> None:
     net.start()
     await net.stop_operator(number)
     published = await publish(net)
@@ -134,7 +134,7 @@ async def test_simnet__one_operator_down__the_others_settle(net: Simnet, number:
     assert not any(fact.bitmap >> (number - 1) & 1 for fact in net.facts(TaskSubmitted))
 
 
-async def test_simnet__performer_silent__the_attempt_passes_and_the_next_one_performs(net: Simnet) -> None:
+async def test_next_performer_takes_over_after_a_silent_attempt(net: Simnet) -> None:
     published = await open_project(net)
     await published.submit(BETTER_PARAMETERS)
     task, silent = await net.wait_for_performer()
@@ -147,7 +147,7 @@ async def test_simnet__performer_silent__the_attempt_passes_and_the_next_one_per
     assert settled.performer == (await net.fetch_performer(task, attempt=1)).operator_id
 
 
-async def test_simnet__two_of_three_down__task_expires_twice_and_the_bond_is_returned(net: Simnet) -> None:
+async def test_task_expires_twice_and_refunds_the_bond_with_two_of_three_down(net: Simnet) -> None:
     published = await open_project(net)
     await net.stop_operator(2)
     await net.stop_operator(3)
@@ -167,7 +167,7 @@ async def test_simnet__two_of_three_down__task_expires_twice_and_the_bond_is_ret
     assert (await published.settle(BETTER_PARAMETERS, by=1)).outcome is Outcome.IMPROVED
 
 
-async def test_simnet__aggregator_down_for_a_while__settles_once_it_is_back(net: Simnet) -> None:
+async def test_task_settles_once_the_aggregator_is_back(net: Simnet) -> None:
     published = await open_project(net)
     await net.services["aggregator-1"].crash()
     await published.submit(BETTER_PARAMETERS)

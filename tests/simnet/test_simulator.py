@@ -15,18 +15,18 @@ from tests.kit.simulator.plan import Plan, draw_plan
 FAULTS = 200  # the nightly run has 100,000
 
 
-def test_simulator__many_faults__every_rule_holds(stage: Stage) -> None:
+def test_every_invariant_holds_under_many_faults(stage: Stage) -> None:
     for result in run_campaign(partial(run_history, stage), seed=1, faults=FAULTS):
         assert not result.breaches, describe_failure(result)
 
 
-def test_simulator__same_seed_twice__same_records_at_the_same_times(stage: Stage) -> None:
+def test_same_seed_gives_the_same_records_at_the_same_times(stage: Stage) -> None:
     plan = draw_plan(7, 40)
 
     assert run_history(stage, plan).trace == run_history(stage, plan).trace
 
 
-def test_simulator__every_operator_errs_alike__wrong_outcome_is_found(stage: Stage) -> None:
+def test_simulator_detects_a_wrong_outcome_when_all_operators_err_alike(stage: Stage) -> None:
     def err(net: Simnet) -> None:
         for operator in net.operators:
             wrong = build_lie(build_assess(net, operator), FIRST)
@@ -38,7 +38,7 @@ def test_simulator__every_operator_errs_alike__wrong_outcome_is_found(stage: Sta
     assert any("an honest evaluation says" in breach for breach in result.breaches), result.breaches
 
 
-def test_find_shortest__one_fault_breaks_a_rule__cut_right_after_it() -> None:
+def test_shrinking_cuts_the_plan_right_after_the_offending_fault() -> None:
     culprit = draw_plan(1, 100).faults[36]
 
     def run(plan: Plan) -> Result:

@@ -26,7 +26,7 @@ def undisturbed(stage: Stage) -> Bill:
 
 
 @pytest.mark.parametrize("disturb", [open_projects, flood_bus, flood_as_operator])
-def test_simnet__stranger_fills_what_it_can__submission_is_settled_in_time(
+def test_submission_settles_in_time_while_an_attacker_floods_the_network(
     stage: Stage, undisturbed: Bill, disturb: Disturb
 ) -> None:
     bill = run(stage, disturb)
@@ -34,8 +34,6 @@ def test_simnet__stranger_fills_what_it_can__submission_is_settled_in_time(
     assert bill.waited_blocks <= undisturbed.waited_blocks + MAX_DELAY
 
 
-def test_simnet__stranger_opens_tasks_that_nobody_can_evaluate__pays_far_more_than_the_others(
-    stage: Stage, undisturbed: Bill
-) -> None:
+def test_attacker_opening_unevaluable_tasks_pays_far_more_than_the_victims(stage: Stage, undisturbed: Bill) -> None:
     bill = run(stage, open_projects)
     assert bill.strangers_gas >= LEAST_RATIO * bill.compute_harm(undisturbed)

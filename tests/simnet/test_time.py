@@ -10,7 +10,7 @@ from tests.kit.simulated_time import now_ms, simulate
 HOUR_S = 3_600.0
 
 
-def test_simulated_time__sleep_of_an_hour__passes_at_once_and_moves_the_clock() -> None:
+def test_hour_long_sleep_returns_immediately_and_advances_the_clock() -> None:
     async def play() -> float:
         before_ms = now_ms()
         await asyncio.sleep(HOUR_S)
@@ -21,7 +21,7 @@ def test_simulated_time__sleep_of_an_hour__passes_at_once_and_moves_the_clock() 
     assert time.monotonic() - started < HOUR_S / 100
 
 
-def test_simulated_time__several_timers__fire_in_order() -> None:
+def test_timers_fire_in_order() -> None:
     fired: list[int] = []
 
     async def fire(delay_s: int) -> None:
@@ -35,7 +35,7 @@ def test_simulated_time__several_timers__fire_in_order() -> None:
     assert fired == [10, 20, 30]
 
 
-def test_simulated_time__nothing_left_to_wait_for__fails_instead_of_hanging() -> None:
+def test_deadlock_raises_instead_of_hanging() -> None:
     async def play() -> None:
         await asyncio.get_running_loop().create_future()
 
@@ -43,7 +43,7 @@ def test_simulated_time__nothing_left_to_wait_for__fails_instead_of_hanging() ->
         simulate(play())
 
 
-def test_simulated_time__work_for_a_thread__runs_inline() -> None:
+def test_thread_work_runs_inline() -> None:
     async def play() -> list[str]:
         order: list[str] = []
         await asyncio.gather(asyncio.to_thread(order.append, "first"), asyncio.to_thread(order.append, "second"))

@@ -11,7 +11,7 @@ from tests.kit.simnet.projects import BETTER_PARAMETERS, open_project
 from zarathustra.telemetry.otlp import OtlpTracer
 
 
-async def test_simnet__submission__every_service_adds_to_its_trace(net: Simnet) -> None:
+async def test_every_service_adds_to_the_trace_of_a_submission(net: Simnet) -> None:
     spans = InMemorySpanExporter()
     net.open_tracer = lambda service: OtlpTracer(service, SimpleSpanProcessor(spans))
     published = await open_project(net)

@@ -49,7 +49,7 @@ async def settle_baseline(net: Simnet, raw_evaluator: bytes) -> tuple[Outcome, s
 
 
 @pytest.mark.parametrize(("upgraded", "outcome"), [(1, Outcome.EVALUATOR_FAILED), (2, Outcome.EXPIRED)])
-async def test_simnet__some_operators_upgraded__new_format_gets_no_score_and_nobody_is_rejected(
+async def test_partial_upgrade_leaves_a_new_format_unscored_and_rejects_nobody(
     net: Simnet, upgraded: int, outcome: Outcome
 ) -> None:
     for position, operator in enumerate(net.operators):
@@ -60,18 +60,18 @@ async def test_simnet__some_operators_upgraded__new_format_gets_no_score_and_nob
     assert await settle_baseline(net, holdout_evaluator()) == (outcome, {Code.EVALUATOR_FAILED})
 
 
-async def test_simnet__all_upgraded_and_one_has_enabled_the_format__baseline_is_scored(net: Simnet) -> None:
+async def test_baseline_is_scored_once_all_upgrade_and_one_enables_the_format(net: Simnet) -> None:
     for operator in net.operators[1:]:
         net.add(f"performer-{operator.number}", build_performer(operator, formats=()))
     assert await settle_baseline(net, holdout_evaluator()) == (Outcome.NOT_IMPROVED, {Code.VALID})
 
 
-async def test_simnet__format_that_nobody_knows__ends_the_project(net: Simnet) -> None:
+async def test_format_unknown_to_all_operators_ends_the_project(net: Simnet) -> None:
     found = await settle_baseline(net, holdout_evaluator(format="evaluator/9"))
     assert found == (Outcome.EVALUATOR_FAILED, {Code.EVALUATOR_FAILED})
 
 
-async def test_simnet__python_evaluator_differs_on_every_machine__task_expires(net: Simnet) -> None:
+async def test_task_expires_if_a_python_evaluator_differs_on_every_machine(net: Simnet) -> None:
     for position in range(len(net.operators)):
 
         async def evaluate(request: EvaluateRequest, offset: bytes = b"[:, 0] + 0.%d" % position) -> EvaluateResult:

@@ -6,7 +6,7 @@ import {Task} from "../../src/types/Types.sol";
 import {Test} from "../support/Test.sol";
 
 contract AttemptsTest is Test {
-    function test_deadlineOf__attempts_times_their_length_after_the_seed_block() public pure {
+    function test_deadlineOf_is_the_seed_block_plus_the_length_of_all_attempts() public pure {
         Task memory task = _task(1_000, 0, 0, 100);
         task.maxAttempts = 3;
         assertEq(Attempts.deadlineOf(task), 1_300);
@@ -15,18 +15,18 @@ contract AttemptsTest is Test {
     }
 
     /// @dev The product is computed in a type that holds it.
-    function test_deadlineOf__largest_numbers__exact() public pure {
+    function test_deadlineOf_is_exact_for_the_largest_values() public pure {
         Task memory task = _task(type(uint48).max, 0, 0, type(uint16).max);
         task.maxAttempts = 255;
         assertEq(Attempts.deadlineOf(task), uint256(type(uint48).max) + 255 * 65_535);
     }
 
     /// @dev The seed block must still be in the window of 8,191 hashes when the last certificate arrives.
-    function test_maxTaskBlocks__within_the_history_window() public pure {
+    function test_maxTaskBlocks_fits_in_the_block_history_window() public pure {
         assertEq(MAX_TASK_BLOCKS, 8_000);
     }
 
-    function test_effectiveAt__window_edges__counts_whole_windows() public pure {
+    function test_effectiveAt_counts_whole_windows_at_the_boundaries() public pure {
         assertEq(Attempts.effectiveAt(1_000, _task(1_000, 0, 0, 100)), 0);
         assertEq(Attempts.effectiveAt(1_099, _task(1_000, 0, 0, 100)), 0);
         assertEq(Attempts.effectiveAt(1_100, _task(1_000, 0, 0, 100)), 1);
@@ -34,19 +34,19 @@ contract AttemptsTest is Test {
     }
 
     /// @dev After a rejection in block seedBlock + 40, attempt 1 starts there.
-    function test_effectiveAt__offset__windows_start_there() public pure {
+    function test_effectiveAt_starts_windows_at_the_offset() public pure {
         assertEq(Attempts.effectiveAt(1_040, _task(1_000, 1, 40, 100)), 1);
         assertEq(Attempts.effectiveAt(1_139, _task(1_000, 1, 40, 100)), 1);
         assertEq(Attempts.effectiveAt(1_140, _task(1_000, 1, 40, 100)), 2);
     }
 
-    function test_effectiveAt__past_255__stays() public pure {
+    function test_effectiveAt_saturates_at_255() public pure {
         assertEq(Attempts.effectiveAt(1_005, _task(1_000, 250, 0, 1)), 255);
         assertEq(Attempts.effectiveAt(1_006, _task(1_000, 250, 0, 1)), 255);
         assertEq(Attempts.effectiveAt(type(uint64).max, _task(0, 255, 0, 1)), 255);
     }
 
-    function test_performerNumber__seed_and_attempt_overflow__exact() public pure {
+    function test_performerNumber_is_exact_when_seed_plus_attempt_overflows() public pure {
         // 2²⁵⁶ − 1 + 1 = 2²⁵⁶, and 2²⁵⁶ mod 7 = 2: an overflowing sum would give 0
         assertEq(Attempts.performerNumber(bytes32(type(uint256).max), 1, 7), 2);
     }

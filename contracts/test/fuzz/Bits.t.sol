@@ -48,7 +48,7 @@ contract BitsTest is Test {
         checkEnds(bits << shift);
     }
 
-    function test_all__single_slots__exact() public pure {
+    function test_bit_operations_are_exact_for_each_single_slot() public pure {
         for (uint8 slot = 0; slot < 128; ++slot) {
             uint128 bit = Bits.only(slot);
             assertEq(bit, uint256(1) << slot);
@@ -63,7 +63,7 @@ contract BitsTest is Test {
         }
     }
 
-    function test_all__empty_and_full__exact() public pure {
+    function test_bit_operations_are_exact_for_empty_and_full_bitmaps() public pure {
         assertEq(Bits.count(0), 0);
         assertEq(Bits.length(0), 0);
         assertEq(Bits.count(type(uint128).max), 128);

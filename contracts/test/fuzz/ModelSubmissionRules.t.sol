@@ -97,16 +97,16 @@ contract ModelSubmissionRulesTest is Test {
         assertEq(uint256(rules.ofBaseline(code)), uint256(outcome));
     }
 
-    function test_ofBaseline__valid__not_improved() public view {
+    function test_ofBaseline_maps_a_valid_code_to_not_improved() public view {
         assertEq(uint256(rules.ofBaseline(Code.VALID)), uint256(Outcome.NOT_IMPROVED));
     }
 
-    function test_ofBaseline__undecided__reverts() public {
+    function test_ofBaseline_reverts_on_an_undecided_code() public {
         vm.expectRevert(Outcomes.UndecidedCode.selector);
         rules.ofBaseline(Code.NONE);
     }
 
-    function test_isEvaluated__exactly_the_outcomes_of_a_verdict() public pure {
+    function test_isEvaluated_is_true_only_for_outcomes_of_a_verdict() public pure {
         for (uint256 i = 0; i <= uint256(type(Outcome).max); ++i) {
             bool expected = i >= uint256(Outcome.IMPROVED) && i <= uint256(Outcome.EVALUATOR_FAILED);
             assertEq(Outcomes.isEvaluated(Outcome(i)) ? 1 : 0, expected ? 1 : 0);

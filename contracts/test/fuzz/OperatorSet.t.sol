@@ -40,7 +40,7 @@ contract OperatorSetTest is Test {
         }
     }
 
-    function test_addressOf__127_and_128__as_the_chain_computes_it() public view {
+    function test_addressOf_matches_the_create_address_for_nonces_127_and_128() public view {
         assertEq(OperatorSet.addressOf(address(this), 127), vm.computeCreateAddress(address(this), 127));
         assertEq(OperatorSet.addressOf(address(this), 128), vm.computeCreateAddress(address(this), 128));
     }
@@ -61,36 +61,36 @@ contract OperatorSetTest is Test {
         assertEq(abi.encode(OperatorSet.factsOf(address(this), version)), abi.encode(expected));
     }
 
-    function test_factsOf__not_sealed__zero() public view {
+    function test_factsOf_returns_zeros_for_an_unsealed_set() public view {
         SealedSet memory nothing;
         assertEq(abi.encode(OperatorSet.factsOf(address(this), 0)), abi.encode(nothing));
         assertEq(abi.encode(OperatorSet.factsOf(address(this), 1_000)), abi.encode(nothing));
     }
 
-    function test_store__empty_set__header_only() public {
+    function test_store_writes_only_the_header_for_an_empty_set() public {
         bytes memory facts = abi.encodePacked(uint8(0), uint40(vm.getBlockNumber()), new bytes(1 + 16 + 12));
         assertEq(store(OperatorSet.empty(0), 0).code, bytes.concat(facts, new bytes(96)));
     }
 
-    function test_store__full_set__sum_of_all_keys() public {
+    function test_store_writes_the_sum_of_all_keys_for_a_full_set() public {
         bytes memory code = store(blobOf(FULL), FULL).code;
         assertEq(code.length, 16_515);
         assertEq(slice(code, 35, 96), packed(BlsSigner.publicKey(128 * 129 / 2))); // secrets 1 … 128
     }
 
-    function test_store__pointer__a_call_does_nothing() public {
+    function test_calling_the_storage_contract_does_nothing() public {
         address pointer = store(blobOf(5), 5);
         (bool isDone, bytes memory answer) = pointer.call(hex"12345678");
         assertTrue(isDone, "STOP");
         assertEq(answer, "");
     }
 
-    function test_store__too_little_gas__reverts() public {
+    function test_store_reverts_with_too_little_gas() public {
         vm.expectRevert(OperatorSet.SealFailed.selector);
         this.storeAt{gas: 400_000}(OperatorSet.empty(20), 0); // 2,691 bytes at 200 gas
     }
 
-    function test_put__all_ones__neighbours_untouched() public {
+    function test_put_leaves_neighbouring_slots_untouched() public {
         bytes memory blob = OperatorSet.empty(3);
         bytes32 ones = bytes32(type(uint256).max);
         put(blob, 1, OperatorSet.Entry(type(uint96).max, address(type(uint160).max), [ones, ones, ones]));
@@ -101,12 +101,12 @@ contract OperatorSetTest is Test {
         }
     }
 
-    function test_packKey__valid__without_paddings() public view {
+    function test_packKey_strips_the_padding_from_a_valid_key() public view {
         bytes memory key = BlsSigner.publicKey(7);
         assertEq(abi.encode(this.packKey(key)), packed(key));
     }
 
-    function test_packKey__wrong_length__reverts() public {
+    function test_packKey_reverts_on_a_wrong_length() public {
         uint256[3] memory lengths = [uint256(96), 127, 129];
         for (uint256 i = 0; i < lengths.length; ++i) {
             vm.expectRevert(abi.encodeWithSelector(ISignatureVerifier.BadPointLength.selector, lengths[i], 128));
@@ -130,7 +130,7 @@ contract OperatorSetTest is Test {
         }
     }
 
-    function test_operatorAt__beyond_the_end__zero() public {
+    function test_operatorAt_returns_zero_beyond_the_end() public {
         // Memory past the end of a set must not be read as its slots. Here it holds the slots of another set.
         bytes memory blob = OperatorSet.empty(1);
         bytes memory behind = OperatorSet.empty(3);
@@ -143,21 +143,21 @@ contract OperatorSetTest is Test {
         }
     }
 
-    function test_operatorAt__last_slot__read() public {
+    function test_operatorAt_reads_the_last_slot() public {
         bytes memory blob = OperatorSet.empty(2);
         bytes32[3] memory key;
         put(blob, 1, OperatorSet.Entry(0, operatorOf(1), key));
         assertEq(OperatorSet.operatorAt(blob, 1), operatorOf(1));
     }
 
-    function test_entryIn__beyond_the_end__zero() public {
+    function test_entryIn_returns_zero_beyond_the_end() public {
         address pointer = store(blobOf(1), 1);
         (address operator, uint96 stake) = OperatorSet.entryIn(pointer, 1);
         assertEq(operator, address(0));
         assertEq(stake, 0);
     }
 
-    function test_entryIn__largest_stake__read() public {
+    function test_entryIn_reads_the_largest_stake() public {
         bytes memory blob = OperatorSet.empty(1);
         bytes32[3] memory key = this.packKey(BlsSigner.publicKey(1));
         put(blob, 0, OperatorSet.Entry(type(uint96).max - 1, address(type(uint160).max - 1), key));
@@ -183,7 +183,7 @@ contract OperatorSetTest is Test {
         checkAggregate(occupied, occupied & signers);
     }
 
-    function test_aggregate__each_number_of_signers__sums() public {
+    function test_aggregate_sums_correctly_for_each_number_of_signers() public {
         uint128 signers = 0;
         for (uint256 count = 0; count <= 9; ++count) {
             checkAggregate(511, signers);
@@ -191,21 +191,21 @@ contract OperatorSetTest is Test {
         }
     }
 
-    function test_aggregate__all_128__sums() public {
+    function test_aggregate_sums_all_128_signers() public {
         (bytes memory blob, SealedSet memory set) = sealOf(FULL);
         (bytes memory key, uint96 stake) = OperatorSet.aggregate(blob, set, FULL);
         assertEq(key, BlsSigner.publicKey(128 * 129 / 2));
         assertEq(stake, 128 + 10 * 127 * 128 / 2);
     }
 
-    function test_aggregate__no_signers__identity_without_stake() public {
+    function test_aggregate_of_no_signers_is_the_identity_with_zero_stake() public {
         (bytes memory blob, SealedSet memory set) = sealOf(7);
         (bytes memory key, uint96 stake) = OperatorSet.aggregate(blob, set, 0);
         assertEq(key, new bytes(128));
         assertEq(stake, 0);
     }
 
-    function test_aggregate__opposite_keys__identity() public {
+    function test_aggregate_of_opposite_keys_is_the_identity() public {
         // The aggregate key is the identity, which verification rejects. Adding and subtracting must both produce it.
         bytes memory blob = OperatorSet.empty(5);
         uint256[5] memory secrets = [uint256(5), BlsSigner.ORDER - 5, 7, 8, 9];
@@ -227,7 +227,7 @@ contract OperatorSetTest is Test {
         assertEq(key, new bytes(128));
     }
 
-    function test_aggregate__largest_stakes__exact() public {
+    function test_aggregate_is_exact_for_the_largest_stakes() public {
         bytes memory blob = OperatorSet.empty(2);
         for (uint8 slot = 0; slot < 2; ++slot) {
             bytes32[3] memory key = this.packKey(BlsSigner.publicKey(uint256(slot) + 1));
@@ -241,7 +241,7 @@ contract OperatorSetTest is Test {
         assertEq(stake, type(uint96).max / 2);
     }
 
-    function test_aggregate__as_many_signers_as_absent__adds_the_signers() public {
+    function test_aggregate_adds_the_signers_keys_when_exactly_half_have_signed() public {
         // One addition for each either way; the stored sum is not read.
         bytes memory blob = blobOf(15);
         SealedSet memory set = storeAs(blob, 15);
@@ -250,7 +250,7 @@ contract OperatorSetTest is Test {
         assertEq(key, BlsSigner.publicKey(4));
     }
 
-    function test_aggregate__one_absent__costs_less_than_ten_signers() public {
+    function test_aggregate_with_one_absent_signer_costs_less_than_with_ten_signers() public {
         // Certificates come from nearly all operators. They must not cost an addition for each.
         (bytes memory blob, SealedSet memory set) = sealOf(FULL);
         uint256 start = gasleft();
@@ -273,7 +273,7 @@ contract OperatorSetTest is Test {
         this.aggregate("", set, signers);
     }
 
-    function test_aggregate__slot_beyond_the_end__reverts() public {
+    function test_aggregate_reverts_on_a_slot_beyond_the_end() public {
         (bytes memory blob, SealedSet memory set) = sealOf(3);
         vm.expectRevert(abi.encodeWithSelector(IAttestationCenter.EmptySlotSigned.selector, 127));
         this.aggregate(blob, set, 1 << 127);
@@ -281,7 +281,7 @@ contract OperatorSetTest is Test {
 
     // ---- the precompile
 
-    function test_aggregate__precompile_absent__reverts() public {
+    function test_aggregate_reverts_if_the_precompile_is_missing() public {
         (bytes memory blob, SealedSet memory set) = sealOf(7);
         vm.mockCall(address(0x0b), "", "");
         expectPrecompileFailed();
@@ -294,14 +294,14 @@ contract OperatorSetTest is Test {
         this.storeAt(blob, 7);
     }
 
-    function test_aggregate__precompile_answers_too_much__reverts() public {
+    function test_aggregate_reverts_if_the_precompile_returns_too_much_data() public {
         (bytes memory blob, SealedSet memory set) = sealOf(3);
         vm.mockCall(address(0x0b), "", new bytes(129));
         expectPrecompileFailed();
         this.aggregate(blob, set, 1);
     }
 
-    function test_aggregate__precompile_refuses_the_first__reverts() public {
+    function test_aggregate_reverts_if_the_precompile_rejects_the_first_point() public {
         // The second point is valid: its success must not hide the failure of the first.
         bytes memory blob = blobOf(2);
         bytes32[3] memory noPoint = [bytes32(uint256(1)), bytes32(uint256(2)), bytes32(uint256(3))];

@@ -7,13 +7,13 @@ import {Test} from "../support/Test.sol";
 contract QuorumTest is Test {
     uint16 private constant BPS = 6_600;
 
-    function test_quorum__table_of_the_specification__holds() public pure {
+    function test_quorum_matches_the_table_in_the_specification() public pure {
         checkRow({total: 3, approve: 2, reject: 2});
         checkRow({total: 50, approve: 34, reject: 17});
         checkRow({total: 100, approve: 67, reject: 34});
     }
 
-    function test_isAllowed__edges__6600_to_9000() public pure {
+    function test_isAllowed_accepts_only_6600_to_9000() public pure {
         assertFalse(Quorum.isAllowed(6_599), "below");
         assertTrue(Quorum.isAllowed(6_600), "lowest");
         assertTrue(Quorum.isAllowed(9_000), "highest");

@@ -12,23 +12,23 @@ contract WholeTransactionsGasTest is FlowTest {
     string private constant GROUP = "settlement";
     bytes32 private constant TEST_SET = keccak256("test set");
 
-    function test_gas__settle_with_3_of_3() public {
+    function test_gas_of_settling_with_3_of_3_signers() public {
         measureSettle("3 of 3 operators", 3, 3);
     }
 
-    function test_gas__settle_with_67_of_100() public {
+    function test_gas_of_settling_with_67_of_100_signers() public {
         measureSettle("67 of 100 operators", 100, 67);
     }
 
-    function test_gas__settle_with_85_of_128() public {
+    function test_gas_of_settling_with_85_of_128_signers() public {
         measureSettle("85 of 128 operators", 128, 85);
     }
 
-    function test_gas__settle_with_128_of_128() public {
+    function test_gas_of_settling_with_128_of_128_signers() public {
         measureSettle("128 of 128 operators", 128, 128);
     }
 
-    function test_gas__disputable() public {
+    function test_gas_of_settling_with_a_dispute_window() public {
         open(3, DISPUTE_BLOCKS);
         settle("", 0, 3);
         enter(BETTER_CID);
@@ -37,7 +37,7 @@ contract WholeTransactionsGasTest is FlowTest {
         settle("IMPROVED later with a dispute window, 3 of 3 operators", 2, 3);
     }
 
-    function test_gas__market() public {
+    function test_gas_of_market_calls() public {
         deployAll(true);
         registerAndSeal(3);
         createProject(defaultProject());
@@ -63,7 +63,7 @@ contract WholeTransactionsGasTest is FlowTest {
         note("advance, which ends a silent submission");
     }
 
-    function test_gas__competition() public {
+    function test_gas_of_competition_calls() public {
         deployAll(true);
         registerAndSeal(3);
         ProjectParams memory params = defaultProject();
@@ -86,15 +86,15 @@ contract WholeTransactionsGasTest is FlowTest {
         measureClaim(commitment);
     }
 
-    function test_gas__seal_100() public {
+    function test_gas_of_sealing_100_operators() public {
         measureSeal("100 operators", 100);
     }
 
-    function test_gas__seal_128() public {
+    function test_gas_of_sealing_128_operators() public {
         measureSeal("128 operators", 128);
     }
 
-    function test_gas__register() public {
+    function test_gas_of_registering_an_operator() public {
         deployAll(true);
         register(0, STAKE);
         register(1, STAKE);

@@ -15,7 +15,7 @@ contract BlsGoldenTest is Golden {
         verifier = new BlsSignatureVerifier();
     }
 
-    function test_verifyVote__golden__true() public view {
+    function test_verifyVote_accepts_the_golden_vectors() public view {
         for (uint256 i = 0; i < countOf("vote"); ++i) {
             bytes32 digest = word("vote", i, "digest");
             bytes memory signature = octets("vote", i, "signatureEip2537");
@@ -24,7 +24,7 @@ contract BlsGoldenTest is Golden {
         }
     }
 
-    function test_verifyPossession__golden__true() public view {
+    function test_verifyPossession_accepts_the_golden_vectors() public view {
         for (uint256 i = 0; i < countOf("possession"); ++i) {
             bytes32 digest = word("possession", i, "digest");
             bytes memory key = octets("possession", i, "keyEip2537");
@@ -35,7 +35,7 @@ contract BlsGoldenTest is Golden {
         }
     }
 
-    function test_verifyVote__golden_aggregate__true() public view {
+    function test_verifyVote_accepts_the_golden_aggregates() public view {
         for (uint256 i = 0; i < countOf("aggregate"); ++i) {
             bytes memory key = sumOf(octets("aggregate", i, "keysEip2537"));
             assertEq(key, octets("aggregate", i, "keyEip2537"));
@@ -44,7 +44,7 @@ contract BlsGoldenTest is Golden {
         }
     }
 
-    function test_verifyVote__golden_invalid__false() public view {
+    function test_verifyVote_rejects_the_invalid_golden_vectors() public view {
         for (uint256 i = 0; i < countOf("invalid"); ++i) {
             bytes memory key = octets("invalid", i, "keyEip2537");
             bytes memory signature = octets("invalid", i, "signatureEip2537");
@@ -55,7 +55,7 @@ contract BlsGoldenTest is Golden {
         }
     }
 
-    function test_signer__golden__equal() public view {
+    function test_signing_helper_matches_the_golden_vectors() public view {
         // The signer that tests use must match the same file: otherwise tests that sign with it would prove nothing.
         for (uint256 i = 0; i < countOf("vote"); ++i) {
             uint256 secret = number("vote", i, "secret");

@@ -11,7 +11,7 @@ contract DigestsGoldenTest is Golden {
         loadGolden("digests.json");
     }
 
-    function test_typehash__golden__equal() public view {
+    function test_typehashes_match_the_golden_vectors() public view {
         bytes32[12] memory ours = [
             Digests.EVALUATION_TYPEHASH,
             Digests.VOTE_TYPEHASH,
@@ -37,7 +37,7 @@ contract DigestsGoldenTest is Golden {
         assertEq(found, ours.length);
     }
 
-    function test_evaluation__golden__equal() public view {
+    function test_evaluation_digest_matches_the_golden_vectors() public view {
         for (uint256 i = 0; i < countOf("evaluation"); ++i) {
             Evaluation memory evaluation = evaluationAt(i);
             assertEq(Digests.evaluationHash(evaluation), word("evaluation", i, "evaluationHash"));
@@ -46,7 +46,7 @@ contract DigestsGoldenTest is Golden {
         }
     }
 
-    function test_vote__golden__equal() public view {
+    function test_vote_digest_matches_the_golden_vectors() public view {
         for (uint256 i = 0; i < countOf("vote"); ++i) {
             bytes32 digest = Digests.voteDigest(
                 separatorAt("vote", i),
@@ -59,7 +59,7 @@ contract DigestsGoldenTest is Golden {
         }
     }
 
-    function test_possession__golden__equal() public view {
+    function test_possession_digest_matches_the_golden_vectors() public view {
         for (uint256 i = 0; i < countOf("possession"); ++i) {
             bytes32 digest = Digests.possessionDigest(
                 separatorAt("possession", i),
@@ -71,7 +71,7 @@ contract DigestsGoldenTest is Golden {
         }
     }
 
-    function test_consent__golden__equal() public view {
+    function test_consent_digest_matches_the_golden_vectors() public view {
         for (uint256 i = 0; i < countOf("consent"); ++i) {
             bytes32 digest = Digests.consentDigest(
                 separatorAt("consent", i), account("consent", i, "owner"), word("consent", i, "keyHash")
@@ -80,7 +80,7 @@ contract DigestsGoldenTest is Golden {
         }
     }
 
-    function test_entry__golden__equal() public view {
+    function test_entry_digest_matches_the_golden_vectors() public view {
         for (uint256 i = 0; i < countOf("entry"); ++i) {
             bytes32 digest = Digests.entryDigest(
                 separatorAt("entry", i), word("entry", i, "commitment"), account("entry", i, "payer")
@@ -89,7 +89,7 @@ contract DigestsGoldenTest is Golden {
         }
     }
 
-    function test_reveal__golden__equal() public view {
+    function test_reveal_digest_matches_the_golden_vectors() public view {
         for (uint256 i = 0; i < countOf("reveal"); ++i) {
             bytes32 digest = Digests.revealDigest(
                 separatorAt("reveal", i),
@@ -100,7 +100,7 @@ contract DigestsGoldenTest is Golden {
         }
     }
 
-    function test_task__golden__equal() public view {
+    function test_task_digest_matches_the_golden_vectors() public view {
         for (uint256 i = 0; i < countOf("task"); ++i) {
             bytes32 id = Digests.taskId(
                 number("task", i, "chainId"),
@@ -113,13 +113,13 @@ contract DigestsGoldenTest is Golden {
         }
     }
 
-    function test_terms__golden__equal() public view {
+    function test_terms_digest_matches_the_golden_vectors() public view {
         for (uint256 i = 0; i < countOf("terms"); ++i) {
             assertEq(Digests.termsHash(termsAt(i)), word("terms", i, "digest"));
         }
     }
 
-    function test_input__golden__equal() public view {
+    function test_input_digest_matches_the_golden_vectors() public view {
         for (uint256 i = 0; i < countOf("input"); ++i) {
             bytes32 root = Digests.inputRoot(
                 word("input", i, "taskId"),
@@ -133,7 +133,7 @@ contract DigestsGoldenTest is Golden {
         }
     }
 
-    function test_inputWithData__golden__equal() public view {
+    function test_inputWithData_digest_matches_the_golden_vectors() public view {
         for (uint256 i = 0; i < countOf("inputWithData"); ++i) {
             bytes32 root =
                 Digests.inputRootWithData(word("inputWithData", i, "inputRoot"), word("inputWithData", i, "data"));
@@ -141,7 +141,7 @@ contract DigestsGoldenTest is Golden {
         }
     }
 
-    function test_seed__golden__equal() public view {
+    function test_seed_matches_the_golden_vectors() public view {
         for (uint256 i = 0; i < countOf("seed"); ++i) {
             bytes32 seed = Digests.seed(
                 word("seed", i, "prevRandao"),
@@ -153,7 +153,7 @@ contract DigestsGoldenTest is Golden {
         }
     }
 
-    function test_commitment__golden__equal() public view {
+    function test_commitment_matches_the_golden_vectors() public view {
         for (uint256 i = 0; i < countOf("commitment"); ++i) {
             bytes32 commitment = Digests.commitment(
                 number("commitment", i, "chainId"),
@@ -167,7 +167,7 @@ contract DigestsGoldenTest is Golden {
         }
     }
 
-    function test_reportHash__golden__equal() public view {
+    function test_reportHash_matches_the_golden_vectors() public view {
         for (uint256 i = 0; i < countOf("reportHash"); ++i) {
             assertEq(Digests.reportHash(text("reportHash", i, "cid")), word("reportHash", i, "digest"));
         }

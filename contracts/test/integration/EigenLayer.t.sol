@@ -45,20 +45,20 @@ contract EigenLayerTest is GovernanceTest {
 
     // ---- deployment
 
-    function test_constructor__stake_in_another_token__reverts() public {
+    function test_constructor_reverts_if_the_stake_is_in_another_token() public {
         IAvsGovernance other = replaceGovernance(address(new DevelopmentToken(holder, 1)));
         vm.expectRevert(abi.encodeWithSelector(EigenLayerAdapter.WrongStrategyToken.selector, token));
         this.deployAdapter(other, treasury);
         assertEq(deployAdapter(replaceGovernance(address(token)), treasury).recipient(), treasury);
     }
 
-    function test_constructor__eth_and_a_token_of_six_decimals__reverts() public {
+    function test_constructor_reverts_on_eth_stake_with_a_six_decimal_token() public {
         vm.mockCall(address(token), abi.encodeWithSignature("decimals()"), abi.encode(6));
         vm.expectRevert(abi.encodeWithSelector(EigenLayerAdapter.WrongStrategyToken.selector, token));
         this.deployAdapter(governance, treasury);
     }
 
-    function test_constructor__stake_leaves_faster_than_unbonding__reverts() public {
+    function test_constructor_reverts_if_stake_can_leave_faster_than_unbonding() public {
         uint256 needed = UNBONDING_BLOCKS + EPOCH_BLOCKS;
         bytes memory tooShort = abi.encodeWithSelector(EigenLayerAdapter.ExitDelayTooShort.selector, needed - 1, needed);
         vm.mockCall(address(delegation), abi.encodeCall(Core.minWithdrawalDelayBlocks, ()), abi.encode(needed - 1));
@@ -70,14 +70,14 @@ contract EigenLayerTest is GovernanceTest {
         this.deployAdapter(governance, treasury);
     }
 
-    function test_supportsAVS__itself_only() public view {
+    function test_supportsAVS_is_true_only_for_the_adapter_itself() public view {
         assertTrue(adapter.supportsAVS(address(adapter)), "itself");
         assertFalse(adapter.supportsAVS(address(governance)), "another");
     }
 
     // ---- votes
 
-    function test_stakeOf__counts_once_allocated_and_registered() public {
+    function test_stakeOf_counts_stake_once_it_is_allocated_and_registered() public {
         allocate(adapter, ALL);
         enroll(adapter);
         assertEq(adapter.stakeOf(restaker), 0); // the allocation is not in effect yet
@@ -86,13 +86,13 @@ contract EigenLayerTest is GovernanceTest {
         assertEq(adapter.stakeOf(ownerAt(1)), 0);
     }
 
-    function test_stakeOf__allocated_but_not_registered__is_zero() public {
+    function test_stakeOf_is_zero_if_allocated_but_not_registered() public {
         allocate(adapter, ALL);
         skip(ALLOCATION_DELAY);
         assertEq(adapter.stakeOf(restaker), 0);
     }
 
-    function test_stakeOf__counts_tokens_not_shares() public {
+    function test_stakeOf_counts_tokens_not_shares() public {
         join(ALL);
         uint256 yield = token.balanceOf(address(strategy)) / 1_000;
         vm.prank(holder);
@@ -100,13 +100,13 @@ contract EigenLayerTest is GovernanceTest {
         checkNear(adapter.stakeOf(restaker), RESTAKED + RESTAKED / 1_000);
     }
 
-    function test_stakeOf__more_than_96_bits__is_capped() public {
+    function test_stakeOf_is_capped_at_96_bits() public {
         join(ALL);
         vm.mockCall(address(strategy), abi.encodePacked(IStrategy.sharesToUnderlyingView.selector), abi.encode(2 ** 96));
         assertEq(adapter.stakeOf(restaker), type(uint96).max);
     }
 
-    function test_votes__deallocation_queued__fall_at_once_and_stay_slashable() public {
+    function test_queued_deallocation_cuts_voting_weight_at_once_but_stays_slashable() public {
         join(ALL);
         checkRestakedVotes(RESTAKED);
         allocate(adapter, ALL / 4);
@@ -116,7 +116,7 @@ contract EigenLayerTest is GovernanceTest {
         checkRestakedVotes(RESTAKED / 4 * 9 / 10);
     }
 
-    function test_votes__deregistered__end_at_once_and_stay_slashable() public {
+    function test_deregistration_ends_voting_weight_at_once_but_stake_stays_slashable() public {
         join(ALL);
         leaveTheSet();
         checkRestakedVotes(0);
@@ -124,7 +124,7 @@ contract EigenLayerTest is GovernanceTest {
         checkNear(slashAndRedistribute(1_000), RESTAKED / 10);
     }
 
-    function test_votes__withdrawal_queued__fall_at_once() public {
+    function test_queued_withdrawal_cuts_voting_weight_at_once() public {
         join(ALL);
         Core.Withdrawal[] memory withdrawals = new Core.Withdrawal[](1);
         withdrawals[0] = Core.Withdrawal(oneAddress(address(strategy)), new uint256[](1), restaker);
@@ -135,7 +135,7 @@ contract EigenLayerTest is GovernanceTest {
     }
 
     /// @dev Another AVS can slash only the stake allocated to it, and that stake never had votes here.
-    function test_votes__stake_shared_with_another_avs__count_once_before_and_after_its_slash() public {
+    function test_stake_shared_with_another_avs_counts_once_before_and_after_its_slash() public {
         EigenLayerAdapter other = deployAdapter(governance, holder);
         allocate(other, ALL * 6 / 10);
         enroll(other);
@@ -154,19 +154,19 @@ contract EigenLayerTest is GovernanceTest {
 
     // ---- slashing
 
-    function test_slash__takes_its_share_of_the_allocation__and_pays_the_recipient() public {
+    function test_slash_takes_its_share_of_the_allocation_and_pays_the_recipient() public {
         join(ALL / 2);
         checkNear(slashAndRedistribute(2_000), RESTAKED / 10);
         checkRestakedVotes(RESTAKED * 4 / 10);
     }
 
-    function test_slash__others__reverts() public {
+    function test_slash_reverts_for_unauthorized_callers() public {
         join(ALL);
         vm.expectRevert(abi.encodeWithSelector(EigenLayerAdapter.NotGovernance.selector, address(this)));
         adapter.slash(restaker, 1, CASE);
     }
 
-    function test_slash__no_longer_slashable__ends_with_nothing_taken() public {
+    function test_slash_takes_nothing_once_the_stake_is_no_longer_slashable() public {
         join(ALL);
         slash(0, 1_000, CASE);
         leaveTheSet();
@@ -176,14 +176,14 @@ contract EigenLayerTest is GovernanceTest {
         governance.slashBacking(operatorOf(0), CASE);
     }
 
-    function test_slash__zero_share__takes_nothing() public {
+    function test_slash_of_a_zero_share_takes_nothing() public {
         join(ALL);
         assertEq(slashAndRedistribute(0), 0);
     }
 
     // ---- EigenLayer fails
 
-    function test_paused__seal_and_exit_work__and_the_slash_waits() public {
+    function test_paused_eigenlayer_delays_the_slash_but_not_sealing_or_exit() public {
         join(ALL);
         vm.prank(pauser);
         allocations.pause(type(uint256).max);
@@ -198,7 +198,7 @@ contract EigenLayerTest is GovernanceTest {
         checkNear(adapter.stakeOf(restaker), RESTAKED * 9 / 10);
     }
 
-    function test_reverting__seal_slash_and_exit_work() public {
+    function test_reverting_eigenlayer_does_not_block_sealing_slashing_or_exit() public {
         join(ALL);
         vm.etch(address(allocations), hex"5f5ffd");
         vm.expectRevert();

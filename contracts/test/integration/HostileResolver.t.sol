@@ -31,7 +31,7 @@ contract HostileResolverTest is FlowTest {
         vm.deal(accomplice, VERDICTS * DISPUTE_BOND);
     }
 
-    function test_resolver__overturns_all_true_verdicts__one_slash_an_epoch_and_one_small_reward() public {
+    function test_overturning_all_true_verdicts_yields_one_slash_per_epoch_and_one_reward() public {
         for (uint32 i = 1; i <= VERDICTS; ++i) {
             overturn(i);
         }
@@ -40,7 +40,7 @@ contract HostileResolverTest is FlowTest {
         assertEq(creditOf(accomplice), VERDICTS * DISPUTE_BOND); // beyond the cap, the bonds still return
     }
 
-    function test_resolver__lied__the_timelock_gives_its_role_to_another() public {
+    function test_timelock_can_replace_a_dishonest_resolver() public {
         overturn(1);
         vm.prank(timelock);
         administration.revokeRole(Roles.RESOLVER, resolver);

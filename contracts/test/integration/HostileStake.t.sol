@@ -20,7 +20,7 @@ contract HostileStakeTest is FlowTest {
 
     // ---- an owner whose evaluator is not deterministic, so that operators reject each other
 
-    function test_owner__every_performer_is_rejected__nobody_is_jailed() public {
+    function test_owner_who_gets_every_performer_rejected_jails_nobody() public {
         for (uint256 i = 0; i < 10; ++i) {
             register(i, MIN_STAKE);
         }
@@ -34,7 +34,7 @@ contract HostileStakeTest is FlowTest {
         assertTrue(center.canOpen(), "tasks still open");
     }
 
-    function test_owner__slash_is_turned_off__rejections_cost_nothing() public {
+    function test_rejections_cost_no_stake_when_slashing_is_disabled() public {
         registerAndSeal(3);
         setSlashes(0, CONFLICT_BPS);
         rejectEveryPerformer(publish(), 3);
@@ -42,7 +42,7 @@ contract HostileStakeTest is FlowTest {
         assertEq(governance.sealedSet(2).totalStake, 3 * STAKE);
     }
 
-    function test_owner__fifty_projects__one_slash_per_epoch() public {
+    function test_owner_with_fifty_projects_causes_one_slash_per_epoch() public {
         registerAndSeal(3);
         for (uint256 i = 0; i < 50; ++i) {
             rejectEveryPerformer(publish(), 3);
@@ -52,7 +52,7 @@ contract HostileStakeTest is FlowTest {
 
     // ---- a quorum
 
-    function test_quorum__rejects_the_minority_in_fifty_tasks__one_slash_per_epoch() public {
+    function test_quorum_rejecting_the_minority_in_fifty_tasks_slashes_once_per_epoch() public {
         registerAndSeal(3);
         for (uint256 i = 0; i < 50; ++i) {
             rejectOperatorZero(publish(), COLLUDERS);
@@ -65,7 +65,7 @@ contract HostileStakeTest is FlowTest {
 
     // ---- a timelock
 
-    function test_timelock__buys_the_quorum_with_a_false_stake_source__takes_five_percent_per_epoch() public {
+    function test_timelock_with_a_fake_stake_source_takes_five_percent_per_epoch() public {
         registerAndSeal(3);
         register(3, MIN_STAKE);
         FakeStakeSource source = new FakeStakeSource();
@@ -87,7 +87,7 @@ contract HostileStakeTest is FlowTest {
     }
 
     /// @dev The timelock also controls the quorum and the resolver, and has many tasks and verdicts to use.
-    function test_timelock__operator_has_left__one_more_slash_of_each_kind_and_the_rest_is_paid() public {
+    function test_departed_operator_is_slashed_once_more_per_kind_and_paid_the_rest() public {
         registerAndSeal(3);
         ProjectParams memory params = defaultProject();
         (params.disputeBlocks, params.attemptBlocks) = (7_000, 2_000);
@@ -125,7 +125,7 @@ contract HostileStakeTest is FlowTest {
         assertEq(destination.balance, less(less(STAKE, MAX_REJECTION_BPS), MAX_SLASH_BPS) - INFORMER_REWARD);
     }
 
-    function test_timelock__calls_for_stake_or_escrow__refused() public {
+    function test_timelock_cannot_take_stake_or_escrow() public {
         registerAndSeal(3);
         createProject(defaultProject());
         decide(start(0, 0), 0, ALL, true);

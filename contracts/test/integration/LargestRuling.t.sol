@@ -9,7 +9,7 @@ import {RecordingHook} from "../support/GovernanceHooks.sol";
 contract LargestRulingTest is FlowTest {
     uint256 private constant TRANSACTION_GAS = 2 ** 24; // the gas limit of a transaction (EIP-7825)
 
-    function test_resolve__128_signers_and_a_hook__takes_a_quarter_of_a_transaction() public {
+    function test_resolve_with_128_signers_and_a_hook_fits_in_a_quarter_of_the_gas_limit() public {
         deployAll(true);
         for (uint256 i = 0; i < 128; ++i) {
             register(i, MIN_STAKE);

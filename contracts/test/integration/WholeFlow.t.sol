@@ -21,7 +21,7 @@ contract WholeFlowTest is FlowTest {
 
     // ---- money
 
-    function test_flow__from_creation_to_the_last_withdrawal__nothing_is_left_over() public {
+    function test_no_funds_are_left_after_the_last_withdrawal() public {
         openProject();
         enter(BETTER_CID);
         bytes32 taskId = start(1, 0);
@@ -55,7 +55,7 @@ contract WholeFlowTest is FlowTest {
         assertEq(governance.pot(), 0);
     }
 
-    function test_flow__input_of_each_task__is_what_the_events_publish() public {
+    function test_input_of_each_task_matches_the_published_events() public {
         createProject(defaultProject());
         bytes32 terms = Digests.termsHash(Terms(REPORT_CID, REPORT_CID, REPORT_CID, 32, 10_000, 2));
         checkInput(0, terms, terms, terms, 0); // the terms hash identifies the baseline
@@ -68,7 +68,7 @@ contract WholeFlowTest is FlowTest {
     }
 
     /// @dev Attack: an owner who is also an operator leaves other operators' signatures out of a certificate.
-    function test_flow__signer_absent__its_share_goes_to_the_treasury_not_the_owner() public {
+    function test_absent_signers_share_goes_to_the_treasury_not_the_owner() public {
         createProject(defaultProject());
         decideInTurn(start(0, 0), 0, 3, true); // the aggregator's part is scaled too
         uint256 unearned = FEE / 10 / 3 + FEE / 2 / 3;
@@ -88,7 +88,7 @@ contract WholeFlowTest is FlowTest {
 
     // ---- disputes
 
-    function test_flow__overturned__reward_champion_and_stakes_are_put_right() public {
+    function test_overturned_verdict_corrects_reward_champion_and_stakes() public {
         bytes32 taskId = improveAndDispute();
         vm.prank(resolver);
         center.resolve(taskId, true);
@@ -109,7 +109,7 @@ contract WholeFlowTest is FlowTest {
 
     // ---- time
 
-    function test_flow__too_few_operators__opens_once_there_are_enough() public {
+    function test_task_opens_once_there_are_enough_operators() public {
         vm.prank(timelock);
         governance.eject(operatorOf(2));
         governance.sealOperatorSet();
@@ -123,7 +123,7 @@ contract WholeFlowTest is FlowTest {
         assertEq(taskOf(taskId).setVersion, 3);
     }
 
-    function test_flow__paused_to_the_deadline__bond_returns() public {
+    function test_bond_is_refunded_if_a_pause_lasts_until_the_deadline() public {
         openProject();
         enter(BETTER_CID);
         bytes32 taskId = start(1, 0);

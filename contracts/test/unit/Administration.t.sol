@@ -35,14 +35,14 @@ contract AdministrationTest is Test {
 
     // ---- roles
 
-    function test_roles__names__as_documented() public pure {
+    function test_role_names_match_the_documentation() public pure {
         assertEq(Roles.ADMISSION, keccak256("ADMISSION_ROLE"));
         assertEq(Roles.PARAMETERS, keccak256("PARAMETERS_ROLE"));
         assertEq(Roles.GUARDIAN, keccak256("GUARDIAN_ROLE"));
         assertEq(Roles.RESOLVER, keccak256("RESOLVER_ROLE"));
     }
 
-    function test_constructor__any__grants_each_role_once() public view {
+    function test_constructor_grants_each_role_once() public view {
         assertEq(administration.defaultAdmin(), timelock);
         assertEq(administration.defaultAdminDelay(), TRANSFER_DELAY);
         checkRoles(timelock, true, true, false, false);
@@ -53,7 +53,7 @@ contract AdministrationTest is Test {
         assertEq(administration.pausedUntil(), 0);
     }
 
-    function test_requireRole__without_it__reverts() public {
+    function test_requireRole_reverts_without_the_role() public {
         administration.requireRole(Roles.GUARDIAN, guardian);
         expectMissingRole(guardian, Roles.ADMISSION);
         administration.requireRole(Roles.ADMISSION, guardian);
@@ -61,7 +61,7 @@ contract AdministrationTest is Test {
         administration.requireRole(Roles.GUARDIAN, stranger);
     }
 
-    function test_grantRole__admin__another_guardian() public {
+    function test_admin_can_grant_the_guardian_role() public {
         vm.prank(timelock);
         administration.grantRole(Roles.GUARDIAN, stranger);
         vm.prank(timelock);
@@ -74,7 +74,7 @@ contract AdministrationTest is Test {
         assertTrue(administration.isPaused(), "paused");
     }
 
-    function test_grantRole__admin__another_resolver() public {
+    function test_admin_can_grant_the_resolver_role() public {
         vm.startPrank(timelock);
         administration.grantRole(Roles.RESOLVER, stranger);
         administration.revokeRole(Roles.RESOLVER, resolver);
@@ -84,7 +84,7 @@ contract AdministrationTest is Test {
         administration.requireRole(Roles.RESOLVER, resolver);
     }
 
-    function test_grantRole__others__reverts() public {
+    function test_grantRole_reverts_for_non_admins() public {
         bytes memory reason =
             abi.encodeWithSelector(IAccessControl.AccessControlUnauthorizedAccount.selector, guardian, bytes32(0));
         vm.prank(guardian);
@@ -94,7 +94,7 @@ contract AdministrationTest is Test {
 
     // ---- pause
 
-    function test_pause__guardian__seven_days() public {
+    function test_guardian_pauses_for_seven_days() public {
         administration.requireRunning();
         vm.expectEmit(address(administration));
         emit IAdministration.Paused(guardian, UNTIL);
@@ -105,7 +105,7 @@ contract AdministrationTest is Test {
         checkPausedAt(UNTIL, false);
     }
 
-    function test_pause__others__reverts() public {
+    function test_pause_reverts_for_non_guardians() public {
         address[2] memory callers = [timelock, stranger];
         for (uint256 i = 0; i < callers.length; ++i) {
             expectMissingRole(callers[i], Roles.GUARDIAN);
@@ -114,27 +114,27 @@ contract AdministrationTest is Test {
         }
     }
 
-    function test_pause__first_within_seven_days_of_time_zero__allowed() public {
+    function test_first_pause_is_allowed_within_seven_days_of_timestamp_zero() public {
         // A test network may start its clock at zero. There is no cooldown before the first pause.
         vm.warp(1);
         pauseAt(1);
         assertEq(administration.pausedUntil(), 1 + 7 days);
     }
 
-    function test_pause__during_a_pause__cannot_prolong_it() public {
+    function test_active_pause_cannot_be_extended() public {
         pauseAt(START);
         expectTooRecent(UNTIL - 1, UNTIL + 7 days);
         assertEq(administration.pausedUntil(), UNTIL);
     }
 
-    function test_pause__again__seven_days_after_the_end() public {
+    function test_next_pause_is_allowed_seven_days_after_the_last_one_ends() public {
         pauseAt(START);
         expectTooRecent(UNTIL + 7 days - 1, UNTIL + 7 days);
         pauseAt(UNTIL + 7 days);
         assertEq(administration.pausedUntil(), UNTIL + 14 days);
     }
 
-    function test_pause__ended_early__cooldown_from_the_actual_end() public {
+    function test_cooldown_starts_at_the_actual_end_of_a_shortened_pause() public {
         pauseAt(START);
         unpauseAt(START + 1 days, guardian);
         expectTooRecent(START + 8 days - 1, START + 8 days);
@@ -144,7 +144,7 @@ contract AdministrationTest is Test {
 
     // ---- unpause
 
-    function test_unpause__guardian_or_admin__ends_it_now() public {
+    function test_guardian_or_admin_can_unpause_immediately() public {
         address[2] memory callers = [guardian, timelock];
         uint64 start = START;
         for (uint256 i = 0; i < callers.length; ++i) {
@@ -158,7 +158,7 @@ contract AdministrationTest is Test {
         }
     }
 
-    function test_unpause__others__reverts() public {
+    function test_unpause_reverts_for_unauthorized_callers() public {
         pauseAt(START);
         expectMissingRole(stranger, Roles.GUARDIAN);
         vm.prank(stranger);
@@ -166,7 +166,7 @@ contract AdministrationTest is Test {
         assertTrue(administration.isPaused(), "paused");
     }
 
-    function test_unpause__not_paused__changes_nothing() public {
+    function test_unpause_changes_nothing_when_not_paused() public {
         // Otherwise a guardian could move the end of a pause, and with it the cooldown.
         vm.recordLogs();
         unpauseAt(START, guardian);
@@ -182,7 +182,7 @@ contract AdministrationTest is Test {
 
     // ---- a new admin, in two steps
 
-    function test_transfer__accepted_after_the_delay__new_admin() public {
+    function test_admin_transfer_completes_when_accepted_after_the_delay() public {
         uint48 acceptableAt = START + TRANSFER_DELAY;
         vm.prank(timelock);
         administration.beginDefaultAdminTransfer(stranger);
@@ -210,7 +210,7 @@ contract AdministrationTest is Test {
         assertFalse(administration.isPaused(), "running");
     }
 
-    function test_transfer__not_accepted_by_the_new_admin__stays() public {
+    function test_admin_is_unchanged_until_the_new_admin_accepts() public {
         vm.prank(timelock);
         administration.beginDefaultAdminTransfer(stranger);
         vm.warp(START + 30 days);
@@ -222,7 +222,7 @@ contract AdministrationTest is Test {
         assertEq(administration.defaultAdmin(), timelock);
     }
 
-    function test_transfer__in_one_step__refused() public {
+    function test_one_step_admin_transfer_is_rejected() public {
         vm.prank(timelock);
         vm.expectRevert(IAccessControlDefaultAdminRules.AccessControlEnforcedDefaultAdminRules.selector);
         administration.grantRole(bytes32(0), stranger);

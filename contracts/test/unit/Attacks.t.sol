@@ -27,20 +27,20 @@ contract AttacksTest is CenterTest {
         evaluation = evaluationOf(taskId, 0);
     }
 
-    function test_baseline__nothing_changed__settles() public {
+    function test_unmodified_certificate_settles() public {
         submitAs(0, infoOf(evaluation), certify(evaluation, ALL, true));
         assertEq(center.settlementCount(), 1);
     }
 
     // ---- replay
 
-    function test_replay__votes_of_another_task__refused() public {
+    function test_votes_replayed_from_another_task_are_rejected() public {
         bytes32 otherTask = openAndStart(2);
         Evaluation memory other = evaluationOf(otherTask, 0);
         refuseVotes(other, certify(evaluation, ALL, true).signature, true);
     }
 
-    function test_replay__votes_of_another_attempt__refused() public {
+    function test_votes_replayed_from_another_attempt_are_rejected() public {
         Certificate memory earlier = certify(evaluation, ALL, true);
         for (uint8 attempt = 0; attempt < 3; ++attempt) {
             decide(taskId, attempt, ALL, false);
@@ -50,26 +50,26 @@ contract AttacksTest is CenterTest {
         refuseVotes(later, earlier.signature, true);
     }
 
-    function test_replay__approvals_as_rejections_and_back__refused() public {
+    function test_approvals_and_rejections_cannot_be_replayed_as_each_other() public {
         refuseVotes(evaluation, certify(evaluation, ALL, true).signature, false);
         refuseVotes(evaluation, certify(evaluation, ALL, false).signature, true);
     }
 
-    function test_replay__votes_on_other_numbers__refused() public {
+    function test_votes_replayed_with_different_numbers_are_rejected() public {
         Evaluation memory better = evaluation;
         better.gainLowerBound += 1;
         refuseVotes(better, certify(evaluation, ALL, true).signature, true);
     }
 
-    function test_replay__votes_for_another_contract__refused() public {
+    function test_votes_replayed_from_another_contract_are_rejected() public {
         refuseVotes(evaluation, signFor(address(deployCenter(address(market))), block.chainid), true);
     }
 
-    function test_replay__votes_for_another_chain__refused() public {
+    function test_votes_replayed_from_another_chain_are_rejected() public {
         refuseVotes(evaluation, signFor(address(center), 5), true);
     }
 
-    function test_replay__votes_after_the_chain_split__refused() public {
+    function test_votes_replayed_after_a_chain_split_are_rejected() public {
         // The domain separator depends on the chain id, so each side of a chain split has its own certificates. The
         // seed, and therefore the performer, depend on it too.
         TaskInfo memory info = infoOf(evaluation);
@@ -82,28 +82,28 @@ contract AttacksTest is CenterTest {
         expectRefusal(reason, info, certificate);
     }
 
-    function test_replay__possession_proofs_as_votes__refused() public {
+    function test_proofs_of_possession_replayed_as_votes_are_rejected() public {
         bytes32 digest = voteDigestOf(evaluation, true);
         refuseVotes(evaluation, BlsSigner.provePossession(secretOf(ALL), digest), true);
     }
 
     // ---- forged points
 
-    function test_forgery__identity_signature__refused() public {
+    function test_identity_signature_is_rejected() public {
         refuseVotes(evaluation, new bytes(256), true);
     }
 
-    function test_forgery__malformed_signature__refused() public {
+    function test_malformed_signature_is_rejected() public {
         Certificate memory certificate = certify(evaluation, ALL, true);
         certificate.signature[0] = 0x01; // the encoding requires a zero here
         refuse(infoOf(evaluation), certificate, IAttestationCenter.BadAggregateSignature.selector);
     }
 
-    function test_forgery__signature_outside_the_subgroup__refused() public {
+    function test_signature_outside_the_subgroup_is_rejected() public {
         refuseVotes(evaluation, STRAY_POINT, true);
     }
 
-    function test_forgery__signature_plus_a_point_of_small_order__refused() public {
+    function test_signature_plus_a_small_order_point_is_rejected() public {
         // Without the subgroup check, the pairing would be the same, so anyone could alter a valid signature.
         bytes memory small = timesOrder(STRAY_POINT);
         assertTrue(keccak256(small) != keccak256(new bytes(256)), "not the identity");
@@ -111,7 +111,7 @@ contract AttacksTest is CenterTest {
         refuseVotes(evaluation, changed, true);
     }
 
-    function test_forgery__pair_that_cancels__settles_as_their_sum() public {
+    function test_two_bad_signatures_that_cancel_settle_as_their_valid_sum() public {
         // The two signatures are off by the same point in opposite directions, so their sum is the true aggregate. The
         // contract sees only that sum and pays both signers, so the aggregator must verify each signature itself.
         bytes32 digest = voteDigestOf(evaluation, true);
@@ -126,7 +126,7 @@ contract AttacksTest is CenterTest {
         assertEq(center.settlementCount(), 1);
     }
 
-    function test_forgery__one_signer_counted_twice__impossible_in_a_bitmap() public {
+    function test_one_signer_cannot_be_counted_twice() public {
         // 2 × signature 0 verifies for 2 × key 0, but a bitmap cannot count a key twice.
         bytes memory once = BlsSigner.signVote(blsSecret(0), voteDigestOf(evaluation, true));
         Certificate memory certificate = certify(evaluation, 3, true);
@@ -136,7 +136,7 @@ contract AttacksTest is CenterTest {
 
     // ---- empty slots
 
-    function test_set__bits_on_empty_slots__refused() public {
+    function test_bitmap_with_bits_on_empty_slots_is_rejected() public {
         uint8[2] memory empty = [3, 127];
         for (uint256 i = 0; i < empty.length; ++i) {
             Certificate memory certificate = certify(evaluation, ALL, true);
@@ -146,7 +146,7 @@ contract AttacksTest is CenterTest {
         }
     }
 
-    function test_set__empty_rejection__refused() public {
+    function test_rejection_certificate_without_signers_reverts() public {
         Certificate memory certificate = certify(evaluation, ALL, false);
         (certificate.bitmap, certificate.signature) = (0, new bytes(256));
         refuse(infoOf(evaluation), certificate, IAttestationCenter.NoSigners.selector);
@@ -154,19 +154,19 @@ contract AttacksTest is CenterTest {
 
     // ---- the evaluation
 
-    function test_evaluation__swapped_proof_of_task__refused() public {
+    function test_evaluation_with_a_swapped_proofOfTask_is_rejected() public {
         TaskInfo memory info = infoOf(evaluation);
         info.proofOfTask = "bafkreifzjut3te7nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
         refuse(info, certify(evaluation, ALL, true), IAttestationCenter.WrongReportHash.selector);
     }
 
-    function test_evaluation__another_performer_signs_it__refused() public {
+    function test_evaluation_signed_by_another_performer_is_rejected() public {
         Certificate memory certificate = certify(evaluation, ALL, true);
         certificate.performerSignature = signedBy(otherIndex());
         refuse(infoOf(evaluation), certificate, IAttestationCenter.BadPerformerSignature.selector);
     }
 
-    function test_evaluation__another_performer_claims_it__refused() public {
+    function test_evaluation_claimed_by_another_performer_is_rejected() public {
         address performer = evaluation.performer;
         evaluation.performer = operatorOf(otherIndex());
         Certificate memory certificate = certify(evaluation, ALL, true);
@@ -176,7 +176,7 @@ contract AttacksTest is CenterTest {
         expectRefusal(reason, infoOf(evaluation), certificate);
     }
 
-    function test_evaluation__performer_names_another__refused() public {
+    function test_evaluation_that_names_another_operator_as_performer_is_rejected() public {
         // The right operator signs, but the fee would go to the operator that the evaluation names.
         TaskInfo memory info = infoOf(evaluation);
         address performer = evaluation.performer;
@@ -187,7 +187,7 @@ contract AttacksTest is CenterTest {
         expectRefusal(reason, info, certify(evaluation, ALL, true));
     }
 
-    function test_evaluation__another_performer_in_the_info__refused() public {
+    function test_task_info_that_names_another_performer_is_rejected() public {
         TaskInfo memory info = infoOf(evaluation);
         info.taskPerformer = operatorOf(otherIndex());
         bytes memory reason = abi.encodeWithSelector(
@@ -196,7 +196,7 @@ contract AttacksTest is CenterTest {
         expectRefusal(reason, info, certify(evaluation, ALL, true));
     }
 
-    function test_evaluation__high_s_or_short_performer_signature__refused() public {
+    function test_high_s_or_short_performer_signature_is_rejected() public {
         Certificate memory certificate = certify(evaluation, ALL, true);
         (uint8 v, bytes32 r, bytes32 s) = vm.sign(signingSecret(performerIndex(taskId, 0)), evaluationDigest());
         certificate.performerSignature = abi.encodePacked(r, SECP256K1_ORDER - uint256(s), v == 27 ? 28 : 27);
@@ -207,7 +207,7 @@ contract AttacksTest is CenterTest {
         refuse(infoOf(evaluation), certificate, IAttestationCenter.BadPerformerSignature.selector);
     }
 
-    function test_evaluation__rejecting_what_no_performer_signed__refused() public {
+    function test_rejection_of_an_evaluation_that_no_performer_signed_reverts() public {
         // Otherwise 34 % of the stake could end an attempt by rejecting an evaluation that was never proposed.
         evaluation.challengerScore = 0;
         Certificate memory certificate = certify(evaluation, ALL, false);
@@ -217,7 +217,7 @@ contract AttacksTest is CenterTest {
 
     // ---- seed
 
-    function test_seed__header_of_my_own__refused() public {
+    function test_forged_seed_header_is_rejected() public {
         uint256 seedBlock = taskOf(taskId).seedBlock;
         Certificate memory certificate = certify(evaluation, ALL, true);
         certificate.header = headerWith(seedBlock, keccak256("the randomness that I like"));
@@ -227,7 +227,7 @@ contract AttacksTest is CenterTest {
         expectRefusal(reason, infoOf(evaluation), certificate);
     }
 
-    function test_seed__ground_by_the_builder__same_for_each_hash() public {
+    function test_builder_cannot_change_the_seed_by_grinding_the_block_hash() public {
         // A builder can grind the block hash, but the seed depends only on PREVRANDAO, which it cannot choose.
         uint256 seedBlock = taskOf(taskId).seedBlock;
         for (uint8 trial = 0; trial < 10; ++trial) {
@@ -240,7 +240,7 @@ contract AttacksTest is CenterTest {
         }
     }
 
-    function test_seed__re_rolled_by_rejections__same_for_each_attempt() public {
+    function test_rejections_cannot_reroll_the_seed() public {
         for (uint8 attempt = 0; attempt < 3; ++attempt) {
             decide(taskId, attempt, ALL, false);
             assertEq(evaluationOf(taskId, attempt + 1).inputHash, evaluation.inputHash);
@@ -251,7 +251,7 @@ contract AttacksTest is CenterTest {
 
     // ---- posting
 
-    function test_posting__copied_calldata__earns_nothing() public {
+    function test_copying_a_posters_calldata_earns_nothing() public {
         TaskInfo memory info = infoOf(evaluation);
         Certificate memory certificate = certify(evaluation, ALL, true);
         goToTurn(1, 3);
@@ -261,7 +261,7 @@ contract AttacksTest is CenterTest {
         assertEq(market.payments()[0].share.aggregatorShare, 0);
     }
 
-    function test_posting__copied_with_the_slot_of_another__refused() public {
+    function test_copied_posting_with_another_operators_slot_is_rejected() public {
         TaskInfo memory info = infoOf(evaluation);
         Certificate memory certificate = certify(evaluation, ALL, true);
         certificate.posterSlot = 1;
@@ -270,7 +270,7 @@ contract AttacksTest is CenterTest {
         center.submitTask(info, certificate);
     }
 
-    function test_posting__two_posters_at_once__second_reverts() public {
+    function test_second_of_two_simultaneous_postings_reverts() public {
         submit(1, evaluation, ALL, true);
         bytes memory reason = abi.encodeWithSelector(IAttestationCenter.TaskNotOpen.selector, taskId);
         expectRefusal(reason, infoOf(evaluation), certify(evaluation, ALL, true));

@@ -24,7 +24,7 @@ contract AttacksByOperatorsTest is CenterTest {
 
     // ---- keys
 
-    function test_rogue_key__computed_from_others__not_registered() public {
+    function test_rogue_key_derived_from_other_keys_cannot_register() public {
         // By registering its own key minus key 0, the attacker could sign for both operator 0 and itself.
         uint256 own = 0xbad;
         bytes memory opposite = BlsSigner.publicKey(BlsSigner.ORDER - blsSecret(0));
@@ -38,12 +38,12 @@ contract AttacksByOperatorsTest is CenterTest {
         governance.registerOperator{value: STAKE}(registration);
     }
 
-    function test_keys_that_cancel__identity_signature__refused() public {
+    function test_identity_signature_from_keys_that_cancel_is_rejected() public {
         deployWithOpposites(3);
         expectIdentityRefused(ALL);
     }
 
-    function test_keys_that_cancel__whole_set__refused() public {
+    function test_certificate_of_a_whole_set_whose_keys_cancel_is_rejected() public {
         deployWithOpposites(2);
         IAttestationCenter.Parameters memory next = defaultParameters();
         next.minOperators = 2;
@@ -52,7 +52,7 @@ contract AttacksByOperatorsTest is CenterTest {
     }
 
     /// @dev In a batch, a certificate whose aggregate key is the identity would need no signature at all.
-    function test_keys_that_cancel__beside_an_honest_certificate__refused() public {
+    function test_keys_that_cancel_are_rejected_in_a_batch_with_an_honest_certificate() public {
         deployWithOpposites(3);
         (CertifiedTask[] memory tasks,) = certifyBoth([openAndStart(1), openAndStart(2)], 5);
         tasks[1].certificate.bitmap = 3;
@@ -63,7 +63,7 @@ contract AttacksByOperatorsTest is CenterTest {
 
     // ---- joining late, leaving early
 
-    function test_late_joiner__neither_signs_nor_posts() public {
+    function test_late_joiner_can_neither_sign_nor_post() public {
         Evaluation memory evaluation = evaluationOf(openAndStart(1), 0);
         register(3, 1_000 * STAKE);
         vm.roll(vm.getBlockNumber() + ACTIVATION_DELAY);
@@ -80,7 +80,7 @@ contract AttacksByOperatorsTest is CenterTest {
         center.submitTask(info, certificate);
     }
 
-    function test_exit_before_slash__stake_waits_for_the_proof() public {
+    function test_exiting_operator_can_still_be_slashed_while_unbonding() public {
         Evaluation memory evaluation = evaluationOf(openAndStart(1), 0);
         center.fixSeed(evaluation.taskId, headerFor(evaluation.taskId));
         SignedVote memory approved = voteOf(evaluation, true, 1);
@@ -103,7 +103,7 @@ contract AttacksByOperatorsTest is CenterTest {
 
     // ---- newcomers with a majority of the stake
 
-    function test_sybil_set__not_admitted__cannot_register() public {
+    function test_unadmitted_sybil_operators_cannot_register() public {
         vm.prank(timelock);
         governance.setRegistrationOpen(false);
         Registration memory registration = registrationOf(governance, 3, 1_000 * STAKE);
@@ -114,7 +114,7 @@ contract AttacksByOperatorsTest is CenterTest {
         governance.registerOperator{value: 1_000 * STAKE}(registration);
     }
 
-    function test_sybil_set__registered_and_sealed_at_once__has_no_vote_yet() public {
+    function test_sybil_operators_sealed_right_after_registering_cannot_vote_yet() public {
         vm.roll(vm.getBlockNumber() + EPOCH_BLOCKS);
         register(3, 1_000 * STAKE);
         governance.sealOperatorSet();
@@ -126,7 +126,7 @@ contract AttacksByOperatorsTest is CenterTest {
     }
 
     /// @dev An operator that was admitted with little stake deposits a majority of all stake in the block of a seal.
-    function test_late_stake__majority_bought_at_the_seal__decides_nothing() public {
+    function test_majority_stake_bought_just_before_the_seal_decides_nothing() public {
         register(3, MIN_STAKE);
         vm.roll(vm.getBlockNumber() + EPOCH_BLOCKS);
         vm.deal(address(this), 1_000 * STAKE);
@@ -139,7 +139,7 @@ contract AttacksByOperatorsTest is CenterTest {
         expectRefusal(reason, infoOf(evaluation), certify(evaluation, 8, false));
     }
 
-    function test_sybil_set__certifies_junk__dispute_overturns_and_slashes_each_signer() public {
+    function test_dispute_overturns_a_false_sybil_verdict_and_slashes_each_signer() public {
         register(3, 100 * STAKE);
         register(4, 100 * STAKE);
         sealLater();
@@ -161,7 +161,7 @@ contract AttacksByOperatorsTest is CenterTest {
 
     // ---- minorities
 
-    function test_minority__34_percent_reject_the_truth__slashes_nobody() public {
+    function test_minority_of_34_percent_rejecting_a_true_evaluation_slashes_nobody() public {
         deployWithStakes(33 ether, 33 ether, 34 ether);
         bytes32 taskId = openAndStart(1);
         for (uint8 attempt = 0; attempt < 3; ++attempt) {
@@ -176,7 +176,7 @@ contract AttacksByOperatorsTest is CenterTest {
 
     // ---- a signer left out for profit
 
-    function test_signer_left_out__no_one_earns_more() public {
+    function test_omitting_a_signer_earns_nobody_more() public {
         bytes32[2] memory tasks = [openAndStart(1), openAndStart(2)];
         goToTurn(0, 3);
         submit(0, evaluationOf(tasks[0], 0), ALL, true);
@@ -190,7 +190,7 @@ contract AttacksByOperatorsTest is CenterTest {
         assertLe(greedy, fair);
     }
 
-    function test_signer_left_out__without_a_turn__no_one_earns_more() public {
+    function test_omitting_a_signer_when_posting_out_of_turn_earns_nobody_more() public {
         bytes32[2] memory tasks = [openAndStart(1), openAndStart(2)];
         goToTurn(1, 3);
         submit(0, evaluationOf(tasks[0], 0), ALL, true);

@@ -32,7 +32,7 @@ contract AttacksOnProjectsTest is MarketTest {
 
     /// @dev The pool can pay five rewards, but the budget only one fee after the baseline's. The owner's sock puppet is
     ///      first in the queue, and waits for the others to reveal their models.
-    function test_owner__budget_of_two_fees__no_other_model_becomes_public() public {
+    function test_owner_cannot_expose_queued_models_with_a_budget_of_two_fees() public {
         uint40 id = openProject(_poorBudget());
         uint32 puppet = commit(id, bob, "puppet");
         uint32[2] memory hidden = [commit(id, alice, "alicesmodel"), commit(id, carol, "carolsmodel")];
@@ -55,7 +55,7 @@ contract AttacksOnProjectsTest is MarketTest {
     // ---- an attacker tries to block a project
 
     /// @dev A submission that no operator can finish still costs the evaluation fee.
-    function test_stranger__entries_that_never_finish__cost_the_fee() public {
+    function test_submission_that_never_finishes_costs_the_attacker_the_fee() public {
         uint40 id = openProject();
         uint32 index = submit(id, bob, "neverfinishes");
         settleHead(id, Code.UNFINISHED, 0, 0, 0);
@@ -71,7 +71,7 @@ contract AttacksOnProjectsTest is MarketTest {
     }
 
     /// @dev Only an UNFINISHED certificate for the last task is charged. A pause or offline operators cost nothing.
-    function test_contributor__silence_at_the_last_deadline__bond_back() public {
+    function test_bond_is_refunded_if_operators_miss_the_last_deadline() public {
         uint40 id = openProject();
         submit(id, alice, BETTER);
         settleHead(id, Code.UNFINISHED, 0, 0, 0);
@@ -82,7 +82,7 @@ contract AttacksOnProjectsTest is MarketTest {
         assertEq(creditOf(treasury), 0);
     }
 
-    function test_owner__baseline_that_never_finishes__costs_the_fee() public {
+    function test_baseline_that_never_finishes_costs_the_owner_the_fee() public {
         uint40 id = createProject(defaultParams());
         settleHead(id, Code.UNFINISHED, 0, 0, 0);
         market.advance(id, 1);
@@ -95,7 +95,7 @@ contract AttacksOnProjectsTest is MarketTest {
 
     /// @dev Copies of the champion are NOT_IMPROVED. The owner pays for them until the budget has one fee left per
     ///      reward.
-    function test_stranger__copies_of_the_champion__budget_stays_for_improvements() public {
+    function test_copies_of_the_champion_cannot_drain_the_budget_for_improvements() public {
         ProjectParams memory params = _ownerPaysMisses();
         params.budget = 20 * FEE; // one is the baseline's
         uint40 id = openProject(params);
@@ -116,7 +116,7 @@ contract AttacksOnProjectsTest is MarketTest {
     }
 
     /// @dev Two accounts keep filling the queue with copies. While they shut others out, each copy costs them its fee.
-    function test_stranger__all_places_taken__copies_cost_their_fees() public {
+    function test_attacker_filling_the_queue_with_copies_pays_their_fees() public {
         ProjectParams memory params = _ownerPaysMisses();
         params.budget = 40 * FEE;
         uint40 id = openProject(params);
@@ -138,7 +138,7 @@ contract AttacksOnProjectsTest is MarketTest {
         assertEq(creditOf(bob) + creditOf(carol), 10 * (BOND - FEE));
     }
 
-    function test_stranger__half_of_the_places_taken__copy_costs_its_fee() public {
+    function test_copy_costs_its_fee_while_half_of_the_queue_is_taken() public {
         uint40 id = openProject(_ownerPaysMisses());
         submit(id, bob, INITIAL);
         commit(id, carol, INITIAL);
@@ -153,7 +153,7 @@ contract AttacksOnProjectsTest is MarketTest {
 
     /// @dev Two accounts fill the queue and never reveal. Each submission delays the queue by the reveal period that an
     ///      honest contributor needs, and costs the whole bond.
-    function test_stranger__all_places_silent__cost_their_bonds_and_end() public {
+    function test_unrevealed_commits_filling_the_queue_expire_and_lose_their_bonds() public {
         uint40 id = openProject();
         for (uint256 i = 0; i < MAX_PENDING; ++i) {
             commit(id, i % 2 == 0 ? bob : carol, INITIAL);
@@ -171,7 +171,7 @@ contract AttacksOnProjectsTest is MarketTest {
     // ---- stuck funds
 
     /// @dev The change affects the blocked account and new deposits, but the market can still pay what it owes.
-    function test_token__that_changes__market_stays_solvent() public {
+    function test_market_stays_solvent_if_a_token_changes_its_behaviour() public {
         ChangingToken money = new ChangingToken();
         vm.prank(timelock);
         market.setToken(address(money), TOKEN_MIN_FEE);

@@ -12,7 +12,7 @@ import {CenterTest} from "../support/CenterTest.sol";
 contract AttestationCenterCertificatesTest is CenterTest {
     // ---- time
 
-    function test_submitTask__unknown_task__reverts() public {
+    function test_submitTask_reverts_for_an_unknown_task() public {
         Evaluation memory evaluation = evaluationOf(openAndStart(1), 0);
         Certificate memory certificate = certify(evaluation, ALL, true);
         evaluation.taskId = keccak256("unknown");
@@ -20,7 +20,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
         expectRefusal(reason, infoOf(evaluation), certificate);
     }
 
-    function test_submitTask__settled_or_expired__reverts() public {
+    function test_submitTask_reverts_for_a_settled_or_expired_task() public {
         bytes32 taskId = settleBy(1, ALL);
         Evaluation memory evaluation = evaluationOf(taskId, 0);
         bytes memory reason = abi.encodeWithSelector(IAttestationCenter.TaskNotOpen.selector, taskId);
@@ -34,14 +34,14 @@ contract AttestationCenterCertificatesTest is CenterTest {
         expectRefusal(reason, infoOf(evaluation), certify(evaluation, ALL, true));
     }
 
-    function test_submitTask__paused__reverts() public {
+    function test_submitTask_reverts_while_paused() public {
         Evaluation memory evaluation = evaluationOf(openAndStart(1), 0);
         pause();
         bytes memory reason = abi.encodeWithSelector(IAdministration.PausedUntil.selector, administration.pausedUntil());
         expectRefusal(reason, infoOf(evaluation), certify(evaluation, ALL, true));
     }
 
-    function test_submitTask__before_the_seed_block__reverts() public {
+    function test_submitTask_reverts_before_the_seed_block() public {
         TaskRequest memory request = requestOf(1);
         market.open(center, request);
         vm.roll(taskOf(request.taskId).seedBlock - 1);
@@ -50,7 +50,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
         expectRefusal(reason, infoOf(evaluation), certify(evaluation, ALL, true));
     }
 
-    function test_submitTask__in_the_seed_block__has_no_hash_yet() public {
+    function test_submitTask_reverts_in_the_seed_block_because_its_hash_is_unavailable() public {
         TaskRequest memory request = requestOf(1);
         market.open(center, request);
         uint256 seedBlock = taskOf(request.taskId).seedBlock;
@@ -60,7 +60,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
         expectRefusal(reason, infoOf(evaluation), certify(evaluation, ALL, true));
     }
 
-    function test_submitTask__last_block_before_the_deadline__settles() public {
+    function test_submitTask_settles_in_the_last_block_before_the_deadline() public {
         bytes32 taskId = openWithSeed();
         vm.roll(deadlineOf(taskId) - 1);
         Evaluation memory evaluation = evaluationOf(taskId, 2);
@@ -70,7 +70,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
         assertTrue(taskOf(taskId).status == TaskStatus.SETTLED, "settled");
     }
 
-    function test_submitTask__at_the_deadline__reverts() public {
+    function test_submitTask_reverts_at_the_deadline() public {
         // That block belongs to no attempt: in it, the task can only expire.
         bytes32 taskId = openWithSeed();
         uint64 deadline = deadlineOf(taskId);
@@ -86,7 +86,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
 
     // ---- attempts
 
-    function test_submitTask__future_attempt__reverts() public {
+    function test_submitTask_reverts_for_a_future_attempt() public {
         bytes32 taskId = openAndStart(1);
         vm.roll(taskOf(taskId).seedBlock + ATTEMPT_BLOCKS - 1);
         Evaluation memory evaluation = evaluationOf(taskId, 1);
@@ -98,14 +98,14 @@ contract AttestationCenterCertificatesTest is CenterTest {
         assertEq(market.verdicts()[0].evaluation.attempt, 1);
     }
 
-    function test_submitTask__earlier_attempt_approved_late__settles() public {
+    function test_late_approval_of_an_earlier_attempt_settles_the_task() public {
         bytes32 taskId = openAndStart(1);
         vm.roll(taskOf(taskId).seedBlock + 2 * ATTEMPT_BLOCKS);
         decide(taskId, 0, ALL, true);
         assertEq(market.verdicts()[0].evaluation.attempt, 0);
     }
 
-    function test_submitTask__rejected_attempt_approved_later__settles() public {
+    function test_later_approval_of_a_rejected_attempt_settles_the_task() public {
         // Two thirds rejected it, and one of them took part in the approval: the quorum still decides.
         bytes32 taskId = openAndStart(1);
         decide(taskId, 0, 6, false);
@@ -113,7 +113,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
         assertTrue(taskOf(taskId).status == TaskStatus.SETTLED, "settled");
     }
 
-    function test_submitTask__rejecting_an_attempt_that_is_over__reverts() public {
+    function test_rejecting_an_attempt_that_has_ended_reverts() public {
         bytes32 taskId = openAndStart(1);
         Evaluation memory evaluation = evaluationOf(taskId, 0);
         vm.roll(taskOf(taskId).seedBlock + ATTEMPT_BLOCKS);
@@ -121,7 +121,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
         expectRefusal(reason, infoOf(evaluation), certify(evaluation, ALL, false));
     }
 
-    function test_submitTask__rejecting_twice__reverts() public {
+    function test_rejecting_an_attempt_twice_reverts() public {
         bytes32 taskId = openAndStart(1);
         Evaluation memory evaluation = evaluationOf(taskId, 0);
         submit(0, evaluation, ALL, false);
@@ -129,7 +129,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
         expectRefusal(reason, infoOf(evaluation), certify(evaluation, ALL, false));
     }
 
-    function test_submitTask__attempt_255__approved_but_not_rejected() public {
+    function test_attempt_255_can_be_approved_but_not_rejected() public {
         bytes32 taskId = openAndStart(1);
         for (uint8 attempt = 0; attempt < 255; ++attempt) {
             decide(taskId, attempt, ALL, false);
@@ -146,7 +146,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
 
     // ---- poster
 
-    function test_submitTask__slot_of_another_empty_or_beyond__reverts() public {
+    function test_submitTask_reverts_for_a_foreign_empty_or_out_of_range_poster_slot() public {
         deployWithGaps();
         Evaluation memory evaluation = evaluationOf(openAndStart(1), 0);
         Certificate memory certificate = certify(evaluation, GAPPED, true);
@@ -160,7 +160,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
         assertEq(center.settlementCount(), 1);
     }
 
-    function test_submitTask__poster_outside_the_set__reverts() public {
+    function test_submitTask_reverts_for_a_poster_outside_the_operator_set() public {
         deployWithGaps();
         Evaluation memory evaluation = evaluationOf(openAndStart(1), 0);
         TaskInfo memory info = infoOf(evaluation);
@@ -177,7 +177,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
 
     // ---- performer
 
-    function test_submitTask__set_with_gaps__performers_are_the_occupied_slots_in_order() public {
+    function test_performers_rotate_over_the_occupied_slots_of_a_set_with_gaps() public {
         deployWithGaps();
         uint8[4] memory occupied = [0, 2, 3, 5];
         bytes32 taskId = openAndStart(1);
@@ -196,7 +196,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
 
     // ---- seed
 
-    function test_submitTask__header_in_the_certificate__stores_no_seed() public {
+    function test_submitTask_with_a_block_header_stores_no_seed() public {
         bytes32 taskId = openAndStart(1);
         vm.recordLogs();
         decide(taskId, 0, ALL, true);
@@ -204,7 +204,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
         assertEq(center.seedOf(taskId), bytes32(0));
     }
 
-    function test_submitTask__stored_seed__needs_no_header() public {
+    function test_submitTask_needs_no_header_if_the_seed_is_stored() public {
         bytes32 taskId = openWithSeed();
         Evaluation memory evaluation = evaluationOf(taskId, 0);
         Certificate memory certificate = certify(evaluation, ALL, true);
@@ -214,7 +214,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
         assertEq(center.settlementCount(), 1);
     }
 
-    function test_submitTask__neither_header_nor_stored_seed__reverts() public {
+    function test_submitTask_reverts_without_a_header_or_stored_seed() public {
         bytes32 taskId = openAndStart(1);
         Evaluation memory evaluation = evaluationOf(taskId, 0);
         Certificate memory certificate = certify(evaluation, ALL, true);
@@ -223,7 +223,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
         expectRefusal(reason, infoOf(evaluation), certificate);
     }
 
-    function test_submitTask__wrong_header__reverts_even_with_a_stored_seed() public {
+    function test_submitTask_rejects_a_wrong_header_even_with_a_stored_seed() public {
         bytes32 taskId = openWithSeed();
         uint256 seedBlock = taskOf(taskId).seedBlock;
         Evaluation memory evaluation = evaluationOf(taskId, 0);
@@ -240,14 +240,14 @@ contract AttestationCenterCertificatesTest is CenterTest {
 
     // ---- content
 
-    function test_submitTask__code_none__reverts() public {
+    function test_submitTask_rejects_the_code_NONE() public {
         Evaluation memory evaluation = evaluationOf(openAndStart(1), 0);
         evaluation.code = Code.NONE;
         bytes memory reason = abi.encodeWithSelector(IAttestationCenter.BadCode.selector);
         expectRefusal(reason, infoOf(evaluation), certify(evaluation, ALL, true));
     }
 
-    function test_submitTask__wrong_input_hash__reverts() public {
+    function test_submitTask_rejects_a_wrong_input_hash() public {
         bytes32 taskId = openAndStart(1);
         Evaluation memory evaluation = evaluationOf(taskId, 0);
         bytes memory reason = abi.encodeWithSelector(IAttestationCenter.WrongInputHash.selector);
@@ -257,7 +257,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
         expectRefusal(reason, infoOf(evaluation), certify(evaluation, ALL, true));
     }
 
-    function test_submitTask__malformed_data_or_unknown_code__reverts() public {
+    function test_submitTask_rejects_malformed_data_or_an_unknown_code() public {
         Evaluation memory evaluation = evaluationOf(openAndStart(1), 0);
         TaskInfo memory info = infoOf(evaluation);
         Certificate memory certificate = certify(evaluation, ALL, true);
@@ -273,13 +273,13 @@ contract AttestationCenterCertificatesTest is CenterTest {
 
     // ---- quorum
 
-    function test_submitTask__one_of_three__no_quorum_either_way() public {
+    function test_one_of_three_operators_can_neither_approve_nor_reject() public {
         Evaluation memory evaluation = evaluationOf(openAndStart(1), 0);
         expectNoQuorum(evaluation, 4, true, STAKE, 3 * STAKE);
         expectNoQuorum(evaluation, 4, false, STAKE, 3 * STAKE);
     }
 
-    function test_submitTask__66_percent__is_no_approval() public {
+    function test_exactly_66_percent_of_the_stake_does_not_approve() public {
         deployWithStakes(66 ether, 17 ether, 17 ether);
         Evaluation memory evaluation = evaluationOf(openAndStart(1), 0);
         expectNoQuorum(evaluation, 1, true, 66 ether, 100 ether);
@@ -287,7 +287,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
         assertEq(taskOf(evaluation.taskId).attempt, 1);
     }
 
-    function test_submitTask__more_than_66_percent__is_an_approval() public {
+    function test_more_than_66_percent_of_the_stake_approves() public {
         deployWithStakes(66 ether, 17 ether, 17 ether - 1);
         Evaluation memory evaluation = evaluationOf(openAndStart(1), 0);
         expectNoQuorum(evaluation, 6, false, 34 ether - 1, 100 ether - 1); // less than 34 %
@@ -295,7 +295,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
         assertEq(center.settlementCount(), 1);
     }
 
-    function test_submitTask__quorum_of_the_task__decides() public {
+    function test_submitTask_uses_the_quorum_of_the_task() public {
         TaskRequest memory request = requestOf(1);
         request.quorumBps = 6_667; // two thirds are below it, and one third is enough to reject
         market.open(center, request);
@@ -306,7 +306,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
         assertEq(taskOf(request.taskId).attempt, 1);
     }
 
-    function test_submitTask__few_operators_with_most_stake__decide() public {
+    function test_few_operators_holding_most_of_the_stake_can_decide() public {
         deployWithStakes(70 ether, 20 ether, 10 ether);
         Evaluation memory evaluation = evaluationOf(openAndStart(1), 0);
         expectNoQuorum(evaluation, 6, true, 30 ether, 100 ether);
@@ -314,7 +314,7 @@ contract AttestationCenterCertificatesTest is CenterTest {
         assertEq(center.settlementCount(), 1);
     }
 
-    function test_submitTask__stake_grew_since__the_tasks_version_decides() public {
+    function test_submitTask_uses_the_stakes_of_the_task_despite_later_increases() public {
         bytes32 taskId = openAndStart(1);
         vm.deal(address(this), 1_000 * STAKE);
         governance.increaseStake{value: 1_000 * STAKE}(operatorOf(0), 1_000 * STAKE);

@@ -11,7 +11,7 @@ import {RecordingMarket} from "../support/RecordingMarket.sol";
 
 /// @dev Fee claims. Claims of slashed stake are in `AttestationCenterGuilt.t.sol`.
 contract AttestationCenterClaimsTest is CenterTest {
-    function test_claim__signed_two_of_three__pays_their_shares() public {
+    function test_claim_pays_only_for_the_tasks_that_the_operator_signed() public {
         settleBy(1, 3);
         settleWithout(0, 2);
         settleBy(3, ALL);
@@ -30,7 +30,7 @@ contract AttestationCenterClaimsTest is CenterTest {
         assertEq(center.cursorOf(operatorOf(1)), 0);
     }
 
-    function test_claim__with_and_without_an_aggregator__says_so() public {
+    function test_claim_tells_the_market_whether_an_aggregator_is_paid() public {
         bytes32[2] memory tasks = [openAndStart(1), openAndStart(2)];
         goToTurn(1, 3);
         submit(1, evaluationOf(tasks[0], 0), ALL, true);
@@ -46,7 +46,7 @@ contract AttestationCenterClaimsTest is CenterTest {
         checkShare(3, FeeShare(1, isPerformer[1], false, 0, STAKE, 3 * STAKE)); // posted out of its turn
     }
 
-    function test_claim__performed_only__paid_as_performer() public {
+    function test_operator_that_only_performed_is_paid_as_performer() public {
         bytes32 taskId = openAndStart(1);
         uint256 performer = performerIndex(taskId, 0);
         goToTurn((performer + 1) % 3, 3);
@@ -56,7 +56,7 @@ contract AttestationCenterClaimsTest is CenterTest {
         checkShare(0, FeeShare(1, true, true, 0, 0, 3 * STAKE));
     }
 
-    function test_claim__posted_only__paid_as_aggregator_of_what_signed() public {
+    function test_operator_that_only_posted_is_paid_in_proportion_to_the_signed_stake() public {
         bytes32 taskId = openAndStart(1);
         uint256 poster = (performerIndex(taskId, 0) + 1) % 3;
         goToTurn(poster, 3);
@@ -65,7 +65,7 @@ contract AttestationCenterClaimsTest is CenterTest {
         checkShare(0, FeeShare(1, false, true, type(uint32).max / 3 * 2, 0, 3 * STAKE));
     }
 
-    function test_claim__posted_only_out_of_turn__nothing() public {
+    function test_operator_that_only_posted_out_of_turn_is_paid_nothing() public {
         bytes32 taskId = openAndStart(1);
         uint256 poster = (performerIndex(taskId, 0) + 1) % 3;
         goToTurn((poster + 1) % 3, 3);
@@ -75,7 +75,7 @@ contract AttestationCenterClaimsTest is CenterTest {
     }
 
     /// @dev A rejected performer earns nothing as performer, because a rejection's settlement has no performer slot.
-    function test_claim__rejecters_of_a_guilty_performer__each_once() public {
+    function test_guilty_performer_claims_nothing_from_its_own_rejection() public {
         bytes32 taskId = openAndStart(1);
         uint256 culprit = performerIndex(taskId, 0);
         decide(taskId, 0, without(culprit), false);
@@ -84,7 +84,7 @@ contract AttestationCenterClaimsTest is CenterTest {
         assertEq(governance.creditOf(receiverOf(culprit)), 0);
     }
 
-    function test_claim__projects_differ__names_each() public {
+    function test_claim_attributes_each_payment_to_its_project() public {
         bytes32 taskId = openOf(4_294_967_295, 1); // the largest number of a project in this market
         decide(taskId, 0, ALL, true);
         taskId = openOf(2, 2);
@@ -94,7 +94,7 @@ contract AttestationCenterClaimsTest is CenterTest {
         assertEq(market.payments()[1].share.projectId, 2);
     }
 
-    function test_claim__versions_with_other_stakes__each_by_its_own() public {
+    function test_claim_uses_the_stakes_of_the_operator_set_of_each_task() public {
         settleBy(1, ALL);
         vm.deal(address(this), STAKE);
         governance.increaseStake{value: STAKE}(operatorOf(0), STAKE);
@@ -116,7 +116,7 @@ contract AttestationCenterClaimsTest is CenterTest {
         checkStake(2, STAKE, 3 * STAKE);
     }
 
-    function test_claim__in_parts__pays_each_once() public {
+    function test_partial_claims_pay_each_settlement_once() public {
         settleBy(1, ALL);
         settleBy(2, ALL);
         vm.expectEmit(address(center));
@@ -131,12 +131,12 @@ contract AttestationCenterClaimsTest is CenterTest {
         center.claim(operatorOf(1), 3);
     }
 
-    function test_claim__nothing_settled__reverts() public {
+    function test_claim_reverts_if_nothing_is_settled() public {
         vm.expectRevert(IAttestationCenter.NothingToClaim.selector);
         center.claim(operatorOf(0), 1);
     }
 
-    function test_claim__signed_none__moves_the_cursor_only() public {
+    function test_claim_only_advances_the_cursor_if_the_operator_signed_nothing() public {
         settleWithout(2, 1);
         market.refuse(); // it is not called
         vm.recordLogs();
@@ -146,7 +146,7 @@ contract AttestationCenterClaimsTest is CenterTest {
     }
 
     /// @dev Attack: an empty record reads as slot 0, and its receiver is the zero address.
-    function test_claim__account_that_is_no_operator__reverts() public {
+    function test_claim_reverts_for_a_non_operator() public {
         settleBy(1, ALL);
         vm.expectRevert(IAttestationCenter.NothingToClaim.selector);
         center.claim(makeAddress("stranger"), 1);
@@ -154,14 +154,14 @@ contract AttestationCenterClaimsTest is CenterTest {
     }
 
     /// @dev An operator is identified by its first signing address. A rotated address has no record and no cursor.
-    function test_claim__rotated_signing_address__reverts() public {
+    function test_claim_reverts_for_a_rotated_signing_address() public {
         settleBy(1, ALL);
         rotate(0, 9);
         vm.expectRevert(IAttestationCenter.NothingToClaim.selector);
         center.claim(operatorOf(9), 1);
     }
 
-    function test_claim__paused__works() public {
+    function test_claim_works_while_paused() public {
         settleBy(1, ALL);
         pause();
         center.claim(operatorOf(0), 1);
@@ -170,7 +170,7 @@ contract AttestationCenterClaimsTest is CenterTest {
 
     // ---- joining and leaving
 
-    function test_claim__registered_later__starts_there() public {
+    function test_claim_cursor_of_a_new_operator_starts_at_its_registration() public {
         settleBy(1, ALL);
         settleBy(2, ALL);
         register(3, STAKE);
@@ -184,7 +184,7 @@ contract AttestationCenterClaimsTest is CenterTest {
         assertEq(market.payments().length, 0);
     }
 
-    function test_claim__left_while_a_task_is_open__still_signs_and_is_paid() public {
+    function test_operator_leaving_during_an_open_task_still_signs_and_is_paid() public {
         bytes32 taskId = openAndStart(1);
         deregister(2);
         governance.sealOperatorSet();
@@ -194,7 +194,7 @@ contract AttestationCenterClaimsTest is CenterTest {
         assertEq(market.payments()[0].receiver, receiverOf(2));
     }
 
-    function test_claim__exited_operator_and_its_slots_next_holder__each_its_own() public {
+    function test_exited_operator_and_next_holder_of_its_slot_claim_only_their_own_fees() public {
         register(3, STAKE); // so that three are left
         settleBy(1, ALL);
         deregister(0);
@@ -215,7 +215,7 @@ contract AttestationCenterClaimsTest is CenterTest {
         assertEq(market.payments()[1].share.totalStake, 3 * STAKE);
     }
 
-    function test_claim__jailed__paid_for_what_it_signed() public {
+    function test_jailed_operator_is_paid_for_its_signatures() public {
         bytes32 open = openAndStart(1);
         vm.prank(address(center));
         governance.slash(operatorOf(1), 0, "case", true);
@@ -226,7 +226,7 @@ contract AttestationCenterClaimsTest is CenterTest {
         assertEq(market.payments()[0].receiver, receiverOf(1));
     }
 
-    function test_claim__rotated_key__old_and_new_signatures_are_paid() public {
+    function test_signatures_before_and_after_a_key_rotation_are_paid() public {
         settleBy(1, ALL);
         rotate(0, 9);
         sealLater();

@@ -28,7 +28,7 @@ contract AttestationCenterConflictsTest is CenterTest {
 
     // ---- conflicting votes
 
-    function test_proveConflict__one_operator_approved_two_evaluations__slashed() public {
+    function test_operator_approving_two_evaluations_is_slashed() public {
         vm.expectEmit(address(governance));
         emit IAvsGovernance.OperatorSlashed(operatorOf(1), caseOf(), SLASHED, STAKE - SLASHED);
         vm.expectEmit(address(center));
@@ -40,24 +40,24 @@ contract AttestationCenterConflictsTest is CenterTest {
         assertEq(governance.pot(), 0);
     }
 
-    function test_proveConflict__approved_and_rejected_one_evaluation__slashed() public {
+    function test_operator_approving_and_rejecting_one_evaluation_is_slashed() public {
         prove(voteOf(first, true, 4), voteOf(first, false, 4));
         checkStakes(STAKE, STAKE, STAKE - SLASHED);
     }
 
-    function test_proveConflict__rejected_and_approved__slashed_in_either_order() public {
+    function test_proveConflict_accepts_rejection_and_approval_in_either_order() public {
         prove(voteOf(first, false, 4), voteOf(first, true, 4));
         checkStakes(STAKE, STAKE, STAKE - SLASHED);
     }
 
-    function test_proveConflict__two_certificates__slashes_their_intersection() public {
+    function test_proveConflict_slashes_the_common_signers_of_two_certificates() public {
         vm.expectEmit(address(center));
         emit IAttestationCenter.ConflictProven(taskId, 0, 2, SLASHED);
         prove(voteOf(first, true, 3), voteOf(first, false, 6));
         checkStakes(STAKE, STAKE - SLASHED, STAKE);
     }
 
-    function test_proveConflict__all_signed_both__slashes_all() public {
+    function test_proveConflict_slashes_all_operators_if_all_signed_both_votes() public {
         vm.expectEmit(address(center));
         emit IAttestationCenter.ConflictProven(taskId, 0, ALL, 3 * SLASHED);
         prove(voteOf(first, true, ALL), voteOf(second, true, ALL));
@@ -65,7 +65,7 @@ contract AttestationCenterConflictsTest is CenterTest {
         assertEq(governance.creditOf(informer), INFORMER_REWARD);
     }
 
-    function test_proveConflict__an_attempt_that_has_not_begun__is_an_offence_too() public {
+    function test_conflicting_votes_on_a_future_attempt_are_also_an_offence() public {
         first.attempt = 2;
         second.attempt = 2;
         vm.expectEmit(address(center));
@@ -73,7 +73,7 @@ contract AttestationCenterConflictsTest is CenterTest {
         prove(voteOf(first, true, 1), voteOf(second, true, 1));
     }
 
-    function test_proveConflict__settled_expired_or_paused__works() public {
+    function test_proveConflict_works_after_settlement_or_expiry_and_while_paused() public {
         decide(taskId, 0, ALL, true);
         prove(voteOf(first, true, 1), voteOf(first, false, 1));
         pause();
@@ -81,7 +81,7 @@ contract AttestationCenterConflictsTest is CenterTest {
         checkStakes(STAKE - SLASHED, STAKE - SLASHED, STAKE);
     }
 
-    function test_proveConflict__operator_left__its_stake_is_still_there() public {
+    function test_proveConflict_slashes_an_operator_that_has_left() public {
         center.fixSeed(taskId, headerFor(taskId));
         deregister(0);
         governance.sealOperatorSet();
@@ -92,7 +92,7 @@ contract AttestationCenterConflictsTest is CenterTest {
 
     // ---- rate limits
 
-    function test_proveConflict__same_task_again__slashes_only_others() public {
+    function test_second_proof_for_the_same_task_slashes_only_new_offenders() public {
         prove(voteOf(first, true, 1), voteOf(second, true, 1));
         SignedVote memory third = voteOf(first, false, 1);
         expectRefused(voteOf(first, true, 1), third, IAttestationCenter.NothingToSlash.selector);
@@ -102,7 +102,7 @@ contract AttestationCenterConflictsTest is CenterTest {
         checkStakes(STAKE - SLASHED, STAKE - SLASHED, STAKE);
     }
 
-    function test_proveConflict__other_task__slashes_again_only_in_a_later_epoch() public {
+    function test_conflict_in_another_task_is_slashed_again_only_in_a_later_epoch() public {
         prove(voteOf(first, true, 1), voteOf(second, true, 1));
         taskId = openAndStart(2);
         first = evaluationOf(taskId, 0);
@@ -115,13 +115,13 @@ contract AttestationCenterConflictsTest is CenterTest {
     }
 
     /// @dev The contract cannot tell who controls the informer's account.
-    function test_proveConflict__by_the_culprit_under_another_name__the_whole_slash_is_lost() public {
+    function test_offender_reporting_itself_from_another_account_loses_the_full_slash() public {
         prove(voteOf(first, true, 1), voteOf(second, true, 1));
         uint256 left = stakeOf(0) + governance.creditOf(informer);
         assertEq(left, STAKE - STAKE / 10);
     }
 
-    function test_proveConflict__slash_of_zero__takes_nothing() public {
+    function test_proveConflict_takes_nothing_if_the_slash_rate_is_zero() public {
         IAttestationCenter.Parameters memory next = defaultParameters();
         next.conflictSlashBps = 0;
         setParameters(next);
@@ -130,39 +130,39 @@ contract AttestationCenterConflictsTest is CenterTest {
 
     // ---- votes that do not conflict
 
-    function test_proveConflict__two_rejections__no_conflict() public {
+    function test_two_rejections_are_not_a_conflict() public {
         expectNoConflict(voteOf(first, false, 1), voteOf(second, false, 1));
     }
 
-    function test_proveConflict__approved_one_and_rejected_another__no_conflict() public {
+    function test_approving_one_evaluation_and_rejecting_another_is_not_a_conflict() public {
         expectNoConflict(voteOf(first, true, 1), voteOf(second, false, 1));
         expectNoConflict(voteOf(first, false, 1), voteOf(second, true, 1));
     }
 
-    function test_proveConflict__one_vote_twice__no_conflict() public {
+    function test_same_vote_twice_is_not_a_conflict() public {
         expectNoConflict(voteOf(first, true, 1), voteOf(first, true, 1));
         expectNoConflict(voteOf(first, false, 1), voteOf(first, false, 1));
         expectNoConflict(voteOf(first, true, 1), voteOf(first, true, 3)); // in two aggregates
     }
 
-    function test_proveConflict__other_attempt__no_conflict() public {
+    function test_votes_on_different_attempts_are_not_a_conflict() public {
         second.attempt = 1;
         expectNoConflict(voteOf(first, true, 1), voteOf(second, true, 1));
     }
 
-    function test_proveConflict__other_task__no_conflict() public {
+    function test_votes_on_different_tasks_are_not_a_conflict() public {
         bytes32 other = openAndStart(2);
         second.taskId = other;
         expectNoConflict(voteOf(first, true, 1), voteOf(second, true, 1));
     }
 
-    function test_proveConflict__no_common_signer__slashes_nobody() public {
+    function test_proveConflict_slashes_nobody_without_a_common_signer() public {
         SignedVote memory approved = voteOf(first, true, 3);
         SignedVote memory rejected = voteOf(first, false, 4);
         expectRefused(approved, rejected, IAttestationCenter.NothingToSlash.selector);
     }
 
-    function test_proveConflict__votes_on_another_branch_of_the_chain__slashes_nobody() public {
+    function test_proveConflict_slashes_nobody_for_votes_on_another_fork() public {
         // Before a reorg, honest operators approved an evaluation for the other branch's seed.
         second.inputHash = Digests.inputHash(INPUT_ROOT, keccak256("the seed of a branch that is gone"));
         bytes4 reason = IAttestationCenter.WrongInputHash.selector;
@@ -173,7 +173,7 @@ contract AttestationCenterConflictsTest is CenterTest {
 
     // ---- evidence
 
-    function test_proveConflict__bad_signature__reverts() public {
+    function test_proveConflict_rejects_a_bad_signature() public {
         SignedVote memory approved = voteOf(first, true, 1);
         SignedVote memory rejected = voteOf(first, false, 1);
         bytes4 reason = IAttestationCenter.BadAggregateSignature.selector;
@@ -184,19 +184,19 @@ contract AttestationCenterConflictsTest is CenterTest {
         expectRefused(rejected, approved, reason);
     }
 
-    function test_proveConflict__bitmap_names_another_operator__reverts() public {
+    function test_proveConflict_rejects_a_bitmap_naming_another_operator() public {
         SignedVote memory approved = voteOf(first, true, 1);
         approved.bitmap = 3;
         expectRefused(approved, voteOf(first, false, 3), IAttestationCenter.BadAggregateSignature.selector);
     }
 
-    function test_proveConflict__no_signers__reverts() public {
+    function test_proveConflict_rejects_a_vote_without_signers() public {
         SignedVote memory empty = voteOf(first, true, 1);
         (empty.bitmap, empty.signature) = (0, new bytes(256));
         expectRefused(empty, voteOf(first, false, 1), IAttestationCenter.BadAggregateSignature.selector);
     }
 
-    function test_proveConflict__empty_slot__reverts() public {
+    function test_proveConflict_rejects_an_empty_slot() public {
         SignedVote memory approved = voteOf(first, true, 1);
         approved.bitmap = 9;
         bytes memory reason = abi.encodeWithSelector(IAttestationCenter.EmptySlotSigned.selector, 3);
@@ -204,7 +204,7 @@ contract AttestationCenterConflictsTest is CenterTest {
         expectRevertOf(voteOf(first, false, 1), approved, headerFor(taskId), reason);
     }
 
-    function test_proveConflict__unknown_task__reverts() public {
+    function test_proveConflict_rejects_an_unknown_task() public {
         bytes memory header = headerFor(taskId);
         first.taskId = keccak256("unknown");
         bytes memory reason = abi.encodeWithSelector(IAttestationCenter.UnknownTask.selector, first.taskId);
@@ -213,7 +213,7 @@ contract AttestationCenterConflictsTest is CenterTest {
 
     // ---- seed
 
-    function test_proveConflict__stored_seed__needs_no_header() public {
+    function test_proveConflict_needs_no_header_if_the_seed_is_stored() public {
         center.fixSeed(taskId, headerFor(taskId));
         proveWith(voteOf(first, true, 1), voteOf(second, true, 1), "");
         checkStakes(STAKE - SLASHED, STAKE, STAKE);

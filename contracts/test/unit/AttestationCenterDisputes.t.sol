@@ -17,7 +17,7 @@ contract AttestationCenterDisputesTest is CenterTest {
 
     // ---- dispute
 
-    function test_dispute__settled__passes_the_bond_and_emits() public {
+    function test_dispute_forwards_the_bond_and_emits_an_event() public {
         bytes32 taskId = settleBy(7, 3);
         vm.expectEmit(address(center));
         emit IAttestationCenter.TaskDisputed(taskId, disputer);
@@ -31,14 +31,14 @@ contract AttestationCenterDisputesTest is CenterTest {
         assertEq(address(center).balance + address(avsLogic).balance, 0);
     }
 
-    function test_dispute__paused__works() public {
+    function test_dispute_works_while_paused() public {
         bytes32 taskId = settleBy(1, ALL);
         pause();
         dispute(taskId);
         assertEq(market.disputes().length, 1);
     }
 
-    function test_dispute__market_refuses__reverts_and_keeps_no_bond() public {
+    function test_dispute_rejected_by_the_market_reverts_and_keeps_no_bond() public {
         bytes32 taskId = settleBy(1, ALL);
         market.refuse();
         vm.deal(disputer, 3 ether);
@@ -48,7 +48,7 @@ contract AttestationCenterDisputesTest is CenterTest {
         assertEq(disputer.balance, 3 ether);
     }
 
-    function test_dispute__not_settled__reverts() public {
+    function test_dispute_reverts_for_an_unsettled_task() public {
         bytes32 open = openAndStart(1);
         bytes32 expired = openAndStart(2);
         bytes32 unknown = keccak256("unknown");
@@ -63,7 +63,7 @@ contract AttestationCenterDisputesTest is CenterTest {
 
     // ---- resolve
 
-    function test_resolve__overturned__slashes_the_signers_alone() public {
+    function test_overturned_verdict_slashes_only_its_signers() public {
         bytes32 taskId = settleBy(7, 5);
         dispute(taskId);
         vm.expectEmit(address(center));
@@ -88,7 +88,7 @@ contract AttestationCenterDisputesTest is CenterTest {
     }
 
     /// @dev The contract cannot tell who controls the disputer's account. It may be the dishonest signers themselves.
-    function test_resolve__signers_disputed_it_under_another_name__they_lose_their_whole_slash() public {
+    function test_signers_disputing_from_another_account_lose_their_full_slash() public {
         bytes32 taskId = settleBy(1, ALL);
         dispute(taskId);
         resolve(taskId, true);
@@ -100,7 +100,7 @@ contract AttestationCenterDisputesTest is CenterTest {
         assertLe(left, 3 * (STAKE - STAKE / 5));
     }
 
-    function test_resolve__less_stake_than_the_reward__disputer_gets_what_there_is() public {
+    function test_disputer_reward_is_limited_to_the_available_stake() public {
         bytes32 taskId = settleBy(1, 3);
         vm.startPrank(address(center));
         governance.slash(operatorOf(0), 9_999, "all but 0.0032 ether", false);
@@ -112,7 +112,7 @@ contract AttestationCenterDisputesTest is CenterTest {
         assertEq(governance.creditOf(treasury), 0);
     }
 
-    function test_resolve__signer_disputed_it_itself__gets_nothing_back() public {
+    function test_signer_disputing_its_own_verdict_gets_no_reward() public {
         address[2] memory selves = [ownerOf(operatorOf(0)), operatorOf(1)];
         for (uint32 i = 0; i < 2; ++i) {
             bytes32 taskId = settleBy(i, ALL);
@@ -126,7 +126,7 @@ contract AttestationCenterDisputesTest is CenterTest {
         }
     }
 
-    function test_resolve__later_verdict_of_others__slashes_the_task_s_own_signers() public {
+    function test_resolve_slashes_the_signers_of_the_disputed_task_not_of_a_later_one() public {
         bytes32 taskId = settleBy(1, 3);
         settleBy(2, 6);
         dispute(taskId);
@@ -134,7 +134,7 @@ contract AttestationCenterDisputesTest is CenterTest {
         checkStakes(STAKE - SLASHED, STAKE - SLASHED, STAKE);
     }
 
-    function test_resolve__twice__slashes_once() public {
+    function test_resolving_twice_slashes_once() public {
         bytes32 taskId = settleBy(1, ALL);
         dispute(taskId);
         resolve(taskId, true);
@@ -147,7 +147,7 @@ contract AttestationCenterDisputesTest is CenterTest {
     }
 
     /// @dev Attack: a dishonest resolver rules at the end of an epoch, and again at the start of the next one.
-    function test_resolve__within_epochBlocks__slashes_each_signer_once() public {
+    function test_resolve_slashes_each_signer_once_within_epochBlocks() public {
         bytes32[4] memory tasks = [settleBy(1, 3), settleBy(2, 3), settleBy(3, ALL), settleBy(4, 3)];
         uint256 next = 3 * (EPOCH_BLOCKS + 1); // the first block of an epoch
         uint256[4] memory blocks = [next - 1, next, next + EPOCH_BLOCKS, next + EPOCH_BLOCKS + 1];
@@ -164,7 +164,7 @@ contract AttestationCenterDisputesTest is CenterTest {
     }
 
     /// @dev Rulings against a slot's previous operator do not affect the next one.
-    function test_resolve__slot_has_a_new_operator__it_is_neither_slashed_nor_spared() public {
+    function test_new_operator_in_a_reused_slot_is_neither_slashed_nor_made_immune() public {
         bytes32 taskId = settleBy(1, ALL);
         deregister(0);
         governance.sealOperatorSet();
@@ -184,7 +184,7 @@ contract AttestationCenterDisputesTest is CenterTest {
         );
     }
 
-    function test_resolve__signer_left__its_stake_is_still_there() public {
+    function test_resolve_slashes_a_signer_that_has_left() public {
         bytes32 taskId = settleBy(1, ALL);
         deregister(0);
         governance.sealOperatorSet();
@@ -194,7 +194,7 @@ contract AttestationCenterDisputesTest is CenterTest {
         checkStakes(STAKE - SLASHED, STAKE - SLASHED, STAKE - SLASHED);
     }
 
-    function test_resolve__upheld__slashes_nobody() public {
+    function test_upheld_verdict_slashes_nobody() public {
         bytes32 taskId = settleBy(1, ALL);
         dispute(taskId);
         vm.expectEmit(address(center));
@@ -205,7 +205,7 @@ contract AttestationCenterDisputesTest is CenterTest {
         assertEq(governance.creditOf(disputer), 0);
     }
 
-    function test_resolve__paused__works() public {
+    function test_resolve_works_while_paused() public {
         bytes32 taskId = settleBy(1, ALL);
         dispute(taskId);
         pause();
@@ -213,7 +213,7 @@ contract AttestationCenterDisputesTest is CenterTest {
         assertEq(market.resolutions().length, 1);
     }
 
-    function test_resolve__not_the_resolver__reverts() public {
+    function test_only_the_resolver_can_resolve() public {
         bytes32 taskId = settleBy(1, ALL);
         dispute(taskId);
         address[3] memory others = [timelock, operatorOf(0), disputer];
@@ -224,7 +224,7 @@ contract AttestationCenterDisputesTest is CenterTest {
         }
     }
 
-    function test_resolve__not_settled__reverts() public {
+    function test_resolve_reverts_for_an_unsettled_task() public {
         bytes32 open = openAndStart(1);
         bytes32 expired = openAndStart(2);
         expire(expired);
@@ -236,7 +236,7 @@ contract AttestationCenterDisputesTest is CenterTest {
         }
     }
 
-    function test_resolve__market_refuses__slashes_nobody() public {
+    function test_resolution_rejected_by_the_market_slashes_nobody() public {
         bytes32 taskId = settleBy(1, ALL);
         dispute(taskId);
         market.refuse();

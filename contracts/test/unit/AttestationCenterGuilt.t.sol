@@ -15,7 +15,7 @@ contract AttestationCenterGuiltTest is CenterTest {
 
     // ---- when the performer is slashed
 
-    function test_guilt__rejecters_over_the_quorum__slashed_and_still_active() public {
+    function test_performer_rejected_by_a_quorum_is_slashed_but_stays_active() public {
         bytes32 taskId = openAndStart(1);
         address performer = evaluationOf(taskId, 0).performer;
         vm.expectEmit(address(governance));
@@ -29,14 +29,14 @@ contract AttestationCenterGuiltTest is CenterTest {
         assertEq(operator.stake, STAKE - SLASHED);
     }
 
-    function test_guilt__codes_that_can_be_true_for_one_alone__never() public {
+    function test_rejected_UNAVAILABLE_or_EVALUATOR_FAILED_code_is_never_slashed() public {
         bytes32 taskId = openAndStart(1);
         rejectWithCode(taskId, 0, Code.UNAVAILABLE);
         rejectWithCode(taskId, 1, Code.EVALUATOR_FAILED);
         checkAllInnocent();
     }
 
-    function test_guilt__valid_and_invalid__always() public {
+    function test_rejected_VALID_or_INVALID_code_is_slashed() public {
         bytes32 taskId = openAndStart(1);
         rejectWithCode(taskId, 0, Code.VALID);
         rejectWithCode(taskId, 1, Code.INVALID);
@@ -44,19 +44,19 @@ contract AttestationCenterGuiltTest is CenterTest {
         assertEq(stakeOf(performerIndex(taskId, 1)), STAKE - SLASHED);
     }
 
-    function test_guilt__rejected_by_66_percent__not_guilty() public {
+    function test_performer_rejected_by_exactly_66_percent_is_not_guilty() public {
         deployWithStakes(66 ether, 17 ether, 17 ether);
         decide(openAndStart(1), 0, 1, false);
         assertEq(center.settlementCount(), 0);
     }
 
-    function test_guilt__rejected_by_more_than_66_percent__guilty() public {
+    function test_performer_rejected_by_more_than_66_percent_is_guilty() public {
         deployWithStakes(66 ether, 17 ether, 17 ether - 1);
         decide(openAndStart(1), 0, 1, false);
         assertEq(center.settlementCount(), 1);
     }
 
-    function test_guilt__quorum_of_the_task__decides() public {
+    function test_guilt_is_decided_by_the_quorum_of_the_task() public {
         TaskRequest memory request = requestOf(1);
         request.quorumBps = 6_667;
         market.open(center, request);
@@ -67,7 +67,7 @@ contract AttestationCenterGuiltTest is CenterTest {
 
     // ---- rate limits
 
-    function test_guilt__twice_in_one_task__slashed_once() public {
+    function test_performer_guilty_twice_in_one_task_is_slashed_once() public {
         bytes32 taskId = openAndStart(1);
         for (uint8 attempt = 0; attempt < 3; ++attempt) {
             decide(taskId, attempt, ALL, false);
@@ -83,7 +83,7 @@ contract AttestationCenterGuiltTest is CenterTest {
         }
     }
 
-    function test_guilt__in_two_tasks_two_epochs_apart__slashed_twice() public {
+    function test_performer_guilty_in_two_tasks_two_epochs_apart_is_slashed_twice() public {
         bytes32 first = openAndStart(1);
         uint256 culprit = performerIndex(first, 0);
         decide(first, 0, ALL, false);
@@ -98,7 +98,7 @@ contract AttestationCenterGuiltTest is CenterTest {
 
     // ---- where the slash goes
 
-    function test_guilt__fee_in_the_stakes_token__rejecters_get_up_to_half_of_the_fee() public {
+    function test_rejecters_get_up_to_half_of_a_fee_paid_in_the_stake_token() public {
         decide(openAndStart(1), 0, 6, false); // two thirds of the stake
         assertEq(governance.creditOf(treasury), SLASHED - HALF_FEE * 2 / 3);
         assertEq(governance.pot(), HALF_FEE * 2 / 3);
@@ -108,7 +108,7 @@ contract AttestationCenterGuiltTest is CenterTest {
         assertEq(market.payments().length, 0);
     }
 
-    function test_guilt__slash_smaller_than_half_of_the_fee__rejecters_get_their_parts_of_it() public {
+    function test_rejecters_share_the_slash_if_it_is_less_than_half_of_the_fee() public {
         market.setFee(3 * SLASHED);
         decide(openAndStart(1), 0, ALL, false);
         assertEq(governance.creditOf(treasury), SLASHED - SLASHED * 2 / 3);
@@ -117,19 +117,19 @@ contract AttestationCenterGuiltTest is CenterTest {
         assertLe(governance.pot(), 1);
     }
 
-    function test_guilt__half_of_the_fee_is_the_slash__rejecters_get_all() public {
+    function test_rejecter_reward_is_based_on_the_full_slash_if_it_equals_half_the_fee() public {
         market.setFee(2 * SLASHED);
         decide(openAndStart(1), 0, 6, false);
         assertEq(governance.pot(), uint256(SLASHED) * 2 / 3);
     }
 
-    function test_guilt__half_of_the_fee_is_three_units_less__treasury_gets_two_more() public {
+    function test_treasury_gets_two_more_units_if_half_the_fee_is_three_below_the_slash() public {
         market.setFee(2 * SLASHED - 5); // half of it is rounded down
         decide(openAndStart(1), 0, 6, false);
         assertEq(governance.pot(), uint256(SLASHED - 3) * 2 / 3);
     }
 
-    function test_guilt__performer_rejected_its_own_evaluation__gets_nothing_of_its_slash() public {
+    function test_performer_rejecting_its_own_evaluation_gets_none_of_its_slash() public {
         bytes32 taskId = openAndStart(1);
         assertEq(performerIndex(taskId, 0), 0);
         decide(taskId, 0, ALL, false);
@@ -139,7 +139,7 @@ contract AttestationCenterGuiltTest is CenterTest {
         assertEq(governance.creditOf(receiverOf(0)), 0);
     }
 
-    function test_guilt__fee_in_another_token__rejecters_get_half_of_the_slash() public {
+    function test_rejecters_share_half_of_the_slash_if_the_fee_is_in_another_token() public {
         market.setFeeToken(makeAddress("token"));
         decide(openAndStart(1), 0, 6, false);
         assertEq(governance.creditOf(treasury), SLASHED - SLASHED / 2 * 2 / 3);
@@ -147,7 +147,7 @@ contract AttestationCenterGuiltTest is CenterTest {
         expectClaim(2, SLASHED / 2 / 3);
     }
 
-    function test_guilt__half_of_a_slash_above_2_to_the_88__is_capped() public {
+    function test_rejecter_reward_is_capped_at_the_uint88_maximum() public {
         uint96 huge = 2 * 10 ** 28;
         deployWithStakes(huge, huge, huge);
         IAttestationCenter.Parameters memory next = defaultParameters();
@@ -159,7 +159,7 @@ contract AttestationCenterGuiltTest is CenterTest {
         expectClaim(1, type(uint88).max / 3);
     }
 
-    function test_guilt__unequal_stakes__rejecters_get_by_stake() public {
+    function test_rejecters_are_rewarded_in_proportion_to_their_stake() public {
         deployWithStakes(20 ether, 30 ether, 50 ether);
         bytes32 taskId = openAndStart(1);
         assertEq(performerIndex(taskId, 0), 0);
@@ -171,7 +171,7 @@ contract AttestationCenterGuiltTest is CenterTest {
     }
 
     /// @dev `Settlement.value` holds an amount for a rejection, and must not be decoded as the slots of an approval.
-    function test_guilt__reward_with_the_bits_of_a_slot__slot_gets_nothing() public {
+    function test_reward_amount_is_not_misread_as_a_performer_slot() public {
         market.setFee(2_000_000); // half of this fee would decode as a performer in slot 0
         decide(openAndStart(1), 0, 6, false);
         center.claim(operatorOf(0), 1);
@@ -179,7 +179,7 @@ contract AttestationCenterGuiltTest is CenterTest {
         expectClaim(1, 333_333);
     }
 
-    function test_guilt__share_of_zero__no_settlement() public {
+    function test_zero_slash_rate_records_no_settlement() public {
         IAttestationCenter.Parameters memory next = defaultParameters();
         next.guiltySlashBps = 0;
         setParameters(next);

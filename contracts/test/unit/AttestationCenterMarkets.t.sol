@@ -26,7 +26,7 @@ contract AttestationCenterMarketsTest is CenterTest {
 
     // ---- admitMarket
 
-    function test_admitMarket__timelock__market_of_its_projects_alone() public {
+    function test_market_admitted_by_the_timelock_serves_only_its_own_project_ids() public {
         vm.expectEmit(address(center));
         emit IAttestationCenter.MarketAdmitted(3, address(next), address(nextLogic));
         admit(3, nextLogic);
@@ -35,12 +35,12 @@ contract AttestationCenterMarketsTest is CenterTest {
         assertEq(address(center.marketOf(2 ** 32 - 1)), address(market));
     }
 
-    function test_admitMarket__others__reverts() public {
+    function test_admitMarket_reverts_for_other_callers() public {
         vm.expectRevert(abi.encodeWithSelector(IAdministration.MissingRole.selector, address(this), Roles.PARAMETERS));
         center.admitMarket(3, nextLogic);
     }
 
-    function test_admitMarket__number_is_taken__reverts() public {
+    function test_admitMarket_rejects_a_number_that_is_taken() public {
         admit(3, nextLogic);
         uint8[2] memory taken = [0, 3];
         for (uint256 i = 0; i < 2; ++i) {
@@ -49,7 +49,7 @@ contract AttestationCenterMarketsTest is CenterTest {
         }
     }
 
-    function test_admitMarket__logic_of_another_center__reverts() public {
+    function test_admitMarket_rejects_the_logic_of_another_attestation_center() public {
         AvsLogic other = new AvsLogic(address(this), IModelSubmission(address(next)));
         vm.expectRevert(abi.encodeWithSelector(IAttestationCenter.BadParameter.selector, "avsLogic"));
         admit(3, other);
@@ -57,7 +57,7 @@ contract AttestationCenterMarketsTest is CenterTest {
 
     // ---- tasks of two markets
 
-    function test_markets__each_opens_tasks_of_its_own_projects_only() public {
+    function test_market_can_open_tasks_only_for_its_own_projects() public {
         expectNotTheMarket(next);
         next.open(center, nextRequest(1));
         admit(3, nextLogic);
@@ -69,7 +69,7 @@ contract AttestationCenterMarketsTest is CenterTest {
     }
 
     /// @dev Otherwise a market could take the id first, and the other market's task could never open.
-    function test_markets__task_with_the_id_of_another_market__refused() public {
+    function test_task_with_an_id_of_another_market_is_rejected() public {
         admit(3, nextLogic);
         TaskRequest memory request = nextRequest(1);
         request.taskId = requestOf(1).taskId;
@@ -77,7 +77,7 @@ contract AttestationCenterMarketsTest is CenterTest {
         next.open(center, request);
     }
 
-    function test_markets__verdict_expiry_and_dispute__go_to_the_task_s_own() public {
+    function test_verdict_expiry_and_dispute_go_to_the_market_of_the_task() public {
         admit(3, nextLogic);
         bytes32 settled = openNext(1);
         decide(settled, 0, ALL, true);
@@ -95,7 +95,7 @@ contract AttestationCenterMarketsTest is CenterTest {
     // ---- several certificates
 
     /// @dev Attack: a market reverts or burns gas to undo the certificates of another market in the same batch.
-    function test_submitTasks__tasks_of_two_markets__refused() public {
+    function test_submitTasks_rejects_tasks_of_two_markets() public {
         admit(3, nextLogic);
         (CertifiedTask[] memory tasks, bytes memory signature) = certifyBoth([openAndStart(1), openNext(1)], ALL);
         vm.prank(operatorOf(0));
@@ -103,7 +103,7 @@ contract AttestationCenterMarketsTest is CenterTest {
         center.submitTasks(tasks, signature);
     }
 
-    function test_submitTasks__two_tasks_of_a_later_market__both_end() public {
+    function test_submitTasks_settles_two_tasks_of_a_later_market() public {
         admit(3, nextLogic);
         (CertifiedTask[] memory tasks, bytes memory signature) = certifyBoth([openNext(1), openNext(2)], ALL);
         vm.prank(operatorOf(0));
@@ -112,7 +112,7 @@ contract AttestationCenterMarketsTest is CenterTest {
     }
 
     /// @dev Attack: while its first task is being settled, a market reenters to have the second one settled too.
-    function test_submitTasks__market_that_calls_back__no_task_ends_twice() public {
+    function test_reentrant_market_cannot_make_a_task_end_twice() public {
         admit(3, new AvsLogic(address(center), IModelSubmission(address(this))));
         (CertifiedTask[] memory tasks, bytes memory signature) = certifyBoth([openOwn(1), openOwn(2)], ALL);
         callback = abi.encodeCall(center.submitTask, (tasks[1].info, tasks[1].certificate));
@@ -133,7 +133,7 @@ contract AttestationCenterMarketsTest is CenterTest {
 
     // ---- claims
 
-    function test_claimIn__market_that_cannot_pay__keeps_no_other_fees_back() public {
+    function test_market_that_cannot_pay_does_not_block_fees_of_other_markets() public {
         settleBy(1, ALL);
         admit(3, nextLogic);
         decide(openNext(1), 0, ALL, true);
@@ -148,7 +148,7 @@ contract AttestationCenterMarketsTest is CenterTest {
         assertEq(center.cursorIn(3, operatorOf(1)), 1); // the first after the admission
     }
 
-    function test_claimIn__later_market__pays_its_own_once() public {
+    function test_claimIn_pays_the_fees_of_a_later_market_once() public {
         settleBy(1, ALL);
         admit(3, nextLogic);
         decide(openNext(1), 0, ALL, true);
@@ -163,7 +163,7 @@ contract AttestationCenterMarketsTest is CenterTest {
         center.claimIn(3, operatorOf(1), 9);
     }
 
-    function test_claimIn__slashed_stake__is_the_first_market_s() public {
+    function test_slashing_reward_is_claimed_through_the_first_market() public {
         admit(3, nextLogic);
         bytes32 taskId = openNext(1);
         uint256 rejecter = (performerIndex(taskId, 0) + 1) % 3;
@@ -176,7 +176,7 @@ contract AttestationCenterMarketsTest is CenterTest {
 
     // ---- limits
 
-    function test_openTask__what_no_project_may_have__refused() public {
+    function test_openTask_rejects_out_of_range_task_parameters() public {
         TaskRequest memory request = requestOf(1);
         request.quorumBps = 5_000; // three of five operators could slash the others
         expectRefused(request);

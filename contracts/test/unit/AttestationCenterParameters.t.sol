@@ -9,7 +9,7 @@ import {Task} from "../../src/types/Types.sol";
 import {CenterTest} from "../support/CenterTest.sol";
 
 contract AttestationCenterParametersTest is CenterTest {
-    function test_constructor__any__keeps_wiring_and_parameters() public view {
+    function test_constructor_stores_the_contract_addresses_and_parameters() public view {
         assertEq(address(center.administration()), address(administration));
         assertEq(address(center.governance()), address(governance));
         assertEq(address(center.avsLogic()), address(avsLogic));
@@ -18,7 +18,7 @@ contract AttestationCenterParametersTest is CenterTest {
         assertEq(abi.encode(center.parameters()), abi.encode(defaultParameters()));
     }
 
-    function test_constructor__bad_parameters__reverts() public {
+    function test_constructor_rejects_invalid_parameters() public {
         IAttestationCenter.Parameters memory bad = defaultParameters();
         bad.turnBlocks = 0;
         AttestationCenter.Wiring memory wiring;
@@ -26,7 +26,7 @@ contract AttestationCenterParametersTest is CenterTest {
         new AttestationCenter(wiring, bad);
     }
 
-    function test_setParameters__holder_of_the_role__changes_and_emits() public {
+    function test_setParameters_by_the_role_holder_updates_and_emits_an_event() public {
         IAttestationCenter.Parameters memory next = IAttestationCenter.Parameters(5, 7, 11, 13, 17);
         vm.prank(timelock);
         vm.expectEmit(address(center));
@@ -35,7 +35,7 @@ contract AttestationCenterParametersTest is CenterTest {
         assertEq(abi.encode(center.parameters()), abi.encode(next));
     }
 
-    function test_setParameters__open_task__is_as_before() public {
+    function test_setParameters_does_not_affect_open_tasks() public {
         bytes32 taskId = openAndStart(1);
         Task memory before = taskOf(taskId);
         setParameters(IAttestationCenter.Parameters(4, 7, 0, 0, 0));
@@ -46,7 +46,7 @@ contract AttestationCenterParametersTest is CenterTest {
         assertFalse(center.canOpen(), "four are needed now");
     }
 
-    function test_setParameters__turn__counts_at_once() public {
+    function test_new_turn_length_takes_effect_immediately() public {
         bytes32 taskId = openAndStart(1);
         IAttestationCenter.Parameters memory next = defaultParameters();
         next.turnBlocks = 1;
@@ -56,7 +56,7 @@ contract AttestationCenterParametersTest is CenterTest {
         assertTrue(market.verdicts()[0].isAggregatorPaid, "it has the turn now");
     }
 
-    function test_setParameters__without_the_role__reverts() public {
+    function test_setParameters_reverts_without_the_role() public {
         address[2] memory others = [guardian, address(this)];
         for (uint256 i = 0; i < 2; ++i) {
             vm.prank(others[i]);
@@ -65,12 +65,12 @@ contract AttestationCenterParametersTest is CenterTest {
         }
     }
 
-    function test_setParameters__limits__are_allowed() public {
+    function test_setParameters_accepts_values_at_the_limits() public {
         setParameters(IAttestationCenter.Parameters(1, 1, 0, 0, 0));
         setParameters(IAttestationCenter.Parameters(128, type(uint32).max, 500, 2_000, 2_000));
     }
 
-    function test_setParameters__beyond_a_limit__reverts() public {
+    function test_setParameters_rejects_values_beyond_a_limit() public {
         expectBad(IAttestationCenter.Parameters(0, 5, 1, 1, 1), "minOperators");
         expectBad(IAttestationCenter.Parameters(129, 5, 1, 1, 1), "minOperators");
         expectBad(IAttestationCenter.Parameters(3, 0, 1, 1, 1), "turnBlocks");
@@ -81,7 +81,7 @@ contract AttestationCenterParametersTest is CenterTest {
 
     // ---- the copy of the pause
 
-    function test_notePause__others__reverts() public {
+    function test_only_the_administration_contract_can_call_notePause() public {
         address[2] memory others = [guardian, timelock];
         for (uint256 i = 0; i < 2; ++i) {
             vm.prank(others[i]);
@@ -91,7 +91,7 @@ contract AttestationCenterParametersTest is CenterTest {
         assertTrue(center.canOpen(), "running");
     }
 
-    function test_pause__until_its_end_or_unpause__no_new_tasks() public {
+    function test_pause_blocks_new_tasks_until_it_expires_or_is_lifted() public {
         pause();
         uint64 until = administration.pausedUntil();
         vm.warp(until - 1);

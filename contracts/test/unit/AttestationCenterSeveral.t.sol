@@ -26,7 +26,7 @@ contract AttestationCenterSeveralTest is CenterTest {
         certifyTask(taskIds[2], ALL, false);
     }
 
-    function test_submitTasks__each_by_its_own_signers__all_take_effect() public {
+    function test_submitTasks_applies_every_certificate_with_its_own_signers() public {
         post();
         assertTrue(taskOf(taskIds[0]).status == TaskStatus.SETTLED, "first");
         assertTrue(taskOf(taskIds[1]).status == TaskStatus.SETTLED, "second");
@@ -36,31 +36,31 @@ contract AttestationCenterSeveralTest is CenterTest {
         assertEq(market.verdicts().length, 2);
     }
 
-    function test_submitTasks__one_alone__as_submitTask() public {
+    function test_submitTasks_with_one_task_behaves_like_submitTask() public {
         while (tasks.length != 1) tasks.pop();
         signature = tasks[0].certificate.signature;
         post();
         assertTrue(taskOf(taskIds[0]).status == TaskStatus.SETTLED, "settled");
     }
 
-    function test_submitTasks__one_signature_is_missing__reverts_whole() public {
+    function test_whole_batch_reverts_if_one_signature_is_missing() public {
         signature = BlsSigner.addG2(tasks[0].certificate.signature, tasks[1].certificate.signature);
         expectReason(abi.encodeWithSelector(IAttestationCenter.BadAggregateSignature.selector));
         assertTrue(taskOf(taskIds[0]).status == TaskStatus.OPEN, "first");
     }
 
-    function test_submitTasks__bitmap_names_who_did_not_sign__reverts() public {
+    function test_submitTasks_rejects_a_bitmap_naming_a_non_signer() public {
         tasks[1].certificate.bitmap = ALL;
         expectReason(abi.encodeWithSelector(IAttestationCenter.BadAggregateSignature.selector));
     }
 
     /// @dev An empty bitmap gives the identity as the aggregate key, which would need no signature at all.
-    function test_submitTasks__one_without_signers__reverts() public {
+    function test_submitTasks_rejects_a_certificate_without_signers() public {
         tasks[1].certificate.bitmap = 0;
         expectReason(abi.encodeWithSelector(IAttestationCenter.NoSigners.selector));
     }
 
-    function test_submitTasks__same_task_twice__reverts() public {
+    function test_submitTasks_rejects_a_duplicate_task() public {
         tasks[1] = tasks[0];
         expectReason(abi.encodeWithSelector(IAttestationCenter.TaskNotOpen.selector, taskIds[0]));
         tasks[0] = tasks[2]; // a rejection
@@ -68,23 +68,23 @@ contract AttestationCenterSeveralTest is CenterTest {
         expectReason(abi.encodeWithSelector(IAttestationCenter.NotEffectiveAttempt.selector, 0, 1));
     }
 
-    function test_submitTasks__one_was_settled_meanwhile__reverts_whole() public {
+    function test_whole_batch_reverts_if_one_task_is_already_settled() public {
         decide(taskIds[1], 0, ALL, true);
         expectReason(abi.encodeWithSelector(IAttestationCenter.TaskNotOpen.selector, taskIds[1]));
     }
 
-    function test_submitTasks__another_posts_them__reverts() public {
+    function test_submitTasks_reverts_if_the_sender_is_not_the_named_poster() public {
         vm.prank(operatorOf(1));
         vm.expectRevert(abi.encodeWithSelector(IAttestationCenter.NotInOperatorSet.selector, operatorOf(1)));
         center.submitTasks(tasks, signature);
     }
 
-    function test_submitTasks__paused__reverts() public {
+    function test_submitTasks_reverts_while_paused() public {
         pause();
         expectReason(abi.encodeWithSelector(IAdministration.PausedUntil.selector, administration.pausedUntil()));
     }
 
-    function test_submitTasks__none__does_nothing() public {
+    function test_submitTasks_with_an_empty_batch_does_nothing() public {
         while (tasks.length != 0) tasks.pop();
         signature = new bytes(256);
         vm.recordLogs();

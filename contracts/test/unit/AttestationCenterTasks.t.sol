@@ -12,7 +12,7 @@ import {RecordingMarket} from "../support/RecordingMarket.sol";
 contract AttestationCenterTasksTest is CenterTest {
     // ---- openTask
 
-    function test_openTask__valid__stores_and_emits() public {
+    function test_openTask_stores_the_task_and_emits() public {
         TaskRequest memory request = TaskRequest({
             taskId: Digests.taskId(block.chainid, address(market), 9, 5, 1),
             projectId: 9,
@@ -48,7 +48,7 @@ contract AttestationCenterTasksTest is CenterTest {
         assertEq(abi.encode(taskOf(request.taskId)), abi.encode(expected));
     }
 
-    function test_openTask__newer_set_later__task_keeps_its_version() public {
+    function test_task_keeps_its_set_version_after_a_newer_set_is_sealed() public {
         bytes32 taskId = openAndStart(1);
         register(3, STAKE);
         sealLater();
@@ -57,14 +57,14 @@ contract AttestationCenterTasksTest is CenterTest {
         assertEq(taskOf(requestOf(2).taskId).setVersion, 2);
     }
 
-    function test_openTask__paused__reverts() public {
+    function test_openTask_reverts_while_paused() public {
         pause();
         expectOpenRevert(
             requestOf(1), abi.encodeWithSelector(IAdministration.PausedUntil.selector, administration.pausedUntil())
         );
     }
 
-    function test_openTask__open_settled_or_expired__reverts() public {
+    function test_openTask_reverts_for_an_open_settled_or_expired_task() public {
         bytes32 settled = settleBy(1, ALL);
         bytes32 open = openAndStart(2);
         bytes32 expired = openAndStart(3);
@@ -74,7 +74,7 @@ contract AttestationCenterTasksTest is CenterTest {
         expectOpenRevert(requestOf(3), abi.encodeWithSelector(IAttestationCenter.TaskAlreadyExists.selector, expired));
     }
 
-    function test_openTask__fewer_operators_than_the_minimum__reverts() public {
+    function test_openTask_reverts_with_too_few_operators() public {
         deploy();
         expectTooFew(0); // no set
         register(0, STAKE);
@@ -88,7 +88,7 @@ contract AttestationCenterTasksTest is CenterTest {
         market.open(center, requestOf(1));
     }
 
-    function test_openTask__all_operators_left__reverts() public {
+    function test_openTask_reverts_after_all_operators_left() public {
         for (uint256 index = 0; index < 3; ++index) {
             deregister(index);
         }
@@ -96,7 +96,7 @@ contract AttestationCenterTasksTest is CenterTest {
         expectTooFew(0);
     }
 
-    function test_openTask__set_without_stake__reverts() public {
+    function test_openTask_reverts_for_a_set_without_stake() public {
         // AvsGovernance seals no operators without stake. In such a set, a rejection would need no stake.
         address pointer = governance.sealedSet(1).pointer;
         bytes memory code = pointer.code;
@@ -108,7 +108,7 @@ contract AttestationCenterTasksTest is CenterTest {
         expectTooFew(3);
     }
 
-    function test_canOpen__paused__false_until_the_end() public {
+    function test_canOpen_is_false_until_the_pause_ends() public {
         assertTrue(center.canOpen(), "before");
         pause();
         assertFalse(center.canOpen(), "during");
@@ -118,7 +118,7 @@ contract AttestationCenterTasksTest is CenterTest {
 
     // ---- fixSeed
 
-    function test_fixSeed__right_header__stores_and_emits_once() public {
+    function test_fixSeed_stores_the_seed_and_emits_once() public {
         bytes32 taskId = openAndStart(1);
         assertEq(center.seedOf(taskId), bytes32(0));
         vm.expectEmit(address(center));
@@ -132,7 +132,7 @@ contract AttestationCenterTasksTest is CenterTest {
         assertEq(vm.getRecordedLogs().length, 0);
     }
 
-    function test_fixSeed__tasks_of_one_block__differ() public {
+    function test_tasks_with_the_same_seed_block_get_different_seeds() public {
         market.open(center, requestOf(2));
         bytes32 first = openAndStart(1);
         bytes32 second = requestOf(2).taskId;
@@ -141,13 +141,13 @@ contract AttestationCenterTasksTest is CenterTest {
         assertTrue(center.fixSeed(second, headerFor(second)) != seed, "two seeds");
     }
 
-    function test_fixSeed__unknown_task__reverts() public {
+    function test_fixSeed_reverts_for_an_unknown_task() public {
         bytes32 unknown = keccak256("unknown");
         vm.expectRevert(abi.encodeWithSelector(IAttestationCenter.UnknownTask.selector, unknown));
         center.fixSeed(unknown, "");
     }
 
-    function test_fixSeed__settled_expired_or_paused__works() public {
+    function test_fixSeed_works_when_settled_expired_or_paused() public {
         // Proofs of conflicting votes need the seed also after the task's end.
         bytes32 settled = settleBy(1, ALL);
         assertEq(center.fixSeed(settled, headerFor(settled)), seedFor(settled));
@@ -162,7 +162,7 @@ contract AttestationCenterTasksTest is CenterTest {
 
     // ---- effectiveAttempt
 
-    function test_effectiveAttempt__time_passes__counts_until_the_deadline() public {
+    function test_effectiveAttempt_advances_until_the_deadline() public {
         TaskRequest memory request = requestOf(1);
         market.open(center, request);
         uint256 seedBlock = taskOf(request.taskId).seedBlock;
@@ -180,7 +180,7 @@ contract AttestationCenterTasksTest is CenterTest {
         center.effectiveAttempt(request.taskId);
     }
 
-    function test_effectiveAttempt__after_a_rejection__counts_from_its_block() public {
+    function test_effectiveAttempt_counts_from_the_block_of_a_rejection() public {
         bytes32 taskId = openAndStart(1);
         uint256 seedBlock = taskOf(taskId).seedBlock;
         vm.roll(seedBlock + 30);
@@ -198,7 +198,7 @@ contract AttestationCenterTasksTest is CenterTest {
 
     // ---- expireTask
 
-    function test_expireTask__from_the_deadline__expires() public {
+    function test_expireTask_succeeds_from_the_deadline_on() public {
         bytes32 taskId = openAndStart(7);
         uint64 deadline = deadlineOf(taskId);
         vm.roll(deadline - 1);
@@ -215,14 +215,14 @@ contract AttestationCenterTasksTest is CenterTest {
         assertEq(market.expired()[0].index, 7);
     }
 
-    function test_expireTask__paused__works() public {
+    function test_expireTask_works_while_paused() public {
         bytes32 taskId = openAndStart(1);
         pause();
         expire(taskId);
         assertEq(market.expired().length, 1);
     }
 
-    function test_calls__task_settled_expired_or_unknown__revert() public {
+    function test_calls_revert_for_a_settled_expired_or_unknown_task() public {
         bytes32 settled = settleBy(1, ALL);
         bytes32 expired = openAndStart(2);
         expire(expired);
@@ -235,7 +235,7 @@ contract AttestationCenterTasksTest is CenterTest {
         }
     }
 
-    function test_expireTask__market_refuses__reverts_whole() public {
+    function test_expireTask_reverts_entirely_if_the_market_reverts() public {
         bytes32 taskId = openAndStart(1);
         market.refuse();
         vm.roll(deadlineOf(taskId));

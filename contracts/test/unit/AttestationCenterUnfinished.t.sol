@@ -16,7 +16,7 @@ contract AttestationCenterUnfinishedTest is CenterTest {
         lastAttempt = deadlineOf(taskId) - ATTEMPT_BLOCKS;
     }
 
-    function test_unfinished__certified__told_at_the_deadline_and_pays_nobody() public {
+    function test_unfinished_verdict_is_delivered_at_the_deadline_and_pays_nobody() public {
         vm.roll(lastAttempt);
         Evaluation memory evaluation = unfinished(1);
         vm.expectEmit(address(center));
@@ -35,7 +35,7 @@ contract AttestationCenterUnfinishedTest is CenterTest {
         assertEq(center.settlementCount(), 0);
     }
 
-    function test_unfinished__somebody_finishes_after_all__settles() public {
+    function test_task_certified_as_unfinished_can_still_be_settled() public {
         vm.roll(lastAttempt);
         submit(0, unfinished(2), ALL, true);
         decide(taskId, 1, ALL, true);
@@ -43,7 +43,7 @@ contract AttestationCenterUnfinishedTest is CenterTest {
         assertTrue(taskOf(taskId).status == TaskStatus.SETTLED, "settled");
     }
 
-    function test_unfinished__before_the_last_attempt__refused() public {
+    function test_unfinished_certificate_is_rejected_before_the_last_attempt() public {
         vm.roll(lastAttempt - 1);
         Evaluation memory evaluation = unfinished(0);
         bytes memory reason = abi.encodeWithSelector(IAttestationCenter.UnfinishedTooEarly.selector, lastAttempt);
@@ -51,14 +51,14 @@ contract AttestationCenterUnfinishedTest is CenterTest {
     }
 
     /// @dev The others could still approve an evaluation.
-    function test_unfinished__by_a_third_of_the_stake__refused() public {
+    function test_third_of_the_stake_cannot_certify_a_task_as_unfinished() public {
         vm.roll(lastAttempt);
         Evaluation memory evaluation = unfinished(2);
         bytes memory reason = abi.encodeWithSelector(IAttestationCenter.QuorumNotReached.selector, STAKE, 3 * STAKE);
         expectRefusal(reason, infoOf(evaluation), certify(evaluation, 1, true));
     }
 
-    function test_unfinished__by_34_percent__is_enough() public {
+    function test_stake_of_34_percent_can_certify_a_task_as_unfinished() public {
         deployWithStakes(34 ether, 33 ether, 33 ether);
         taskId = openAndStart(1);
         vm.roll(deadlineOf(taskId) - ATTEMPT_BLOCKS);
@@ -67,13 +67,13 @@ contract AttestationCenterUnfinishedTest is CenterTest {
         assertTrue(market.verdicts()[0].evaluation.code == Code.UNFINISHED, "unfinished");
     }
 
-    function test_unfinished__rejected_by_all__performer_is_not_guilty() public {
+    function test_performer_is_not_slashed_for_a_rejected_unfinished_evaluation() public {
         submit(0, unfinished(0), ALL, false);
         assertEq(governance.pot() + governance.creditOf(treasury), 0);
         assertEq(taskOf(taskId).attempt, 1);
     }
 
-    function test_unfinished__silence__is_an_expiry() public {
+    function test_task_without_a_certificate_expires_without_a_verdict() public {
         expire(taskId);
         assertEq(market.expired().length, 1);
         assertEq(market.verdicts().length, 0);

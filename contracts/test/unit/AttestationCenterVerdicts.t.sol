@@ -11,7 +11,7 @@ import {RecordingMarket} from "../support/RecordingMarket.sol";
 contract AttestationCenterVerdictsTest is CenterTest {
     // ---- approval
 
-    function test_submitTask__approved__stores_and_emits() public {
+    function test_submitTask_stores_an_approval_and_emits() public {
         settleBy(1, ALL);
         bytes32 taskId = openAndStart(2);
         Task memory expected = taskOf(taskId);
@@ -36,21 +36,21 @@ contract AttestationCenterVerdictsTest is CenterTest {
         assertEq(center.settlementCount(), 2);
     }
 
-    function test_submitTask__approved_in_turn__whole_verdict() public {
+    function test_approval_posted_in_turn_delivers_the_full_verdict() public {
         bytes32 taskId = openAndStart(5);
         goToTurn(1, 3);
         decideAs(1, taskId, 6);
         checkVerdict(taskId, true);
     }
 
-    function test_submitTask__approved_out_of_turn__no_aggregator() public {
+    function test_approval_posted_out_of_turn_names_no_aggregator() public {
         bytes32 taskId = openAndStart(5);
         goToTurn(2, 3);
         decideAs(1, taskId, 6);
         checkVerdict(taskId, false);
     }
 
-    function test_submitTask__correct_evaluation_of_any_code__settles() public {
+    function test_approved_evaluation_settles_with_any_result_code() public {
         Code[4] memory codes = [Code.VALID, Code.INVALID, Code.UNAVAILABLE, Code.EVALUATOR_FAILED];
         for (uint32 i = 0; i < codes.length; ++i) {
             Evaluation memory evaluation = evaluationOf(openAndStart(i), 0);
@@ -60,7 +60,7 @@ contract AttestationCenterVerdictsTest is CenterTest {
         }
     }
 
-    function test_submitTask__market_refuses__reverts_whole() public {
+    function test_submitTask_reverts_entirely_if_the_market_reverts() public {
         bytes32 taskId = openAndStart(1);
         Evaluation memory evaluation = evaluationOf(taskId, 0);
         market.refuse();
@@ -70,7 +70,7 @@ contract AttestationCenterVerdictsTest is CenterTest {
         assertEq(center.settlementCount(), 0);
     }
 
-    function test_submitTask__receivers_changed_meanwhile__new_ones_are_paid() public {
+    function test_submitTask_pays_the_current_rewards_receivers() public {
         bytes32 taskId = openAndStart(1);
         uint256 performer = performerIndex(taskId, 0);
         address receiver = makeAddress("new receiver");
@@ -81,7 +81,7 @@ contract AttestationCenterVerdictsTest is CenterTest {
         checkPaidInAllRoles(performer, receiver);
     }
 
-    function test_submitTask__rotated_key__posts_performs_and_is_paid() public {
+    function test_operator_with_a_rotated_key_can_post_perform_and_be_paid() public {
         rotate(0, 9);
         rotate(1, 10);
         rotate(2, 11);
@@ -98,7 +98,7 @@ contract AttestationCenterVerdictsTest is CenterTest {
 
     // ---- the aggregator's turn
 
-    function test_submitTask__set_with_gaps__turn_is_the_rank_among_occupied_slots() public {
+    function test_aggregator_turn_skips_empty_slots() public {
         deployWithGaps();
         uint8[4] memory occupied = [0, 2, 3, 5];
         for (uint32 rank = 0; rank < 4; ++rank) {
@@ -111,7 +111,7 @@ contract AttestationCenterVerdictsTest is CenterTest {
         }
     }
 
-    function test_submitTask__edges_of_a_turn__five_blocks() public {
+    function test_aggregator_turn_lasts_exactly_five_blocks() public {
         bytes32[4] memory tasks = [openAndStart(1), openAndStart(2), openAndStart(3), openAndStart(4)];
         goToTurn(1, 3);
         uint256 start = vm.getBlockNumber();
@@ -125,7 +125,7 @@ contract AttestationCenterVerdictsTest is CenterTest {
 
     // ---- rejection
 
-    function test_submitTask__rejected__next_attempt_at_once() public {
+    function test_rejection_starts_the_next_attempt_immediately() public {
         bytes32 taskId = openAndStart(1);
         vm.roll(taskOf(taskId).seedBlock + 17);
         Task memory expected = taskOf(taskId);
@@ -140,7 +140,7 @@ contract AttestationCenterVerdictsTest is CenterTest {
         assertEq(market.verdicts().length, 0);
     }
 
-    function test_submitTask__rejected_after_silence__counts_on_from_the_effective_attempt() public {
+    function test_rejection_after_a_timeout_advances_from_the_effective_attempt() public {
         bytes32 taskId = openAndStart(1);
         vm.roll(taskOf(taskId).seedBlock + ATTEMPT_BLOCKS); // attempt 0 passed without a certificate
         decide(taskId, 1, ALL, false);
@@ -148,7 +148,7 @@ contract AttestationCenterVerdictsTest is CenterTest {
         assertEq(taskOf(taskId).attemptOffset, ATTEMPT_BLOCKS);
     }
 
-    function test_submitTask__rejected_then_approved__same_seed_next_performer() public {
+    function test_approval_after_a_rejection_uses_the_same_seed_and_the_next_performer() public {
         bytes32 taskId = openAndStart(1);
         Evaluation memory first = evaluationOf(taskId, 0);
         uint256 performer = performerIndex(taskId, 0);

@@ -28,7 +28,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         activate();
     }
 
-    function test_setStakeSource__others__reverts() public {
+    function test_setStakeSource_reverts_for_unauthorized_callers() public {
         expectMissingRole(guardian, "PARAMETERS_ROLE");
         vm.prank(guardian);
         governance.setStakeSource(IStakeSource(address(0)));
@@ -36,7 +36,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
 
     // ---- votes
 
-    function test_backing__read_twice__counts_after_the_delay() public {
+    function test_backing_counts_when_read_again_after_the_delay() public {
         back(3);
         assertEq(read(3), 0);
         skip(ACTIVATION_DELAY - 1);
@@ -54,7 +54,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         assertEq(backings[3].votes, ELSEWHERE);
     }
 
-    function test_backing__there_at_one_reading_only__never_counts() public {
+    function test_backing_present_at_only_one_reading_never_counts() public {
         back(3);
         read(3);
         source.set(ownerAt(3), 0);
@@ -64,7 +64,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         assertEq(read(3), 0);
     }
 
-    function test_backing__other_amounts_meanwhile__least_counts() public {
+    function test_lowest_backing_read_during_the_delay_counts() public {
         back(3);
         read(3);
         source.set(ownerAt(3), ELSEWHERE - 1);
@@ -74,7 +74,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         assertEq(read(3), ELSEWHERE - 1);
     }
 
-    function test_backing__more__counts_one_delay_later() public {
+    function test_backing_increase_counts_after_the_delay() public {
         backFully(3);
         source.set(ownerAt(3), 2 * ELSEWHERE);
         read(3);
@@ -82,14 +82,14 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         assertEq(read(3), 2 * ELSEWHERE);
     }
 
-    function test_backing__less__counts_at_once() public {
+    function test_backing_decrease_counts_immediately() public {
         backFully(3);
         source.set(ownerAt(3), 1 ether);
         assertEq(read(3), 1 ether);
         checkNextTotal(HERE + 1 ether);
     }
 
-    function test_backing__owner_of_two_operators__counts_once() public {
+    function test_backing_from_the_owner_of_two_operators_counts_once() public {
         backFully(3);
         give(2, ownerAt(3));
         expectBackingFixed(ownerAt(3), 2);
@@ -99,7 +99,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
 
     /// @dev Attack: an operator signs a false verdict, and moves its external stake to another operator before the
     ///      ruling.
-    function test_backing__moved_before_the_slash__refused() public {
+    function test_backing_cannot_be_moved_to_escape_a_slash() public {
         backFully(3);
         expectBackingFixed(ownerAt(3), 3);
         give(3, ownerAt(2)); // perhaps another account of the same owner
@@ -110,7 +110,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         assertEq(source.stakeOf(ownerAt(3)), ELSEWHERE * 9 / 10);
     }
 
-    function test_backing__operator_exited__account_backs_another() public {
+    function test_account_can_back_another_operator_after_the_first_exits() public {
         backFully(3);
         deregister(3);
         governance.sealOperatorSet();
@@ -128,7 +128,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         back(4); // nor is the slot taken
     }
 
-    function test_backing__more_than_fits__is_cut() public {
+    function test_backing_is_capped_so_that_the_total_stake_fits() public {
         jail(1);
         topUp(1, 1 ether); // this deposit reduces the headroom once
         unjail(1);
@@ -142,7 +142,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
     }
 
     /// @dev An operator can withdraw its external stake and seal in one transaction, before anybody reads the change.
-    function test_backing__gone_after_the_seal__next_seal_need_not_wait() public {
+    function test_backing_lost_after_a_seal_allows_an_early_seal() public {
         backFully(3);
         checkNextTotal(HERE + ELSEWHERE);
         read(3);
@@ -153,7 +153,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         assertEq(governance.sealedSet(2).totalStake, HERE);
     }
 
-    function test_backOperator__not_the_owner_or_leaving__reverts() public {
+    function test_backOperator_reverts_for_a_non_owner_or_a_leaving_operator() public {
         expectNotOwner(address(this));
         governance.backOperator(operatorOf(3));
         deregister(3);
@@ -166,7 +166,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
 
     // ---- slashes
 
-    function test_backing__slashed__loses_votes_at_once_and_stake_when_collected() public {
+    function test_slashed_backing_loses_votes_at_once_and_stake_on_collection() public {
         backFully(3);
         vm.prank(address(center));
         vm.expectEmit(address(governance));
@@ -185,7 +185,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         checkBalance(); // external stake is not part of the contract's balance
     }
 
-    function test_backing__slash_not_collected__votes_do_not_grow_until_it_is() public {
+    function test_voting_weight_cannot_grow_until_a_slash_is_collected() public {
         backFully(3);
         slash(3, 1_000, CASE);
         source.set(ownerAt(3), 2 * ELSEWHERE);
@@ -199,14 +199,14 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         assertEq(read(3), 2 * ELSEWHERE * 9 / 10);
     }
 
-    function test_backing__slash_not_collected__withdrawn_stake_still_loses_its_votes() public {
+    function test_withdrawn_backing_loses_its_votes_despite_an_uncollected_slash() public {
         backFully(3);
         slash(3, 1_000, CASE);
         source.set(ownerAt(3), 1 ether);
         assertEq(read(3), 1 ether);
     }
 
-    function test_backing__jailed__slot_in_the_next_set_is_empty() public {
+    function test_jailed_operator_with_backing_has_no_votes_in_the_next_set() public {
         source.set(ownerAt(2), ELSEWHERE);
         backFully(2);
         jail(2);
@@ -216,7 +216,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
     }
 
     /// @dev A slash discards an increase that was read before it.
-    function test_backing__slashed_while_more_waits__wait_begins_again() public {
+    function test_slash_restarts_the_delay_of_a_pending_backing_increase() public {
         backFully(3);
         source.set(ownerAt(3), 2 * ELSEWHERE);
         read(3);
@@ -229,7 +229,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
 
     // ---- a source that fails
 
-    function test_brokenSource__last_value_stays_and_everybody_can_leave() public {
+    function test_broken_stake_source_keeps_the_last_value_and_lets_everyone_leave() public {
         backFully(3);
         source.setBroken(true);
         vm.expectRevert(FakeStakeSource.Broken.selector);
@@ -247,7 +247,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         assertEq(destination().balance, HERE);
     }
 
-    function test_sourceRemoved__votes_end_with_the_next_reading() public {
+    function test_backing_from_a_removed_source_ends_at_the_next_reading() public {
         backFully(3);
         vm.prank(timelock);
         governance.setStakeSource(IStakeSource(address(0)));

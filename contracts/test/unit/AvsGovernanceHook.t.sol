@@ -20,7 +20,7 @@ contract AvsGovernanceHookTest is GovernanceTest {
 
     // ---- setLogic
 
-    function test_setLogic__role__changes_and_emits() public {
+    function test_setLogic_changes_the_hook_and_emits() public {
         RecordingHook hook = new RecordingHook();
         assertEq(address(governance.logic()), address(0));
         vm.prank(timelock);
@@ -30,14 +30,14 @@ contract AvsGovernanceHookTest is GovernanceTest {
         assertEq(address(governance.logic()), address(hook));
     }
 
-    function test_setLogic__others__reverts() public {
+    function test_setLogic_reverts_for_unauthorized_callers() public {
         RecordingHook hook = new RecordingHook();
         expectMissingRole(guardian, "PARAMETERS_ROLE");
         vm.prank(guardian);
         governance.setLogic(hook);
     }
 
-    function test_setLogic__zero__no_more_calls() public {
+    function test_setLogic_to_zero_disables_hook_calls() public {
         RecordingHook hook = new RecordingHook();
         setHook(hook);
         setHook(IAvsGovernanceLogic(address(0)));
@@ -48,7 +48,7 @@ contract AvsGovernanceHookTest is GovernanceTest {
 
     // ---- notifications
 
-    function test_hook__registration__told_before_and_after() public {
+    function test_hook_is_called_before_and_after_registration() public {
         RecordingHook hook = new RecordingHook();
         setHook(hook);
         register(0, STAKE);
@@ -59,7 +59,7 @@ contract AvsGovernanceHookTest is GovernanceTest {
         checkCall(hook, 1, afterwards, OperatorStatus.ACTIVE);
     }
 
-    function test_hook__departures__told_of_each() public {
+    function test_hook_is_called_on_deregistration_and_ejection() public {
         registerMany(2);
         RecordingHook hook = new RecordingHook();
         setHook(hook);
@@ -70,7 +70,7 @@ contract AvsGovernanceHookTest is GovernanceTest {
         checkCall(hook, 1, abi.encodeCall(hook.afterOperatorLeft, (operatorOf(1))), OperatorStatus.EJECTED);
     }
 
-    function test_hook__seal__told_the_version() public {
+    function test_hook_receives_the_version_of_a_sealed_set() public {
         registerAndSeal(1);
         RecordingHook hook = new RecordingHook();
         setHook(hook);
@@ -80,7 +80,7 @@ contract AvsGovernanceHookTest is GovernanceTest {
         assertEq(hook.calls()[0].latestVersion, 2);
     }
 
-    function test_hook__other_calls__not_told() public {
+    function test_hook_is_not_called_for_other_functions() public {
         register(0, STAKE);
         RecordingHook hook = new RecordingHook();
         setHook(hook);
@@ -90,7 +90,7 @@ contract AvsGovernanceHookTest is GovernanceTest {
         assertEq(hook.calls().length, 0);
     }
 
-    function test_hook__that_works__no_failure_reported() public {
+    function test_working_hook_reports_no_failure() public {
         setHook(new RecordingHook());
         vm.recordLogs();
         deregisterNew(0);
@@ -99,7 +99,7 @@ contract AvsGovernanceHookTest is GovernanceTest {
 
     // ---- limits of the hook
 
-    function test_hook__refuses_entry__not_registered() public {
+    function test_hook_can_reject_a_registration() public {
         setHook(new ClosedHook());
         Registration memory registration = registrationOf(governance, 0, STAKE);
         bytes memory reason = abi.encodeWithSelector(ClosedHook.Unwelcome.selector, operatorOf(0), ownerAt(0), STAKE);
@@ -110,19 +110,19 @@ contract AvsGovernanceHookTest is GovernanceTest {
         register(0, STAKE); // key and address are still free
     }
 
-    function test_hook__reverts__stops_nothing_else() public {
+    function test_reverting_hook_blocks_nothing_else() public {
         checkStopsNothing(new RevertingHook());
     }
 
-    function test_hook__burns_its_gas__stops_nothing_else() public {
+    function test_gas_burning_hook_blocks_nothing_else() public {
         checkStopsNothing(new BurningHook());
     }
 
-    function test_hook__reverts_with_much_data__stops_nothing_else() public {
+    function test_hook_with_large_revert_data_blocks_nothing_else() public {
         checkStopsNothing(new FloodingHook(true));
     }
 
-    function test_hook__answers_with_much_data__stops_nothing() public {
+    function test_hook_with_large_return_data_blocks_nothing() public {
         setHook(new FloodingHook(false));
         vm.recordLogs();
         deregisterNew(0);
@@ -130,7 +130,7 @@ contract AvsGovernanceHookTest is GovernanceTest {
         checkStatus(0, OperatorStatus.EXITING);
     }
 
-    function test_hook__without_code__refuses_entry_only() public {
+    function test_hook_without_code_blocks_only_registration() public {
         register(0, STAKE);
         setHook(IAvsGovernanceLogic(makeAddress("no code")));
         Registration memory registration = registrationOf(governance, 1, STAKE);
@@ -139,7 +139,7 @@ contract AvsGovernanceHookTest is GovernanceTest {
         checkStatus(0, OperatorStatus.EXITING);
     }
 
-    function test_hook__burns_its_gas__leaving_needs_little_more() public {
+    function test_gas_burning_hook_adds_little_to_the_gas_needed_to_leave() public {
         register(0, STAKE);
         setHook(new BurningHook());
         vm.prank(ownerAt(0));
@@ -147,7 +147,7 @@ contract AvsGovernanceHookTest is GovernanceTest {
         checkStatus(0, OperatorStatus.EXITING);
     }
 
-    function test_hook__answers_with_much_data__answer_not_copied() public {
+    function test_large_hook_return_data_is_not_copied() public {
         registerMany(2);
         uint256 cheap = gasOfDeparture(0);
         setHook(new FloodingHook(false));
@@ -156,7 +156,7 @@ contract AvsGovernanceHookTest is GovernanceTest {
         assertLe(dear, cheap + 120_000);
     }
 
-    function test_hook__each_call__gets_most_of_what_is_offered() public {
+    function test_each_hook_call_gets_most_of_the_offered_gas() public {
         RecordingHook hook = new RecordingHook();
         setHook(hook);
         enter(0);
@@ -171,7 +171,7 @@ contract AvsGovernanceHookTest is GovernanceTest {
 
     // ---- reentrancy
 
-    function test_hook__calls_back__refused() public {
+    function test_reentrant_hook_call_is_rejected() public {
         registerMany(3);
         bytes[3] memory calls = [
             abi.encodeCall(governance.sealOperatorSet, ()),
@@ -186,7 +186,7 @@ contract AvsGovernanceHookTest is GovernanceTest {
         }
     }
 
-    function test_hook__calls_back_from_any_call__refused() public {
+    function test_reentry_is_rejected_from_every_hook_call() public {
         bytes memory data = abi.encodeCall(governance.increaseStake, (operatorOf(0), 0));
         register(0, STAKE);
         ReenteringHook hook = new ReenteringHook(data);

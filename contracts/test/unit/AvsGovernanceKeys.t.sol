@@ -14,7 +14,7 @@ import {GovernanceTest} from "../support/GovernanceTest.sol";
 contract AvsGovernanceKeysTest is GovernanceTest {
     // ---- rotateSigningKey
 
-    function test_rotateSigningKey__owner__new_address_from_the_next_set() public {
+    function test_rotated_signing_key_applies_from_the_next_set() public {
         registerAndSeal(2);
         bytes memory consent = consentOf(10, 1);
         bytes memory blsKey = keyOf(1);
@@ -36,7 +36,7 @@ contract AvsGovernanceKeysTest is GovernanceTest {
         assertEq(stake, STAKE);
     }
 
-    function test_rotateSigningKey__any_of_its_addresses__names_the_operator() public {
+    function test_every_past_signing_address_resolves_to_the_operator() public {
         register(0, STAKE);
         rotate(0, 10);
         rotate(0, 11);
@@ -49,7 +49,7 @@ contract AvsGovernanceKeysTest is GovernanceTest {
         assertEq(recordOf(0).signingKey, operatorOf(11));
     }
 
-    function test_rotateSigningKey__old_and_new_address__slashed_once_for_a_case() public {
+    function test_old_and_new_signing_addresses_are_slashed_once_per_case() public {
         register(0, STAKE);
         rotate(0, 10);
         assertEq(slash(10, 100, CASE), 0.32 ether);
@@ -59,7 +59,7 @@ contract AvsGovernanceKeysTest is GovernanceTest {
         assertEq(recordOf(0).stake, STAKE - 0.6368 ether);
     }
 
-    function test_rotateSigningKey__waiting__is_activated_in_time() public {
+    function test_key_rotation_does_not_delay_a_pending_activation() public {
         register(0, STAKE);
         rotate(0, 10);
         skip(ACTIVATION_DELAY - 1);
@@ -70,14 +70,14 @@ contract AvsGovernanceKeysTest is GovernanceTest {
         assertEq(sealedAddress(1, 0), operatorOf(10));
     }
 
-    function test_rotateSigningKey__jailed__allowed() public {
+    function test_rotateSigningKey_is_allowed_while_jailed() public {
         register(0, STAKE);
         jail(0);
         rotate(0, 10);
         assertEq(recordOf(0).signingKey, operatorOf(10));
     }
 
-    function test_rotateSigningKey__others__reverts() public {
+    function test_rotateSigningKey_reverts_for_unauthorized_callers() public {
         registerMany(2);
         bytes memory key = keyOf(0);
         bytes memory consent = consentOf(10, 0);
@@ -89,7 +89,7 @@ contract AvsGovernanceKeysTest is GovernanceTest {
         }
     }
 
-    function test_rotateSigningKey__leaving_or_gone__reverts() public {
+    function test_rotateSigningKey_reverts_for_a_leaving_or_exited_operator() public {
         registerMany(3);
         deregister(0);
         eject(1);
@@ -100,7 +100,7 @@ contract AvsGovernanceKeysTest is GovernanceTest {
         }
     }
 
-    function test_rotateSigningKey__used_address__reverts() public {
+    function test_rotateSigningKey_rejects_a_used_address() public {
         registerMany(3);
         leaveAndComplete(2);
         rotate(1, 10);
@@ -112,7 +112,7 @@ contract AvsGovernanceKeysTest is GovernanceTest {
         }
     }
 
-    function test_rotateSigningKey__then_register_with_that_address__reverts() public {
+    function test_address_taken_by_a_key_rotation_cannot_register() public {
         register(0, STAKE);
         rotate(0, 10);
         rotate(0, 11);
@@ -121,7 +121,7 @@ contract AvsGovernanceKeysTest is GovernanceTest {
         expectRegisterRefused(registration, reason);
     }
 
-    function test_rotateSigningKey__squatted_address__refused_without_its_consent() public {
+    function test_rotateSigningKey_requires_the_consent_of_the_new_address() public {
         register(0, STAKE);
         bytes memory reason = abi.encodeWithSelector(IAvsGovernance.BadConsent.selector, operatorOf(10));
         bytes memory key = keyOf(0);
@@ -137,7 +137,7 @@ contract AvsGovernanceKeysTest is GovernanceTest {
         register(10, STAKE);
     }
 
-    function test_rotateSigningKey__to_the_zero_address__reverts() public {
+    function test_rotateSigningKey_rejects_the_zero_address() public {
         // A malformed signature recovers the zero address.
         register(0, STAKE);
         bytes memory key = keyOf(0);
@@ -146,7 +146,7 @@ contract AvsGovernanceKeysTest is GovernanceTest {
         governance.rotateSigningKey(operatorOf(0), address(0), key, "");
     }
 
-    function test_rotateSigningKey__another_bls_key__reverts() public {
+    function test_rotateSigningKey_rejects_a_different_bls_key() public {
         registerMany(2);
         bytes memory reason = abi.encodeWithSelector(IAvsGovernance.WrongKey.selector, keccak256(keyOf(1)));
         bytes memory consent = consentBy(signingSecret(10), governance, ownerAt(0), blsSecret(1));
@@ -157,7 +157,7 @@ contract AvsGovernanceKeysTest is GovernanceTest {
 
     // ---- setRewardsReceiver
 
-    function test_setRewardsReceiver__owner__changes_and_emits() public {
+    function test_setRewardsReceiver_changes_the_receiver_and_emits() public {
         registerMany(2);
         vm.prank(ownerAt(0));
         vm.expectEmit(address(governance));
@@ -168,7 +168,7 @@ contract AvsGovernanceKeysTest is GovernanceTest {
         assertEq(governance.rewardsReceiverOf(operatorOf(1)), receiverOf(1));
     }
 
-    function test_setRewardsReceiver__gone__allowed() public {
+    function test_setRewardsReceiver_is_allowed_after_exit() public {
         // Fees of old settlements can still be claimed.
         register(0, STAKE);
         leaveAndComplete(0);
@@ -177,7 +177,7 @@ contract AvsGovernanceKeysTest is GovernanceTest {
         assertEq(governance.rewardsReceiverOf(operatorOf(0)), destination());
     }
 
-    function test_setRewardsReceiver__others_or_zero__reverts() public {
+    function test_setRewardsReceiver_rejects_non_owners_and_the_zero_address() public {
         register(0, STAKE);
         expectNotOwner(operatorOf(0));
         vm.prank(operatorOf(0));
@@ -189,7 +189,7 @@ contract AvsGovernanceKeysTest is GovernanceTest {
 
     // ---- transferOwner and acceptOwner
 
-    function test_acceptOwner__offered__new_owner_only() public {
+    function test_acceptOwner_transfers_control_to_the_new_owner() public {
         registerMany(2);
         address next = makeAddress("next owner");
         vm.expectEmit(address(governance));
@@ -215,7 +215,7 @@ contract AvsGovernanceKeysTest is GovernanceTest {
         assertEq(governance.creditOf(next), STAKE);
     }
 
-    function test_acceptOwner__owner_as_receiver__fees_go_to_the_new_owner() public {
+    function test_acceptOwner_redirects_fees_if_the_old_owner_was_the_receiver() public {
         Registration memory registration = registrationOf(governance, 0, STAKE);
         registration.rewardsReceiver = ownerAt(0);
         registerFor(governance, registration);
@@ -226,7 +226,7 @@ contract AvsGovernanceKeysTest is GovernanceTest {
         assertEq(governance.rewardsReceiverOf(operatorOf(0)), next);
     }
 
-    function test_acceptOwner__not_offered__reverts() public {
+    function test_acceptOwner_reverts_without_an_offer() public {
         register(0, STAKE);
         register(1, STAKE);
         address next = makeAddress("next owner");
@@ -237,7 +237,7 @@ contract AvsGovernanceKeysTest is GovernanceTest {
         acceptBy(next, 1);
     }
 
-    function test_acceptOwner__offer_replaced_or_taken_back__reverts() public {
+    function test_acceptOwner_reverts_for_a_replaced_or_withdrawn_offer() public {
         register(0, STAKE);
         address first = makeAddress("first");
         offer(0, first);
@@ -249,7 +249,7 @@ contract AvsGovernanceKeysTest is GovernanceTest {
         acceptBy(makeAddress("second"), 0);
     }
 
-    function test_acceptOwner__twice__reverts() public {
+    function test_acceptOwner_reverts_the_second_time() public {
         // Otherwise a former owner could take the operator back.
         register(0, STAKE);
         address next = makeAddress("next owner");
@@ -259,7 +259,7 @@ contract AvsGovernanceKeysTest is GovernanceTest {
         acceptBy(next, 0);
     }
 
-    function test_transferOwner__others__reverts() public {
+    function test_transferOwner_reverts_for_unauthorized_callers() public {
         register(0, STAKE);
         expectNotOwner(operatorOf(0));
         vm.prank(operatorOf(0));

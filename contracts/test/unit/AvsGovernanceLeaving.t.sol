@@ -11,7 +11,7 @@ import {CallingOwner} from "../support/FakeTokens.sol";
 contract AvsGovernanceLeavingTest is GovernanceTest {
     // ---- deregisterOperator
 
-    function test_deregisterOperator__owner__is_exiting() public {
+    function test_deregisterOperator_marks_the_operator_as_exiting() public {
         registerAndSeal(2);
         sealLater();
         vm.prank(ownerAt(0));
@@ -28,7 +28,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
         assertEq(operator.signingKey, operatorOf(0)); // it can still be slashed
     }
 
-    function test_deregisterOperator__others__reverts() public {
+    function test_deregisterOperator_reverts_for_unauthorized_callers() public {
         registerMany(2);
         address[3] memory callers = [operatorOf(0), ownerAt(1), timelock];
         for (uint256 i = 0; i < callers.length; ++i) {
@@ -38,7 +38,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
         }
     }
 
-    function test_deregisterOperator__twice__reverts() public {
+    function test_deregisterOperator_reverts_the_second_time() public {
         register(0, STAKE);
         deregister(0);
         expectNotActive(0);
@@ -48,7 +48,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
 
     // ---- eject
 
-    function test_eject__role__is_ejected_and_keeps_its_stake() public {
+    function test_ejected_operator_keeps_its_stake() public {
         registerAndSeal(2);
         vm.prank(timelock);
         vm.expectEmit(address(governance));
@@ -64,7 +64,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
         assertEq(destination().balance, STAKE);
     }
 
-    function test_eject__others__reverts() public {
+    function test_eject_reverts_for_unauthorized_callers() public {
         register(0, STAKE);
         address[2] memory callers = [guardian, ownerAt(0)];
         for (uint256 i = 0; i < callers.length; ++i) {
@@ -74,7 +74,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
         }
     }
 
-    function test_eject__unknown_or_leaving__reverts() public {
+    function test_eject_reverts_for_an_unknown_or_leaving_operator() public {
         register(0, STAKE);
         deregister(0);
         expectNotActive(0);
@@ -83,7 +83,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
         eject(1);
     }
 
-    function test_eject__jailed__is_ejected() public {
+    function test_jailed_operator_can_be_ejected() public {
         register(0, STAKE);
         jail(0);
         eject(0);
@@ -94,7 +94,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
 
     // ---- unbonding
 
-    function test_unbonding__counts_from_the_set_that_superseded_the_key() public {
+    function test_unbonding_starts_at_the_first_set_without_the_operator() public {
         registerAndSeal(2);
         sealLater(); // version 2, the last with operator 0
         skip(100);
@@ -117,14 +117,14 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
         checkBalance();
     }
 
-    function test_unbonding__not_superseded__never() public {
+    function test_unbonding_does_not_start_until_a_new_set_is_sealed() public {
         registerAndSeal(2);
         deregister(0);
         skip(10 * UNBONDING_BLOCKS); // new tasks may still use the sealed key
         expectUnbondedAt(0, NOT_SUPERSEDED);
     }
 
-    function test_unbonding__left_before_any_seal_but_others_sealed__at_once() public {
+    function test_operator_that_left_before_the_first_seal_unbonds_immediately() public {
         registerMany(2);
         deregister(0);
         activateAndSeal();
@@ -132,7 +132,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
         assertEq(destination().balance, STAKE);
     }
 
-    function test_unbonding__left_while_waiting__counts_from_the_next_set() public {
+    function test_operator_that_left_before_activation_unbonds_from_the_next_set() public {
         registerAndSeal(1);
         register(1, STAKE);
         deregister(1); // no set can hold its key, but it was about to be in one
@@ -142,7 +142,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
         expectUnbondedAt(1, vm.getBlockNumber() + UNBONDING_BLOCKS);
     }
 
-    function test_unbonding__jailed_before__counts_from_the_jail() public {
+    function test_jailed_operator_unbonds_from_the_first_set_without_it() public {
         registerAndSeal(2);
         jail(0);
         skip(7);
@@ -157,7 +157,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
         assertEq(destination().balance, STAKE);
     }
 
-    function test_unbonding__unjailed_and_sealed_again__counts_from_the_later_set() public {
+    function test_unjailed_and_resealed_operator_unbonds_from_the_later_set() public {
         registerAndSeal(2);
         jail(0);
         governance.sealOperatorSet();
@@ -171,7 +171,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
         expectUnbondedAt(0, vm.getBlockNumber() + UNBONDING_BLOCKS);
     }
 
-    function test_unbonding__last_operator__gets_its_stake() public {
+    function test_last_operator_gets_its_stake_back() public {
         registerAndSeal(1);
         deregister(0);
         governance.sealOperatorSet();
@@ -180,7 +180,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
         assertEq(address(governance).balance, 0);
     }
 
-    function test_unbonding__slashed_meanwhile__gets_the_rest() public {
+    function test_operator_slashed_while_unbonding_gets_the_remaining_stake() public {
         registerAndSeal(2);
         deregister(0);
         governance.sealOperatorSet();
@@ -194,7 +194,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
 
     // ---- completeDeregistration
 
-    function test_completeDeregistration__not_leaving__reverts() public {
+    function test_completeDeregistration_reverts_if_the_operator_is_not_leaving() public {
         registerMany(3);
         jail(1);
         leaveAndComplete(2);
@@ -203,7 +203,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
         }
     }
 
-    function test_completeDeregistration__others__reverts() public {
+    function test_completeDeregistration_reverts_for_unauthorized_callers() public {
         register(0, STAKE);
         deregister(0);
         expectNotOwner(operatorOf(0));
@@ -211,7 +211,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
         governance.completeDeregistration(operatorOf(0), operatorOf(0));
     }
 
-    function test_completeDeregistration__to_the_zero_address__reverts() public {
+    function test_completeDeregistration_rejects_the_zero_address() public {
         register(0, STAKE);
         deregister(0);
         vm.prank(ownerAt(0));
@@ -219,7 +219,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
         governance.completeDeregistration(operatorOf(0), address(0));
     }
 
-    function test_completeDeregistration__receiver_refuses__another_can_be_named() public {
+    function test_completeDeregistration_can_use_another_receiver_if_one_reverts() public {
         CallingOwner owner = leavingOwner();
         vm.expectRevert(Tokens.TransferFailed.selector);
         owner.complete(operatorOf(0), address(owner));
@@ -228,7 +228,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
         assertEq(destination().balance, STAKE);
     }
 
-    function test_completeDeregistration__receiver_reenters__paid_once() public {
+    function test_completeDeregistration_pays_a_reentrant_receiver_once() public {
         register(1, STAKE); // another operator's stake, which an attack could take
         CallingOwner owner = leavingOwner();
         owner.callWhenPaid(abi.encodeCall(governance.completeDeregistration, (operatorOf(0), address(owner))));
@@ -241,7 +241,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
 
     // ---- releaseSlot
 
-    function test_releaseSlot__stranger__credits_the_owner() public {
+    function test_releaseSlot_by_a_third_party_credits_the_owner() public {
         registerAndSeal(2);
         deregister(0);
         eject(1);
@@ -270,7 +270,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
         checkBalance();
     }
 
-    function test_releaseSlot__owner_that_cannot_receive__slot_is_free() public {
+    function test_releaseSlot_frees_the_slot_even_if_the_owner_rejects_eth() public {
         CallingOwner owner = leavingOwner();
         governance.releaseSlot(operatorOf(0));
         register(1, STAKE);
@@ -280,15 +280,15 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
     }
 
     /// @dev The rate limit of a slot's previous operator does not protect the next one.
-    function test_releaseSlot__ruled_against_just_before__next_operator_can_be_slashed() public {
+    function test_next_slot_holder_can_be_slashed_after_a_ruling_just_before_release() public {
         _ruleAgainstBoth(1);
     }
 
-    function test_releaseSlot__ruled_against_an_epoch_before__next_operator_can_be_slashed() public {
+    function test_next_slot_holder_can_be_slashed_after_a_ruling_an_epoch_earlier() public {
         _ruleAgainstBoth(EPOCH_BLOCKS + 1);
     }
 
-    function test_releaseSlot__not_leaving__reverts() public {
+    function test_releaseSlot_reverts_if_the_operator_is_not_leaving() public {
         registerMany(3);
         jail(1);
         leaveAndComplete(2);

@@ -13,7 +13,7 @@ import {GovernanceTest} from "../support/GovernanceTest.sol";
 contract AvsGovernanceRegistrationTest is GovernanceTest {
     // ---- construction
 
-    function test_constructor__any__keeps_settings() public {
+    function test_constructor_stores_the_settings() public {
         AvsGovernance target = deployWith(IAvsGovernance.Limits(1, 2, 16_000, 4), address(5), false);
         assertEq(address(target.administration()), address(administration));
         assertEq(address(target.attestationCenter()), address(center));
@@ -26,19 +26,19 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
         assertTrue(governance.isRegistrationOpen(), "open");
     }
 
-    function test_constructor__no_minimum_stake__reverts() public {
+    function test_constructor_rejects_a_zero_minimum_stake() public {
         vm.expectRevert(abi.encodeWithSelector(IAvsGovernance.StakeTooSmall.selector, 0, 1));
         this.deployWith(IAvsGovernance.Limits(0, EPOCH_BLOCKS, UNBONDING_BLOCKS, 0), address(0), true);
     }
 
-    function test_constructor__unbonding_under_two_task_lives__reverts() public {
+    function test_constructor_rejects_unbonding_shorter_than_two_task_lifetimes() public {
         vm.expectRevert(abi.encodeWithSelector(IAvsGovernance.UnbondingTooShort.selector, 15_999, 16_000));
         this.deployWith(IAvsGovernance.Limits(1, EPOCH_BLOCKS, 15_999, 0), address(0), true);
     }
 
     // ---- registerOperator
 
-    function test_registerOperator__valid__is_active() public {
+    function test_registerOperator_makes_the_operator_active() public {
         Registration memory registration = registrationOf(governance, 0, STAKE);
         uint40 activeFrom = activationBlock();
         vm.deal(ownerAt(0), STAKE);
@@ -67,7 +67,7 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
         assertEq(address(governance).balance, STAKE);
     }
 
-    function test_getOperator__unknown__all_zero() public {
+    function test_getOperator_returns_zeros_for_an_unknown_operator() public {
         register(0, STAKE); // its slot is 0, as in an empty record
         Operator memory nothing;
         assertEq(abi.encode(recordOf(1)), abi.encode(nothing));
@@ -77,7 +77,7 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
 
     // ---- refusals
 
-    function test_registerOperator__zero_address__reverts() public {
+    function test_registerOperator_rejects_the_zero_address() public {
         bytes memory reason = abi.encodeWithSelector(IAvsGovernance.ZeroAddress.selector);
         Registration memory registration = registrationOf(governance, 0, STAKE);
         registration.rewardsReceiver = address(0);
@@ -88,7 +88,7 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
         expectRegisterRefused(registration, reason);
     }
 
-    function test_registerOperator__stake_at_the_minimum__accepted() public {
+    function test_registerOperator_accepts_the_minimum_stake_but_no_less() public {
         Registration memory registration = registrationOf(governance, 0, MIN_STAKE - 1);
         expectRegisterRefused(
             registration, abi.encodeWithSelector(IAvsGovernance.StakeTooSmall.selector, MIN_STAKE - 1, MIN_STAKE)
@@ -97,7 +97,7 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
         assertEq(recordOf(0).stake, MIN_STAKE);
     }
 
-    function test_registerOperator__value_differs_from_stake__reverts() public {
+    function test_registerOperator_reverts_if_the_value_differs_from_the_stake() public {
         Registration memory registration = registrationOf(governance, 0, STAKE);
         expectRegisterRefused(
             ownerAt(0), registration, STAKE - 1, abi.encodeWithSelector(Tokens.WrongValue.selector, STAKE - 1, STAKE)
@@ -107,18 +107,18 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
         );
     }
 
-    function test_registerOperator__address_twice__reverts() public {
+    function test_registerOperator_rejects_a_duplicate_address() public {
         register(0, STAKE);
         expectRegisterRefused(addressOf0KeyOf1(), alreadyRegistered(0));
     }
 
-    function test_registerOperator__key_twice__reverts() public {
+    function test_registerOperator_rejects_a_duplicate_key() public {
         register(0, STAKE);
         Registration memory registration = addressOf1KeyOf0();
         expectRegisterRefused(registration, keyTaken(registration));
     }
 
-    function test_registerOperator__after_exit__key_and_address_stay_used() public {
+    function test_key_and_address_cannot_be_reused_after_exit() public {
         register(0, STAKE);
         leaveAndComplete(0);
         Registration memory registration = addressOf1KeyOf0();
@@ -127,14 +127,14 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
         register(1, STAKE); // both are still free for their own operator
     }
 
-    function test_registerOperator__refused__key_stays_free() public {
+    function test_failed_registration_leaves_the_key_available() public {
         Registration memory registration = registrationOf(governance, 0, STAKE);
         bytes memory reason = abi.encodeWithSelector(Tokens.WrongValue.selector, 1, STAKE);
         expectRegisterRefused(ownerAt(0), registration, 1, reason);
         register(0, STAKE);
     }
 
-    function test_registerOperator__malformed_key__reverts() public {
+    function test_registerOperator_rejects_a_malformed_key() public {
         Registration memory registration = registrationOf(governance, 0, STAKE);
         registration.blsKey = new bytes(96);
         bytes memory reason = abi.encodeWithSelector(ISignatureVerifier.BadPointLength.selector, 96, 128);
@@ -143,7 +143,7 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
 
     // ---- slots
 
-    function test_slot__leaver__reused_only_after_exit() public {
+    function test_slot_of_a_leaving_operator_is_reused_only_after_exit() public {
         registerMany(2);
         deregister(0);
         register(2, STAKE);
@@ -156,7 +156,7 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
         assertEq(recordOf(3).stake, STAKE);
     }
 
-    function test_slot__all_128_taken__freed_by_a_stranger() public {
+    function test_third_party_can_release_a_slot_when_all_128_are_taken() public {
         for (uint256 i = 0; i < 128; ++i) {
             register(i, MIN_STAKE);
         }
@@ -183,7 +183,7 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
 
     // ---- admission
 
-    function test_registerOperator__not_admitted__reverts() public {
+    function test_registerOperator_reverts_without_admission() public {
         close();
         bytes memory reason = abi.encodeWithSelector(IAvsGovernance.NotAdmitted.selector, ownerAt(0));
         admit(operatorOf(0)); // admitting the signing address does not admit its owner
@@ -191,7 +191,7 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
         expectRegisterRefused(registrationOf(governance, 0, STAKE), reason);
     }
 
-    function test_registerOperator__admitted__uses_the_admission_up() public {
+    function test_registerOperator_consumes_the_admission() public {
         close();
         admit(ownerAt(0));
         assertTrue(governance.isAdmitted(ownerAt(0)), "admitted");
@@ -208,7 +208,7 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
         assertEq(recordOf(1).owner, ownerAt(0));
     }
 
-    function test_registerOperator__open__keeps_the_admission() public {
+    function test_open_registration_does_not_consume_the_admission() public {
         admit(ownerAt(0));
         register(0, STAKE);
         assertTrue(governance.isAdmitted(ownerAt(0)), "an open registration needs none");
@@ -216,7 +216,7 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
         assertFalse(governance.isAdmitted(ownerAt(1)), "not admitted");
     }
 
-    function test_admit__role__emits() public {
+    function test_admit_emits_an_event() public {
         vm.prank(timelock);
         vm.expectEmit(address(governance));
         emit IAvsGovernance.OperatorAdmitted(ownerAt(0));
@@ -224,7 +224,7 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
         assertTrue(governance.isAdmitted(ownerAt(0)), "admitted");
     }
 
-    function test_expel__admitted__cannot_register() public {
+    function test_expelled_account_cannot_register() public {
         close();
         admit(ownerAt(0));
         admit(ownerAt(1));
@@ -238,14 +238,14 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
         expectRegisterRefused(registrationOf(governance, 0, STAKE), reason);
     }
 
-    function test_expel__registered__stays() public {
+    function test_expel_does_not_remove_a_registered_operator() public {
         register(0, STAKE);
         vm.prank(timelock);
         governance.expel(ownerAt(0));
         checkStatus(0, OperatorStatus.ACTIVE);
     }
 
-    function test_setRegistrationOpen__role__changes_and_emits() public {
+    function test_setRegistrationOpen_changes_the_flag_and_emits() public {
         close();
         assertFalse(governance.isRegistrationOpen(), "closed");
         vm.prank(timelock);
@@ -256,7 +256,7 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
         register(0, STAKE);
     }
 
-    function test_admission__other_roles__refused() public {
+    function test_admission_functions_reject_other_roles() public {
         expectMissingRole(guardian, "ADMISSION_ROLE");
         vm.prank(guardian);
         governance.admit(ownerAt(0));
@@ -268,7 +268,7 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
 
     // ---- pause
 
-    function test_registerOperator__paused__reverts() public {
+    function test_registerOperator_reverts_while_paused() public {
         pause();
         Registration memory registration = registrationOf(governance, 0, STAKE);
         uint64 until = administration.pausedUntil();
@@ -277,7 +277,7 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
         register(0, STAKE);
     }
 
-    function test_pause__all_other_calls__work() public {
+    function test_all_other_calls_work_while_paused() public {
         registerMany(3);
         activate();
         pause();

@@ -11,7 +11,7 @@ import {GovernanceTest} from "../support/GovernanceTest.sol";
 contract AvsGovernanceSetsTest is GovernanceTest {
     // ---- content
 
-    function test_sealOperatorSet__first__holds_all_active_operators() public {
+    function test_first_sealed_set_contains_all_active_operators() public {
         register(0, STAKE);
         register(1, 2 * STAKE);
         activate();
@@ -31,7 +31,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         checkEntry(1, 1, operatorOf(1), 2 * STAKE);
     }
 
-    function test_sealOperatorSet__with_gaps__each_in_its_slot() public {
+    function test_sealed_set_with_gaps_keeps_each_operator_in_its_slot() public {
         registerAndSeal(6);
         deregister(1);
         deregister(5);
@@ -45,7 +45,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         checkEntry(1, 5, operatorOf(5), STAKE);
     }
 
-    function test_sealOperatorSet__reused_slot__holds_the_new_operator() public {
+    function test_reused_slot_holds_the_new_operator() public {
         registerMany(2);
         leaveAndComplete(0);
         register(2, 3 * STAKE);
@@ -54,7 +54,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         checkSet(1, 3, 4 * STAKE);
     }
 
-    function test_sealOperatorSet__address_does_not_follow_from_the_version__reverts() public {
+    function test_sealOperatorSet_reverts_if_the_set_address_does_not_match_the_version() public {
         register(0, STAKE);
         activate();
         vm.setNonce(address(governance), 2); // as if AvsGovernance had created another contract
@@ -62,7 +62,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         governance.sealOperatorSet();
     }
 
-    function test_sealedSet__unknown__empty() public {
+    function test_sealedSet_is_empty_for_an_unknown_version() public {
         SealedSet memory nothing;
         registerAndSeal(1);
         assertEq(abi.encode(governance.sealedSet(0)), abi.encode(nothing));
@@ -71,7 +71,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
 
     // ---- activation
 
-    function test_activation__at_its_block__counts() public {
+    function test_operator_is_included_from_its_activation_block() public {
         registerAndSeal(1);
         skip(EPOCH_BLOCKS - ACTIVATION_DELAY + 1);
         register(1, STAKE);
@@ -85,7 +85,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         checkSet(3, 3, 2 * STAKE);
     }
 
-    function test_activation__first_set__waits_for_an_active_operator() public {
+    function test_first_set_requires_an_activated_operator() public {
         register(0, STAKE);
         skip(ACTIVATION_DELAY - 1);
         expectError(IAvsGovernance.NoOperators.selector);
@@ -95,7 +95,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         checkSet(1, 1, STAKE);
     }
 
-    function test_activation__some_in_time__the_others_wait() public {
+    function test_sealed_set_excludes_operators_still_awaiting_activation() public {
         register(0, STAKE);
         skip(1);
         register(1, STAKE);
@@ -104,7 +104,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         checkSet(1, 1, STAKE);
     }
 
-    function test_activation__left_while_waiting__never_counts() public {
+    function test_operator_that_leaves_before_activation_is_never_included() public {
         registerMany(3);
         deregister(0);
         eject(1);
@@ -114,14 +114,14 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         checkSet(2, 4, STAKE);
     }
 
-    function test_activation__jailed_while_waiting__never_counts() public {
+    function test_operator_jailed_before_activation_is_never_included() public {
         registerMany(2);
         jail(0);
         activateAndSeal();
         checkSet(1, 2, STAKE);
     }
 
-    function test_activation__unjailed__waits_the_whole_delay() public {
+    function test_unjailed_operator_waits_the_full_activation_delay() public {
         registerAndSeal(2);
         jail(0);
         governance.sealOperatorSet();
@@ -136,7 +136,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         checkSet(4, 1, STAKE);
     }
 
-    function test_activation__unjailed__counts_at_its_block() public {
+    function test_unjailed_operator_is_included_from_its_activation_block() public {
         registerAndSeal(2);
         jail(0);
         unjail(0); // before the seal that would have left it out
@@ -145,7 +145,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         checkSet(2, 3, 2 * STAKE);
     }
 
-    function test_activation__unjailed_twice__counted_once() public {
+    function test_operator_unjailed_twice_is_counted_once() public {
         registerAndSeal(2);
         for (uint256 i = 0; i < 2; ++i) {
             vm.prank(address(center));
@@ -158,7 +158,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
 
     // ---- stakes in the next set
 
-    function test_stake__increased__counts_in_the_next_set_only() public {
+    function test_stake_increase_counts_only_from_the_next_set() public {
         registerMany(2);
         topUp(0, 1 ether); // still waiting
         activateAndSeal();
@@ -170,7 +170,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         checkEntry(2, 1, operatorOf(1), STAKE + 2 ether);
     }
 
-    function test_stake__increased_before_a_seal__has_no_votes_yet() public {
+    function test_stake_added_just_before_a_seal_has_no_voting_weight_yet() public {
         registerAndSeal(2);
         skip(EPOCH_BLOCKS - ACTIVATION_DELAY + 1);
         topUp(0, 1_000 ether);
@@ -183,7 +183,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
     }
 
     /// @dev Anyone may deposit, so small deposits must not delay a large one.
-    function test_stake__increased_in_each_block__first_part_counts_after_its_delay() public {
+    function test_top_ups_in_every_block_do_not_delay_the_first_top_up() public {
         registerAndSeal(2);
         skip(EPOCH_BLOCKS - ACTIVATION_DELAY);
         topUp(0, 8 ether);
@@ -199,7 +199,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         checkSet(3, 1, STAKE + 8 ether + 10);
     }
 
-    function test_stake__increased_again_and_again__each_part_waits_for_the_one_before() public {
+    function test_repeated_top_ups_activate_in_consecutive_batches() public {
         registerAndSeal(6);
         skip(EPOCH_BLOCKS);
         topUp(0, 1 ether);
@@ -219,7 +219,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         checkTotalWithout(5, STAKE + 7 ether);
     }
 
-    function test_stake__slashed_below_what_waits__has_no_votes() public {
+    function test_operator_slashed_below_its_pending_stake_has_no_voting_weight() public {
         registerMany(2);
         activate();
         topUp(0, 100 ether);
@@ -229,7 +229,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         checkSet(1, 3, STAKE);
     }
 
-    function test_stake__increased_by_the_last_in_a_slot__is_not_held_against_the_next() public {
+    function test_pending_stake_of_a_departed_operator_does_not_affect_its_successor() public {
         registerMany(2);
         for (uint256 i = 0; i < 2; ++i) {
             topUp(0, 100 ether);
@@ -243,7 +243,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         checkSet(1, 3, 2 * STAKE + 12 ether); // its neighbour's second batch is still waiting
     }
 
-    function test_stake__slashed__counts_less_in_the_next_set() public {
+    function test_slashed_operator_has_less_weight_in_the_next_set() public {
         registerMany(2);
         slash(0, 1_000, CASE); // still waiting
         activateAndSeal();
@@ -254,7 +254,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         checkEntry(2, 1, operatorOf(1), STAKE - 0.32 ether);
     }
 
-    function test_stake__of_those_who_left__counts_no_more() public {
+    function test_stake_of_departed_operators_is_not_counted() public {
         registerAndSeal(4);
         jail(0);
         topUp(0, 1 ether); // jailed: part of no set
@@ -272,7 +272,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
 
     // ---- when
 
-    function test_sealOperatorSet__first_on_a_young_chain__waits_for_no_epoch() public {
+    function test_first_seal_on_a_new_chain_does_not_wait_for_an_epoch() public {
         vm.roll(0);
         register(0, STAKE);
         activate();
@@ -280,7 +280,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         assertEq(governance.sealOperatorSet(), 1);
     }
 
-    function test_sealOperatorSet__within_the_epoch__reverts() public {
+    function test_sealOperatorSet_reverts_within_the_same_epoch() public {
         registerAndSeal(1);
         uint256 nextBlock = vm.getBlockNumber() + EPOCH_BLOCKS;
         register(1, STAKE); // a new operator does not allow an early seal
@@ -294,7 +294,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         expectSealRefused(nextBlock + EPOCH_BLOCKS);
     }
 
-    function test_sealOperatorSet__after_a_departure__once_at_once() public {
+    function test_operator_departure_allows_one_immediate_seal() public {
         registerAndSeal(4);
         deregister(0);
         checkSealedAtOnceAndOnce();
@@ -304,7 +304,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         checkSealedAtOnceAndOnce();
     }
 
-    function test_sealOperatorSet__before_anyone__reverts() public {
+    function test_first_seal_reverts_without_active_operators() public {
         expectError(IAvsGovernance.NoOperators.selector);
         governance.sealOperatorSet();
         register(0, STAKE);
@@ -315,7 +315,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         assertEq(governance.latestVersion(), 0);
     }
 
-    function test_sealOperatorSet__all_have_left__empty_set() public {
+    function test_sealed_set_is_empty_after_all_operators_leave() public {
         registerAndSeal(1);
         deregister(0);
         governance.sealOperatorSet();

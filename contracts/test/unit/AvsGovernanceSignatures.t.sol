@@ -13,11 +13,11 @@ contract AvsGovernanceSignaturesTest is GovernanceTest {
 
     // ---- both
 
-    function test_signatures__for_another_contract__revert() public {
+    function test_signatures_for_another_contract_are_rejected() public {
         checkBoth(registrationOf(replaceGovernance(address(0)), 0, STAKE));
     }
 
-    function test_signatures__for_another_chain__revert() public {
+    function test_signatures_for_another_chain_are_rejected() public {
         vm.chainId(5);
         Registration memory elsewhere = registrationOf(governance, 0, STAKE);
         vm.chainId(31_337);
@@ -26,21 +26,21 @@ contract AvsGovernanceSignaturesTest is GovernanceTest {
 
     // ---- possession
 
-    function test_possession__anothers_proof__reverts() public {
+    function test_possession_proof_of_another_operator_is_rejected() public {
         Registration memory registration = registrationOf(governance, 0, STAKE);
         registration.signingKey = operatorOf(1); // the attacker's
         registration.consent = consentBy(signingSecret(1), governance, ownerAt(1), blsSecret(0));
         expectBadPossession(registration);
     }
 
-    function test_possession__copied_by_another_owner__reverts() public {
+    function test_possession_proof_copied_by_another_owner_is_rejected() public {
         // Copied from the mempool: the sender of the copy would own the operator, its stake and its rewards.
         Registration memory registration = registrationOf(governance, 0, STAKE);
         bytes memory reason = abi.encodeWithSelector(IAvsGovernance.BadPossession.selector);
         expectRegisterRefused(makeAddress("copier"), registration, STAKE, reason);
     }
 
-    function test_possession__vote_tag__reverts() public {
+    function test_possession_proof_signed_with_the_vote_domain_tag_is_rejected() public {
         // The right digest under the vote tag: a vote must not count as a possession proof.
         Registration memory registration = registrationOf(governance, 0, STAKE);
         bytes32 digest = possessionDigestOf(0, keccak256(registration.blsKey));
@@ -48,7 +48,7 @@ contract AvsGovernanceSignaturesTest is GovernanceTest {
         expectBadPossession(registration);
     }
 
-    function test_possession__identity_key_and_proof__reverts() public {
+    function test_identity_point_as_key_and_proof_is_rejected() public {
         Registration memory registration = registrationOf(governance, 0, STAKE);
         registration.blsKey = new bytes(128);
         registration.possession = new bytes(256);
@@ -57,7 +57,7 @@ contract AvsGovernanceSignaturesTest is GovernanceTest {
 
     // ---- consent
 
-    function test_consent__squatter__cannot_take_an_announced_address() public {
+    function test_front_runner_cannot_register_the_signing_address_of_another_operator() public {
         // The squatter has its own stake and BLS key, and wants operator 0 locked out. It lacks one signature only.
         address squatter = makeAddress("squatter");
         Registration memory registration = registrationBy(squatter, governance, 7, STAKE);
@@ -71,7 +71,7 @@ contract AvsGovernanceSignaturesTest is GovernanceTest {
         checkStatus(0, OperatorStatus.ACTIVE);
     }
 
-    function test_consent__for_another_owner_or_bls_key__reverts() public {
+    function test_consent_for_another_owner_or_bls_key_is_rejected() public {
         Registration memory registration = registrationOf(governance, 0, STAKE);
         registration.consent = consentBy(signingSecret(0), governance, makeAddress("other owner"), blsSecret(0));
         expectBadConsent(ownerAt(0), registration);
@@ -79,7 +79,7 @@ contract AvsGovernanceSignaturesTest is GovernanceTest {
         expectBadConsent(ownerAt(0), registration);
     }
 
-    function test_consent__no_signature__reverts() public {
+    function test_consent_without_a_signature_is_rejected() public {
         Registration memory registration = registrationOf(governance, 0, STAKE);
         registration.consent = "";
         expectBadConsent(ownerAt(0), registration);
@@ -87,7 +87,7 @@ contract AvsGovernanceSignaturesTest is GovernanceTest {
         expectBadConsent(ownerAt(0), registration);
     }
 
-    function test_consent__other_form_of_the_signature__reverts() public {
+    function test_malleated_consent_signature_is_rejected() public {
         // For each signature (r, s) there is a second one with order − s, which is refused.
         bytes32 keyHash = keccak256(BlsSigner.publicKey(blsSecret(0)));
         bytes32 digest = Digests.consentDigest(separatorOf(address(governance)), ownerAt(0), keyHash);

@@ -28,7 +28,7 @@ contract AvsGovernanceSlashLimitsTest is GovernanceTest {
         vm.roll(10 * EPOCH - 1); // the last block of an epoch
     }
 
-    function test_slash__within_epochBlocks__once_for_each_operator() public forEachKind {
+    function test_operator_is_slashed_at_most_once_within_epochBlocks() public forEachKind {
         assertTrue(takes(0), "first");
         assertFalse(takes(0), "same block");
         assertTrue(takes(1), "another operator");
@@ -40,14 +40,14 @@ contract AvsGovernanceSlashLimitsTest is GovernanceTest {
         assertTrue(takes(0), "the epoch after that");
     }
 
-    function test_slash__limit_of_one_kind_is_reached__other_kinds_still_take() public {
+    function test_slash_limit_of_one_offence_kind_does_not_block_other_kinds() public {
         for (uint8 i = 0; i <= uint8(type(Cases.Kind).max); ++i) {
             kind = Cases.Kind(i);
             assertTrue(takes(0), "another kind");
         }
     }
 
-    function test_slash__case_that_was_over_the_limit__can_be_brought_again() public forEachKind {
+    function test_case_blocked_by_the_slash_limit_can_be_resubmitted() public forEachKind {
         take(0, 100, "first");
         assertEq(take(0, 100, "second"), 0);
         skip(2 * EPOCH);
@@ -55,14 +55,14 @@ contract AvsGovernanceSlashLimitsTest is GovernanceTest {
         assertTrue(take(0, 100, "second") != 0, "later");
     }
 
-    function test_slash__zero_bps__changes_nothing() public forEachKind {
+    function test_slash_of_zero_bps_changes_nothing() public forEachKind {
         vm.recordLogs();
         assertEq(take(0, 0, CASE), 0);
         assertEq(vm.getRecordedLogs().length, 0);
         assertTrue(take(0, 100, CASE) != 0, "neither case nor limit was used");
     }
 
-    function test_slash__deregistered_or_ejected__only_once_more() public forEachKind {
+    function test_deregistered_or_ejected_operator_can_be_slashed_only_once_more() public forEachKind {
         deregister(0);
         vm.prank(timelock);
         governance.eject(operatorOf(1));
@@ -71,14 +71,14 @@ contract AvsGovernanceSlashLimitsTest is GovernanceTest {
         assertFalse(takes(0) || takes(1), "never again");
     }
 
-    function test_slash__jailed__gains_no_immunity() public forEachKind {
+    function test_jailed_operator_gains_no_slashing_immunity() public forEachKind {
         jail(0);
         takes(0);
         skip(2 * EPOCH);
         assertTrue(takes(0), "again");
     }
 
-    function test_slash__slot_has_a_new_operator__it_inherits_no_immunity() public forEachKind {
+    function test_new_operator_in_a_slot_inherits_no_slashing_immunity() public forEachKind {
         deregister(0);
         governance.sealOperatorSet();
         skip(UNBONDING_BLOCKS);
@@ -91,13 +91,13 @@ contract AvsGovernanceSlashLimitsTest is GovernanceTest {
         assertTrue(takes(2), "new operator");
     }
 
-    function test_slashPerformer__others__reverts() public {
+    function test_slashPerformer_rejects_unauthorized_callers() public {
         vm.prank(timelock);
         vm.expectRevert(abi.encodeWithSelector(IAvsGovernance.NotAttestationCenter.selector, timelock));
         governance.slashPerformer(operatorOf(0), 100, CASE);
     }
 
-    function test_slash__less_than_the_minimum_is_left__only_a_rejection_does_not_jail() public forEachKind {
+    function test_slash_below_the_minimum_stake_jails_except_for_a_rejection() public forEachKind {
         take(0, 9_900, CASE);
         checkStatus(0, kind == Cases.Kind.REJECTION ? OperatorStatus.ACTIVE : OperatorStatus.JAILED);
     }

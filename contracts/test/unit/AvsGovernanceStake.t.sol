@@ -11,7 +11,7 @@ import {CallingOwner} from "../support/FakeTokens.sol";
 contract AvsGovernanceStakeTest is GovernanceTest {
     // ---- increaseStake
 
-    function test_increaseStake__active__adds_and_emits() public {
+    function test_increaseStake_adds_stake_and_emits_an_event() public {
         registerMany(2);
         vm.deal(address(this), 1 ether);
         vm.expectEmit(address(governance));
@@ -22,14 +22,14 @@ contract AvsGovernanceStakeTest is GovernanceTest {
         checkBalance();
     }
 
-    function test_increaseStake__jailed__adds() public {
+    function test_increaseStake_works_for_a_jailed_operator() public {
         register(0, STAKE);
         jail(0);
         topUp(0, 5);
         assertEq(recordOf(0).stake, STAKE + 5);
     }
 
-    function test_increaseStake__unknown_leaving_or_gone__reverts() public {
+    function test_increaseStake_reverts_for_an_unknown_leaving_or_exited_operator() public {
         registerMany(3);
         eject(1);
         deregister(0);
@@ -40,14 +40,14 @@ contract AvsGovernanceStakeTest is GovernanceTest {
         }
     }
 
-    function test_increaseStake__value_differs__reverts() public {
+    function test_increaseStake_reverts_if_msg_value_differs_from_the_amount() public {
         register(0, STAKE);
         vm.deal(address(this), 2 ether);
         vm.expectRevert(abi.encodeWithSelector(Tokens.WrongValue.selector, 2 ether, 1 ether));
         governance.increaseStake{value: 2 ether}(operatorOf(0), 1 ether);
     }
 
-    function test_increaseStake__over_uint96__reverts() public {
+    function test_increaseStake_reverts_on_uint96_overflow() public {
         register(0, STAKE);
         vm.expectRevert(abi.encodeWithSignature("Panic(uint256)", 0x11));
         governance.increaseStake(operatorOf(0), type(uint96).max);
@@ -55,7 +55,7 @@ contract AvsGovernanceStakeTest is GovernanceTest {
 
     // ---- slash
 
-    function test_slash__active__takes_the_part_into_the_pot() public {
+    function test_slash_moves_a_fraction_of_the_stake_into_the_pot() public {
         registerMany(2);
         vm.prank(address(center));
         vm.expectEmit(address(governance));
@@ -70,13 +70,13 @@ contract AvsGovernanceStakeTest is GovernanceTest {
         checkBalance();
     }
 
-    function test_slash__part_of_a_unit__rounds_down() public {
+    function test_slash_amount_is_rounded_down() public {
         register(0, 1 ether + 9_999);
         assertEq(slash(0, 1, CASE), 0.0001 ether);
         assertEq(recordOf(0).stake, 0.9999 ether + 9_999);
     }
 
-    function test_slash__whole_stake__leaves_nothing() public {
+    function test_full_slash_leaves_no_stake() public {
         register(0, STAKE);
         assertEq(slash(0, 10_000, CASE), STAKE);
         assertEq(recordOf(0).stake, 0);
@@ -84,7 +84,7 @@ contract AvsGovernanceStakeTest is GovernanceTest {
         checkBalance();
     }
 
-    function test_slash__others__reverts() public {
+    function test_slash_rejects_unauthorized_callers() public {
         register(0, STAKE);
         address[3] memory callers = [timelock, ownerAt(0), address(this)];
         Offence memory offence;
@@ -99,7 +99,7 @@ contract AvsGovernanceStakeTest is GovernanceTest {
         }
     }
 
-    function test_slash__same_case__once_for_each_operator() public {
+    function test_same_case_slashes_each_operator_once() public {
         registerMany(2);
         assertEq(slash(0, 100, CASE), 0.32 ether);
         assertEq(slash(0, 100, CASE), 0);
@@ -110,7 +110,7 @@ contract AvsGovernanceStakeTest is GovernanceTest {
         assertEq(recordOf(0).stake, STAKE - 0.6368 ether);
     }
 
-    function test_slash__repeated_case__jails_nobody() public {
+    function test_repeated_case_jails_nobody() public {
         register(0, STAKE);
         slash(0, 100, CASE);
         vm.prank(address(center));
@@ -118,7 +118,7 @@ contract AvsGovernanceStakeTest is GovernanceTest {
         checkStatus(0, OperatorStatus.ACTIVE);
     }
 
-    function test_slash__leaving__slashed_and_not_jailed() public {
+    function test_leaving_operator_is_slashed_but_not_jailed() public {
         registerMany(2);
         deregister(0);
         eject(1);
@@ -133,7 +133,7 @@ contract AvsGovernanceStakeTest is GovernanceTest {
         checkBalance();
     }
 
-    function test_slash__gone_or_unknown__zero_and_no_effect() public {
+    function test_slashing_an_exited_or_unknown_operator_returns_zero_and_does_nothing() public {
         register(0, STAKE);
         leaveAndComplete(0);
         register(1, STAKE); // in the slot of operator 0, and in that of an empty record
@@ -150,7 +150,7 @@ contract AvsGovernanceStakeTest is GovernanceTest {
         assertEq(slash(2, 100, CASE), 0.32 ether); // a failed slash before its registration did not use up the case
     }
 
-    function test_slash__jailed__slashed_and_stays_jailed() public {
+    function test_jailed_operator_is_slashed_and_stays_jailed() public {
         register(0, STAKE);
         jail(0);
         vm.recordLogs();
@@ -161,7 +161,7 @@ contract AvsGovernanceStakeTest is GovernanceTest {
 
     // ---- jail
 
-    function test_jail__asked_for__jailed_whatever_is_left() public {
+    function test_slash_with_the_jail_flag_jails_regardless_of_remaining_stake() public {
         registerMany(2);
         vm.prank(address(center));
         vm.expectEmit(address(governance));
@@ -173,14 +173,14 @@ contract AvsGovernanceStakeTest is GovernanceTest {
         checkStatus(1, OperatorStatus.ACTIVE);
     }
 
-    function test_jail__at_the_minimum__not_jailed() public {
+    function test_operator_slashed_to_exactly_the_minimum_is_not_jailed() public {
         register(0, 2 * MIN_STAKE);
         slash(0, 5_000, CASE);
         assertEq(recordOf(0).stake, MIN_STAKE);
         checkStatus(0, OperatorStatus.ACTIVE);
     }
 
-    function test_jail__one_below_the_minimum__jailed() public {
+    function test_operator_slashed_just_below_the_minimum_is_jailed() public {
         register(0, 2 * MIN_STAKE - 1); // half of it, rounded down, is taken
         registerFor(governance, registrationOf(governance, 1, 2 * MIN_STAKE - 2));
         slash(0, 5_000, CASE);
@@ -195,7 +195,7 @@ contract AvsGovernanceStakeTest is GovernanceTest {
 
     // ---- unjail
 
-    function test_unjail__topped_up_to_the_minimum__waits_again() public {
+    function test_unjail_requires_the_minimum_stake_and_restarts_the_activation_delay() public {
         jailPoor(0);
         topUp(0, 0.5 ether - 1);
         vm.prank(ownerAt(0));
@@ -213,7 +213,7 @@ contract AvsGovernanceStakeTest is GovernanceTest {
         assertEq(recordOf(0).lastVersion, 0);
     }
 
-    function test_unjail__not_the_owner__reverts() public {
+    function test_unjail_reverts_for_a_non_owner() public {
         jailPoor(0);
         topUp(0, 1 ether);
         address[2] memory callers = [operatorOf(0), address(center)];
@@ -224,7 +224,7 @@ contract AvsGovernanceStakeTest is GovernanceTest {
         }
     }
 
-    function test_unjail__not_jailed__reverts() public {
+    function test_unjail_reverts_if_the_operator_is_not_jailed() public {
         registerMany(4);
         deregister(1);
         eject(2);
@@ -238,7 +238,7 @@ contract AvsGovernanceStakeTest is GovernanceTest {
 
     // ---- the pot and credits
 
-    function test_payFromPot__center__credits_part_of_it() public {
+    function test_payFromPot_credits_the_recipient_and_reduces_the_pot() public {
         register(0, STAKE);
         slash(0, 1_000, CASE);
         vm.prank(address(center));
@@ -251,7 +251,7 @@ contract AvsGovernanceStakeTest is GovernanceTest {
         checkBalance();
     }
 
-    function test_payFromPot__more_than_it_holds__reverts() public {
+    function test_payFromPot_reverts_if_the_amount_exceeds_the_pot() public {
         register(0, STAKE);
         slash(0, 1_000, CASE);
         vm.prank(address(center));
@@ -261,7 +261,7 @@ contract AvsGovernanceStakeTest is GovernanceTest {
         assertEq(governance.pot(), 0);
     }
 
-    function test_payFromPot__others__reverts() public {
+    function test_payFromPot_rejects_unauthorized_callers() public {
         register(0, STAKE);
         slash(0, 1_000, CASE);
         vm.prank(timelock);
@@ -269,7 +269,7 @@ contract AvsGovernanceStakeTest is GovernanceTest {
         governance.payFromPot(timelock, 1);
     }
 
-    function test_withdraw__credit__pays_all_once() public {
+    function test_withdraw_pays_the_full_credit_once() public {
         registerWithCredit(0, 3.2 ether, treasury);
         vm.prank(treasury);
         vm.expectEmit(address(governance));
@@ -284,7 +284,7 @@ contract AvsGovernanceStakeTest is GovernanceTest {
         governance.withdraw(destination());
     }
 
-    function test_withdrawFor__receiver_that_cannot_call__is_paid() public {
+    function test_withdrawFor_pays_a_receiver_that_cannot_make_calls() public {
         registerWithCredit(0, 1 ether, treasury);
         vm.expectEmit(address(governance));
         emit IAvsGovernance.StakeWithdrawn(treasury, treasury, 1 ether);
@@ -295,20 +295,20 @@ contract AvsGovernanceStakeTest is GovernanceTest {
         checkBalance();
     }
 
-    function test_withdraw__no_credit__reverts() public {
+    function test_withdraw_reverts_without_credit() public {
         registerWithCredit(0, 1 ether, treasury);
         vm.expectRevert(IAvsGovernance.NothingToWithdraw.selector);
         governance.withdraw(destination());
     }
 
-    function test_withdraw__to_the_zero_address__reverts() public {
+    function test_withdraw_to_the_zero_address_reverts() public {
         registerWithCredit(0, 1 ether, treasury);
         vm.prank(treasury);
         vm.expectRevert(IAvsGovernance.ZeroAddress.selector);
         governance.withdraw(address(0));
     }
 
-    function test_withdraw__receiver_refuses__another_can_be_named() public {
+    function test_withdraw_can_name_another_receiver_if_one_rejects_payment() public {
         CallingOwner account = new CallingOwner(governance);
         registerWithCredit(0, 1 ether, address(account));
         vm.expectRevert(Tokens.TransferFailed.selector);
@@ -317,7 +317,7 @@ contract AvsGovernanceStakeTest is GovernanceTest {
         assertEq(destination().balance, 1 ether);
     }
 
-    function test_withdraw__receiver_reenters__paid_once() public {
+    function test_reentrant_receiver_is_paid_once() public {
         CallingOwner account = new CallingOwner(governance);
         registerWithCredit(0, 1 ether, address(account));
         account.callWhenPaid(abi.encodeCall(governance.withdraw, (address(account))));

@@ -19,7 +19,7 @@ contract AvsGovernanceTokensTest is GovernanceTest {
         useToken(new PlainToken());
     }
 
-    function test_token__register_increase_exit__moves_exact_amounts() public {
+    function test_register_increase_and_exit_transfer_exact_token_amounts() public {
         governance.registerOperator(registrationFor(address(this), 0));
         governance.increaseStake(operatorOf(0), 5);
         assertEq(token.balanceOf(address(governance)), STAKE + 5);
@@ -31,7 +31,7 @@ contract AvsGovernanceTokensTest is GovernanceTest {
         assertEq(token.balanceOf(address(governance)), 0);
     }
 
-    function test_token__slash_and_withdraw__moves_exact_amounts() public {
+    function test_slash_and_withdraw_transfer_exact_token_amounts() public {
         governance.registerOperator(registrationFor(address(this), 0));
         slash(0, 1_000, CASE);
         payFromPot(treasury, 1 ether);
@@ -41,7 +41,7 @@ contract AvsGovernanceTokensTest is GovernanceTest {
         assertEq(governance.pot() + recordOf(0).stake, STAKE - 1 ether);
     }
 
-    function test_token__anyone_pays_an_increase__from_its_own_account() public {
+    function test_anyone_can_increase_a_stake_with_their_own_tokens() public {
         governance.registerOperator(registrationFor(address(this), 0));
         address payer = makeAddress("payer");
         token.mint(payer, 7);
@@ -54,7 +54,7 @@ contract AvsGovernanceTokensTest is GovernanceTest {
     }
 
     /// @dev Attack: two stakes whose sum does not fit would block every later seal.
-    function test_token__sum_of_stakes_over_uint96__second_refused_and_seal_works() public {
+    function test_total_stake_over_uint96_is_rejected_and_sealing_still_works() public {
         token.mint(address(this), type(uint128).max);
         Registration memory first = registrationFor(address(this), 0);
         first.stake = type(uint96).max - STAKE + 1;
@@ -70,7 +70,7 @@ contract AvsGovernanceTokensTest is GovernanceTest {
     }
 
     /// @dev Unjailing adds the operator's current stake back to the total, which must not overflow.
-    function test_token__unjail_over_uint96__refused() public {
+    function test_unjail_reverts_if_the_total_stake_would_overflow_uint96() public {
         token.mint(address(this), type(uint128).max);
         governance.registerOperator(registrationFor(address(this), 0));
         jail(0);
@@ -87,7 +87,7 @@ contract AvsGovernanceTokensTest is GovernanceTest {
     }
 
     /// @dev Attack: if a jailed operator's huge stake counted towards the total, nobody else could register.
-    function test_token__huge_stake_of_a_jailed_operator__others_register() public {
+    function test_huge_stake_of_a_jailed_operator_does_not_block_registration() public {
         token.mint(address(this), type(uint128).max);
         governance.registerOperator(registrationFor(address(this), 0));
         jail(0);
@@ -96,7 +96,7 @@ contract AvsGovernanceTokensTest is GovernanceTest {
         assertEq(recordOf(1).stake, STAKE);
     }
 
-    function test_token__coin_sent_along__reverts() public {
+    function test_eth_sent_with_a_token_stake_is_rejected() public {
         Registration memory registration = registrationFor(address(this), 0);
         vm.deal(address(this), 1);
         vm.expectRevert(abi.encodeWithSelector(Tokens.WrongValue.selector, 1, 0));
@@ -107,7 +107,7 @@ contract AvsGovernanceTokensTest is GovernanceTest {
         governance.increaseStake{value: 1}(operatorOf(0), 1);
     }
 
-    function test_token__keeps_a_fee__reverts() public {
+    function test_fee_on_transfer_token_is_rejected() public {
         useToken(new TaxedToken());
         Registration memory registration = registrationFor(address(this), 0);
         vm.expectRevert(abi.encodeWithSelector(Tokens.WrongValue.selector, STAKE - 1, STAKE));
@@ -115,14 +115,14 @@ contract AvsGovernanceTokensTest is GovernanceTest {
         checkStatus(0, OperatorStatus.NONE);
     }
 
-    function test_token__returns_false__reverts() public {
+    function test_token_transfer_returning_false_reverts() public {
         useToken(new LyingToken());
         Registration memory registration = registrationFor(address(this), 0);
         vm.expectRevert(abi.encodeWithSelector(SafeERC20.SafeERC20FailedOperation.selector, address(token)));
         governance.registerOperator(registration);
     }
 
-    function test_token__not_approved__reverts() public {
+    function test_staking_without_token_approval_reverts() public {
         token.approve(address(governance), STAKE - 1);
         Registration memory registration = registrationFor(address(this), 0);
         vm.expectRevert(
@@ -136,7 +136,7 @@ contract AvsGovernanceTokensTest is GovernanceTest {
     // ---- a reentrant token
 
     /// @dev Every call that moves funds, or changes slots or sets, is protected against reentrancy.
-    function test_token__calls_back__every_call_refused() public {
+    function test_every_reentrant_call_from_the_token_is_rejected() public {
         CallingToken calling = new CallingToken();
         useToken(calling);
         governance.registerOperator(registrationFor(address(this), 0));
@@ -151,7 +151,7 @@ contract AvsGovernanceTokensTest is GovernanceTest {
         assertEq(calling.balanceOf(address(governance)), 2 * STAKE + calls.length);
     }
 
-    function test_token__calls_back_in_any_payment__refused() public {
+    function test_token_reentrancy_is_rejected_in_every_payment() public {
         CallingToken calling = new CallingToken();
         useToken(calling);
         calling.callOnTransfer(address(governance), abi.encodeCall(governance.sealOperatorSet, ()));
@@ -166,7 +166,7 @@ contract AvsGovernanceTokensTest is GovernanceTest {
         checkRefused(calling);
     }
 
-    function test_token__calls_back_as_the_center__slash_refused() public {
+    function test_reentrant_slash_from_a_token_acting_as_the_attestation_center_is_rejected() public {
         // Only AttestationCenter can slash, so the token takes its place here.
         CallingToken calling = new CallingToken();
         vm.mockCall(address(calling), abi.encodeCall(center.settlementCount, ()), abi.encode(0));

@@ -17,7 +17,7 @@ contract AvsLogicTest is Test {
         avsLogic = new AvsLogic(address(this), IModelSubmission(address(market)));
     }
 
-    function test_calls__from_stranger__revert() public {
+    function test_callers_other_than_the_attestation_center_are_rejected() public {
         Verdict memory verdict;
         address stranger = makeAddress("stranger");
         bytes memory refusal = abi.encodeWithSelector(IAvsLogic.NotAttestationCenter.selector, stranger);

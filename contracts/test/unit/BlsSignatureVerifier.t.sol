@@ -27,25 +27,25 @@ contract BlsSignatureVerifierTest is Test {
         proof = BlsSigner.provePossession(SECRET, DIGEST);
     }
 
-    function test_verifyVote__signed__true() public view {
+    function test_verifyVote_accepts_a_valid_signature() public view {
         assertTrue(verifier.verifyVote(key, DIGEST, vote), "own signature");
     }
 
-    function test_verifyVote__another_digest_key_or_tag__false() public view {
+    function test_verifyVote_returns_false_for_another_digest_key_or_tag() public view {
         assertFalse(verifier.verifyVote(key, ~DIGEST, vote), "another digest");
         assertFalse(verifier.verifyVote(BlsSigner.publicKey(SECRET + 1), DIGEST, vote), "another key");
         assertFalse(verifier.verifyVote(key, DIGEST, proof), "a possession proof");
     }
 
-    function test_verifyPossession__proven__true() public view {
+    function test_verifyPossession_accepts_a_valid_proof() public view {
         assertTrue(verifier.verifyPossession(key, DIGEST, proof), "own proof");
     }
 
-    function test_verifyPossession__a_vote__false() public view {
+    function test_verifyPossession_returns_false_for_a_vote_signature() public view {
         assertFalse(verifier.verifyPossession(key, DIGEST, vote), "a vote");
     }
 
-    function test_verify__identity__false() public view {
+    function test_verification_returns_false_for_the_identity_point() public view {
         bytes memory noKey = new bytes(128);
         bytes memory noSignature = new bytes(256);
         assertFalse(verifier.verifyVote(noKey, DIGEST, noSignature), "both: the pairing alone would accept");
@@ -53,7 +53,7 @@ contract BlsSignatureVerifierTest is Test {
         assertFalse(verifier.verifyVote(noKey, DIGEST, vote), "key");
     }
 
-    function test_verify__wrong_length__reverts() public {
+    function test_verification_reverts_on_input_of_the_wrong_length() public {
         vm.expectRevert(abi.encodeWithSelector(ISignatureVerifier.BadPointLength.selector, 127, 128));
         verifier.verifyVote(new bytes(127), DIGEST, vote);
         vm.expectRevert(abi.encodeWithSelector(ISignatureVerifier.BadPointLength.selector, 129, 128));
@@ -62,7 +62,7 @@ contract BlsSignatureVerifierTest is Test {
         verifier.verifyVote(key, DIGEST, "");
     }
 
-    function test_verify__precompile_absent__reverts() public {
+    function test_verification_reverts_if_a_precompile_is_missing() public {
         address[4] memory precompiles = [MODEXP, G2_ADD, PAIRING, MAP_FP2_TO_G2];
         for (uint256 i = 0; i < precompiles.length; ++i) {
             // Like a call to an account without code: it succeeds and returns nothing.
@@ -73,13 +73,13 @@ contract BlsSignatureVerifierTest is Test {
         }
     }
 
-    function test_constructor__precompile_absent__reverts() public {
+    function test_constructor_reverts_if_a_precompile_is_missing() public {
         vm.mockCall(PAIRING, "", "");
         vm.expectRevert(abi.encodeWithSelector(ISignatureVerifier.PrecompileFailed.selector, PAIRING));
         new BlsSignatureVerifier();
     }
 
-    function test_constructor__pairing_says_always_yes_or_no__reverts() public {
+    function test_constructor_reverts_if_the_pairing_result_is_constant() public {
         for (uint256 answer = 0; answer < 2; ++answer) {
             vm.mockCall(PAIRING, "", abi.encode(answer));
             vm.expectRevert(BlsSignatureVerifier.SelfTestFailed.selector);

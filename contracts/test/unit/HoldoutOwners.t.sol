@@ -40,7 +40,7 @@ contract ReenteringAuthor {
 contract HoldoutOwnersTest is HoldoutTest {
     // ---- the market's rules
 
-    function test_createGatedProject__any_gate__named_until_the_project_ends() public {
+    function test_createGatedProject_sets_any_gate_until_the_project_ends() public {
         vm.expectEmit(address(market));
         emit IModelSubmission.GateNamed(1, stranger, OPEN_UNTIL);
         createGated(defaultParams(), stranger);
@@ -50,7 +50,7 @@ contract HoldoutOwnersTest is HoldoutTest {
         assertSolvent();
     }
 
-    function test_createGatedProject__no_gate_or_linear_behind_another__refused() public {
+    function test_createGatedProject_rejects_a_zero_gate_or_linear_rewards_without_holdout() public {
         vm.expectRevert(IModelSubmission.ZeroAddress.selector);
         createGated(defaultParams(), address(0));
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, "rewardRule"));
@@ -58,7 +58,7 @@ contract HoldoutOwnersTest is HoldoutTest {
     }
 
     /// @dev Attack: an owner's gate demands an impossible gain, to get the model without paying.
-    function test_settle__another_gate_demands_a_gain__ignored() public {
+    function test_minimum_gain_demanded_by_a_third_party_gate_is_ignored() public {
         GreedyGate gate = new GreedyGate();
         createGated(defaultParams(), address(gate));
         settleHead(projectId, Code.VALID, 0, 0, 0);
@@ -71,7 +71,7 @@ contract HoldoutOwnersTest is HoldoutTest {
     }
 
     /// @dev Attack: a model enters the market directly, without having been registered.
-    function test_commit__into_a_competition__refused() public {
+    function test_direct_commit_to_a_competition_is_rejected() public {
         openCompetition(competitionParams());
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.EnterThroughHoldout.selector, projectId));
         commit(projectId, alice, BETTER);
@@ -80,7 +80,7 @@ contract HoldoutOwnersTest is HoldoutTest {
         commit(projectId, alice, BETTER);
     }
 
-    function test_reveal__in_a_competition__input_names_the_test_set() public {
+    function test_reveal_in_a_competition_puts_the_test_set_in_the_task_input() public {
         openCompetition(competitionParams());
         rankThree();
         enterAndReveal(alice);
@@ -90,7 +90,7 @@ contract HoldoutOwnersTest is HoldoutTest {
         assertEq(request.inputRoot, Digests.inputRootWithData(root, TEST_SET));
     }
 
-    function test_reward__gain_above_the_claim__rate_times_gain_up_to_the_maximum() public {
+    function test_reward_for_a_gain_above_the_claim_is_rate_times_gain_up_to_the_maximum() public {
         openCompetition(competitionParams());
         rankThree();
         uint256 before = vm.snapshotState();
@@ -101,7 +101,7 @@ contract HoldoutOwnersTest is HoldoutTest {
         assertEq(creditOf(alice), MAX_REWARD);
     }
 
-    function test_settle__baseline_unfinished_twice__owner_pays_the_fee() public {
+    function test_owner_pays_the_fee_if_the_baseline_is_unfinished_twice() public {
         createGated(competitionParams(), address(holdout));
         settleHead(projectId, Code.UNFINISHED, 0, 0, 0);
         market.advance(projectId, 1);
@@ -112,7 +112,7 @@ contract HoldoutOwnersTest is HoldoutTest {
 
     // ---- owners
 
-    function test_closeProject__before_the_release__no_winner() public {
+    function test_closeProject_before_the_release_leaves_no_winner() public {
         openCompetition(competitionParams());
         closeBy(owner, projectId);
         vm.warp(DEADLINE + RELEASE_DELAY);
@@ -120,7 +120,7 @@ contract HoldoutOwnersTest is HoldoutTest {
         holdout.release(projectId, TEST_SET);
     }
 
-    function test_closeProject__during_the_claims__bonds_return() public {
+    function test_closeProject_during_the_claim_period_refunds_the_bonds() public {
         openCompetition(competitionParams());
         register(alice);
         register(bob);
@@ -133,7 +133,7 @@ contract HoldoutOwnersTest is HoldoutTest {
     }
 
     /// @dev Attack: the owner closes the project, so that the best claim misses its turn.
-    function test_closeProject__during_a_turn__nobody_is_skipped() public {
+    function test_closeProject_during_a_turn_prevents_skipping() public {
         openCompetition(competitionParams());
         rankThree();
         closeBy(owner, projectId);
@@ -144,7 +144,7 @@ contract HoldoutOwnersTest is HoldoutTest {
     }
 
     /// @dev Attack: the owner closes the project just before the winning model is revealed.
-    function test_closeProject__after_enter__claim_is_verified_and_paid() public {
+    function test_entered_claim_is_still_verified_and_paid_after_closeProject() public {
         openCompetition(competitionParams());
         rankThree();
         enter(alice);
@@ -160,7 +160,7 @@ contract HoldoutOwnersTest is HoldoutTest {
         assertDrains(3, 0);
     }
 
-    function test_release__in_the_last_block__bonds_return() public {
+    function test_bonds_are_refunded_if_the_release_comes_in_the_last_block() public {
         openCompetition(competitionParams());
         vm.roll(OPEN_UNTIL - 1);
         rankThree();
@@ -170,7 +170,7 @@ contract HoldoutOwnersTest is HoldoutTest {
         assertDrains(3, 0);
     }
 
-    function test_release__never__project_closes_by_itself() public {
+    function test_project_closes_automatically_if_the_test_set_is_never_released() public {
         openCompetition(competitionParams());
         vm.warp(DEADLINE + 45 days);
         vm.roll(OPEN_UNTIL);
@@ -180,7 +180,7 @@ contract HoldoutOwnersTest is HoldoutTest {
         assertEq(creditOf(owner), MAX_REWARD + BUDGET - FEE);
     }
 
-    function test_setGate__holdout_with_an_early_end__claim_still_wins() public {
+    function test_claim_still_wins_if_setGate_gave_the_holdout_an_early_end() public {
         projectId = createProject(competitionParams());
         vm.startPrank(owner);
         market.setGate(projectId, address(holdout), START + 1);
@@ -198,7 +198,7 @@ contract HoldoutOwnersTest is HoldoutTest {
     }
 
     /// @dev An overturned verdict has used the budget's last fee. Attack: a rival tops up and skips in one transaction.
-    function test_skip__turn_began_underfunded__claim_gets_a_new_turn() public {
+    function test_claim_gets_a_new_turn_if_its_turn_began_underfunded() public {
         ProjectParams memory params = competitionParams();
         (params.budget, params.disputeBlocks) = (2 * FEE, DISPUTE_BLOCKS);
         openCompetition(params);
@@ -224,7 +224,7 @@ contract HoldoutOwnersTest is HoldoutTest {
 
     // ---- authors
 
-    function test_refund__author_calls_back__every_call_that_moves_money_is_refused() public {
+    function test_reentrant_calls_that_move_funds_are_rejected_during_a_refund() public {
         ReenteringAuthor author = new ReenteringAuthor();
         vm.deal(address(author), BOND);
         openCompetition(competitionParams());

@@ -15,7 +15,7 @@ contract HoldoutPhasesTest is HoldoutTest {
         openCompetition(competitionParams());
     }
 
-    function test_constructor__periods__kept_and_not_zero() public {
+    function test_constructor_stores_the_periods_and_rejects_zero_claim_or_turn_time() public {
         (uint256 releaseDelay, uint256 claimTime, uint256 turnTime) = holdout.periods();
         assertEq(abi.encode(releaseDelay, claimTime, turnTime), abi.encode(RELEASE_DELAY, CLAIM_TIME, TURN_TIME));
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, "claimTime"));
@@ -26,7 +26,7 @@ contract HoldoutPhasesTest is HoldoutTest {
 
     // ---- open
 
-    function test_open__by_the_owner__registration_begins() public {
+    function test_open_by_the_owner_starts_registration() public {
         createGated(competitionParams(), address(holdout));
         IHoldout.Competition memory expected;
         assertEq(abi.encode(competition()), abi.encode(expected));
@@ -41,13 +41,13 @@ contract HoldoutPhasesTest is HoldoutTest {
     }
 
     /// @dev Attack: the owner swaps the test set or moves the deadline.
-    function test_open__twice__refused() public {
+    function test_open_reverts_if_called_twice() public {
         expectWrongPhase(IHoldout.Phase.REGISTRATION);
         vm.prank(owner);
         holdout.open(projectId, 0, DEADLINE + 1);
     }
 
-    function test_open__by_others_or_with_a_past_deadline__refused() public {
+    function test_open_reverts_for_a_non_owner_or_a_past_deadline() public {
         createGated(competitionParams(), address(holdout));
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotProjectOwner.selector, bob));
         vm.prank(bob);
@@ -59,7 +59,7 @@ contract HoldoutPhasesTest is HoldoutTest {
     }
 
     /// @dev With another gate, the market would not enforce claims and would accept direct commits.
-    function test_open__project_without_this_gate__refused() public {
+    function test_open_reverts_for_a_project_without_this_gate() public {
         createGated(defaultParams(), stranger);
         uint40[2] memory projects = [projectId, openProject()];
         for (uint256 i = 0; i < projects.length; ++i) {
@@ -69,7 +69,7 @@ contract HoldoutPhasesTest is HoldoutTest {
         }
     }
 
-    function test_open__cancelled_project__refused() public {
+    function test_open_reverts_for_a_cancelled_project() public {
         createGated(competitionParams(), address(holdout));
         settleHead(projectId, Code.INVALID, 0, 0, 0);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.ProjectNotOpen.selector, projectId));
@@ -79,7 +79,7 @@ contract HoldoutPhasesTest is HoldoutTest {
 
     // ---- register
 
-    function test_register__by_anyone__recorded_once_for_the_author() public {
+    function test_registration_by_anyone_is_recorded_once_for_the_author() public {
         bytes32 commitment = commitmentOf(projectId, alice, BETTER);
         vm.warp(DEADLINE - 1);
         vm.expectEmit(address(holdout));
@@ -92,14 +92,14 @@ contract HoldoutPhasesTest is HoldoutTest {
     }
 
     /// @dev Attack: a model that was trained on the released test set.
-    function test_register__from_the_deadline_on__refused() public {
+    function test_register_reverts_at_and_after_the_deadline() public {
         vm.warp(DEADLINE);
         assertPhase(IHoldout.Phase.AWAITING_TEST_SET);
         vm.expectRevert(abi.encodeWithSelector(IHoldout.RegistrationOver.selector, DEADLINE));
         register(alice);
     }
 
-    function test_register__competition_never_opened__refused() public {
+    function test_register_reverts_if_the_competition_was_never_opened() public {
         createGated(competitionParams(), address(holdout));
         expectWrongPhase(IHoldout.Phase.NONE);
         register(alice);
@@ -107,7 +107,7 @@ contract HoldoutPhasesTest is HoldoutTest {
 
     // ---- release
 
-    function test_release__by_anyone_with_the_file__claims_begin_once() public {
+    function test_anyone_with_the_test_set_can_release_it_once_to_start_claims() public {
         uint40 claimsUntil = DEADLINE + RELEASE_DELAY + CLAIM_TIME;
         vm.expectEmit(address(holdout));
         emit IHoldout.HoldoutReleased(projectId, TEST_SET, claimsUntil, TURN_TIME);
@@ -120,7 +120,7 @@ contract HoldoutPhasesTest is HoldoutTest {
     }
 
     /// @dev Attack: a reorg moves a registration that was made after the release to before the deadline.
-    function test_release__before_the_delay_is_over__refused() public {
+    function test_release_reverts_before_the_delay_ends() public {
         expectWrongPhase(IHoldout.Phase.REGISTRATION);
         holdout.release(projectId, TEST_SET);
         vm.warp(DEADLINE + RELEASE_DELAY - 1);
@@ -128,14 +128,14 @@ contract HoldoutPhasesTest is HoldoutTest {
         holdout.release(projectId, TEST_SET);
     }
 
-    function test_release__another_file__refused() public {
+    function test_release_reverts_for_the_wrong_file() public {
         vm.warp(DEADLINE + RELEASE_DELAY);
         vm.expectRevert(IHoldout.WrongTestSet.selector);
         vm.prank(owner);
         holdout.release(projectId, keccak256("easier rows"));
     }
 
-    function test_release__without_a_seal__only_the_owner_names_the_file() public {
+    function test_only_the_owner_can_release_an_unsealed_test_set() public {
         createGated(competitionParams(), address(holdout));
         settleHead(projectId, Code.VALID, 0, 0, 0);
         vm.prank(owner);
@@ -151,7 +151,7 @@ contract HoldoutPhasesTest is HoldoutTest {
     }
 
     /// @dev Turns would run out while the market refuses every submission.
-    function test_release__baseline_pending__refused() public {
+    function test_release_reverts_while_the_baseline_is_pending() public {
         createGated(competitionParams(), address(holdout));
         vm.prank(owner);
         holdout.open(projectId, SEAL, DEADLINE);
@@ -162,7 +162,7 @@ contract HoldoutPhasesTest is HoldoutTest {
 
     // ---- claim
 
-    function test_claim__registered_model__stands_once() public {
+    function test_registered_model_can_be_claimed_once() public {
         bytes32 commitment = commitmentOf(projectId, alice, BETTER);
         register(alice);
         releaseTestSet();
@@ -180,7 +180,7 @@ contract HoldoutPhasesTest is HoldoutTest {
     }
 
     /// @dev Attack: somebody claims a false gain for an author's registration, so that the author cannot claim.
-    function test_claim__registration_of_another_author__refused() public {
+    function test_claim_reverts_for_the_registration_of_another_author() public {
         register(alice);
         releaseTestSet();
         vm.expectRevert(IHoldout.NotRegistered.selector);
@@ -188,7 +188,7 @@ contract HoldoutPhasesTest is HoldoutTest {
         holdout.claim{value: BOND}(projectId, commitmentOf(projectId, alice, BETTER), 2_000);
     }
 
-    function test_claim__small_gain_or_wrong_bond__refused() public {
+    function test_claim_reverts_for_too_small_a_gain_or_the_wrong_bond() public {
         register(alice);
         releaseTestSet();
         vm.expectRevert(abi.encodeWithSelector(IHoldout.GainTooSmall.selector, MIN_GAIN));
@@ -198,7 +198,7 @@ contract HoldoutPhasesTest is HoldoutTest {
         holdout.claim{value: BOND - 1}(projectId, commitmentOf(projectId, alice, BETTER), 1_000);
     }
 
-    function test_claim__outside_the_claim_period__refused() public {
+    function test_claim_reverts_outside_the_claim_period() public {
         register(alice);
         expectWrongPhase(IHoldout.Phase.REGISTRATION);
         claim(alice, 1_000);
@@ -208,7 +208,7 @@ contract HoldoutPhasesTest is HoldoutTest {
         claim(alice, 1_000);
     }
 
-    function test_claim__equal_gains__earlier_registration_ranks_higher() public {
+    function test_earlier_registration_ranks_higher_on_equal_gains() public {
         register(bob);
         skipTime(1);
         register(alice);
@@ -218,7 +218,7 @@ contract HoldoutPhasesTest is HoldoutTest {
         assertEq(uint256(competition().best), 2);
     }
 
-    function test_claimsOf__pages__end_with_the_last_claim() public {
+    function test_claimsOf_pagination_ends_with_the_last_claim() public {
         rankThree();
         IHoldout.Claim[] memory page = holdout.claimsOf(projectId, 2, type(uint32).max);
         assertEq(abi.encode(page.length, page[0].author, page[1].author), abi.encode(2, bob, carol));
@@ -230,7 +230,7 @@ contract HoldoutPhasesTest is HoldoutTest {
 
     // ---- enter
 
-    function test_enter__while_claims_are_taken__refused() public {
+    function test_enter_reverts_during_the_claim_period() public {
         register(alice);
         releaseTestSet();
         claim(alice, 1_000);
@@ -242,13 +242,13 @@ contract HoldoutPhasesTest is HoldoutTest {
     }
 
     /// @dev Attack: a rival starts the short reveal period while the author is offline.
-    function test_enter__by_others__refused() public {
+    function test_enter_reverts_for_anyone_but_the_top_claimant() public {
         rankThree();
         vm.expectRevert(abi.encodeWithSelector(IHoldout.NotYourTurn.selector, alice));
         enter(bob);
     }
 
-    function test_enter__by_the_best_author__commits_its_model_once() public {
+    function test_enter_by_the_top_claimant_commits_its_model_once() public {
         rankThree();
         vm.expectEmit(address(holdout));
         emit IHoldout.ClaimEntered(projectId, 1, 1);
@@ -263,7 +263,7 @@ contract HoldoutPhasesTest is HoldoutTest {
         enter(alice);
     }
 
-    function test_competition__thousand_registrations__one_task_decides() public {
+    function test_one_task_decides_a_competition_with_a_thousand_registrations() public {
         for (uint160 i = 1; i < 1_000; ++i) {
             holdout.register(projectId, address(i), bytes32(uint256(i)));
         }
@@ -276,7 +276,7 @@ contract HoldoutPhasesTest is HoldoutTest {
         assertEq(center.requests().length, 2); // the other one is the baseline's
     }
 
-    function test_receive__from_others_than_the_market__refused() public {
+    function test_eth_from_anyone_but_the_market_is_rejected() public {
         vm.prank(alice);
         (, bytes memory reason) = address(holdout).call{value: 1}("");
         assertEq(reason, abi.encodeWithSelector(IHoldout.NotMarket.selector, alice));

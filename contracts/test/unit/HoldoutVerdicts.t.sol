@@ -26,7 +26,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
 
     // ---- true claims
 
-    function test_settle__true_claim__wins_once_the_reward_is_released() public {
+    function test_true_claim_wins_once_the_reward_is_released() public {
         enterAndReveal(alice);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.SubmissionsPending.selector, projectId));
         holdout.settle(projectId);
@@ -48,7 +48,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
         assertDrains(3, 0);
     }
 
-    function test_settle__dispute_fails__claim_wins() public {
+    function test_claim_wins_after_a_failed_dispute() public {
         enterAndReveal(alice);
         certifyGain(ALICE_GAIN);
         disputeBy(stranger, projectId, 1);
@@ -61,7 +61,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
     // ---- false claims and missed turns
 
     /// @dev Attack: a model that beats the baseline claims more than it has, to get ahead of a better one.
-    function test_settle__gain_below_the_claim__loses_the_bond_and_the_next_wins() public {
+    function test_overstated_claim_loses_its_bond_and_the_next_claim_wins() public {
         enterAndReveal(alice);
         certifyGain(ALICE_GAIN - 1);
         assertFinal(projectId, 1, Outcome.NOT_IMPROVED);
@@ -76,7 +76,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
         assertDrains(2, BOND - FEE);
     }
 
-    function test_settle__every_claim_is_false__no_winner() public {
+    function test_competition_has_no_winner_if_every_claim_is_false() public {
         enterAndReveal(alice);
         settleHead(projectId, Code.VALID, 10_000, 0, -11_000);
         assertFinal(projectId, 1, Outcome.WORSE);
@@ -94,7 +94,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
         assertDrains(0, BOND - FEE);
     }
 
-    function test_settle__overturned_verdict__claim_is_false_and_the_next_wins() public {
+    function test_overturned_verdict_fails_the_claim_and_the_next_claim_wins() public {
         enterAndReveal(alice);
         certifyGain(ALICE_GAIN);
         disputeBy(stranger, projectId, 1);
@@ -110,7 +110,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
     }
 
     /// @dev The champion changes twice before Bob's entry, which must not give him a cheap way out of his claim.
-    function test_forfeit__after_an_overturned_claim__reverts() public {
+    function test_forfeit_reverts_after_an_overturned_claim() public {
         enterAndReveal(alice);
         certifyGain(ALICE_GAIN);
         disputeBy(stranger, projectId, 1);
@@ -123,7 +123,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
     }
 
     /// @dev Attack: the owner closes the competition once the model is public, so that an expired claim gets no new turn.
-    function test_extend__closed_while_the_operators_are_silent__claim_still_wins() public {
+    function test_extended_claim_still_wins_after_project_closure_and_task_expiries() public {
         uint32 index = enterAndReveal(alice);
         closeBy(owner, projectId);
         vm.startPrank(alice);
@@ -142,7 +142,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
         assertDrains(3, 0);
     }
 
-    function test_settle__never_revealed__loses_the_bond() public {
+    function test_unrevealed_claim_loses_its_bond() public {
         enter(alice);
         waitOutHead(projectId);
         market.advance(projectId, 1);
@@ -154,7 +154,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
     }
 
     /// @dev Attack: one huge claim, never entered, shuts everybody out.
-    function test_skip__turn_missed__loses_the_bond_and_the_next_wins() public {
+    function test_claim_that_misses_its_turn_loses_its_bond_and_the_next_claim_wins() public {
         skipTime(TURN_TIME - 1);
         vm.expectRevert(abi.encodeWithSelector(IHoldout.TurnNotOver.selector, vm.getBlockTimestamp() + 1));
         holdout.skip(projectId);
@@ -166,13 +166,13 @@ contract HoldoutVerdictsTest is HoldoutTest {
         assertDrains(2, BOND);
     }
 
-    function test_skip__called_late__next_turn_starts_then() public {
+    function test_late_skip_starts_the_next_turn_at_the_time_of_the_call() public {
         skipTime(10 * TURN_TIME);
         holdout.skip(projectId);
         assertTurn(2);
     }
 
-    function test_enter__late_but_not_skipped__still_possible() public {
+    function test_late_enter_succeeds_if_the_claim_was_not_skipped() public {
         skipTime(10 * TURN_TIME);
         enter(alice);
         expectWrongPhase(IHoldout.Phase.VERIFICATION);
@@ -181,7 +181,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
 
     // ---- claims without a verdict
 
-    function test_settle__tasks_expire__claim_keeps_place_and_bond() public {
+    function test_claim_keeps_its_rank_and_bond_when_its_tasks_expire() public {
         expireTwice(alice);
         skipTime(10 * TURN_TIME);
         vm.expectEmit(address(holdout));
@@ -193,7 +193,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
     }
 
     /// @dev Attack: the owner publishes an architecture that no operator can finish, and claimants pay for it.
-    function test_settle__unfinished_twice__costs_no_fee() public {
+    function test_claim_with_two_unfinished_evaluations_pays_no_fee() public {
         enterAndReveal(alice);
         settleHead(projectId, Code.UNFINISHED, 0, 0, 0);
         market.advance(projectId, 1);
@@ -204,7 +204,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
         assertDrains(3, 0);
     }
 
-    function test_settle__too_few_operators__claim_keeps_place_and_bond() public {
+    function test_claim_keeps_its_rank_and_bond_when_there_are_too_few_operators() public {
         center.setMood(FakeAttestationCenter.Mood.REFUSING);
         enter(alice);
         waitOutHead(projectId);
@@ -216,7 +216,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
         assertDrains(3, 0);
     }
 
-    function test_skip__after_a_requeue__only_that_claim_keeps_its_bond() public {
+    function test_only_a_requeued_claim_keeps_its_bond_when_skipped() public {
         expireTwice(alice);
         holdout.settle(projectId);
         skipTime(TURN_TIME);
@@ -231,14 +231,14 @@ contract HoldoutVerdictsTest is HoldoutTest {
         assertDrains(1, BOND);
     }
 
-    function test_settle__false_after_a_requeue__loses_the_bond() public {
+    function test_claim_found_false_after_a_requeue_loses_its_bond() public {
         expireTwice(alice);
         holdout.settle(projectId);
         verify(alice, ALICE_GAIN - 1);
         assertClaim(1, IHoldout.ClaimStatus.FAILED, 0);
     }
 
-    function test_settle__evaluator_fails__no_winner_and_every_bond_returns() public {
+    function test_evaluator_failure_leaves_no_winner_and_refunds_every_bond() public {
         enterAndReveal(alice);
         settleHead(projectId, Code.EVALUATOR_FAILED, 0, 0, 0);
         holdout.settle(projectId);
@@ -248,7 +248,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
 
     // ---- pauses
 
-    function test_skip__pause__turn_starts_again_at_its_end() public {
+    function test_turn_restarts_at_the_end_of_a_pause() public {
         skipTime(TURN_TIME - 1);
         pause();
         vm.expectRevert(abi.encodeWithSignature("PausedUntil(uint64)", vm.getBlockTimestamp() + 7 days));
@@ -261,7 +261,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
         assertTurn(1);
     }
 
-    function test_refund__in_a_pause__is_paid() public {
+    function test_refund_is_paid_during_a_pause() public {
         verify(alice, 0);
         closeBy(owner, projectId);
         pause();
@@ -270,7 +270,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
 
     // ---- refunds
 
-    function test_refund__standing_unknown_or_paid__refused() public {
+    function test_refund_reverts_for_a_standing_unknown_or_already_refunded_claim() public {
         expectWrongPhase(IHoldout.Phase.TURN);
         holdout.refund(projectId, 3);
         closeBy(owner, projectId);
@@ -286,7 +286,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
     }
 
     /// @dev Attack: an author's code burns the gas of the keeper that refunds it.
-    function test_refund__author_with_code__only_by_the_author() public {
+    function test_refund_to_a_contract_author_must_be_requested_by_the_author() public {
         closeBy(owner, projectId);
         vm.etch(alice, hex"00");
         vm.expectRevert(abi.encodeWithSelector(IHoldout.RefundNeedsAuthor.selector, alice));
@@ -297,7 +297,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
     }
 
     /// @dev Attack: somebody moves a returned bond out of the market early and sweeps it.
-    function test_sweep__bond_returned_before_settle__takes_nothing() public {
+    function test_sweep_does_not_take_a_bond_returned_before_settlement() public {
         expireTwice(alice);
         assertEq(holdout.sweep(asset), 0);
         market.withdrawFor(address(holdout), asset);

@@ -39,7 +39,7 @@ contract ModelSubmissionAuthorsTest is MarketTest {
 
     // ---- who pays and who wins
 
-    function test_commitFor__improved__reward_and_name_are_the_authors() public {
+    function test_commitFor_gives_the_reward_and_attribution_to_the_author() public {
         vm.expectEmit(address(market));
         emit IModelSubmission.SubmissionPaidFor(projectId, 1, bob);
         uint32 index = _enter(bob, author, KEY, BETTER);
@@ -52,7 +52,7 @@ contract ModelSubmissionAuthorsTest is MarketTest {
         assertSolvent();
     }
 
-    function test_commitFor__missed__payer_bears_the_fee() public {
+    function test_commitFor_charges_the_payer_if_the_model_does_not_improve() public {
         uint32 index = _enter(bob, author, KEY, BETTER);
         skipBlocks(1);
         _revealFor(index, author, KEY, BETTER);
@@ -62,13 +62,13 @@ contract ModelSubmissionAuthorsTest is MarketTest {
         assertSolvent();
     }
 
-    function test_commit__own_model__no_payer_is_announced() public {
+    function test_commit_of_an_own_model_emits_no_payer_event() public {
         vm.recordLogs();
         commit(projectId, bob, BETTER);
         assertEq(vm.getRecordedLogs().length, 1); // SubmissionCommitted alone
     }
 
-    function test_commitFor__wallet_with_code__signs_by_erc1271() public {
+    function test_commitFor_accepts_an_erc1271_wallet_signature() public {
         address wallet = address(new Wallet(author));
         accounts.push(wallet);
         uint32 index = _enter(bob, wallet, KEY, BETTER);
@@ -81,7 +81,7 @@ contract ModelSubmissionAuthorsTest is MarketTest {
 
     // ---- consent
 
-    function test_commitFor__another_payer_or_key__refused() public {
+    function test_commitFor_rejects_a_different_payer_or_key() public {
         bytes32 commitment = commitmentOf(projectId, author, BETTER);
         bytes memory forBob =
             signEcdsa(KEY, Digests.entryDigest(separatorOn(block.chainid, address(market)), commitment, bob));
@@ -98,7 +98,7 @@ contract ModelSubmissionAuthorsTest is MarketTest {
 
     /// @dev Attack: replay a known model's commit in its author's name, which costs the author queue slots and
     ///      reputation.
-    function test_commitFor__signature_used_again__refused() public {
+    function test_commitFor_rejects_a_reused_signature() public {
         uint32 index = _enter(bob, author, KEY, BETTER);
         skipBlocks(1);
         _revealFor(index, author, KEY, BETTER);
@@ -113,24 +113,24 @@ contract ModelSubmissionAuthorsTest is MarketTest {
 
     // ---- places
 
-    function test_commitFor__one_payer__has_the_places_of_one_account() public {
+    function test_commitFor_limits_a_payer_to_the_slots_of_one_account() public {
         _expectPlacesOfOneAccount(bob);
     }
 
-    function test_commitFor__many_payers__author_has_the_places_of_one_account() public {
+    function test_commitFor_limits_an_author_with_many_payers_to_one_accounts_slots() public {
         _enter(bob, author, KEY, BETTER);
         _enter(carol, author, KEY, BETTER);
         _expectNoPlace(stranger, KEY, MAX_PENDING_PER_ACCOUNT);
     }
 
     /// @dev An owner must not shut anybody out.
-    function test_setSponsor__fewer_places_than_others_have__changes_nothing() public {
+    function test_setSponsor_below_the_default_limit_changes_nothing() public {
         vm.prank(owner);
         market.setSponsor(projectId, bob, 1);
         _expectPlacesOfOneAccount(bob);
     }
 
-    function test_setSponsor__many_authors__as_many_places_as_the_owner_gave() public {
+    function test_setSponsor_grants_as_many_slots_as_the_owner_sets() public {
         vm.expectEmit(address(market));
         emit IModelSubmission.SponsorChanged(projectId, bob, 3);
         vm.prank(owner);
@@ -142,13 +142,13 @@ contract ModelSubmissionAuthorsTest is MarketTest {
         commit(projectId, alice, BETTER); // others keep theirs
     }
 
-    function test_setSponsor__others_who_pay__keep_the_places_of_one_account() public {
+    function test_setSponsor_leaves_other_payers_at_the_default_limit() public {
         vm.prank(owner);
         market.setSponsor(projectId, bob, 3);
         _expectPlacesOfOneAccount(carol);
     }
 
-    function test_setSponsor__own_submissions_first__has_its_places_for_others() public {
+    function test_sponsor_can_pay_for_others_after_its_own_submissions() public {
         vm.prank(owner);
         market.setSponsor(projectId, bob, 3);
         commit(projectId, bob, BETTER);
@@ -156,7 +156,7 @@ contract ModelSubmissionAuthorsTest is MarketTest {
         _enter(bob, author, KEY, BETTER);
     }
 
-    function test_setSponsor__not_the_owner__refused() public {
+    function test_setSponsor_rejects_a_non_owner() public {
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotProjectOwner.selector, bob));
         vm.prank(bob);
         market.setSponsor(projectId, bob, 3);
@@ -165,7 +165,7 @@ contract ModelSubmissionAuthorsTest is MarketTest {
     // ---- reveals that others send
 
     /// @dev The signature covers the submission's index, because the same commitment can be submitted twice.
-    function test_revealFor__signature_for_another_submission__refused() public {
+    function test_revealFor_rejects_a_signature_for_another_submission() public {
         uint32 index = _enter(bob, author, KEY, BETTER);
         bytes32 commitment = commitmentOf(projectId, author, BETTER);
         bytes memory signature =
@@ -176,7 +176,7 @@ contract ModelSubmissionAuthorsTest is MarketTest {
         market.revealFor(projectId, index, BETTER, SALT, signature);
     }
 
-    function test_commitFor__never_revealed__payer_loses_the_bond() public {
+    function test_payer_loses_the_bond_if_the_model_is_never_revealed() public {
         uint32 index = _enter(bob, author, KEY, BETTER);
         waitOutHead(projectId);
         market.advance(projectId, 1);

@@ -18,7 +18,7 @@ contract ModelSubmissionClosingTest is MarketTest {
 
     // ---- closing
 
-    function test_closeProject__owner__closes_early() public {
+    function test_owner_can_close_a_project_early() public {
         skipBlocks(5);
         vm.expectEmit(address(market));
         emit IModelSubmission.ProjectClosed(projectId);
@@ -27,7 +27,7 @@ contract ModelSubmissionClosingTest is MarketTest {
         assertEq(market.getProject(projectId).openUntil, START + 5);
     }
 
-    function test_closeProject__stranger__only_from_openUntil_on() public {
+    function test_non_owner_can_close_a_project_only_from_openUntil() public {
         vm.roll(OPEN_UNTIL - 1);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotProjectOwner.selector, stranger));
         closeBy(stranger, projectId);
@@ -37,26 +37,26 @@ contract ModelSubmissionClosingTest is MarketTest {
         assertStatus(projectId, ProjectStatus.CLOSED);
     }
 
-    function test_closeProject__late__openUntil_stays() public {
+    function test_late_closeProject_leaves_openUntil_unchanged() public {
         vm.roll(OPEN_UNTIL + 9);
         closeBy(owner, projectId);
         assertEq(market.getProject(projectId).openUntil, OPEN_UNTIL);
     }
 
-    function test_closeProject__baseline_pending__reverts() public {
+    function test_closeProject_reverts_while_the_baseline_is_pending() public {
         uint40 young = createProject(defaultParams());
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.ProjectNotOpen.selector, young));
         closeBy(owner, young);
     }
 
-    function test_closeProject__twice__reverts() public {
+    function test_closeProject_reverts_when_called_twice() public {
         closeBy(owner, projectId);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.ProjectNotOpen.selector, projectId));
         closeBy(owner, projectId);
     }
 
     /// @dev Attack: an owner sees a good challenger and closes the project. It is still evaluated and paid.
-    function test_closeProject__under_pending_submissions__they_finish_and_are_paid() public {
+    function test_pending_submissions_finish_and_are_paid_after_closeProject() public {
         submit(projectId, alice, BETTER);
         uint32 hidden = commit(projectId, bob, "bafybob");
         closeBy(owner, projectId);
@@ -75,7 +75,7 @@ contract ModelSubmissionClosingTest is MarketTest {
 
     // ---- escrow
 
-    function test_withdrawEscrow__closed__credits_all_that_is_left_once() public {
+    function test_withdrawEscrow_credits_the_remainder_once_after_closing() public {
         submit(projectId, alice, BETTER);
         settleImproved(projectId);
         closeBy(owner, projectId);
@@ -93,14 +93,14 @@ contract ModelSubmissionClosingTest is MarketTest {
         withdrawEscrowBy(owner, projectId);
     }
 
-    function test_withdrawEscrow__only_a_budget_left__credited() public {
+    function test_withdrawEscrow_credits_the_budget_if_nothing_else_is_left() public {
         _spendPoolAndClose();
         assertFree(projectId, 0, BUDGET - 2 * FEE);
         withdrawEscrowBy(owner, projectId);
         assertEq(creditOf(owner), BUDGET - 2 * FEE);
     }
 
-    function test_withdrawEscrow__still_open__reverts() public {
+    function test_withdrawEscrow_reverts_while_the_project_is_open() public {
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.ProjectStillOpen.selector, projectId));
         withdrawEscrowBy(owner, projectId);
         uint40 young = createProject(defaultParams());
@@ -108,7 +108,7 @@ contract ModelSubmissionClosingTest is MarketTest {
         withdrawEscrowBy(owner, young);
     }
 
-    function test_withdrawEscrow__absent_owner__credited_by_anyone_after_the_grace() public {
+    function test_anyone_can_withdrawEscrow_for_the_owner_after_the_grace_period() public {
         skipBlocks(5);
         closeBy(owner, projectId);
         uint256 free = block.timestamp + GRACE;
@@ -123,7 +123,7 @@ contract ModelSubmissionClosingTest is MarketTest {
         assertSolvent();
     }
 
-    function test_withdrawEscrow__closed_by_a_stranger__owner_has_a_week_from_then_on() public {
+    function test_owner_has_a_week_to_withdrawEscrow_after_a_non_owner_closes() public {
         vm.roll(OPEN_UNTIL);
         closeBy(stranger, projectId);
         uint256 free = block.timestamp + GRACE;
@@ -135,7 +135,7 @@ contract ModelSubmissionClosingTest is MarketTest {
         assertEq(creditOf(owner), POOL + BUDGET - FEE);
     }
 
-    function test_withdrawEscrow__grace_over_but_pending__reverts() public {
+    function test_withdrawEscrow_reverts_after_the_grace_period_with_pending_submissions() public {
         submit(projectId, alice, BETTER);
         closeBy(owner, projectId);
         vm.warp(block.timestamp + GRACE);
@@ -144,7 +144,7 @@ contract ModelSubmissionClosingTest is MarketTest {
     }
 
     /// @dev A withheld reward is no longer the owner's.
-    function test_withdrawEscrow__reward_withheld__stays_for_the_contributor() public {
+    function test_withdrawEscrow_leaves_a_withheld_reward_for_the_contributor() public {
         projectId = openProject(disputable());
         uint32 index = submit(projectId, alice, BETTER);
         settleImproved(projectId);
@@ -160,7 +160,7 @@ contract ModelSubmissionClosingTest is MarketTest {
 
     // ---- suspension
 
-    function test_suspended__pending_ones_cancelled_then_closed_and_withdrawn() public {
+    function test_suspended_project_cancels_pending_submissions_then_closes_and_refunds() public {
         submit(projectId, alice, BETTER);
         uint32 next = commit(projectId, bob, "bafybob");
         uint32 hidden = commit(projectId, alice, "bafyhidden");
@@ -189,7 +189,7 @@ contract ModelSubmissionClosingTest is MarketTest {
     }
 
     /// @dev No task can open any more, so nothing may become public.
-    function test_suspended__reveal__refused() public {
+    function test_suspended_project_rejects_reveal() public {
         submit(projectId, alice, BETTER);
         uint32 hidden = commit(projectId, bob, "bafybob");
         settleHead(projectId, Code.EVALUATOR_FAILED, 0, 0, 0);
@@ -198,14 +198,14 @@ contract ModelSubmissionClosingTest is MarketTest {
         reveal(projectId, hidden, bob, "bafybob");
     }
 
-    function test_suspended__commit__refused() public {
+    function test_suspended_project_rejects_commit() public {
         submit(projectId, alice, BETTER);
         settleHead(projectId, Code.EVALUATOR_FAILED, 0, 0, 0);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.ProjectNotOpen.selector, projectId));
         commit(projectId, bob, BETTER);
     }
 
-    function test_suspended__stranger__closes_only_from_openUntil_on() public {
+    function test_non_owner_can_close_a_suspended_project_only_from_openUntil() public {
         submit(projectId, alice, BETTER);
         settleHead(projectId, Code.EVALUATOR_FAILED, 0, 0, 0);
         vm.roll(OPEN_UNTIL - 1);
@@ -217,7 +217,7 @@ contract ModelSubmissionClosingTest is MarketTest {
     }
 
     /// @dev A closed project is suspended as well, so that its pending submissions do not meet a failing evaluator.
-    function test_suspended__after_closing__pending_ones_cancelled_and_closed_again_by_anyone() public {
+    function test_project_suspended_after_closing_cancels_its_queue_and_anyone_can_close_it() public {
         submit(projectId, alice, BETTER);
         uint32 waiting = commit(projectId, bob, "bafybob");
         closeBy(owner, projectId);

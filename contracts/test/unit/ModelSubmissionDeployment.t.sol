@@ -9,7 +9,7 @@ import {MarketTest} from "../support/MarketTest.sol";
 
 /// @dev The constructor's validation, and the values that it stores.
 contract ModelSubmissionDeploymentTest is MarketTest {
-    function test_constructor__arguments__kept() public {
+    function test_constructor_stores_its_arguments() public {
         IAvsGovernance governance = wireMarket(UNBONDING_BLOCKS);
         IAttestationCenter wired = IAttestationCenter(address(center));
         vm.expectEmit();
@@ -28,14 +28,14 @@ contract ModelSubmissionDeploymentTest is MarketTest {
         assertEq(abi.encode(deployed.limits()), abi.encode(defaultLimits()));
     }
 
-    function test_constructor__no_treasury__reverts() public {
+    function test_constructor_reverts_without_a_treasury() public {
         IAvsGovernance governance = wireMarket(UNBONDING_BLOCKS);
         IAttestationCenter wired = IAttestationCenter(address(center));
         vm.expectRevert(IModelSubmission.ZeroAddress.selector);
         new ModelSubmission(administration, governance, wired, address(center), address(0), holdout, defaultLimits());
     }
 
-    function test_constructor__zero_limit__reverts() public {
+    function test_constructor_reverts_on_a_zero_limit() public {
         IModelSubmission.Limits memory limits = defaultLimits();
         limits.maxPending = 0;
         _expectBad(limits, UNBONDING_BLOCKS, "maxPending");
@@ -59,7 +59,7 @@ contract ModelSubmissionDeploymentTest is MarketTest {
         deployMarket(limits, UNBONDING_BLOCKS);
     }
 
-    function test_constructor__dispute_limits__least_at_most_the_largest() public {
+    function test_constructor_requires_minDisputeBlocks_at_most_maxDisputeBlocks() public {
         IModelSubmission.Limits memory limits = defaultLimits();
         limits.minDisputeBlocks = MAX_DISPUTE_BLOCKS + 1;
         _expectBad(limits, UNBONDING_BLOCKS, "minDisputeBlocks");
@@ -68,7 +68,7 @@ contract ModelSubmissionDeploymentTest is MarketTest {
     }
 
     /// @dev A signer of a verdict must still have its stake here when a dispute of it ends: 8,000 + 1,000 + 300 blocks.
-    function test_constructor__longest_case__within_unbonding() public {
+    function test_constructor_requires_the_longest_dispute_to_fit_the_unbonding_period() public {
         deployMarket(defaultLimits(), UNBONDING_BLOCKS);
         _expectBad(defaultLimits(), UNBONDING_BLOCKS - 1, "maxDisputeBlocks");
 
@@ -81,7 +81,7 @@ contract ModelSubmissionDeploymentTest is MarketTest {
     }
 
     /// @dev The largest limits do not wrap to a small sum.
-    function test_constructor__largest_limits__sum_is_exact() public {
+    function test_constructor_sums_the_largest_limits_without_overflow() public {
         IModelSubmission.Limits memory limits = defaultLimits();
         limits.maxDisputeBlocks = type(uint24).max;
         limits.resolveBlocks = type(uint24).max;

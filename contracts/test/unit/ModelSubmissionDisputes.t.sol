@@ -33,7 +33,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
 
     // ---- dispute
 
-    function test_dispute__last_block__holds_the_reward_back() public {
+    function test_dispute_in_the_last_block_holds_back_the_reward() public {
         vm.roll(UNTIL - 1);
         uint40 ruling = UNTIL - 1 + RESOLVE_BLOCKS;
         vm.expectEmit(address(market));
@@ -50,7 +50,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
     }
 
     /// @dev Attack: a contributor disputes its own reward, so that the shorter ruling period ends the wait early.
-    function test_dispute__ruling_shorter_than_the_window__window_stays() public {
+    function test_short_ruling_period_does_not_shorten_the_dispute_window() public {
         IModelSubmission.Limits memory limits = defaultLimits();
         limits.resolveBlocks = 1;
         deployCenter();
@@ -67,14 +67,14 @@ contract ModelSubmissionDisputesTest is MarketTest {
         market.release(projectId, index);
     }
 
-    function test_dispute__too_late__reverts() public {
+    function test_dispute_reverts_after_the_window() public {
         vm.roll(UNTIL);
         vm.deal(address(this), DISPUTE_BOND);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.DisputeTooLate.selector, UNTIL));
         center.dispute{value: DISPUTE_BOND}(projectId, index, stranger);
     }
 
-    function test_dispute__wrong_bond__reverts() public {
+    function test_dispute_reverts_with_the_wrong_bond() public {
         vm.deal(address(this), 2 * DISPUTE_BOND);
         vm.expectRevert(abi.encodeWithSelector(Tokens.WrongValue.selector, DISPUTE_BOND - 1, DISPUTE_BOND));
         center.dispute{value: DISPUTE_BOND - 1}(projectId, index, stranger);
@@ -82,7 +82,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
         center.dispute{value: DISPUTE_BOND + 1}(projectId, index, stranger);
     }
 
-    function test_dispute__nothing_withheld__reverts() public {
+    function test_dispute_reverts_if_no_reward_is_withheld() public {
         disputeBy(stranger, projectId, index);
         _expectNothingToDispute(projectId, index); // disputed already
         market.release(_released(), 1);
@@ -94,14 +94,14 @@ contract ModelSubmissionDisputesTest is MarketTest {
         _expectNothingToDispute(99, 0);
     }
 
-    function test_dispute__not_avsLogic__reverts() public {
+    function test_dispute_reverts_unless_called_by_avsLogic() public {
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotAvsLogic.selector, stranger));
         vm.prank(stranger);
         market.dispute{value: DISPUTE_BOND}(projectId, index, stranger);
     }
 
     /// @dev No dispute blocks the queue.
-    function test_dispute__running__other_submissions_go_on() public {
+    function test_open_dispute_does_not_block_other_submissions() public {
         disputeBy(stranger, projectId, index);
         uint32 next = submit(projectId, bob, "bafybob");
         settleMissed(projectId);
@@ -111,7 +111,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
 
     // ---- upheld
 
-    function test_resolve__upheld__contributor_gets_reward_and_bond() public {
+    function test_upheld_verdict_gives_the_contributor_the_reward_and_bond() public {
         disputeBy(stranger, projectId, index);
         vm.roll(SETTLED + RESOLVE_BLOCKS - 1); // the last block of a ruling
         vm.expectEmit(address(market));
@@ -132,7 +132,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
     }
 
     /// @dev An unresponsive resolver must not lock the funds.
-    function test_release__no_ruling_in_time__verdict_stands() public {
+    function test_verdict_stands_if_no_ruling_comes_in_time() public {
         disputeBy(stranger, projectId, index);
         vm.roll(SETTLED + RESOLVE_BLOCKS);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.DisputeTooLate.selector, SETTLED + RESOLVE_BLOCKS));
@@ -149,7 +149,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
 
     // ---- overturned before a later task opened
 
-    function test_resolve__overturned__reward_to_the_pool_and_champion_restored() public {
+    function test_overturn_returns_the_reward_to_the_pool_and_restores_the_champion() public {
         disputeBy(stranger, projectId, index);
         vm.expectEmit(address(market));
         emit IModelSubmission.RewardReturned(projectId, index, MAX_REWARD);
@@ -170,7 +170,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
         assertSolvent();
     }
 
-    function test_resolve__overturned_second_champion__first_comes_back() public {
+    function test_overturning_the_second_champion_restores_the_first() public {
         uint32 second = submit(projectId, bob, "bafybob");
         settleHead(projectId, Code.VALID, 15_000, 20_000, 4_000);
         disputeBy(stranger, projectId, second);
@@ -186,7 +186,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
     }
 
     /// @dev Only a commit or a reveal came later: no task was compared with the false champion.
-    function test_resolve__overturned_before_a_later_task__project_goes_on() public {
+    function test_project_continues_after_an_overturn_before_any_later_task() public {
         uint32 hidden = commit(projectId, bob, "bafybob");
         disputeBy(stranger, projectId, index);
         center.resolve(projectId, index, true);
@@ -199,7 +199,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
     }
 
     /// @dev The same gain can be paid again, because its first reward came back.
-    function test_resolve__overturned_linear__gain_can_be_won_again() public {
+    function test_overturned_gain_can_be_won_again_with_linear_rewards() public {
         ProjectParams memory params = disputable();
         (params.rewardRule, params.rewardRate) = (RewardRule.LINEAR, RATE);
         projectId = openProject(params);
@@ -215,7 +215,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
 
     // ---- overturned, a later task was opened
 
-    function test_resolve__overturned_under_a_running_task__suspended() public {
+    function test_overturn_during_a_running_task_suspends_the_project() public {
         uint32 running = submit(projectId, bob, "bafybob");
         disputeBy(stranger, projectId, index);
         vm.expectEmit(address(market));
@@ -236,7 +236,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
         assertSolvent();
     }
 
-    function test_resolve__overturned_under_a_running_task__expiry_cancels() public {
+    function test_task_running_during_an_overturn_is_cancelled_on_expiry() public {
         uint32 running = submit(projectId, bob, "bafybob");
         disputeBy(stranger, projectId, index);
         center.resolve(projectId, index, true);
@@ -248,7 +248,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
     }
 
     /// @dev Nobody can win any more, so a model that no machine finishes costs nothing.
-    function test_resolve__overturned_under_a_second_task__unfinished_costs_nothing() public {
+    function test_unfinished_second_task_costs_nothing_after_an_overturn() public {
         uint32 running = submit(projectId, bob, "bafybob");
         expireHead(projectId);
         market.advance(projectId, 1);
@@ -260,7 +260,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
         assertSolvent();
     }
 
-    function test_resolve__overturned_under_a_later_champion__suspended() public {
+    function test_overturn_after_a_later_promotion_suspends_the_project() public {
         uint32 later = submit(projectId, bob, "bafybob");
         settleHead(projectId, Code.VALID, 15_000, 20_000, 4_000);
         disputeBy(stranger, projectId, index);
@@ -278,7 +278,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
     }
 
     /// @dev Both verdicts are overturned, the earlier one first. The first false champion must not be restored.
-    function test_resolve__two_overturned__the_first_lie_does_not_come_back() public {
+    function test_second_overturn_does_not_restore_the_first_overturned_champion() public {
         uint32 second = submit(projectId, bob, "bafybob");
         settleImproved(projectId);
         disputeBy(stranger, projectId, index);
@@ -291,7 +291,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
     }
 
     /// @dev The project is already suspended for another reason, so the event is not emitted again.
-    function test_resolve__overturned_in_a_suspended_project__stays_suspended() public {
+    function test_suspended_project_stays_suspended_after_an_overturn() public {
         submit(projectId, bob, "bafybob");
         settleHead(projectId, Code.EVALUATOR_FAILED, 0, 0, 0);
         disputeBy(stranger, projectId, index);
@@ -305,7 +305,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
 
     // ---- overturned in a closed project
 
-    function test_resolve__overturned_after_the_escrow_left__reward_can_be_withdrawn() public {
+    function test_reward_overturned_after_withdrawEscrow_can_still_be_withdrawn() public {
         closeBy(owner, projectId);
         withdrawEscrowBy(owner, projectId);
         disputeBy(stranger, projectId, index);
@@ -317,7 +317,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
         assertSolvent();
     }
 
-    function test_resolve__overturned_late_in_a_closed_project__anyone_closes_it_again() public {
+    function test_anyone_can_close_a_project_again_after_a_late_overturn() public {
         submit(projectId, bob, "bafybob");
         settleMissed(projectId);
         closeBy(owner, projectId);
@@ -333,7 +333,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
 
     // ---- guards
 
-    function test_resolve__not_disputed__reverts() public {
+    function test_resolve_reverts_without_a_dispute() public {
         _expectNotDisputed(index); // withheld only
         disputeBy(stranger, projectId, index);
         center.resolve(projectId, index, true);
@@ -341,14 +341,14 @@ contract ModelSubmissionDisputesTest is MarketTest {
         _expectNotDisputed(9);
     }
 
-    function test_resolve__upheld_already__reverts() public {
+    function test_resolve_reverts_if_the_verdict_was_already_upheld() public {
         disputeBy(stranger, projectId, index);
         center.resolve(projectId, index, false);
         _expectNotDisputed(index);
         _expectNothingToDispute(projectId, index);
     }
 
-    function test_resolve__not_avsLogic__reverts() public {
+    function test_resolve_reverts_unless_called_by_avsLogic() public {
         disputeBy(stranger, projectId, index);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotAvsLogic.selector, stranger));
         vm.prank(stranger);

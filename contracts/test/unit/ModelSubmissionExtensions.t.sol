@@ -19,7 +19,7 @@ contract ModelSubmissionExtensionsTest is MarketTest {
     }
 
     /// @dev Attack: a third of the stake stays silent until the original has expired, and then votes for its copy.
-    function test_expire__silent_minority__original_stays_ahead_of_its_copy() public {
+    function test_extensions_keep_the_original_ahead_of_its_copy_when_tasks_expire() public {
         for (uint256 i = 0; i < 3; ++i) {
             _extend(1);
             _expireAndAdvance();
@@ -30,7 +30,7 @@ contract ModelSubmissionExtensionsTest is MarketTest {
         _assertEnd(Outcome.IMPROVED, BOND + MAX_REWARD + FEE, 2 * FEE); // the task with a verdict is refunded
     }
 
-    function test_expire__prepaid_tasks_run_out__each_fee_goes_to_the_treasury() public {
+    function test_fee_of_each_expired_prepaid_task_goes_to_the_treasury() public {
         vm.expectEmit(address(market));
         emit IModelSubmission.SubmissionExtended(projectId, ALICES, 2);
         _extend(2);
@@ -42,7 +42,7 @@ contract ModelSubmissionExtensionsTest is MarketTest {
     }
 
     /// @dev A third of the stake can also certify UNFINISHED.
-    function test_settle__unfinished__uses_a_prepaid_task_too() public {
+    function test_unfinished_result_also_uses_up_a_prepaid_task() public {
         _extend(1);
         settleHead(projectId, Code.UNFINISHED, 0, 0, 0);
         market.advance(projectId, 1);
@@ -51,7 +51,7 @@ contract ModelSubmissionExtensionsTest is MarketTest {
     }
 
     /// @dev Attack: so many operators leave that no task can open, and they return once the original is cancelled.
-    function test_advance__too_few_operators__each_prepaid_fee_buys_another_wait() public {
+    function test_each_prepaid_fee_buys_another_wait_when_operators_are_too_few() public {
         _extend(2);
         expireHead(projectId);
         center.setMood(FakeAttestationCenter.Mood.REFUSING);
@@ -63,7 +63,7 @@ contract ModelSubmissionExtensionsTest is MarketTest {
         _assertEnd(Outcome.CANCELLED, BOND, 2 * FEE);
     }
 
-    function test_advance__too_few_operators_and_still_hidden__cancelled_with_a_full_refund() public {
+    function test_unrevealed_submission_is_fully_refunded_when_operators_are_too_few() public {
         expireHead(projectId);
         vm.prank(carol);
         market.extend{value: FEE}(projectId, COPY, 1);
@@ -76,7 +76,7 @@ contract ModelSubmissionExtensionsTest is MarketTest {
     }
 
     /// @dev Attack: the owner closes the project, to get the public model for nothing.
-    function test_expire__closed_early__extensions_last_until_the_published_end() public {
+    function test_extensions_last_until_the_published_end_despite_early_closing() public {
         closeBy(owner, projectId);
         vm.roll(OPEN_UNTIL - 1);
         _extend(3);
@@ -88,7 +88,7 @@ contract ModelSubmissionExtensionsTest is MarketTest {
         _assertEnd(Outcome.EXPIRED, BOND + 2 * FEE, FEE);
     }
 
-    function test_expire__paused_during_a_prepaid_task__repeated_for_free() public {
+    function test_prepaid_task_interrupted_by_a_pause_is_repeated_for_free() public {
         _extend(1);
         _expireAndAdvance();
         pause();
@@ -97,7 +97,7 @@ contract ModelSubmissionExtensionsTest is MarketTest {
         assertEq(creditOf(treasury), 0);
     }
 
-    function test_expire__project_suspended__prepaid_fees_are_refunded() public {
+    function test_prepaid_fees_are_refunded_if_the_project_is_suspended() public {
         projectId = openProject(disputable());
         uint32 lie = submit(projectId, carol, "bafylie");
         settleImproved(projectId);
@@ -115,7 +115,7 @@ contract ModelSubmissionExtensionsTest is MarketTest {
     }
 
     /// @dev A 256th task would have no id. Not even a pause may grant one, or the queue would be stuck forever.
-    function test_expire__255th_task__is_the_last() public {
+    function test_submission_gets_at_most_255_tasks() public {
         _extend(255);
         for (uint256 i = 2; i < 255; ++i) {
             _expireAndAdvance();
@@ -125,7 +125,7 @@ contract ModelSubmissionExtensionsTest is MarketTest {
         _assertEnd(Outcome.EXPIRED, BOND + 2 * FEE, 253 * FEE);
     }
 
-    function test_extend__token_project__is_paid_and_refunded_in_the_token() public {
+    function test_extension_in_a_token_project_is_paid_and_refunded_in_the_token() public {
         asset = address(token);
         _startSecondTask();
         _extend(2);
@@ -136,7 +136,7 @@ contract ModelSubmissionExtensionsTest is MarketTest {
         assertSolvent();
     }
 
-    function test_extend__bad_arguments__reverts() public {
+    function test_extend_reverts_on_invalid_arguments() public {
         _expectBadParameter("tasks");
         _extend(0);
         _extend(200);

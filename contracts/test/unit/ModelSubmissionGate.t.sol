@@ -65,7 +65,7 @@ contract ModelSubmissionGateTest is MarketTest {
         settleHead(projectId, Code.VALID, 0, 0, 0);
     }
 
-    function test_reveal__gate_closed__refused_until_the_data_are_there() public {
+    function test_reveal_is_rejected_until_the_gate_has_the_data() public {
         uint32 index = commit(projectId, alice, BETTER);
         skipBlocks(1_000);
         vm.expectRevert(IModelSubmission.OpeningFailed.selector);
@@ -78,7 +78,7 @@ contract ModelSubmissionGateTest is MarketTest {
         assertStatus(projectId, index, SubmissionStatus.EVALUATING);
     }
 
-    function test_opening__input_names_the_data() public {
+    function test_task_input_commits_to_the_gate_data() public {
         uint32 index = commit(projectId, alice, BETTER);
         skipBlocks(1);
         gate.publish("tomorrow");
@@ -91,7 +91,7 @@ contract ModelSubmissionGateTest is MarketTest {
     }
 
     /// @dev The wait for data costs nobody a bond, however long it is.
-    function test_advance__gate_opens_late__time_to_reveal_starts_then() public {
+    function test_reveal_window_starts_when_a_late_gate_opens() public {
         uint32 index = commit(projectId, alice, BETTER);
         skipBlocks(100);
         vm.expectEmit(address(market));
@@ -109,7 +109,7 @@ contract ModelSubmissionGateTest is MarketTest {
     }
 
     /// @dev Attack: an owner's gate closes during the reveal period.
-    function test_reveal__gate_closed_again__still_possible() public {
+    function test_reveal_is_still_possible_if_the_gate_closes_again() public {
         uint32 index = commit(projectId, alice, BETTER);
         gate.publish("tomorrow");
         skipBlocks(UNHURRIED_BLOCKS + 1);
@@ -123,7 +123,7 @@ contract ModelSubmissionGateTest is MarketTest {
     }
 
     /// @dev Attack: a gate that never opens, or that makes each call of it fail.
-    function test_advance__gate_never_opens__bond_back_after_its_time() public {
+    function test_bond_is_refunded_after_the_deadline_if_the_gate_never_opens() public {
         for (uint256 mood = 0; mood < 4; ++mood) {
             uint256 before = vm.snapshotState();
             uint32 index = commit(projectId, alice, BETTER);
@@ -141,7 +141,7 @@ contract ModelSubmissionGateTest is MarketTest {
     }
 
     /// @dev Attack: a gate that is cheap in a keeper's simulation and burns all the gas of its transaction.
-    function test_advance__gate_burns_gas__caller_pays_a_bounded_amount() public {
+    function test_gas_burning_gate_costs_the_advance_caller_a_bounded_amount() public {
         gate.setMood(Shards.Mood.BURNING);
         uint256 before = gasleft();
         commit(projectId, alice, BETTER);
@@ -154,7 +154,7 @@ contract ModelSubmissionGateTest is MarketTest {
     }
 
     /// @dev Attack: give the gate too little gas to answer, so that a commit is accepted although its data are known.
-    function test_commit__gate_starved_of_gas__never_accepted() public {
+    function test_commit_never_succeeds_by_starving_the_gate_of_gas() public {
         gate.publish("today");
         gate.setMood(Shards.Mood.EXPENSIVE);
         for (uint256 gas = 20_000; gas < 300_000; gas += 5_000) {
@@ -166,7 +166,7 @@ contract ModelSubmissionGateTest is MarketTest {
     }
 
     /// @dev The author could have trained on the data.
-    function test_commit__data_are_known__refused() public {
+    function test_commit_is_rejected_once_the_data_is_known() public {
         commit(projectId, alice, BETTER);
         gate.publish("today");
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.DataKnown.selector, projectId));
@@ -176,7 +176,7 @@ contract ModelSubmissionGateTest is MarketTest {
     }
 
     /// @dev Revealing would let anyone copy a model that nobody can score.
-    function test_advance__nobody_has_the_data__silence_costs_the_fee() public {
+    function test_not_revealing_costs_the_fee_if_the_gate_data_is_unavailable() public {
         uint32 index = commit(projectId, alice, BETTER);
         gate.publish("nobody has this");
         waitOutHead(projectId);
@@ -187,7 +187,7 @@ contract ModelSubmissionGateTest is MarketTest {
     }
 
     /// @dev A LINEAR rate prices gains on one data set.
-    function test_setGate__linear_rewards__refused() public {
+    function test_setGate_rejects_linear_rewards() public {
         ProjectParams memory params = defaultParams();
         (params.rewardRule, params.rewardRate) = (RewardRule.LINEAR, 1);
         uint40 linear = createProject(params);
@@ -196,7 +196,7 @@ contract ModelSubmissionGateTest is MarketTest {
         market.setGate(linear, address(gate), UNTIL);
     }
 
-    function test_reveal__gate_without_code__refused() public {
+    function test_reveal_reverts_if_the_gate_has_no_code() public {
         projectId = createProject(defaultParams());
         vm.prank(owner);
         market.setGate(projectId, stranger, UNTIL);
@@ -208,7 +208,7 @@ contract ModelSubmissionGateTest is MarketTest {
     }
 
     /// @dev Attack: an owner sets a gate just as a contributor is about to pay a bond.
-    function test_setGate__open_project__refused() public {
+    function test_setGate_rejects_an_open_project() public {
         uint40 open = openProject();
         vm.startPrank(owner);
         vm.expectRevert(IModelSubmission.GateFixed.selector);
@@ -216,7 +216,7 @@ contract ModelSubmissionGateTest is MarketTest {
         vm.stopPrank();
     }
 
-    function test_setGate__twice_or_by_others_or_for_ever__refused() public {
+    function test_setGate_rejects_a_second_call_a_non_owner_and_invalid_arguments() public {
         uint40 young = createProject(defaultParams());
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotProjectOwner.selector, bob));
         vm.prank(bob);

@@ -16,7 +16,7 @@ contract ModelSubmissionMoneyTest is MarketTest {
 
     // ---- withdraw
 
-    function test_withdraw__credit__paid_once_to_whom_the_caller_says() public {
+    function test_withdraw_pays_the_credit_once_to_the_chosen_recipient() public {
         _earn(alice);
         uint256 before = stranger.balance;
         vm.expectEmit(address(market));
@@ -32,14 +32,14 @@ contract ModelSubmissionMoneyTest is MarketTest {
         market.withdraw(COIN, alice);
     }
 
-    function test_withdraw__to_zero__reverts() public {
+    function test_withdraw_to_the_zero_address_reverts() public {
         _earn(alice);
         vm.expectRevert(IModelSubmission.ZeroAddress.selector);
         vm.prank(alice);
         market.withdraw(COIN, address(0));
     }
 
-    function test_withdrawFor__anyone__pays_the_account_itself() public {
+    function test_withdrawFor_lets_anyone_pay_out_to_the_account_itself() public {
         _earn(alice);
         uint256 before = alice.balance;
         vm.expectEmit(address(market));
@@ -56,7 +56,7 @@ contract ModelSubmissionMoneyTest is MarketTest {
     }
 
     /// @dev A receiver that cannot be paid blocks no other account, and can name another address.
-    function test_withdraw__refusing_receiver__keeps_the_credit() public {
+    function test_credit_is_kept_if_the_receiver_rejects_the_transfer() public {
         RefusingReceiver receiver = new RefusingReceiver();
         vm.deal(address(receiver), 1 ether);
         accounts.push(address(receiver));
@@ -74,7 +74,7 @@ contract ModelSubmissionMoneyTest is MarketTest {
         assertSolvent();
     }
 
-    function test_withdraw__reentering_receiver__fails_whole() public {
+    function test_withdraw_reverts_entirely_for_a_reentrant_receiver() public {
         ReenteringReceiver receiver = new ReenteringReceiver(market, false);
         vm.deal(address(receiver), 1 ether);
         _earn(address(receiver));
@@ -83,7 +83,7 @@ contract ModelSubmissionMoneyTest is MarketTest {
         assertEq(creditOf(address(receiver)), EARNED);
     }
 
-    function test_withdraw__reentering_receiver_that_swallows__is_paid_once() public {
+    function test_reentrant_receiver_that_swallows_the_revert_is_paid_once() public {
         _earn(alice); // another account's money, which an attack could take
         ReenteringReceiver receiver = new ReenteringReceiver(market, true);
         vm.deal(address(receiver), 1 ether);
@@ -94,7 +94,7 @@ contract ModelSubmissionMoneyTest is MarketTest {
         assertSolvent();
     }
 
-    function test_coin_sent_without_a_call__refused() public {
+    function test_plain_eth_transfer_is_rejected() public {
         vm.prank(stranger);
         (bool accepted,) = address(market).call{value: 1}("");
         assertFalse(accepted, "a plain transfer would belong to no account");
@@ -102,7 +102,7 @@ contract ModelSubmissionMoneyTest is MarketTest {
 
     // ---- token deposits
 
-    function test_token__with_value__reverts() public {
+    function test_token_payment_with_eth_attached_reverts() public {
         asset = address(token);
         uint40 projectId = openProject();
         ProjectParams memory params = defaultParams();
@@ -116,7 +116,7 @@ contract ModelSubmissionMoneyTest is MarketTest {
         vm.stopPrank();
     }
 
-    function test_token__no_allowance__reverts() public {
+    function test_token_payment_without_an_allowance_reverts() public {
         asset = address(token);
         uint40 projectId = openProject();
         vm.expectRevert(
@@ -125,7 +125,7 @@ contract ModelSubmissionMoneyTest is MarketTest {
         commit(projectId, treasury, BETTER);
     }
 
-    function test_token__beside_the_coin__books_stay_apart() public {
+    function test_token_and_eth_balances_are_accounted_separately() public {
         uint40 inCoin = openProject();
         submit(inCoin, bob, BETTER);
         asset = address(token);
@@ -141,7 +141,7 @@ contract ModelSubmissionMoneyTest is MarketTest {
     }
 
     /// @dev Attack: with a token that takes a fee on transfers, the contract would owe more than it holds.
-    function test_token__taxed_on_transfer__refused() public {
+    function test_fee_on_transfer_token_is_rejected() public {
         TaxedToken taxed = new TaxedToken();
         _allow(address(taxed));
         fund(owner, taxed);
@@ -158,7 +158,7 @@ contract ModelSubmissionMoneyTest is MarketTest {
     // ---- a reentrant token
 
     /// @dev During a transfer, neither users nor AvsLogic can reenter, so a payee cannot post a certificate.
-    function test_callback__any_call__refused_within_a_transfer() public {
+    function test_reentrant_calls_during_a_token_transfer_are_rejected() public {
         uint40 inCoin = openProject();
         submit(inCoin, alice, BETTER);
         CallingToken callback = new CallingToken();
@@ -200,7 +200,7 @@ contract ModelSubmissionMoneyTest is MarketTest {
     // ---- all operators leave
 
     /// @dev Invariant 5: without any operator, time and calls that anyone may make turn all money into credits.
-    function test_exit__no_operator_ever_again__all_money_comes_out() public {
+    function test_all_funds_can_be_withdrawn_if_operators_never_return() public {
         uint40 projectId = openProject();
         submit(projectId, alice, BETTER); // EVALUATING
         commit(projectId, bob, "bafybob");

@@ -27,7 +27,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
 
     // ---- advance
 
-    function test_advance__maxSteps__stops_there() public {
+    function test_advance_stops_at_maxSteps() public {
         submit(projectId, alice, "1");
         commit(projectId, alice, "2");
         commit(projectId, bob, "3");
@@ -39,13 +39,13 @@ contract ModelSubmissionOpeningsTest is MarketTest {
         assertEq(market.advance(projectId, 9), 1);
     }
 
-    function test_advance__nothing_pending__does_nothing() public {
+    function test_advance_does_nothing_on_an_empty_queue() public {
         assertEq(market.advance(projectId, 9), 0);
     }
 
     // ---- timeouts
 
-    function test_advance__cannot_open_for_openTimeout__cancelled_bond_back() public {
+    function test_submission_is_cancelled_and_refunded_after_openTimeout() public {
         uint32 index = commit(projectId, alice, BETTER);
         center.setMood(FakeAttestationCenter.Mood.REFUSING);
         uint256 until = vm.getBlockNumber() + OPEN_TIMEOUT;
@@ -66,7 +66,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
     }
 
     /// @dev Attack: time in which no task could open is counted against a contributor that was unable to reveal.
-    function test_advance__operators_back__time_to_reveal_starts_anew() public {
+    function test_reveal_window_restarts_when_operators_return() public {
         uint32 index = commit(projectId, alice, BETTER);
         waitOutHead(projectId);
         center.setMood(FakeAttestationCenter.Mood.REFUSING);
@@ -80,7 +80,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
     }
 
     /// @dev Each submission gets its full reveal period once it is the head.
-    function test_advance__second_in_line__its_time_starts_as_head() public {
+    function test_second_submissions_timer_starts_when_it_reaches_the_head() public {
         commit(projectId, alice, BETTER);
         uint32 second = commit(projectId, bob, "bafybob");
         waitOutHead(projectId);
@@ -96,7 +96,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
         assertFinal(projectId, second, Outcome.UNREVEALED);
     }
 
-    function test_advance__reopened__cancelled_if_operators_stay_away() public {
+    function test_reopened_submission_is_cancelled_if_operators_stay_unavailable() public {
         uint32 index = submit(projectId, alice, BETTER);
         skipBlocks(OPEN_TIMEOUT + 1);
         expireHead(projectId);
@@ -115,7 +115,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
     }
 
     /// @dev Attack: a wait for operators before the reveal uses up the timeout for opening the second task.
-    function test_advance__waited_before_the_reveal__second_wait_has_its_whole_time() public {
+    function test_wait_before_the_reveal_does_not_shorten_a_later_openTimeout() public {
         uint32 index = commit(projectId, alice, BETTER);
         center.setMood(FakeAttestationCenter.Mood.REFUSING);
         market.advance(projectId, 1);
@@ -134,7 +134,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
     // ---- little gas
 
     /// @dev Attack: send too little gas, so that opening fails and another contributor's head is cancelled.
-    function test_advance__opening_fails_without_reason__reverts_never_cancels() public {
+    function test_advance_reverts_instead_of_cancelling_if_opening_fails_without_a_reason() public {
         uint32 index = _reopenedAndTimedOut();
         center.setMood(FakeAttestationCenter.Mood.OUT_OF_GAS);
         vm.expectRevert(IModelSubmission.OpeningFailed.selector);
@@ -142,7 +142,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
         assertStatus(projectId, index, SubmissionStatus.REVEALED);
     }
 
-    function test_advance__too_little_gas__never_cancels_a_head_that_can_open() public {
+    function test_advance_with_too_little_gas_never_cancels_an_openable_submission() public {
         uint32 index = _reopenedAndTimedOut();
         center.setMood(FakeAttestationCenter.Mood.WILLING);
         uint256 opened = 0;
@@ -160,7 +160,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
     // ---- funding the head's task
 
     /// @dev The first reward leaves one unit too little for the second: it is never evaluated, and keeps its bond.
-    function test_advance__pool_too_small_at_its_turn__cancelled_never_evaluated() public {
+    function test_submission_is_cancelled_unevaluated_if_the_pool_is_too_small() public {
         uint32 second = _secondInLine(2 * MAX_REWARD - 1, BUDGET);
         vm.expectEmit(address(market));
         emit IModelSubmission.SubmissionSettled(projectId, second, 0, Outcome.CANCELLED, 0, 0, 0);
@@ -173,14 +173,14 @@ contract ModelSubmissionOpeningsTest is MarketTest {
         assertSolvent();
     }
 
-    function test_advance__pool_just_enough__opens() public {
+    function test_task_opens_if_the_pool_is_just_enough() public {
         uint32 second = _secondInLine(2 * MAX_REWARD, BUDGET);
         reveal(projectId, second, bob, "bafybob");
         assertStatus(projectId, second, SubmissionStatus.EVALUATING);
         assertEq(market.getProject(projectId).poolFree, 0);
     }
 
-    function test_advance__budget_too_small_at_its_turn__cancelled_never_evaluated() public {
+    function test_submission_is_cancelled_unevaluated_if_the_budget_is_too_small() public {
         uint32 second = _secondInLine(POOL, 3 * FEE - 1);
         assertEq(market.advance(projectId, 9), 1);
         assertFinal(projectId, second, Outcome.CANCELLED);
@@ -190,7 +190,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
         assertSolvent();
     }
 
-    function test_advance__budget_just_enough__opens() public {
+    function test_task_opens_if_the_budget_is_just_enough() public {
         uint32 second = _secondInLine(POOL, 3 * FEE);
         reveal(projectId, second, bob, "bafybob");
         assertStatus(projectId, second, SubmissionStatus.EVALUATING);
@@ -198,7 +198,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
     }
 
     /// @dev Nothing is reserved for queued submissions, so the second can win if the first does not.
-    function test_advance__pool_for_one__second_opens_after_the_first_missed() public {
+    function test_second_task_opens_on_a_one_reward_pool_after_the_first_does_not_win() public {
         ProjectParams memory params = defaultParams();
         params.pool = MAX_REWARD;
         projectId = openProject(params);
@@ -212,7 +212,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
 
     /// @dev Attack: an owner leaves the project unfunded for a whole reveal period, tops it up, and has the head
     ///      dropped.
-    function test_advance__topped_up_after_the_window__time_to_reveal_starts() public {
+    function test_reveal_window_starts_after_a_late_top_up() public {
         uint32 index = _secondInLine(POOL, 3 * FEE - 1);
         skipBlocks(10 * REVEAL_BLOCKS);
         vm.startPrank(owner);
@@ -225,7 +225,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
     }
 
     /// @dev A reward can be paid even when nothing else is left: it was reserved when the task opened.
-    function test_settle__pool_otherwise_empty__winner_paid_from_the_reserve() public {
+    function test_winner_is_paid_from_the_reserve_if_the_pool_is_otherwise_empty() public {
         ProjectParams memory params = defaultParams();
         params.pool = MAX_REWARD;
         params.budget = 2 * FEE;
@@ -240,7 +240,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
 
     // ---- openings
 
-    function test_opening__request__is_what_digests_and_params_say() public {
+    function test_task_request_matches_the_digests_and_project_params() public {
         uint32 index = submit(projectId, alice, BETTER);
 
         bytes32 taskId = Digests.taskId(block.chainid, address(market), projectId, index, 0);
@@ -260,7 +260,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
         assertEq(abi.encode(center.requests()[1]), abi.encode(expected));
     }
 
-    function test_opening__after_a_promotion__input_has_the_new_champion() public {
+    function test_task_input_has_the_new_champion_after_a_promotion() public {
         uint32 champion = submit(projectId, alice, BETTER);
         settleImproved(projectId);
         submit(projectId, bob, "bafybest");
@@ -269,7 +269,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
         assertEq(request.inputRoot, _inputRoot(request.taskId, keccak256(bytes(BETTER)), "bafybest", 1));
     }
 
-    function test_opening__k__counts_challengers_tasks_and_never_repeats() public {
+    function test_k_counts_challenger_tasks_and_never_repeats() public {
         submit(projectId, alice, "1");
         settleMissed(projectId);
         submit(projectId, alice, "2");
@@ -288,7 +288,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
         assertEq(market.getSubmission(projectId, last).k, 3);
     }
 
-    function test_opening__second__has_its_own_task_id_and_input() public {
+    function test_reopened_task_has_its_own_id_and_input() public {
         uint32 index = submit(projectId, alice, BETTER);
         expireHead(projectId);
         assertEq(market.getSubmission(projectId, index).opening, 1); // its latest task until the next one opens
@@ -303,7 +303,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
 
     // ---- expiry
 
-    function test_expire__first_time__reopened_and_can_win() public {
+    function test_submission_is_reopened_after_its_first_expiry_and_can_win() public {
         uint32 index = submit(projectId, alice, BETTER);
         skipBlocks(30);
         vm.expectEmit(address(market));
@@ -319,7 +319,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
         assertFinal(projectId, index, Outcome.IMPROVED);
     }
 
-    function test_expire__second_time__next_one_opens() public {
+    function test_next_submission_opens_after_a_second_expiry() public {
         uint32 index = submit(projectId, alice, BETTER);
         uint32 next = commit(projectId, bob, "bafybob");
         expireHead(projectId);
@@ -331,14 +331,14 @@ contract ModelSubmissionOpeningsTest is MarketTest {
         assertStatus(projectId, next, SubmissionStatus.EVALUATING);
     }
 
-    function test_expire__not_avsLogic__reverts() public {
+    function test_expire_reverts_unless_called_by_avsLogic() public {
         uint32 index = submit(projectId, alice, BETTER);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotAvsLogic.selector, stranger));
         vm.prank(stranger);
         market.expire(projectId, index);
     }
 
-    function test_expire__not_running__reverts() public {
+    function test_expire_reverts_if_the_task_is_not_running() public {
         uint32 index = commit(projectId, alice, BETTER);
         _expectNotRunning(projectId, index);
         skipBlocks(1);

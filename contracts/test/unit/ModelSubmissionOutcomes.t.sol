@@ -26,7 +26,7 @@ contract ModelSubmissionOutcomesTest is MarketTest {
 
     // ---- events and stored effects
 
-    function test_settle__improved__events_in_order() public {
+    function test_improvement_emits_its_events_in_order() public {
         uint32 index = submit(projectId, alice, BETTER);
         vm.expectEmit(address(market));
         emit IModelSubmission.SubmissionSettled(
@@ -50,7 +50,7 @@ contract ModelSubmissionOutcomesTest is MarketTest {
     }
 
     /// @dev No event is emitted for a slash or a credit of 0.
-    function test_settle__not_improved__only_what_moved_is_announced() public {
+    function test_not_improved_outcome_emits_events_only_for_actual_changes() public {
         submit(projectId, alice, BETTER);
         vm.recordLogs();
         settleMissed(projectId);
@@ -58,7 +58,7 @@ contract ModelSubmissionOutcomesTest is MarketTest {
         assertEq(vm.getRecordedLogs().length, 5);
     }
 
-    function test_settle__improved__champion_and_queue_move_on() public {
+    function test_improvement_updates_the_champion_and_advances_the_queue() public {
         uint32 index = submit(projectId, alice, BETTER);
         skipBlocks(11);
         settleImproved(projectId);
@@ -73,7 +73,7 @@ contract ModelSubmissionOutcomesTest is MarketTest {
         assertEq(abi.encode(market.getSubmission(projectId, index)), abi.encode(expected));
     }
 
-    function test_settle__worse__slash_announced() public {
+    function test_worse_outcome_emits_a_slash_event() public {
         uint32 index = submit(projectId, alice, BETTER);
         vm.expectEmit(address(market));
         emit IModelSubmission.BondSlashed(projectId, index, BOND - FEE);
@@ -86,7 +86,7 @@ contract ModelSubmissionOutcomesTest is MarketTest {
         assertStatus(projectId, ProjectStatus.OPEN);
     }
 
-    function test_unrevealed__slash_announced() public {
+    function test_unrevealed_submission_emits_a_slash_event() public {
         uint32 index = commit(projectId, alice, BETTER);
         waitOutHead(projectId);
         vm.expectEmit(address(market));
@@ -101,32 +101,32 @@ contract ModelSubmissionOutcomesTest is MarketTest {
 
     // ---- thresholds
 
-    function test_settle__bound_at_minGain__improved() public {
+    function test_lower_bound_at_minGain_is_improved() public {
         uint32 index = submit(projectId, alice, BETTER);
         settleHead(projectId, Code.VALID, 0, 2_000, MIN_GAIN);
         assertFinal(projectId, index, Outcome.IMPROVED);
     }
 
-    function test_settle__bound_below_minGain__not_improved() public {
+    function test_lower_bound_below_minGain_is_not_improved() public {
         uint32 index = submit(projectId, alice, BETTER);
         settleHead(projectId, Code.VALID, 0, 1_000_000, MIN_GAIN - 1);
         assertFinal(projectId, index, Outcome.NOT_IMPROVED);
     }
 
     /// @dev Upper bound = 2 × (−1,000) − (−1,500) = −500: exactly the tolerance.
-    function test_settle__upper_bound_at_worseTolerance__not_improved() public {
+    function test_upper_bound_at_worseTolerance_is_not_improved() public {
         uint32 index = submit(projectId, alice, BETTER);
         settleHead(projectId, Code.VALID, 0, -1_000, -1_500);
         assertFinal(projectId, index, Outcome.NOT_IMPROVED);
     }
 
-    function test_settle__upper_bound_below_worseTolerance__worse() public {
+    function test_upper_bound_below_worseTolerance_is_worse() public {
         uint32 index = submit(projectId, alice, BETTER);
         settleHead(projectId, Code.VALID, 0, -1_000, -1_499);
         assertFinal(projectId, index, Outcome.WORSE);
     }
 
-    function test_settle__extreme_scores__dont_overflow() public {
+    function test_settle_does_not_overflow_on_extreme_scores() public {
         uint32 first = submit(projectId, alice, BETTER);
         settleHead(projectId, Code.VALID, type(int64).max, type(int64).min, type(int64).min);
         assertFinal(projectId, first, Outcome.WORSE);
@@ -137,7 +137,7 @@ contract ModelSubmissionOutcomesTest is MarketTest {
 
     // ---- operators
 
-    function test_payOperator__all_roles__one_credit_of_their_sum() public {
+    function test_payOperator_credits_the_sum_of_all_roles_at_once() public {
         submit(projectId, alice, BETTER);
         center.setPayees(stranger, stranger); // so that the operator itself claims
         settleMissed(projectId);
@@ -148,7 +148,7 @@ contract ModelSubmissionOutcomesTest is MarketTest {
         center.payOperator(attester, shares);
     }
 
-    function test_payOperator__many_settlements__each_in_its_token() public {
+    function test_payOperator_pays_each_settlement_in_its_own_token() public {
         uint40 inCoin = projectId;
         submit(inCoin, alice, BETTER);
         settleMissed(inCoin);
@@ -175,7 +175,7 @@ contract ModelSubmissionOutcomesTest is MarketTest {
         assertSolvent();
     }
 
-    function test_payOperator__not_avsLogic__reverts() public {
+    function test_payOperator_reverts_unless_called_by_avsLogic() public {
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotAvsLogic.selector, stranger));
         vm.prank(stranger);
         market.payOperator(stranger, new FeeShare[](0));
@@ -183,7 +183,7 @@ contract ModelSubmissionOutcomesTest is MarketTest {
 
     // ---- guards
 
-    function test_settle__not_avsLogic__reverts() public {
+    function test_settle_reverts_unless_called_by_avsLogic() public {
         submit(projectId, alice, BETTER);
         Verdict memory verdict = verdictOf(projectId, Code.VALID, 0, 5_000, 4_000);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotAvsLogic.selector, timelock));
@@ -192,7 +192,7 @@ contract ModelSubmissionOutcomesTest is MarketTest {
     }
 
     /// @dev Invariant 2: a submission settles once, and only while its task runs.
-    function test_settle__not_running__reverts() public {
+    function test_settle_reverts_if_the_task_is_not_running() public {
         uint32 index = submit(projectId, alice, BETTER);
         Verdict memory verdict = verdictOf(projectId, Code.VALID, 0, 5_000, 4_000);
         expireHead(projectId);
@@ -207,7 +207,7 @@ contract ModelSubmissionOutcomesTest is MarketTest {
         _expectNotRunning(verdict); // hidden
     }
 
-    function test_settle__no_code__reverts() public {
+    function test_settle_reverts_without_a_result_code() public {
         submit(projectId, alice, BETTER);
         Verdict memory verdict = verdictOf(projectId, Code.NONE, 0, 5_000, 4_000);
         vm.expectRevert(Outcomes.UndecidedCode.selector);

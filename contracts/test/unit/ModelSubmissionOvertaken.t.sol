@@ -17,7 +17,7 @@ contract ModelSubmissionOvertakenTest is MarketTest {
         _queueBehindBob(disputable());
     }
 
-    function test_settle__overtaken_and_worse__costs_one_fee() public {
+    function test_overtaken_worse_submission_costs_one_fee() public {
         settleImproved(projectId);
         assertTrue(market.isOvertaken(projectId, ALICES), "overtaken");
         _evaluateAsWorse(ALICES, alice);
@@ -26,27 +26,27 @@ contract ModelSubmissionOvertakenTest is MarketTest {
         assertFalse(market.isOvertaken(projectId, ALICES), "overtaken");
     }
 
-    function test_advance__overtaken_and_silent__costs_one_fee() public {
+    function test_overtaken_unrevealed_submission_costs_one_fee() public {
         settleImproved(projectId);
         waitOutHead(projectId);
         market.advance(projectId, 1);
         _assertEnd(ALICES, Outcome.UNREVEALED, BOND - FEE, FEE);
     }
 
-    function test_settle__overtaken_and_invalid__loses_the_bond() public {
+    function test_overtaken_invalid_submission_loses_the_bond() public {
         settleImproved(projectId);
         reveal(projectId, ALICES, alice, BETTER);
         settleHead(projectId, Code.INVALID, 0, 0, 0);
         _assertEnd(ALICES, Outcome.INVALID, 0, BOND - FEE);
     }
 
-    function test_settle__champion_unchanged_and_worse__loses_the_bond() public {
+    function test_worse_submission_loses_the_bond_if_the_champion_is_unchanged() public {
         settleMissed(projectId);
         _evaluateAsWorse(ALICES, alice);
         _assertEnd(ALICES, Outcome.WORSE, 0, BOND - FEE);
     }
 
-    function test_settle__committed_after_the_promotion_and_worse__loses_the_bond() public {
+    function test_worse_submission_committed_after_the_promotion_loses_the_bond() public {
         settleImproved(projectId);
         uint32 index = commit(projectId, carol, BETTER); // in the very block of the promotion
         skipBlocks(1);
@@ -56,7 +56,7 @@ contract ModelSubmissionOvertakenTest is MarketTest {
     }
 
     /// @dev Carol aimed at Bob's model, which may be much weaker than the champion that returns.
-    function test_resolve__champion_restored__pending_submissions_are_overtaken() public {
+    function test_restoring_a_champion_makes_pending_submissions_overtaken() public {
         settleImproved(projectId);
         uint32 index = commit(projectId, carol, BETTER);
         assertFalse(market.isOvertaken(projectId, index), "overtaken");
@@ -67,7 +67,7 @@ contract ModelSubmissionOvertakenTest is MarketTest {
 
     // ---- forfeit
 
-    function test_forfeit__overtaken__costs_one_fee_and_frees_the_queue_at_once() public {
+    function test_forfeit_costs_one_fee_and_frees_the_queue_at_once() public {
         uint32 next = commit(projectId, carol, BETTER);
         settleImproved(projectId);
         _forfeit(ALICES, alice);
@@ -78,13 +78,13 @@ contract ModelSubmissionOvertakenTest is MarketTest {
     }
 
     /// @dev Attack: hold a place in the queue, and leave it cheaply.
-    function test_forfeit__not_overtaken__reverts() public {
+    function test_forfeit_reverts_unless_the_submission_is_overtaken() public {
         settleMissed(projectId);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotOvertaken.selector, ALICES));
         _forfeit(ALICES, alice);
     }
 
-    function test_forfeit__by_another_account_or_out_of_turn_or_revealed__reverts() public {
+    function test_forfeit_reverts_for_another_account_out_of_turn_or_after_the_reveal() public {
         uint32 next = commit(projectId, carol, BETTER);
         settleImproved(projectId);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotContributor.selector, owner));
@@ -97,7 +97,7 @@ contract ModelSubmissionOvertakenTest is MarketTest {
         _forfeit(ALICES, alice);
     }
 
-    function test_forfeit__winner_emptied_the_pool__cancelled_for_free() public {
+    function test_forfeit_is_free_if_the_winner_emptied_the_pool() public {
         ProjectParams memory params = defaultParams();
         params.pool = MAX_REWARD;
         _queueBehindBob(params);

@@ -15,7 +15,7 @@ contract ModelSubmissionPauseTest is MarketTest {
         projectId = openProject(disputable());
     }
 
-    function test_pause__createProject_and_commit__refused_until_it_ends() public {
+    function test_createProject_and_commit_revert_until_the_pause_ends() public {
         ProjectParams memory params = defaultParams();
         pause();
         uint64 until = uint64(block.timestamp + 7 days);
@@ -31,7 +31,7 @@ contract ModelSubmissionPauseTest is MarketTest {
     }
 
     /// @dev Attack: a pause of seven days, longer than any timeout. No model is revealed, and no timeout runs.
-    function test_pause__over_the_whole_window__reveal_refused_and_possible_later() public {
+    function test_reveal_reverts_during_a_pause_that_spans_its_window_and_works_afterwards() public {
         uint32 index = commit(projectId, alice, BETTER);
         skipBlocks(UNHURRIED_BLOCKS + 1);
         assertEq(market.advance(projectId, 9), 1); // her time starts
@@ -49,7 +49,7 @@ contract ModelSubmissionPauseTest is MarketTest {
     }
 
     /// @dev Attack: a short pause during the reveal period, which ends before anyone calls `advance`.
-    function test_pause__short__time_to_reveal_starts_again() public {
+    function test_short_pause_restarts_the_reveal_window() public {
         uint32 index = commit(projectId, alice, BETTER);
         skipBlocks(UNHURRIED_BLOCKS + 1);
         market.advance(projectId, 9);
@@ -63,7 +63,7 @@ contract ModelSubmissionPauseTest is MarketTest {
     }
 
     /// @dev Attack: the reveal opened its task; a pause lets the task expire, and outlasts the time to open another one.
-    function test_pause__after_the_reveal__model_waits_and_is_evaluated() public {
+    function test_model_revealed_before_a_pause_waits_and_is_then_evaluated() public {
         uint32 index = submit(projectId, alice, BETTER);
         pause();
         skipBlocks(4 + 3 * 50);
@@ -76,7 +76,7 @@ contract ModelSubmissionPauseTest is MarketTest {
     }
 
     /// @dev Attack: the first task expires by itself, and a pause lets the second one expire.
-    function test_pause__in_the_second_task__model_gets_another_one() public {
+    function test_pause_during_the_second_task_gives_the_model_another_task() public {
         uint32 index = submit(projectId, alice, BETTER);
         expireHead(projectId);
         market.advance(projectId, 1);
@@ -90,7 +90,7 @@ contract ModelSubmissionPauseTest is MarketTest {
     }
 
     /// @dev Attack: a pause lets the first task expire, so that one more missed deadline lets a copy come first.
-    function test_pause__in_the_first_task__model_gets_two_more() public {
+    function test_pause_during_the_first_task_gives_the_model_two_more_tasks() public {
         uint32 index = submit(projectId, alice, BETTER);
         pause();
         skipBlocks(4 + 3 * 50);
@@ -104,7 +104,7 @@ contract ModelSubmissionPauseTest is MarketTest {
         assertFinal(projectId, index, Outcome.EXPIRED);
     }
 
-    function test_pause__before_the_second_task__counts_no_more() public {
+    function test_pause_that_ends_before_the_second_task_gives_no_extra_task() public {
         uint32 index = submit(projectId, alice, BETTER);
         expireHead(projectId);
         pause();
@@ -115,7 +115,7 @@ contract ModelSubmissionPauseTest is MarketTest {
         assertEq(creditOf(alice), BOND);
     }
 
-    function test_pause__settle_and_money__go_on() public {
+    function test_settlement_and_payments_work_during_a_pause() public {
         uint32 index = submit(projectId, alice, BETTER);
         pause();
         settleImproved(projectId);
@@ -141,7 +141,7 @@ contract ModelSubmissionPauseTest is MarketTest {
         assertSolvent();
     }
 
-    function test_pause__release_and_expiry__go_on() public {
+    function test_reward_release_and_task_expiry_work_during_a_pause() public {
         uint32 index = submit(projectId, alice, BETTER);
         settleImproved(projectId);
         uint32 running = submit(projectId, bob, "bafybob");

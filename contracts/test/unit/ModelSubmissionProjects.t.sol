@@ -23,7 +23,7 @@ import {MarketTest} from "../support/MarketTest.sol";
 contract ModelSubmissionProjectsTest is MarketTest {
     // ---- creation
 
-    function test_createProject__valid__escrows_and_opens_the_baseline() public {
+    function test_createProject_escrows_the_funds_and_opens_the_baseline_task() public {
         ProjectParams memory params = defaultParams();
         vm.expectEmit(address(market));
         emit IModelSubmission.ProjectCreated(1, owner, params);
@@ -37,7 +37,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
         assertSolvent();
     }
 
-    function test_getProject__new_project__every_field() public {
+    function test_getProject_returns_every_field_of_a_new_project() public {
         ProjectParams memory params = disputable();
         params.token = address(token);
         params.rewardRule = RewardRule.LINEAR;
@@ -85,7 +85,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
         assertEq(fee, FEE);
     }
 
-    function test_createProject__baseline__is_submission_0_against_itself() public {
+    function test_baseline_is_submission_0_and_is_compared_with_itself() public {
         uint40 projectId = createProject(defaultParams());
 
         bytes32 terms = Digests.termsHash(Terms(ARCHITECTURE, INITIAL, EVALUATOR, 32, 10_000, 2));
@@ -117,7 +117,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
         assertEq(abi.encode(center.requests()[0]), abi.encode(request));
     }
 
-    function test_createProject__center_refuses__waits_revealed() public {
+    function test_baseline_stays_revealed_while_the_attestation_center_refuses_the_task() public {
         center.setMood(FakeAttestationCenter.Mood.REFUSING);
         uint40 projectId = createProject(defaultParams());
         assertStatus(projectId, 0, SubmissionStatus.REVEALED);
@@ -130,7 +130,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
         assertFree(projectId, POOL, BUDGET - FEE);
     }
 
-    function test_createProject__wrong_value__reverts() public {
+    function test_createProject_reverts_on_a_wrong_eth_amount() public {
         ProjectParams memory params = defaultParams();
         uint256 due = POOL + BUDGET;
         vm.prank(owner);
@@ -141,7 +141,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
         market.createProject{value: due + 1}(params);
     }
 
-    function test_createProject__largest_amounts__sum_does_not_wrap() public {
+    function test_createProject_does_not_overflow_with_the_largest_amounts() public {
         ProjectParams memory params = defaultParams();
         params.pool = type(uint96).max;
         params.budget = type(uint96).max / 2;
@@ -153,7 +153,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
 
     // ---- baseline
 
-    function test_baseline__valid__project_opens_with_its_score() public {
+    function test_valid_baseline_opens_the_project_with_its_score() public {
         uint40 projectId = createProject(defaultParams());
         skipBlocks(9);
         bytes32 taskId = headTask(projectId);
@@ -179,7 +179,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
     }
 
     /// @dev A valid baseline is neither better nor worse than itself, for any bound.
-    function test_baseline__valid_with_gain_or_loss__opens_without_a_reward() public {
+    function test_baseline_with_a_gain_or_loss_opens_the_project_without_a_reward() public {
         int64[2] memory bounds = [int64(9_000), -9_000];
         for (uint256 i = 0; i < 2; ++i) {
             uint40 projectId = createProject(defaultParams());
@@ -191,19 +191,19 @@ contract ModelSubmissionProjectsTest is MarketTest {
         assertEq(coinOf(owner), 0);
     }
 
-    function test_baseline__invalid__cancelled_and_refunded_but_the_fee() public {
+    function test_invalid_baseline_cancels_the_project_and_refunds_all_but_the_fee() public {
         assertBaselineFails(Code.INVALID, Outcome.INVALID);
     }
 
-    function test_baseline__unavailable__cancelled_and_refunded_but_the_fee() public {
+    function test_unavailable_baseline_cancels_the_project_and_refunds_all_but_the_fee() public {
         assertBaselineFails(Code.UNAVAILABLE, Outcome.UNAVAILABLE);
     }
 
-    function test_baseline__evaluator_failed__cancelled_and_refunded_but_the_fee() public {
+    function test_evaluator_failure_on_the_baseline_cancels_and_refunds_all_but_the_fee() public {
         assertBaselineFails(Code.EVALUATOR_FAILED, Outcome.EVALUATOR_FAILED);
     }
 
-    function test_baseline__expires_twice__cancelled_and_refunded_whole() public {
+    function test_baseline_that_expires_twice_cancels_the_project_with_a_full_refund() public {
         uint40 projectId = createProject(defaultParams());
         vm.expectEmit(address(market));
         emit IModelSubmission.SubmissionReopened(projectId, 0);
@@ -226,7 +226,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
         assertSolvent();
     }
 
-    function test_baseline__cannot_open__cancelled_after_the_timeout() public {
+    function test_project_is_cancelled_after_the_timeout_if_its_baseline_task_cannot_open() public {
         center.setMood(FakeAttestationCenter.Mood.REFUSING);
         uint40 projectId = createProject(defaultParams());
         skipBlocks(OPEN_TIMEOUT);
@@ -245,7 +245,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
         assertSolvent();
     }
 
-    function test_baseline__cancelled__nothing_left_to_withdraw_or_close() public {
+    function test_cancelled_project_has_nothing_left_to_withdraw_or_close() public {
         uint40 projectId = createProject(defaultParams());
         settleHead(projectId, Code.INVALID, 0, 0, 0);
 
@@ -260,7 +260,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
 
     // ---- top-up
 
-    function test_topUp__anyone__adds_to_pool_and_budget() public {
+    function test_topUp_by_anyone_adds_to_the_pool_and_budget() public {
         uint40 projectId = openProject();
         vm.expectEmit(address(market));
         emit IModelSubmission.ToppedUp(projectId, 7, 11);
@@ -270,7 +270,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
         assertSolvent();
     }
 
-    function test_topUp__during_baseline__refunded_with_the_rest() public {
+    function test_topUp_during_the_baseline_is_refunded_with_the_rest() public {
         uint40 projectId = createProject(defaultParams());
         vm.prank(stranger);
         market.topUp{value: 18}(projectId, 7, 11);
@@ -281,7 +281,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
 
     /// @dev Attack: fill the pool while a task runs, so that returning its reservation overflows and the task never
     ///      ends.
-    function test_topUp__pool_under_a_running_task__leaves_room_for_its_reward() public {
+    function test_topUp_limit_of_the_pool_includes_the_reward_reserved_for_a_running_task() public {
         useToken();
         uint40 projectId = openProject();
         submit(projectId, alice, BETTER);
@@ -293,7 +293,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
     }
 
     /// @dev Attack: fill the pool while a reward is withheld, so that no ruling can return it.
-    function test_topUp__pool_under_a_withheld_reward__leaves_room_for_it() public {
+    function test_topUp_limit_of_the_pool_includes_a_withheld_reward() public {
         useToken();
         uint40 projectId = openProject(disputable());
         uint32 index = submit(projectId, alice, BETTER);
@@ -306,7 +306,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
     }
 
     /// @dev Attack: make the budget so large that returning a reserved fee overflows.
-    function test_topUp__budget__leaves_room_for_what_comes_back() public {
+    function test_topUp_limit_of_the_budget_leaves_headroom_for_refunds() public {
         useToken();
         uint40 projectId = openProject();
         submit(projectId, alice, BETTER);
@@ -320,7 +320,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
         assertSolvent();
     }
 
-    function test_topUp__wrong_value__reverts() public {
+    function test_topUp_reverts_on_a_wrong_eth_amount() public {
         uint40 projectId = openProject();
         vm.startPrank(stranger);
         vm.expectRevert(abi.encodeWithSelector(Tokens.WrongValue.selector, 17, 18));
@@ -330,7 +330,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
         vm.stopPrank();
     }
 
-    function test_topUp__project_over__reverts() public {
+    function test_topUp_reverts_after_the_project_ends() public {
         uint40 cancelled = createProject(defaultParams());
         settleHead(cancelled, Code.INVALID, 0, 0, 0);
         uint40 suspended = openProject();
@@ -348,7 +348,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
 
     // ---- metadata
 
-    function test_setMetadata__owner__announced_in_any_state() public {
+    function test_setMetadata_by_the_owner_emits_an_event_in_any_state() public {
         uint40 projectId = createProject(defaultParams());
         vm.expectEmit(address(market));
         emit IModelSubmission.MetadataChanged(projectId, "bafynew");
@@ -362,14 +362,14 @@ contract ModelSubmissionProjectsTest is MarketTest {
         market.setMetadata(projectId, "bafylast");
     }
 
-    function test_setMetadata__not_the_owner__reverts() public {
+    function test_setMetadata_reverts_for_a_non_owner() public {
         uint40 projectId = openProject();
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotProjectOwner.selector, timelock));
         vm.prank(timelock);
         market.setMetadata(projectId, "bafynew");
     }
 
-    function test_setMetadata__bad_cid__reverts() public {
+    function test_setMetadata_reverts_on_an_invalid_cid() public {
         uint40 projectId = openProject();
         vm.expectRevert(IModelSubmission.BadCid.selector);
         vm.prank(owner);
@@ -378,7 +378,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
 
     // ---- unknown projects
 
-    function test_calls__unknown_project__revert() public {
+    function test_calls_for_an_unknown_project_revert() public {
         openProject();
         bytes[9] memory calls = [
             abi.encodeCall(market.getProject, (2)),

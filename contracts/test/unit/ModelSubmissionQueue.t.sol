@@ -21,7 +21,7 @@ contract ModelSubmissionQueueTest is MarketTest {
     // ---- commit
 
     /// @dev Attack: commits that are never revealed. They cost their bonds and keep no money from the others.
-    function test_commit__open__takes_the_bond_and_reserves_nothing() public {
+    function test_commit_takes_the_bond_and_reserves_nothing() public {
         skipBlocks(2);
         bytes32 commitment = commitmentOf(projectId, alice, BETTER);
         vm.expectEmit(address(market));
@@ -38,7 +38,7 @@ contract ModelSubmissionQueueTest is MarketTest {
         assertSolvent();
     }
 
-    function test_commit__wrong_bond__reverts() public {
+    function test_commit_reverts_on_a_wrong_bond() public {
         vm.startPrank(alice);
         vm.expectRevert(abi.encodeWithSelector(Tokens.WrongValue.selector, BOND - 1, BOND));
         market.commit{value: BOND - 1}(projectId, 0);
@@ -47,19 +47,19 @@ contract ModelSubmissionQueueTest is MarketTest {
         vm.stopPrank();
     }
 
-    function test_commit__baseline_pending__reverts() public {
+    function test_commit_reverts_while_the_baseline_is_pending() public {
         uint40 young = createProject(defaultParams());
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.ProjectNotOpen.selector, young));
         commit(young, alice, BETTER);
     }
 
-    function test_commit__closed__reverts() public {
+    function test_commit_reverts_on_a_closed_project() public {
         closeBy(owner, projectId);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.ProjectNotOpen.selector, projectId));
         commit(projectId, alice, BETTER);
     }
 
-    function test_commit__openUntil__is_the_first_block_too_late() public {
+    function test_commit_reverts_from_the_openUntil_block_on() public {
         vm.roll(OPEN_UNTIL - 1);
         commit(projectId, alice, BETTER);
         vm.roll(OPEN_UNTIL);
@@ -67,7 +67,7 @@ contract ModelSubmissionQueueTest is MarketTest {
         commit(projectId, alice, BETTER);
     }
 
-    function test_commit__too_many_pending__reverts_until_one_is_final() public {
+    function test_commit_reverts_at_the_pending_limit_until_a_submission_is_final() public {
         commit(projectId, alice, "1");
         commit(projectId, alice, "2");
         commit(projectId, bob, "3");
@@ -80,7 +80,7 @@ contract ModelSubmissionQueueTest is MarketTest {
         commit(projectId, carol, "5");
     }
 
-    function test_commit__too_many_of_one_account__reverts_until_one_is_final() public {
+    function test_commit_reverts_at_the_account_limit_until_a_submission_is_final() public {
         submit(projectId, alice, "1"); // counts while it is evaluated
         commit(projectId, bob, "2");
         commit(projectId, alice, "3");
@@ -95,7 +95,7 @@ contract ModelSubmissionQueueTest is MarketTest {
     }
 
     /// @dev Both limits apply per project.
-    function test_commit__pending_in_another_project__does_not_count() public {
+    function test_commit_limit_ignores_pending_submissions_in_other_projects() public {
         commit(projectId, alice, "1");
         commit(projectId, alice, "2");
         uint40 other = openProject();
@@ -104,7 +104,7 @@ contract ModelSubmissionQueueTest is MarketTest {
 
     /// @dev Attack: one commit in a project that can pay one reward. Another contributor can still enter, and wins if the
     ///      first is never revealed.
-    function test_commit__pool_for_one__does_not_shut_the_project() public {
+    function test_unrevealed_commit_does_not_block_a_project_with_a_single_reward() public {
         ProjectParams memory params = defaultParams();
         params.pool = MAX_REWARD;
         params.budget = 2 * FEE;
@@ -124,7 +124,7 @@ contract ModelSubmissionQueueTest is MarketTest {
 
     // ---- reveal
 
-    function test_reveal__head__opens_its_task() public {
+    function test_reveal_at_the_head_of_the_queue_opens_a_task() public {
         uint32 index = commit(projectId, alice, BETTER);
         skipBlocks(3);
         vm.expectEmit(address(market));
@@ -141,7 +141,7 @@ contract ModelSubmissionQueueTest is MarketTest {
 
     /// @dev Attack: an owner's sock puppet is the head, and waits for others to reveal models that the project cannot
     ///      pay for.
-    function test_reveal__not_next__refused_and_nothing_public() public {
+    function test_reveal_out_of_turn_reverts() public {
         uint32 first = commit(projectId, alice, BETTER);
         uint32 second = commit(projectId, bob, "bafybob");
         skipBlocks(1);
@@ -156,7 +156,7 @@ contract ModelSubmissionQueueTest is MarketTest {
     }
 
     /// @dev Attack: a transaction that both commits and reveals is copied from the mempool and front-run.
-    function test_reveal__transaction_of_the_commit__refused() public {
+    function test_reveal_reverts_in_the_same_transaction_as_the_commit() public {
         uint32 index = commit(projectId, alice, BETTER);
         vm.expectRevert(IModelSubmission.RevealTooEarly.selector);
         reveal(projectId, index, alice, BETTER);
@@ -172,7 +172,7 @@ contract ModelSubmissionQueueTest is MarketTest {
         assertFinal(projectId, copy, Outcome.NOT_IMPROVED);
     }
 
-    function test_reveal__no_task_can_open__refused_and_nothing_public() public {
+    function test_reveal_reverts_if_no_task_can_open() public {
         uint32 index = commit(projectId, alice, BETTER);
         skipBlocks(1);
         center.setMood(FakeAttestationCenter.Mood.REFUSING);
@@ -182,7 +182,7 @@ contract ModelSubmissionQueueTest is MarketTest {
     }
 
     /// @dev The reveal period ends only when somebody calls `advance`, so a late reveal before that is accepted.
-    function test_reveal__time_over_but_not_final__accepted() public {
+    function test_late_reveal_is_accepted_until_the_submission_is_final() public {
         skipBlocks(1); // no timeout runs on an empty queue
         uint32 index = commit(projectId, alice, BETTER);
         skipBlocks(UNHURRIED_BLOCKS);
@@ -199,7 +199,7 @@ contract ModelSubmissionQueueTest is MarketTest {
         assertStatus(projectId, index, SubmissionStatus.EVALUATING);
     }
 
-    function test_reveal__silent_for_its_time__unrevealed() public {
+    function test_submission_that_misses_its_reveal_window_ends_as_unrevealed() public {
         uint32 index = commit(projectId, alice, BETTER);
         skipBlocks(UNHURRIED_BLOCKS + 1);
         market.advance(projectId, 1);
@@ -210,14 +210,14 @@ contract ModelSubmissionQueueTest is MarketTest {
         reveal(projectId, index, alice, BETTER);
     }
 
-    function test_reveal__another_account__reverts() public {
+    function test_reveal_reverts_for_another_account() public {
         uint32 index = commit(projectId, alice, BETTER);
         skipBlocks(1);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotContributor.selector, bob));
         reveal(projectId, index, bob, BETTER);
     }
 
-    function test_reveal__not_hidden__reverts() public {
+    function test_reveal_reverts_for_an_already_revealed_or_unknown_submission() public {
         uint32 index = submit(projectId, alice, BETTER);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.SubmissionNotCommitted.selector, index));
         reveal(projectId, index, alice, BETTER);
@@ -228,7 +228,7 @@ contract ModelSubmissionQueueTest is MarketTest {
         reveal(projectId, 7, alice, BETTER);
     }
 
-    function test_reveal__other_parameters_or_salt__reverts() public {
+    function test_reveal_reverts_on_different_parameters_or_salt() public {
         uint32 index = commit(projectId, alice, BETTER);
         skipBlocks(1);
         vm.expectRevert(IModelSubmission.WrongCommitment.selector);
@@ -238,14 +238,14 @@ contract ModelSubmissionQueueTest is MarketTest {
         market.reveal(projectId, index, BETTER, "pepper");
     }
 
-    function test_reveal__bad_cid__reverts() public {
+    function test_reveal_reverts_on_an_invalid_cid() public {
         uint32 index = commit(projectId, alice, "");
         vm.expectRevert(IModelSubmission.BadCid.selector);
         reveal(projectId, index, alice, "");
     }
 
     /// @dev A commitment is bound to chain, contract, project and contributor: with another of these it is refused.
-    function test_reveal__commitment_of_a_neighbour__reverts() public {
+    function test_reveal_reverts_on_a_commitment_for_another_chain_market_project_or_account() public {
         bytes32[4] memory commitments = [
             Digests.commitment(block.chainid + 1, address(market), projectId, alice, BETTER, SALT),
             Digests.commitment(block.chainid, address(center), projectId, alice, BETTER, SALT),
@@ -263,14 +263,14 @@ contract ModelSubmissionQueueTest is MarketTest {
         }
     }
 
-    function test_commitmentOf__is_the_digest() public view {
+    function test_commitmentOf_returns_the_expected_digest() public view {
         assertEq(market.commitmentOf(projectId, alice, BETTER, SALT), commitmentOf(projectId, alice, BETTER));
     }
 
     // ---- copiers
 
     /// @dev Attack: copy the commitment before it is revealed. The copy cannot be revealed and costs at least a fee.
-    function test_copier__copies_the_commitment__cannot_reveal_and_pays() public {
+    function test_attacker_that_copies_a_commitment_cannot_reveal_and_pays_for_it() public {
         submit(projectId, alice, BETTER);
         vm.prank(bob);
         uint32 copy = market.commit{value: BOND}(projectId, commitmentOf(projectId, alice, BETTER));
@@ -287,7 +287,7 @@ contract ModelSubmissionQueueTest is MarketTest {
     }
 
     /// @dev Attack: copy a revealed model. The copy is evaluated later, against the original, and pays the fee.
-    function test_copier__copies_the_revealed_model__meets_it_as_champion() public {
+    function test_copy_of_a_revealed_model_is_scored_against_the_original_as_champion() public {
         uint32 original = submit(projectId, alice, BETTER);
         uint32 copy = commit(projectId, bob, BETTER);
         settleImproved(projectId);
@@ -302,7 +302,7 @@ contract ModelSubmissionQueueTest is MarketTest {
     }
 
     /// @dev Attack: copy, and wait for the original's task to expire. The original is opened again before the copy.
-    function test_copier__original_expires_once__still_comes_first() public {
+    function test_original_stays_ahead_of_its_copy_after_one_expiry() public {
         uint32 original = submit(projectId, alice, BETTER);
         uint32 copy = commit(projectId, bob, BETTER);
         expireHead(projectId);
@@ -313,7 +313,7 @@ contract ModelSubmissionQueueTest is MarketTest {
 
     // ---- readers
 
-    function test_getSubmission__unknown__reverts() public {
+    function test_getSubmission_reverts_for_an_unknown_submission() public {
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.UnknownSubmission.selector, projectId, 1));
         market.getSubmission(projectId, 1);
     }

@@ -11,7 +11,7 @@ import {MarketTest} from "../support/MarketTest.sol";
 contract ModelSubmissionReadersTest is MarketTest {
     // ---- before a commit
 
-    function test_coveredEntries__pool_or_budget__the_scarcer_one() public {
+    function test_coveredEntries_is_limited_by_the_scarcer_of_pool_and_budget() public {
         ProjectParams memory params = defaultParams();
         params.pool = 3 * MAX_REWARD;
         params.budget = 3 * FEE;
@@ -26,7 +26,7 @@ contract ModelSubmissionReadersTest is MarketTest {
 
     // ---- while a submission waits
 
-    function test_waitOf__head__need_and_last_block() public {
+    function test_waitOf_returns_what_the_queue_head_needs_and_its_deadline() public {
         uint40 id = openProject();
         _expectWait(id, 1, Need.NOTHING, 0);
         uint32 index = commit(id, alice, BETTER);
@@ -43,13 +43,13 @@ contract ModelSubmissionReadersTest is MarketTest {
         _expectWait(id, index, Need.NOTHING, 0);
     }
 
-    function test_waitOf__second_task_to_open__nothing() public {
+    function test_waitOf_reports_no_wait_before_the_second_task_opens() public {
         uint40 id = createProject(defaultParams());
         expireHead(id);
         _expectWait(id, 0, Need.NOTHING, 0);
     }
 
-    function test_latestTaskOf__none_first_second() public {
+    function test_latestTaskOf_returns_zero_then_the_first_then_the_second_task() public {
         uint40 id = openProject();
         uint32 index = commit(id, alice, BETTER);
         assertEq(market.latestTaskOf(id, index), bytes32(0));
@@ -63,7 +63,7 @@ contract ModelSubmissionReadersTest is MarketTest {
 
     // ---- a second market
 
-    function test_firstProject__market_1__counts_from_its_own_number() public {
+    function test_project_ids_of_a_later_market_count_from_its_firstProject() public {
         IModelSubmission.Limits memory limits = defaultLimits();
         limits.firstProject = 2 ** 32;
         deployCenter();
@@ -72,7 +72,7 @@ contract ModelSubmissionReadersTest is MarketTest {
         assertEq(market.projectCount(), 1);
     }
 
-    function test_firstProject__not_a_markets_number__refused() public {
+    function test_firstProject_that_is_not_a_valid_market_offset_is_rejected() public {
         IModelSubmission.Limits memory limits = defaultLimits();
         limits.firstProject = 2 ** 32 + 1;
         deployCenter();
@@ -87,7 +87,7 @@ contract ModelSubmissionReadersTest is MarketTest {
 
     // ---- fees
 
-    function test_payOperator__many_fees_in_one_token__one_credit() public {
+    function test_payOperator_adds_fees_in_the_same_token_to_one_credit() public {
         uint40 id = openProject();
         submit(id, alice, BETTER);
         settleMissed(id);

@@ -21,7 +21,7 @@ contract ModelSubmissionRewardsTest is MarketTest {
 
     // ---- amount
 
-    function test_fixed__each_improvement__pays_maxReward() public {
+    function test_fixed_reward_pays_maxReward_for_each_improvement() public {
         projectId = openProject();
         _improve(2_000, 1_000);
         assertEq(creditOf(alice), BOND + MAX_REWARD);
@@ -31,14 +31,14 @@ contract ModelSubmissionRewardsTest is MarketTest {
         assertSolvent();
     }
 
-    function test_linear__rate_times_bound() public {
+    function test_linear_reward_is_the_rate_times_the_proven_gain() public {
         _openLinear(0);
         assertEq(_improve(15_000, 4_000), 52_000);
         assertEq(market.getProject(projectId).rewardsPaid, 52_000);
     }
 
     /// @dev MAX_REWARD = 70,001 lies between 5,384 × 13 and 5,385 × 13.
-    function test_linear__never_over_maxReward() public {
+    function test_linear_reward_is_capped_at_maxReward() public {
         _openLinear(0);
         assertEq(_improve(15_000, 5_384), 69_992);
         _openLinear(0);
@@ -46,7 +46,7 @@ contract ModelSubmissionRewardsTest is MarketTest {
     }
 
     /// @dev The baseline was scored with another seed, so a true first gain can score below it.
-    function test_linear__score_below_the_baseline__pays_for_the_proven_gain() public {
+    function test_linear_reward_pays_for_the_proven_gain_even_below_the_baseline_score() public {
         _openLinear(100);
         assertEq(market.getProject(projectId).baselineScore, 100);
         assertEq(_improve(50, 1_000), 13_000);
@@ -55,7 +55,7 @@ contract ModelSubmissionRewardsTest is MarketTest {
         assertSolvent();
     }
 
-    function test_linear__largest_numbers__dont_overflow() public {
+    function test_linear_reward_does_not_overflow_with_the_largest_values() public {
         ProjectParams memory params = defaultParams();
         (params.rewardRule, params.rewardRate) = (RewardRule.LINEAR, type(uint96).max);
         projectId = createProject(params);
@@ -66,7 +66,7 @@ contract ModelSubmissionRewardsTest is MarketTest {
     }
 
     /// @dev Scores are within ±10⁹. Operators that certify another number settle nothing.
-    function test_settle__score_that_cannot_be__refused() public {
+    function test_settle_reverts_on_a_score_that_overflows_int32() public {
         projectId = openProject();
         submit(projectId, alice, BETTER);
         Verdict memory verdict = verdictOf(projectId, Code.VALID, 0, 2 ** 31, MIN_GAIN);
@@ -76,7 +76,7 @@ contract ModelSubmissionRewardsTest is MarketTest {
 
     // ---- withheld
 
-    function test_withheld__improved__bond_at_once_and_reward_later() public {
+    function test_improvement_refunds_the_bond_at_once_and_pays_the_reward_later() public {
         projectId = openProject(disputable());
         uint32 first = submit(projectId, alice, BETTER);
         settleImproved(projectId);
@@ -96,7 +96,7 @@ contract ModelSubmissionRewardsTest is MarketTest {
         assertSolvent();
     }
 
-    function test_withheld__one_block__is_withheld() public {
+    function test_reward_is_withheld_even_for_a_one_block_dispute_window() public {
         ProjectParams memory params = defaultParams();
         params.disputeBlocks = 1;
         projectId = openProject(params);
@@ -110,7 +110,7 @@ contract ModelSubmissionRewardsTest is MarketTest {
 
     // ---- release
 
-    function test_release__edge_block__by_anyone_and_once() public {
+    function test_anyone_can_release_a_reward_once_the_dispute_window_ends() public {
         projectId = openProject(disputable());
         uint32 index = submit(projectId, alice, BETTER);
         settleImproved(projectId);
@@ -135,7 +135,7 @@ contract ModelSubmissionRewardsTest is MarketTest {
         _expectNothingWithheld(index);
     }
 
-    function test_release__nothing_withheld__reverts() public {
+    function test_release_reverts_if_nothing_is_withheld() public {
         projectId = openProject();
         uint32 index = submit(projectId, alice, BETTER);
         _expectNothingWithheld(index); // not final
@@ -147,7 +147,7 @@ contract ModelSubmissionRewardsTest is MarketTest {
     }
 
     /// @dev Two verdicts can be open to dispute at once, each with its own time.
-    function test_release__several_withheld__each_at_its_time() public {
+    function test_each_withheld_reward_is_released_at_its_own_time() public {
         projectId = openProject(disputable());
         uint32 first = submit(projectId, alice, BETTER);
         settleImproved(projectId);

@@ -10,7 +10,7 @@ import {MarketTest} from "../support/MarketTest.sol";
 
 /// @dev The tokens that projects may use, and their minimum fees.
 contract ModelSubmissionTokensTest is MarketTest {
-    function test_setToken__new_token__allowed_with_its_least_fee() public {
+    function test_setToken_allows_a_new_token_with_its_minimum_fee() public {
         PlainToken another = new PlainToken();
         assertEq(market.minFeeOf(address(another)), 0);
         vm.expectEmit(address(market));
@@ -22,7 +22,7 @@ contract ModelSubmissionTokensTest is MarketTest {
     }
 
     /// @dev Each project keeps its own token, also after changes and additions.
-    function test_setToken__several__projects_keep_theirs() public {
+    function test_projects_keep_their_own_token_when_several_are_allowed() public {
         PlainToken another = new PlainToken();
         _setToken(address(another), 77);
         fund(owner, another);
@@ -41,7 +41,7 @@ contract ModelSubmissionTokensTest is MarketTest {
         assertEq(market.minFeeOf(COIN), COIN_MIN_FEE);
     }
 
-    function test_setToken__changed__new_projects_pay_at_least_it() public {
+    function test_changed_minimum_fee_applies_to_new_projects() public {
         vm.expectEmit(address(market));
         emit IModelSubmission.TokenChanged(address(token), FEE + 1);
         _setToken(address(token), FEE + 1);
@@ -53,7 +53,7 @@ contract ModelSubmissionTokensTest is MarketTest {
         createProject(params);
     }
 
-    function test_setToken__coin__can_be_changed_and_forbidden() public {
+    function test_setToken_can_change_or_disallow_eth() public {
         _setToken(COIN, FEE + 1);
         assertEq(market.minFeeOf(COIN), FEE + 1);
         ProjectParams memory params = defaultParams();
@@ -68,7 +68,7 @@ contract ModelSubmissionTokensTest is MarketTest {
     }
 
     /// @dev Forbidding a token must not block the projects that use it.
-    function test_setToken__forbidden__running_projects_go_on() public {
+    function test_running_projects_continue_after_their_token_is_disallowed() public {
         asset = address(token);
         uint40 projectId = openProject();
         _setToken(address(token), 0);
@@ -88,21 +88,21 @@ contract ModelSubmissionTokensTest is MarketTest {
     }
 
     /// @dev An unknown token must not be mistaken for ETH, whose token number is 0.
-    function test_createProject__unknown_token__reverts() public {
+    function test_createProject_reverts_on_an_unknown_token() public {
         ProjectParams memory params = _paramsIn(stranger);
         assertEq(market.minFeeOf(stranger), 0);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.TokenNotAllowed.selector, stranger));
         market.createProject(params);
     }
 
-    function test_setToken__added_as_forbidden__not_allowed() public {
+    function test_token_added_with_a_zero_minimum_fee_is_not_allowed() public {
         _setToken(stranger, 0);
         ProjectParams memory params = _paramsIn(stranger);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.TokenNotAllowed.selector, stranger));
         market.createProject(params);
     }
 
-    function test_setToken__without_the_role__reverts() public {
+    function test_setToken_reverts_without_the_role() public {
         address[3] memory others = [owner, guardian, treasury];
         for (uint256 i = 0; i < others.length; ++i) {
             vm.expectRevert(abi.encodeWithSelector(IAdministration.MissingRole.selector, others[i], Roles.PARAMETERS));

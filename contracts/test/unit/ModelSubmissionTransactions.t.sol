@@ -8,7 +8,7 @@ import {FlowTest} from "../support/FlowTest.sol";
 /// forge-config: default.isolate = true
 contract ModelSubmissionTransactionsTest is FlowTest {
     /// @dev Clients simulate a reveal in the latest block. Right after a commit, that is the commit's own.
-    function test_reveal__block_of_the_commit__accepted_in_another_transaction() public {
+    function test_reveal_in_the_commit_block_is_accepted_in_a_separate_transaction() public {
         deployAll(true);
         registerAndSeal(3);
         createProject(defaultProject());

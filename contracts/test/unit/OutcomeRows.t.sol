@@ -53,35 +53,35 @@ abstract contract OutcomeRows is MarketTest {
 
     // ---- evaluated
 
-    function test_row__improved() public {
+    function test_improved_payouts_match_the_outcome_table() public {
         Numbers memory gain = Numbers(Code.VALID, 10_000, 15_000, 4_000);
         _checkRow(defaultParams(), gain, Row(Outcome.IMPROVED, BOND + MAX_REWARD, MAX_REWARD, FEE, 0));
     }
 
     /// @dev The reward has left the pool, and comes to the contributor later.
-    function test_row__improved_withheld() public {
+    function test_improved_payouts_with_a_withheld_reward_match_the_outcome_table() public {
         Numbers memory gain = Numbers(Code.VALID, 10_000, 15_000, 4_000);
         _checkRow(disputable(), gain, Row(Outcome.IMPROVED, BOND, MAX_REWARD, FEE, 0));
     }
 
-    function test_row__improved_linear() public {
+    function test_improved_payouts_with_a_linear_reward_match_the_outcome_table() public {
         ProjectParams memory params = defaultParams();
         (params.rewardRule, params.rewardRate) = (RewardRule.LINEAR, RATE);
         Numbers memory gain = Numbers(Code.VALID, 10_000, 15_000, 4_000);
         _checkRow(params, gain, Row(Outcome.IMPROVED, BOND + 52_000, 52_000, FEE, 0));
     }
 
-    function test_row__not_improved() public {
+    function test_not_improved_payouts_match_the_outcome_table() public {
         Numbers memory miss = Numbers(Code.VALID, 10_000, 10_500, 999);
         _checkRow(defaultParams(), miss, Row(Outcome.NOT_IMPROVED, BOND - FEE, 0, 0, 0));
     }
 
-    function test_row__not_improved_owner_pays_misses() public {
+    function test_not_improved_payouts_match_the_outcome_table_when_the_owner_pays_the_fee() public {
         Numbers memory miss = Numbers(Code.VALID, 10_000, 10_500, 999);
         _checkRow(_ownerPaysMisses(), miss, Row(Outcome.NOT_IMPROVED, BOND, 0, FEE, 0));
     }
 
-    function test_row__worse() public {
+    function test_worse_payouts_match_the_outcome_table() public {
         Numbers memory loss = Numbers(Code.VALID, 10_000, 5_000, -8_000);
         _checkRow(defaultParams(), loss, Row(Outcome.WORSE, 0, 0, 0, BOND - FEE));
         // The owner pays only for NOT_IMPROVED.
@@ -89,26 +89,26 @@ abstract contract OutcomeRows is MarketTest {
     }
 
     /// @dev The numbers of an evaluation that is not VALID are ignored.
-    function test_row__invalid() public {
+    function test_invalid_payouts_match_the_outcome_table() public {
         Numbers memory gain = Numbers(Code.INVALID, 0, 1_000_000, 900_000);
         _checkRow(defaultParams(), gain, Row(Outcome.INVALID, 0, 0, 0, BOND - FEE));
         _checkRow(_ownerPaysMisses(), gain, Row(Outcome.INVALID, 0, 0, 0, BOND - FEE));
     }
 
-    function test_row__unavailable() public {
+    function test_unavailable_payouts_match_the_outcome_table() public {
         Numbers memory gain = Numbers(Code.UNAVAILABLE, 0, 1_000_000, 900_000);
         _checkRow(defaultParams(), gain, Row(Outcome.UNAVAILABLE, BOND - FEE, 0, 0, 0));
         _checkRow(_ownerPaysMisses(), gain, Row(Outcome.UNAVAILABLE, BOND - FEE, 0, 0, 0));
     }
 
-    function test_row__evaluator_failed() public {
+    function test_evaluator_failed_payouts_match_the_outcome_table() public {
         Numbers memory gain = Numbers(Code.EVALUATOR_FAILED, 0, 1_000_000, 900_000);
         _checkRow(defaultParams(), gain, Row(Outcome.EVALUATOR_FAILED, BOND, 0, FEE, 0));
     }
 
     // ---- not evaluated
 
-    function test_row__expired__after_reopening_once() public {
+    function test_expired_payouts_match_the_outcome_table_after_one_reopening() public {
         _start();
         uint32 index = submit(projectId, alice, BETTER);
         expireHead(projectId);
@@ -117,7 +117,7 @@ abstract contract OutcomeRows is MarketTest {
         _assertUnevaluated(index, Row(Outcome.EXPIRED, BOND, 0, 0, 0));
     }
 
-    function test_row__cancelled__no_task_could_open() public {
+    function test_cancelled_payouts_match_the_outcome_table_when_no_task_can_open() public {
         _start();
         center.setMood(FakeAttestationCenter.Mood.REFUSING);
         uint32 index = commit(projectId, alice, BETTER);
@@ -126,7 +126,7 @@ abstract contract OutcomeRows is MarketTest {
         _assertUnevaluated(index, Row(Outcome.CANCELLED, BOND, 0, 0, 0));
     }
 
-    function test_row__cancelled__second_task_could_not_open() public {
+    function test_cancelled_payouts_match_the_outcome_table_when_the_second_task_cannot_open() public {
         _start();
         uint32 index = submit(projectId, alice, BETTER);
         expireHead(projectId);
@@ -137,7 +137,7 @@ abstract contract OutcomeRows is MarketTest {
     }
 
     /// @dev bob's submission fails the evaluator; alice's is cancelled, and stays hidden.
-    function test_row__cancelled__project_suspended() public {
+    function test_cancelled_payouts_match_the_outcome_table_when_the_project_is_suspended() public {
         _start();
         submit(projectId, bob, "bafybob");
         uint32 index = commit(projectId, alice, BETTER);
@@ -146,7 +146,7 @@ abstract contract OutcomeRows is MarketTest {
         _assertAlice(index, Row(Outcome.CANCELLED, BOND, 0, FEE, 0), 0);
     }
 
-    function test_row__unrevealed() public {
+    function test_unrevealed_payouts_match_the_outcome_table() public {
         _start();
         uint32 index = commit(projectId, alice, BETTER);
         waitOutHead(projectId);
@@ -156,7 +156,7 @@ abstract contract OutcomeRows is MarketTest {
 
     // ---- baseline
 
-    function test_row__baseline() public {
+    function test_baseline_payouts_match_the_outcome_table() public {
         for (uint256 way = 0; way < CERTIFICATES; ++way) {
             uint256 before = vm.snapshotState();
             Certified memory certified = _certified(way);

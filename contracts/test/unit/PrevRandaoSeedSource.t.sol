@@ -33,23 +33,23 @@ contract PrevRandaoSeedSourceTest is Headers, History {
 
     // ---- the right header
 
-    function test_randomnessOf__header_of_a_node__is_its_mix_hash() public {
+    function test_randomnessOf_returns_the_mix_hash_of_a_real_header() public {
         vm.setBlockhash(NUMBER, REAL_HASH);
         assertEq(source.randomnessOf(NUMBER, REAL_HEADER), REAL_MIX_HASH);
     }
 
-    function test_randomnessOf__right_header__is_field_13() public view {
+    function test_randomnessOf_returns_field_13_of_a_valid_header() public view {
         assertEq(source.randomnessOf(NUMBER, headerOf(NUMBER)), randaoOf(NUMBER));
     }
 
-    function test_randomnessOf__more_fields_than_today__is_field_13() public {
+    function test_randomnessOf_returns_field_13_of_a_header_with_extra_fields() public {
         // A later hard fork appends fields.
         bytes memory header = headerOfFields(25);
         vm.setBlockhash(NUMBER, keccak256(header));
         assertEq(source.randomnessOf(NUMBER, header), fieldOf(13));
     }
 
-    function test_randomnessOf__14_fields__is_the_last() public {
+    function test_randomnessOf_returns_the_last_field_of_a_14_field_header() public {
         bytes memory header = headerOfFields(14);
         vm.setBlockhash(NUMBER, keccak256(header));
         assertEq(source.randomnessOf(NUMBER, header), fieldOf(13));
@@ -76,7 +76,7 @@ contract PrevRandaoSeedSourceTest is Headers, History {
 
     // ---- a wrong header
 
-    function test_randomnessOf__any_byte_changed__reverts() public {
+    function test_randomnessOf_reverts_if_any_header_byte_changes() public {
         vm.setBlockhash(NUMBER, REAL_HASH);
         for (uint256 i = 0; i < REAL_HEADER.length; i += 13) {
             bytes memory header = REAL_HEADER;
@@ -85,33 +85,33 @@ contract PrevRandaoSeedSourceTest is Headers, History {
         }
     }
 
-    function test_randomnessOf__cut_or_longer__reverts() public {
+    function test_randomnessOf_reverts_on_a_truncated_or_extended_header() public {
         bytes32 expected = keccak256(headerOf(NUMBER));
         expectWrongHeader(bytes.concat(headerOf(NUMBER), hex"00"), expected);
         expectWrongHeader("", expected);
     }
 
-    function test_randomnessOf__header_of_another_block__reverts() public {
+    function test_randomnessOf_reverts_on_the_header_of_another_block() public {
         vm.roll(NUMBER + 2);
         makeHeader(NUMBER + 1);
         expectWrongHeader(headerOf(NUMBER + 1), keccak256(headerOf(NUMBER)));
     }
 
-    function test_randomnessOf__zero_randomness__reverts() public {
+    function test_randomnessOf_reverts_on_zero_randomness() public {
         bytes memory header = headerWith(NUMBER, 0);
         vm.setBlockhash(NUMBER, keccak256(header));
         vm.expectRevert(abi.encodeWithSelector(ISeedSource.NoRandomness.selector, NUMBER));
         source.randomnessOf(NUMBER, header);
     }
 
-    function test_randomnessOf__13_fields__reverts() public {
+    function test_randomnessOf_reverts_on_a_13_field_header() public {
         bytes memory header = headerOfFields(13);
         vm.setBlockhash(NUMBER, keccak256(header));
         vm.expectRevert();
         source.randomnessOf(NUMBER, header);
     }
 
-    function test_randomnessOf__no_rlp_list__reverts() public {
+    function test_randomnessOf_reverts_if_the_header_is_not_an_rlp_list() public {
         bytes memory header = "no header at all";
         vm.setBlockhash(NUMBER, keccak256(header));
         vm.expectRevert();
@@ -120,37 +120,37 @@ contract PrevRandaoSeedSourceTest is Headers, History {
 
     // ---- the window
 
-    function test_randomnessOf__current_or_future_block__reverts() public {
+    function test_randomnessOf_reverts_for_the_current_or_a_future_block() public {
         deployHistory();
         expectUnavailable(NUMBER + 1);
         expectUnavailable(NUMBER + 2);
         expectUnavailable(type(uint256).max);
     }
 
-    function test_randomnessOf__256_blocks_back_without_history__works() public {
+    function test_randomnessOf_works_256_blocks_back_without_the_history_contract() public {
         vm.roll(NUMBER + 256);
         makeHeader(NUMBER);
         assertEq(source.randomnessOf(NUMBER, headerOf(NUMBER)), randaoOf(NUMBER));
     }
 
-    function test_randomnessOf__257_blocks_back_without_history__reverts() public {
+    function test_randomnessOf_reverts_257_blocks_back_without_the_history_contract() public {
         vm.roll(NUMBER + 257);
         expectUnavailable(NUMBER);
     }
 
-    function test_randomnessOf__257_blocks_back_with_history__works() public {
+    function test_randomnessOf_works_257_blocks_back_with_the_history_contract() public {
         deployHistory();
         recordHash(NUMBER, keccak256(headerOf(NUMBER)), NUMBER + 257);
         assertEq(source.randomnessOf(NUMBER, headerOf(NUMBER)), randaoOf(NUMBER));
     }
 
-    function test_randomnessOf__wrong_header_with_history__reverts() public {
+    function test_randomnessOf_reverts_on_a_wrong_header_with_the_history_contract() public {
         deployHistory();
         recordHash(NUMBER, keccak256(headerOf(NUMBER)), NUMBER + 257);
         expectWrongHeader(headerWith(NUMBER, keccak256("my own randomness")), keccak256(headerOf(NUMBER)));
     }
 
-    function test_randomnessOf__window_edge__last_block_is_8191_back() public {
+    function test_randomnessOf_reaches_at_most_8191_blocks_back() public {
         deployHistory();
         recordHash(NUMBER, keccak256(headerOf(NUMBER)), NUMBER + 8_191);
         assertEq(source.randomnessOf(NUMBER, headerOf(NUMBER)), randaoOf(NUMBER));

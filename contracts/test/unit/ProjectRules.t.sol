@@ -19,7 +19,7 @@ contract ProjectRulesTest is MarketTest {
     // ---- texts
 
     /// @dev The characters next to each allowed range, and a text that is not UTF-8.
-    function test_validateCid__other_characters__reverts() public {
+    function test_validateCid_reverts_on_invalid_characters() public {
         string[6] memory wrong = ["bafk/", "bafk:", "bafk@", "bafk[", "bafk`", "bafk{"];
         for (uint256 i = 0; i < wrong.length; ++i) {
             params.parametersCid = wrong[i];
@@ -33,7 +33,7 @@ contract ProjectRulesTest is MarketTest {
         _accept();
     }
 
-    function test_validateCid__each_text__1_to_64_characters() public {
+    function test_every_cid_must_have_1_to_64_characters() public {
         for (uint256 which = 0; which < 4; ++which) {
             params = defaultParams();
             _setText(which, "");
@@ -49,7 +49,7 @@ contract ProjectRulesTest is MarketTest {
 
     // ---- all at once
 
-    function test_limits__each_number_at_its_lowest__accepted() public {
+    function test_minimum_value_of_every_parameter_is_accepted() public {
         (params.fee, params.bond, params.budget) = (COIN_MIN_FEE, 2 * COIN_MIN_FEE, 2 * COIN_MIN_FEE);
         (params.maxReward, params.pool) = (1, 1);
         (params.tolerance, params.minGain, params.worseTolerance) = (0, 1, 0);
@@ -59,7 +59,7 @@ contract ProjectRulesTest is MarketTest {
         _accept();
     }
 
-    function test_limits__each_number_at_its_highest__accepted() public {
+    function test_maximum_value_of_every_parameter_is_accepted() public {
         params.budget = type(uint96).max / 2;
         vm.deal(owner, type(uint96).max);
         (params.tolerance, params.minGain, params.worseTolerance) = (200_000_000, 2_000_000_000, 2_000_000_000);
@@ -72,7 +72,7 @@ contract ProjectRulesTest is MarketTest {
 
     // ---- money
 
-    function test_fee__least_fee_of_its_token__accepted() public {
+    function test_fee_must_be_at_least_the_minimum_for_its_token() public {
         params.fee = COIN_MIN_FEE - 1;
         _refuse("fee");
         params.token = address(token);
@@ -83,7 +83,7 @@ contract ProjectRulesTest is MarketTest {
         _accept();
     }
 
-    function test_money__beyond_its_limits__refused() public {
+    function test_out_of_range_amounts_are_rejected() public {
         params.bond = 2 * FEE - 1;
         _refuse("bond");
         params.budget = 2 * FEE - 1;
@@ -99,7 +99,7 @@ contract ProjectRulesTest is MarketTest {
         _refuse("bond");
     }
 
-    function test_rewardRate__only_linear_needs_one() public {
+    function test_rewardRate_is_required_only_for_linear_rewards() public {
         params.rewardRule = RewardRule.LINEAR;
         _refuse("rewardRate");
         (params.rewardRule, params.rewardRate) = (RewardRule.LINEAR, 1);
@@ -108,7 +108,7 @@ contract ProjectRulesTest is MarketTest {
 
     // ---- promotion
 
-    function test_minGain__ten_tolerances_and_positive() public {
+    function test_minGain_must_be_positive_and_at_least_ten_times_the_tolerance() public {
         params.minGain = 19; // tolerance 2
         _refuse("minGain");
         params.minGain = 20;
@@ -124,7 +124,7 @@ contract ProjectRulesTest is MarketTest {
         _refuse("minGain");
     }
 
-    function test_promotion__beyond_its_limits__refused() public {
+    function test_out_of_range_promotion_parameters_are_rejected() public {
         params.minGain = 2_000_000_001;
         _refuse("minGain");
         params.worseTolerance = -1;
@@ -147,7 +147,7 @@ contract ProjectRulesTest is MarketTest {
 
     // ---- time
 
-    function test_time__beyond_its_limits__refused() public {
+    function test_out_of_range_time_parameters_are_rejected() public {
         params.seedDelay = 1; // the proposer that includes the reveal would know the seed
         _refuse("seedDelay");
         params.maxAttempts = 0;
@@ -162,13 +162,13 @@ contract ProjectRulesTest is MarketTest {
         _refuse("openUntil");
     }
 
-    function test_attemptBlocks__the_deployments_minimum() public {
+    function test_attemptBlocks_below_the_deployment_minimum_is_rejected() public {
         params.attemptBlocks = MIN_ATTEMPT_BLOCKS - 1;
         _refuse("attemptBlocks");
     }
 
     /// @dev seedDelay + maxAttempts × attemptBlocks, in blocks. The seed must still be provable at the deadline.
-    function test_attemptBlocks__life_of_a_task__at_most_8000() public {
+    function test_attemptBlocks_must_keep_a_tasks_lifetime_within_8000_blocks() public {
         _checkLife(50, 3, 2_650);
         _checkLife(2, 1, 7_998);
         _checkLife(5_450, 255, 10);
@@ -177,7 +177,7 @@ contract ProjectRulesTest is MarketTest {
         _refuse("attemptBlocks"); // nor does the largest sum wrap
     }
 
-    function test_disputeBlocks__within_the_deployments_limits() public {
+    function test_disputeBlocks_must_be_within_the_deployment_limits() public {
         IModelSubmission.Limits memory limits = defaultLimits();
         limits.minDisputeBlocks = 50;
         market = deployMarket(limits, UNBONDING_BLOCKS);

@@ -26,7 +26,7 @@ contract TimelockTest is GovernanceTest {
         wire(address(1), address(0), false);
     }
 
-    function test_timelock__no_admin_but_itself() public {
+    function test_timelock_is_its_own_only_admin() public {
         bytes32 adminRole = controller.DEFAULT_ADMIN_ROLE();
         assertTrue(controller.hasRole(adminRole, address(controller)), "itself");
         assertEq(controller.getMinDelay(), DELAY);
@@ -42,7 +42,7 @@ contract TimelockTest is GovernanceTest {
         }
     }
 
-    function test_timelock__delayed_admission__lets_an_operator_in() public {
+    function test_timelock_admits_an_operator_only_after_the_delay() public {
         bytes memory data = abi.encodeCall(governance.admit, (ownerAt(0)));
         expectRegisterRefused(
             registrationOf(governance, 0, STAKE),
@@ -67,7 +67,7 @@ contract TimelockTest is GovernanceTest {
         checkStatus(0, OperatorStatus.ACTIVE);
     }
 
-    function test_timelock__members__cannot_act_alone() public {
+    function test_timelock_members_cannot_act_alone() public {
         address[3] memory accounts = [proposer, executor, address(this)];
         for (uint256 i = 0; i < accounts.length; ++i) {
             expectMissingRole(accounts[i], "ADMISSION_ROLE");

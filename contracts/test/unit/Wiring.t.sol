@@ -30,12 +30,12 @@ contract WiringTest is MarketTest {
         avsLogic.wire(IModelSubmission(next), administration, IAvsGovernance(address(governance)), treasury);
     }
 
-    function test_constructor__all_name_each_other__deployed() public {
+    function test_constructor_succeeds_when_all_contracts_reference_each_other() public {
         assertEq(address(_deploy()), next);
     }
 
     /// @dev AttestationCenter's immutables always refer to the first market.
-    function test_constructor__later_market__center_names_the_first() public {
+    function test_constructor_accepts_a_later_market_whose_center_references_the_first() public {
         center.wire(market, administration, _governance(), treasury);
         IModelSubmission.Limits memory limits = defaultLimits();
         limits.firstProject = 2 ** 32;
@@ -44,7 +44,7 @@ contract WiringTest is MarketTest {
 
     // ---- no code
 
-    function test_constructor__contract_without_code__reverts() public {
+    function test_constructor_reverts_on_an_address_without_code() public {
         _expectNotDeployed("administration");
         new ModelSubmission(
             IAdministration(nobody), _governance(), _center(), address(avsLogic), treasury, holdout, defaultLimits()
@@ -69,7 +69,7 @@ contract WiringTest is MarketTest {
 
     // ---- Administration
 
-    function test_constructor__administration_of_another_center__reverts() public {
+    function test_constructor_reverts_if_administration_references_another_center() public {
         administration = new Administration(timelock, guardian, nobody, 1 days, IAttestationCenter(nobody));
         _moveOn();
         _refuse(address(administration), "attestationCenter", nobody, address(center));
@@ -77,78 +77,78 @@ contract WiringTest is MarketTest {
 
     // ---- AvsGovernance
 
-    function test_constructor__governance_of_another_administration__reverts() public {
+    function test_constructor_reverts_if_governance_references_another_administration() public {
         Administration other = new Administration(timelock, guardian, nobody, 1 days, _center());
         _moveOn();
         governance.wire(other, address(center));
         _refuse(address(governance), "administration", address(other), address(administration));
     }
 
-    function test_constructor__governance_of_another_center__reverts() public {
+    function test_constructor_reverts_if_governance_references_another_center() public {
         governance.wire(administration, nobody);
         _refuse(address(governance), "attestationCenter", nobody, address(center));
     }
 
     // ---- AvsLogic
 
-    function test_constructor__avsLogic_of_another_center__reverts() public {
+    function test_constructor_reverts_if_avsLogic_references_another_center() public {
         avsLogic.setAttestationCenter(nobody);
         _refuse(address(avsLogic), "attestationCenter", nobody, address(center));
     }
 
-    function test_constructor__avsLogic_of_another_market__reverts() public {
+    function test_constructor_reverts_if_avsLogic_references_another_market() public {
         avsLogic.wire(market, administration, _governance(), treasury);
         _refuse(address(avsLogic), "modelSubmission", address(market), next);
     }
 
     // ---- AttestationCenter
 
-    function test_constructor__center_of_another_administration__reverts() public {
+    function test_constructor_reverts_if_the_center_references_another_administration() public {
         center.wire(IModelSubmission(next), IAdministration(nobody), _governance(), treasury);
         _refuse(address(center), "administration", nobody, address(administration));
     }
 
-    function test_constructor__center_of_another_governance__reverts() public {
+    function test_constructor_reverts_if_the_center_references_another_governance() public {
         center.wire(IModelSubmission(next), administration, IAvsGovernance(nobody), treasury);
         _refuse(address(center), "governance", nobody, address(governance));
     }
 
-    function test_constructor__center_with_another_avsLogic__reverts() public {
+    function test_constructor_reverts_if_the_center_references_another_avsLogic() public {
         center.setAvsLogic(nobody);
         _refuse(address(center), "avsLogic", nobody, address(avsLogic));
     }
 
     /// @dev This happens if an unrelated transaction by the deployer shifts the market's address.
-    function test_constructor__center_of_another_market__reverts() public {
+    function test_constructor_reverts_if_the_center_references_another_market() public {
         center.wire(market, administration, _governance(), treasury);
         _refuse(address(center), "modelSubmission", address(market), next);
     }
 
-    function test_constructor__center_with_another_treasury__reverts() public {
+    function test_constructor_reverts_if_the_center_references_another_treasury() public {
         center.wire(IModelSubmission(next), administration, _governance(), nobody);
         _refuse(address(center), "treasury", nobody, treasury);
     }
 
     // ---- Holdout
 
-    function test_constructor__holdout_without_code__reverts() public {
+    function test_constructor_reverts_if_the_holdout_has_no_code() public {
         _expectNotDeployed("holdout");
         new ModelSubmission(
             administration, _governance(), _center(), address(avsLogic), treasury, IHoldout(nobody), defaultLimits()
         );
     }
 
-    function test_constructor__holdout_of_another_market__reverts() public {
+    function test_constructor_reverts_if_the_holdout_references_another_market() public {
         holdout = Holdout(payable(market.holdout()));
         _refuse(address(holdout), "market", address(market), next);
     }
 
-    function test_constructor__holdout_of_another_administration__reverts() public {
+    function test_constructor_reverts_if_the_holdout_references_another_administration() public {
         _moveTo(deployHoldout(Administration(nobody), treasury));
         _refuse(address(holdout), "administration", nobody, address(administration));
     }
 
-    function test_constructor__holdout_with_another_treasury__reverts() public {
+    function test_constructor_reverts_if_the_holdout_references_another_treasury() public {
         _moveTo(deployHoldout(administration, nobody));
         _refuse(address(holdout), "treasury", nobody, treasury);
     }

@@ -17,14 +17,14 @@ from zarathustra.core.reasons import Reason
 pytest_plugins = ["tests.kit.bus.kafka_fixture"]
 
 
-async def test_allow__broker_has_no_rules__says_so(kafka_bootstrap: str) -> None:
+async def test_granting_access_fails_if_broker_security_is_disabled(kafka_bootstrap: str) -> None:
     grant = Grant(Resource.TOPIC, "t.v1", Pattern.LITERAL, Operation.READ)
     with pytest.raises(Invalid, match="SecurityDisabled") as caught:
         await allow(BusAccess(kafka_bootstrap), "alice", [grant])
     assert caught.value.reason is Reason.BAD_SETTING
 
 
-async def test_fetch_layout__topic_exists_or_not__is_its_numbers_or_refused(kafka_bootstrap: str) -> None:
+async def test_fetch_layout_describes_an_existing_topic_and_rejects_a_missing_one(kafka_bootstrap: str) -> None:
     access, group = BusAccess(kafka_bootstrap), unique_name("group")
     with pytest.raises(Invalid, match="no-such-topic"):
         await fetch_layout(access, "no-such-topic")  # if this auto-created the topic, it would exist before those below
@@ -34,7 +34,7 @@ async def test_fetch_layout__topic_exists_or_not__is_its_numbers_or_refused(kafk
     assert await fetch_missing_topics(access, [group_topics(group).retry, "no-such-topic"]) == ["no-such-topic"]
 
 
-async def test_create_topics__somebody_made_one_with_other_settings__makes_the_rest_and_says_what_mends_it(
+async def test_create_topics_creates_the_rest_and_gives_a_fix_for_a_misconfigured_topic(
     kafka_bootstrap: str,
 ) -> None:
     access, group = BusAccess(kafka_bootstrap), unique_name("group")
@@ -47,7 +47,7 @@ async def test_create_topics__somebody_made_one_with_other_settings__makes_the_r
     assert await fetch_missing_topics(access, topics) == []
 
 
-async def test_check_topics__brokers_pack_one__is_refused(kafka_bootstrap: str) -> None:
+async def test_topic_with_broker_side_compression_is_rejected(kafka_bootstrap: str) -> None:
     """Our consumers skip compressed records, so broker-side compression would hide honest producers' records."""
     access, packed, plain = BusAccess(kafka_bootstrap), unique_name("packed"), unique_name("plain")
     await make_topic(kafka_bootstrap, packed, {"compression.type": "gzip"})

@@ -23,14 +23,14 @@ from zarathustra.core.errors import Retry
 pytest_plugins = ["tests.kit.bus.kafka_fixture"]
 
 
-async def test_is_owner_of__broker_knows_no_such_topic__owns_nothing(kafka_bootstrap: str) -> None:
+async def test_consumer_owns_no_key_of_an_unknown_topic(kafka_bootstrap: str) -> None:
     access, group = BusAccess(kafka_bootstrap), unique_name("group")
     await create_topics(access, profile=Profile.TEST, groups=[group])
     async with KafkaConsumer(access, group=group, topics=[group_topics(group).retry]) as consumer:
         assert not consumer.is_owner_of("no-such-topic", b"key")
 
 
-async def test_clients__all_are_closed__no_connection_is_left(kafka_bootstrap: str) -> None:
+async def test_closed_clients_leave_no_open_connections(kafka_bootstrap: str) -> None:
     port = int(kafka_bootstrap.rpartition(":")[2])
 
     def is_connected() -> bool:
@@ -47,7 +47,7 @@ async def test_clients__all_are_closed__no_connection_is_left(kafka_bootstrap: s
     await until(lambda: not is_connected())
 
 
-async def test_group__two_members_with_one_instance_id__share_the_partitions_in_the_end(kafka_bootstrap: str) -> None:
+async def test_members_with_the_same_instance_id_eventually_share_the_partitions(kafka_bootstrap: str) -> None:
     """Replicas that share a KAFKA_INSTANCE_ID are one member to the broker, and could evict each other forever."""
     access, group = BusAccess(kafka_bootstrap), unique_name("group")
     topic = group_topics(group).retry
@@ -66,7 +66,7 @@ async def test_group__two_members_with_one_instance_id__share_the_partitions_in_
 
 
 @pytest.mark.skipif(os.environ.get("OUTAGES") != "all", reason="slow: set OUTAGES=all")
-async def test_producer__only_broker_is_fenced__waits_for_it(tmp_path: Path) -> None:
+async def test_producer_waits_while_the_only_broker_is_fenced(tmp_path: Path) -> None:
     """The broker's heartbeat interval exceeds its session timeout, so it is fenced half of the time."""
     broker = KafkaBroker(tmp_path, extra_properties="broker.heartbeat.interval.ms=6000\n")
 

@@ -119,7 +119,7 @@ class Worker:
         return [Record(self._out, delivery.record.key, delivery.record.value)]
 
 
-async def test_broker__killed_while_producing__keeps_every_acknowledged_record(own_broker: KafkaBroker) -> None:
+async def test_killed_broker_keeps_every_acknowledged_record(own_broker: KafkaBroker) -> None:
     total, batch = 20_000, 200
     topic = unique_name("topic")
     await create(own_broker.bootstrap_servers, "", topic)
@@ -152,7 +152,7 @@ async def test_broker__killed_while_producing__keeps_every_acknowledged_record(o
     assert set(found) == set(range(total))
 
 
-async def test_broker__restarted_under_a_running_loop__loop_goes_on(own_broker: KafkaBroker) -> None:
+async def test_consumer_loop_survives_a_broker_restart(own_broker: KafkaBroker) -> None:
     source, out, group = unique_name("in"), unique_name("out"), unique_name("group")
     await create(own_broker.bootstrap_servers, group, source, out)
     worker = Worker(own_broker.bootstrap_servers, group, source, out)
@@ -169,7 +169,7 @@ async def test_broker__restarted_under_a_running_loop__loop_goes_on(own_broker: 
     assert set(found) == set(range(100))
 
 
-async def test_consumer__process_killed_during_work__next_one_resumes(kafka_bootstrap: str) -> None:
+async def test_next_consumer_resumes_the_work_of_a_killed_one(kafka_bootstrap: str) -> None:
     total = 2_000
     source, out, group = await create_filled(kafka_bootstrap, total)
 
@@ -193,7 +193,7 @@ async def test_consumer__process_killed_during_work__next_one_resumes(kafka_boot
     assert len(copies) - total <= 200
 
 
-async def test_group__member_joins_during_long_work__nothing_is_lost(kafka_bootstrap: str) -> None:
+async def test_no_record_is_lost_when_a_member_joins_during_long_work(kafka_bootstrap: str) -> None:
     total = 120
     source, out, group = await create_filled(kafka_bootstrap, total)
 
@@ -214,7 +214,7 @@ async def test_group__member_joins_during_long_work__nothing_is_lost(kafka_boots
     assert sum(offset or 0 for offset in committed) == total
 
 
-async def test_group__work_outlasts_the_session_timeout__member_stays(kafka_bootstrap: str) -> None:
+async def test_member_stays_in_the_group_when_work_outlasts_the_session_timeout(kafka_bootstrap: str) -> None:
     source, out, group = await create_filled(kafka_bootstrap, 30)
 
     worker = Worker(kafka_bootstrap, group, source, out)
@@ -229,7 +229,7 @@ async def test_group__work_outlasts_the_session_timeout__member_stays(kafka_boot
     assert len(worker.begun) == 30
 
 
-async def test_group__static_member_restarts_in_time__others_keep_their_partitions(kafka_bootstrap: str) -> None:
+async def test_quick_restart_of_a_static_member_does_not_move_other_partitions(kafka_bootstrap: str) -> None:
     topic, group = unique_name("topic"), unique_name("group")
     await create(kafka_bootstrap, "", topic)
     revoked: list[frozenset[Partition]] = []
@@ -258,7 +258,7 @@ async def test_group__static_member_restarts_in_time__others_keep_their_partitio
     assert not revoked
 
 
-async def test_clients__nobody_listens__raise_retry(tmp_path: Path) -> None:
+async def test_clients_raise_retry_when_the_broker_is_unreachable(tmp_path: Path) -> None:
     address = f"127.0.0.1:{find_free_port()}"
 
     for client in (
@@ -272,7 +272,7 @@ async def test_clients__nobody_listens__raise_retry(tmp_path: Path) -> None:
         await create(address, "", "t")
 
 
-async def test_broker__its_parent_is_killed__it_ends_too(tmp_path: Path) -> None:
+async def test_broker_exits_when_its_parent_is_killed(tmp_path: Path) -> None:
     script = (
         "import asyncio, sys; from pathlib import Path; from devnet.parts.kafka import KafkaBroker\n"
         "async def main():\n"

@@ -12,7 +12,7 @@ from zarathustra.bus.topics import Profile, group_topics
 pytest_plugins = ["tests.kit.bus.kafka_fixture"]
 
 
-async def test_read_topic__sent_with_a_fence__all_are_read(kafka_bootstrap: str) -> None:
+async def test_read_topic_returns_all_records_of_a_transactional_producer(kafka_bootstrap: str) -> None:
     """A fenced (transactional) producer leaves commit markers in the log, including one after the last record."""
     access, group = BusAccess(kafka_bootstrap), unique_name("group")
     await create_topics(access, profile=Profile.TEST, groups=[group])
@@ -23,7 +23,7 @@ async def test_read_topic__sent_with_a_fence__all_are_read(kafka_bootstrap: str)
     assert sorted([one.record.key for one in await read_topic(access, topic)]) == [b"\x00", b"\x01", b"\x02"]
 
 
-async def test_iter_topic__larger_than_the_memory__comes_by_time_and_in_parts(kafka_bootstrap: str) -> None:
+async def test_iter_topic_streams_a_large_topic_in_time_order_with_bounded_memory(kafka_bootstrap: str) -> None:
     access, topic, size = BusAccess(kafka_bootstrap), group_topics(unique_name("group")).dead_letters, 900_000
     await create_topics(access, profile=Profile.TEST, groups=[topic.rpartition(".dlq")[0]])
     async with KafkaBus(kafka_bootstrap).producer() as producer:

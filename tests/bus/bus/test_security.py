@@ -62,7 +62,7 @@ async def send(access: BusAccess, topic: str, *, fence: str | None = None) -> No
         await producer.send([Record(topic, b"key", b"value")])
 
 
-async def test_operator__own_topics_and_group__reads_and_writes(secured: SecuredBroker) -> None:
+async def test_operator_can_read_and_write_with_its_own_topics_and_group(secured: SecuredBroker) -> None:
     group = group_name("validator", ALICE)
     topics = [Topic.EVALUATIONS, group_topics(group).retry]
     await send(log_in(secured, "alice"), Topic.EVALUATIONS)
@@ -72,7 +72,7 @@ async def test_operator__own_topics_and_group__reads_and_writes(secured: Secured
         await consumer.commit({delivery.get_partition(): delivery.offset + 1 for delivery in deliveries})
 
 
-async def test_fetch_missing_topics__operator_s_own_login__lacks_only_what_was_not_created(
+async def test_operator_login_reports_only_uncreated_topics_as_missing(
     secured: SecuredBroker,
 ) -> None:
     needed = list_operator_topics(load_catalogue(), ALICE)
@@ -84,50 +84,48 @@ async def test_fetch_missing_topics__operator_s_own_login__lacks_only_what_was_n
 @pytest.mark.parametrize(
     "topic", [Topic.CHAIN_EVENTS, Topic.INDEXER_CHECKPOINT, group_topics(group_name("validator", BOB)).retry]
 )
-async def test_operator__topic_of_others__may_not_write(secured: SecuredBroker, topic: str) -> None:
+async def test_operator_cannot_write_to_topics_of_others(secured: SecuredBroker, topic: str) -> None:
     with pytest.raises(TopicAuthorizationFailedError):
         await send(log_in(secured, "alice"), topic)
 
 
-async def test_operator__group_of_another__may_not_join(secured: SecuredBroker) -> None:
+async def test_operator_cannot_join_another_operators_group(secured: SecuredBroker) -> None:
     consumer = KafkaConsumer(log_in(secured, "alice"), group=group_name("validator", BOB), topics=[Topic.EVALUATIONS])
     with pytest.raises(GroupAuthorizationFailedError):
         async with consumer:
             await read(consumer, 1)
 
 
-async def test_indexer__its_topics__may_write_behind_its_fence(secured: SecuredBroker) -> None:
+async def test_indexer_can_write_to_its_topics_with_its_transactional_id(secured: SecuredBroker) -> None:
     await send(log_in(secured, "indexer"), Topic.CHAIN_EVENTS, fence=INDEXER)
     await send(log_in(secured, "indexer"), Topic.INDEXER_CHECKPOINT, fence=INDEXER)
 
 
-async def test_operator__fence_of_the_indexer__may_not_shut_it_out(secured: SecuredBroker) -> None:
+async def test_operator_cannot_use_the_indexers_transactional_id(secured: SecuredBroker) -> None:
     with pytest.raises(TransactionalIdAuthorizationFailed):
         await send(log_in(secured, "alice"), Topic.EVALUATIONS, fence=INDEXER)
 
 
-async def test_log_in__refused__says_why_and_is_temporary(secured: SecuredBroker) -> None:
+async def test_rejected_login_gives_the_reason_and_is_retryable(secured: SecuredBroker) -> None:
     with pytest.raises(Retry, match="invalid credentials"):
         await send(secured.log_in("alice", "wrong"), Topic.EVALUATIONS)
     with pytest.raises(Retry, match="invalid_token"):
         await send(secured.show_token(build_token("dave", seconds=-600)), Topic.EVALUATIONS)
 
 
-async def test_log_in__certificate__is_known_by_its_name(secured: SecuredBroker) -> None:
+async def test_certificate_login_is_identified_by_the_certificate_name(secured: SecuredBroker) -> None:
     await send(secured.show_certificate("carol"), Topic.ATTESTATIONS)
     with pytest.raises(ClusterAuthorizationFailedError):
         await send(secured.show_certificate("mallory"), Topic.ATTESTATIONS)
 
 
-async def test_log_in__token_in_a_file__is_known_by_its_subject(secured: SecuredBroker) -> None:
+async def test_token_file_login_is_identified_by_the_token_subject(secured: SecuredBroker) -> None:
     await send(secured.show_token(build_token("dave")), Topic.ATTESTATIONS)
     with pytest.raises(ClusterAuthorizationFailedError):
         await send(secured.show_token(build_token("mallory")), Topic.ATTESTATIONS)
 
 
-async def test_log_in__broker_of_another_authority__sends_it_no_password(
-    secured: SecuredBroker, tmp_path: Path
-) -> None:
+async def test_password_is_not_sent_to_a_broker_with_an_untrusted_ca(secured: SecuredBroker, tmp_path: Path) -> None:
     trustme.CA().cert_pem.write_to_path(tmp_path / "other.pem")
     access = replace(log_in(secured, "alice"), ca_file=tmp_path / "other.pem")
     with pytest.raises(Retry):

@@ -12,7 +12,7 @@ from zarathustra.bus.topics import load_catalogue
 pytest_plugins = ["tests.kit.bus.kafka_fixture"]
 
 
-async def test_send__packed_record__counts_with_its_unpacked_length(kafka_bootstrap: str) -> None:
+async def test_record_size_limit_applies_to_the_uncompressed_length(kafka_bootstrap: str) -> None:
     """Otherwise a few hundred compressed bytes could fill the memory of every consumer."""
     topic = unique_name("topic")
     catalogue = catalogue_of(topic)
@@ -25,7 +25,7 @@ async def test_send__packed_record__counts_with_its_unpacked_length(kafka_bootst
             await producer.send_and_wait(topic, bytes(2 * spec.max_record_bytes))
 
 
-async def test_fetch__brokers_do_not_unpack__packed_records_are_passed(kafka_bootstrap: str) -> None:
+async def test_consumer_skips_compressed_records(kafka_bootstrap: str) -> None:
     """Redpanda and Confluent Cloud do not decompress, so 10 KB on the topic could become 10 MB in each consumer."""
     catalogue, topic, bus = load_catalogue(), unique_name("topic"), KafkaBus(kafka_bootstrap)
     admin = AIOKafkaAdminClient(bootstrap_servers=kafka_bootstrap)
@@ -43,7 +43,7 @@ async def test_fetch__brokers_do_not_unpack__packed_records_are_passed(kafka_boo
     assert (values(deliveries), deliveries[0].offset) == ([0, 1, 2], 1)
 
 
-async def test_send__records_have_dates_of_their_own__the_brokers_clock_counts(kafka_bootstrap: str) -> None:
+async def test_broker_clock_overrides_producer_timestamps(kafka_bootstrap: str) -> None:
     """Producer timestamps a week apart would each start a log segment, and thousands of those stop a broker."""
     topic, bus = unique_name("topic"), KafkaBus(kafka_bootstrap)
     await bus.create(catalogue_of(topic, partitions=1))
@@ -52,7 +52,7 @@ async def test_send__records_have_dates_of_their_own__the_brokers_clock_counts(k
     assert min(one.timestamp for one in sent) > 604_800_001 * 52 * 50
 
 
-async def test_send__header_is_no_text__consumers_read_what_comes_after_it(kafka_bootstrap: str) -> None:
+async def test_non_text_header_does_not_block_later_records(kafka_bootstrap: str) -> None:
     """The broker accepts a header name that is not UTF-8, which could block every consumer of the topic forever."""
     topic, bus = unique_name("topic"), KafkaBus(kafka_bootstrap)
     await bus.create(catalogue_of(topic, partitions=1))

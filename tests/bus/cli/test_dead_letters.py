@@ -33,7 +33,7 @@ async def read_all(access: BusAccess, topic: str) -> list[Delivery]:
     return await read_topic(access, topic)
 
 
-def test_dead_letters__given_up__are_listed_shown_and_handled_again(
+def test_dead_letters_can_be_listed_shown_and_reprocessed(
     kafka_bootstrap: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     group, access = unique_name("performer"), BusAccess(kafka_bootstrap)

@@ -28,7 +28,7 @@ pytest_plugins = ["tests.kit.bus.kafka_fixture", "tests.kit.chain.anvil_fixture"
 ACCOUNT = EcdsaSecretKey.generate()
 
 
-async def test_init__repeated__lists_what_is_missing_then_asks_and_pays_once(
+async def test_repeated_init_lists_missing_steps_then_prompts_and_pays_once(
     anvil: Anvil,
     rpc: HttpRpc,
     kafka_bootstrap: str,

@@ -18,7 +18,7 @@ from zarathustra.sdk.network.config import load_network
 pytest_plugins = ["tests.kit.bus.kafka_fixture"]
 
 
-async def test_run__interrupted_then_repeated__founds_one_network(kafka_bootstrap: str, tmp_path: Path) -> None:
+async def test_interrupted_and_repeated_run_creates_only_one_network(kafka_bootstrap: str, tmp_path: Path) -> None:
     (tmp_path / "operator-1").mkdir()  # left behind by an interrupted run
     async with Anvil() as chain, HttpRpc([chain.url]) as rpc:
         parts = Parts(

@@ -14,7 +14,7 @@ MOST_NEW_SLOTS = {
 }
 
 
-async def test_new_slots__each_call__within_its_limit() -> None:
+async def test_each_call_stays_within_its_limit_of_new_storage_slots() -> None:
     costs: dict[str, Cost] = {}
     async with Anvil() as chain, open_market(chain) as market:
         costs["registerOperator"] = await market.register(OPERATORS)

@@ -30,9 +30,7 @@ def ledger() -> Ledger:
 
 
 @pytest.mark.parametrize("answer", [None, NOT_A_HEADER, [], "0x64", {"number": "100", "hash": "0x"}])
-async def test_call__answer_does_not_parse__healthy_node_answers_and_is_asked_first_from_then_on(
-    ledger: Ledger, answer: object
-) -> None:
+async def test_unparsable_response_switches_to_the_healthy_node_for_later_calls(ledger: Ledger, answer: object) -> None:
     sick = SickNode([Backend(ledger, results={"eth_getBlockByNumber": answer})])
     async with (
         serve(sick.respond) as broken,
@@ -44,12 +42,12 @@ async def test_call__answer_does_not_parse__healthy_node_answers_and_is_asked_fi
         assert (len(broken.bodies), len(healthy.bodies)) == (1, 20)
 
 
-async def test_call__null_where_null_is_an_answer__is_taken(ledger: Ledger) -> None:
+async def test_null_result_is_accepted_where_it_is_valid(ledger: Ledger) -> None:
     async with serve_ledger(ledger, answer_null("eth_getTransactionReceipt")) as node, HttpRpc([node.url]) as rpc:
         assert await rpc.call("eth_getTransactionReceipt", "0x00") is None
 
 
-async def test_scanner__node_lacks_blocks_below_its_head__healthy_node_answers(ledger: Ledger) -> None:
+async def test_scanner_fails_over_when_a_node_lacks_blocks_below_its_head(ledger: Ledger) -> None:
     """Null can mean that a block does not exist yet. For a block below the node's head, it means a faulty node."""
     sick = SickNode([Backend(ledger)], [answer_null("eth_getBlockByNumber")])
     async with (
@@ -61,14 +59,14 @@ async def test_scanner__node_lacks_blocks_below_its_head__healthy_node_answers(l
     assert [header.number for header in headers] == [40, 41]
 
 
-async def test_call__state_of_a_block_that_the_next_node_gets_a_moment_later__is_asked_for_again() -> None:
+async def test_state_call_is_retried_until_the_node_has_the_block() -> None:
     lacking = {"id": 0, "error": {"code": -32000, "message": "header for hash not found"}}
     answers = iter([lacking, lacking, {"id": 0, "result": "0x01"}])
     async with serve(lambda _body: next(answers)) as node, HttpRpc([node.url]) as rpc:
         assert await rpc.call("eth_getCode", "0x00", {"blockHash": "0x00"}) == "0x01"
 
 
-async def test_call__after_a_receipt__no_node_that_lacks_its_block_tells_of_the_head(ledger: Ledger) -> None:
+async def test_head_is_never_read_from_a_node_behind_the_last_receipt(ledger: Ledger) -> None:
     balancer = SickNode([Backend(ledger, lag=1), Backend(ledger)])
     async with serve(balancer.respond) as node, HttpRpc([node.url]) as rpc:
         rpc.require_block(BlockNumber(ledger.head))
@@ -78,7 +76,7 @@ async def test_call__after_a_receipt__no_node_that_lacks_its_block_tells_of_the_
 # ---- wrong chain
 
 
-async def test_call__one_endpoint_is_of_another_chain__only_its_chain_is_asked_for() -> None:
+async def test_endpoint_of_another_chain_receives_only_chain_id_requests() -> None:
     ours, other = Ledger(chain_id=1), Ledger(chain_id=5)
     other.mine(1_000)
     async with (
@@ -94,7 +92,7 @@ async def test_call__one_endpoint_is_of_another_chain__only_its_chain_is_asked_f
         assert foreign.count("eth_getBlockByNumber") == 0
 
 
-async def test_call__endpoint_moves_to_another_chain__is_left(ledger: Ledger) -> None:
+async def test_endpoint_that_switches_chains_is_dropped(ledger: Ledger) -> None:
     """The node behind a URL can change while the client is running."""
     moving, other = SickNode([Backend(ledger)]), Backend(Ledger(chain_id=5))
     async with (
@@ -109,14 +107,14 @@ async def test_call__endpoint_moves_to_another_chain__is_left(ledger: Ledger) ->
         assert (await fetch_head(rpc)).number == 100
 
 
-async def test_validate_chain_id__all_endpoints_of_another_chain__bad_setting(ledger: Ledger) -> None:
+async def test_wrong_chain_id_on_all_endpoints_is_a_configuration_error(ledger: Ledger) -> None:
     async with serve_ledger(ledger) as first, HttpRpc([first.url, first.url]) as rpc:
         with pytest.raises(Invalid) as caught:
             await validate_chain_id(rpc, 5)
     assert caught.value.reason is Reason.BAD_SETTING
 
 
-async def test_validate_chain_id__other_endpoint_does_not_answer__time_may_heal_it(ledger: Ledger) -> None:
+async def test_wrong_chain_id_is_retryable_while_another_endpoint_is_unreachable(ledger: Ledger) -> None:
     async with serve_ledger(ledger) as first, HttpRpc([first.url, unreachable_url()]) as rpc:
         with pytest.raises(Retry) as caught:
             await validate_chain_id(rpc, 5)
@@ -126,7 +124,7 @@ async def test_validate_chain_id__other_endpoint_does_not_answer__time_may_heal_
 # ---- lagging nodes
 
 
-async def test_call__first_node_is_far_behind__another_one_is_asked(ledger: Ledger) -> None:
+async def test_call_fails_over_when_the_first_node_is_far_behind(ledger: Ledger) -> None:
     async with (
         serve_ledger(ledger, lag=FAR_BEHIND_BLOCKS + 1) as stuck,
         serve_ledger(ledger) as healthy,
@@ -136,7 +134,7 @@ async def test_call__first_node_is_far_behind__another_one_is_asked(ledger: Ledg
         assert stuck.bodies == []
 
 
-async def test_call__first_node_stops_while_the_other_moves__another_one_is_asked(ledger: Ledger) -> None:
+async def test_call_fails_over_when_the_first_node_stalls(ledger: Ledger) -> None:
     stopping = SickNode([Backend(ledger)])
     async with (
         serve(stopping.respond) as stuck,
@@ -153,7 +151,7 @@ async def _is_at(rpc: HttpRpc, number: int) -> bool:
     return (await fetch_head(rpc)).number == number
 
 
-async def test_call__far_behind_but_the_only_one_left__is_asked(ledger: Ledger) -> None:
+async def test_lagging_node_is_used_when_it_is_the_only_one_left(ledger: Ledger) -> None:
     async with (
         serve_ledger(ledger, lag=50) as stuck,
         serve_ledger(ledger) as healthy,
@@ -168,7 +166,7 @@ async def test_call__far_behind_but_the_only_one_left__is_asked(ledger: Ledger) 
 
 
 @pytest.mark.parametrize("code", [None, 429, -32005])
-async def test_call__rate_limited_for_long__one_request_and_then_none(ledger: Ledger, code: int | None) -> None:
+async def test_long_rate_limit_stops_requests_after_the_first(ledger: Ledger, code: int | None) -> None:
     ailment = limit_rate(1_000, retry_after="30", code=code)
     async with serve_ledger(ledger, ailment) as node, HttpRpc([node.url], timeout_s=0.2) as rpc:
         for _ in range(3):
@@ -178,13 +176,13 @@ async def test_call__rate_limited_for_long__one_request_and_then_none(ledger: Le
         assert len(node.bodies) == 1
 
 
-async def test_call__rate_limited_for_a_moment__waits_as_told(ledger: Ledger) -> None:
+async def test_call_waits_out_a_short_rate_limit(ledger: Ledger) -> None:
     async with serve_ledger(ledger, limit_rate(2, retry_after="0")) as node, HttpRpc([node.url]) as rpc:
         assert await rpc.call("eth_blockNumber", parse=parse_quantity) == 100
         assert len(node.all_bodies) == 3
 
 
-async def test_call__one_endpoint_limits_our_rate__the_other_answers_without_a_wait(ledger: Ledger) -> None:
+async def test_rate_limited_endpoint_fails_over_without_waiting(ledger: Ledger) -> None:
     async with (
         serve_ledger(ledger, limit_rate(1_000, retry_after="30")) as limited,
         serve_ledger(ledger) as healthy,

@@ -29,7 +29,7 @@ from zarathustra.sdk.submissions.tickets import TicketFolder
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 
-async def test_first_release__from_publishing_to_withdrawal__works(rpc: HttpRpc, tmp_path: Path) -> None:
+async def test_first_release_works_from_publishing_to_withdrawal(rpc: HttpRpc, tmp_path: Path) -> None:
     record = await deploy_first_release(rpc)
     await validate_new_deployment(rpc, record)
     assert record.release is FIRST
@@ -53,7 +53,7 @@ async def test_first_release__from_publishing_to_withdrawal__works(rpc: HttpRpc,
     assert {TaskOpened, SubmissionSettled, Withdrawn} <= set(map(type, facts))
 
 
-async def test_reveal__becomes_the_head_before_its_block__has_gas_for_its_task(rpc: HttpRpc) -> None:
+async def test_reveal_has_enough_gas_if_it_reaches_the_queue_head_after_estimation(rpc: HttpRpc) -> None:
     market = open_market(rpc, await deploy_first_release(rpc))
     await market.register_operators()
     contributor = open_account(market, ACCOUNTS[CONTRIBUTOR])

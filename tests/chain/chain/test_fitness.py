@@ -76,7 +76,7 @@ async def deploy_at(url: str) -> None:
     await deploy_contracts([url], KEY, parameters, chain_id=DEFAULT_CHAIN_ID, on_step=print, poll_seconds=0.01)
 
 
-async def test_validate_chain__anvil_from_its_first_block__accepted(rpc: HttpRpc) -> None:
+async def test_anvil_passes_chain_validation_from_its_first_block(rpc: HttpRpc) -> None:
     for blocks in range(TESTED_BLOCKS + 2):
         assert await validate_chain(rpc) == min(blocks, TESTED_BLOCKS)
         await mine(rpc)
@@ -85,7 +85,9 @@ async def test_validate_chain__anvil_from_its_first_block__accepted(rpc: HttpRpc
 
 
 @pytest.mark.parametrize("cause", UNFIT)
-async def test_deploy_contracts__unfit_chain__refused_and_nothing_sent(anvil: Anvil, rpc: HttpRpc, cause: str) -> None:
+async def test_deployment_to_an_unsuitable_chain_is_rejected_before_sending(
+    anvil: Anvil, rpc: HttpRpc, cause: str
+) -> None:
     await mine(rpc, 12)  # on the OP Stack, the newest two blocks differ now
     async with serve_changed(anvil, UNFIT[cause]) as url:
         with pytest.raises(Invalid, match=cause) as caught:
@@ -94,13 +96,13 @@ async def test_deploy_contracts__unfit_chain__refused_and_nothing_sent(anvil: An
     assert await rpc.call("eth_getTransactionCount", format_data(compute_address(KEY)), "latest") == "0x0"
 
 
-async def test_deploy_contracts__unfit_chain_without_blocks__refused_at_the_end(anvil: Anvil) -> None:
+async def test_deployment_to_an_unsuitable_chain_without_blocks_fails_at_the_end(anvil: Anvil) -> None:
     async with serve_changed(anvil, OP_STACK) as url:
         with pytest.raises(Invalid, match="same randomness"):
             await deploy_at(url)
 
 
-async def test_existing_deployment__unfit_chain__services_and_payments_refuse(anvil: Anvil, rpc: HttpRpc) -> None:
+async def test_services_and_payments_reject_a_deployment_on_an_unsuitable_chain(anvil: Anvil, rpc: HttpRpc) -> None:
     record = await deploy_record(rpc)
     async with serve_changed(anvil, OP_STACK) as url:
         with pytest.raises(Invalid, match="same randomness"):
@@ -111,7 +113,7 @@ async def test_existing_deployment__unfit_chain__services_and_payments_refuse(an
                 await prepare_payment(client, ZERO_ADDRESS, Wei(1))
 
 
-async def test_fetch_block_seconds__chain_halted_once__usual_block_time(rpc: HttpRpc) -> None:
+async def test_block_time_estimate_ignores_a_single_chain_halt(rpc: HttpRpc) -> None:
     assert await fetch_block_seconds(rpc) == 1  # nothing to measure yet
     await rpc.call("anvil_mine", hex(30), hex(5))
     await rpc.call("anvil_mine", hex(1), hex(3_600))

@@ -30,7 +30,7 @@ DATA = b"\xda" * 32
 BURNING = bytes.fromhex("60fe60005360016000f3")  # creates a contract whose only instruction is INVALID
 
 
-async def test_gate__closed_then_opened__entry_waits_and_is_paid(market: TestMarket) -> None:
+async def test_submission_waits_for_the_gate_to_open_and_is_paid(market: TestMarket) -> None:
     contributor = open_account(market, ACCOUNTS[CONTRIBUTOR])
     gate = await deploy_gate(market.owner)
     project_id = await publish(market, replace(GATED, gate=gate.address))
@@ -62,7 +62,7 @@ async def test_gate__closed_then_opened__entry_waits_and_is_paid(market: TestMar
     assert await withdraw(contributor) == Wei(TERMS.bond + TERMS.max_reward)
 
 
-async def test_gate__names_data_that_nobody_has__model_stays_hidden(market: TestMarket) -> None:
+async def test_model_stays_private_if_the_gates_data_is_unavailable(market: TestMarket) -> None:
     """Operators could not score the model, so revealing it would give it to the owner for free."""
     contributor = open_account(market, ACCOUNTS[CONTRIBUTOR])
     gate = await deploy_gate(market.owner)
@@ -81,7 +81,7 @@ async def test_gate__names_data_that_nobody_has__model_stays_hidden(market: Test
     assert stored.status is SubmissionStatus.COMMITTED
 
 
-async def test_gate__that_burns_its_gas__bonds_come_back_one_by_one(market: TestMarket) -> None:
+async def test_bonds_are_refunded_one_by_one_if_the_gate_burns_its_gas(market: TestMarket) -> None:
     gate = compute_contract_address(market.owner.address, await market.owner.fetch_next_nonce())
     await market.owner.send(Transaction(None, BURNING))
     project_id = await publish(market, replace(TERMS, gate=gate, gate_blocks=20))
@@ -95,7 +95,7 @@ async def test_gate__that_burns_its_gas__bonds_come_back_one_by_one(market: Test
     assert project.head == project.submission_count
 
 
-async def test_gate__that_closes_again__still_lets_in_whom_it_let_in(market: TestMarket) -> None:
+async def test_admitted_submission_can_be_revealed_after_the_gate_closes_again(market: TestMarket) -> None:
     """The market keeps the gate's answer and starts the reveal window, so a waiting client would lose its bond."""
     gate = await deploy_gate(market.owner)
     project_id = await publish(market, replace(GATED, gate=gate.address))
@@ -109,14 +109,14 @@ async def test_gate__that_closes_again__still_lets_in_whom_it_let_in(market: Tes
     assert await market.reader.fetch_can_reveal(project_id, index)
 
 
-async def test_name_gate__address_without_a_contract__refused_before_anything_is_sent(market: TestMarket) -> None:
+async def test_gate_address_without_a_contract_is_rejected_before_sending(market: TestMarket) -> None:
     nonce = await market.owner.fetch_next_nonce()
     with pytest.raises(Invalid) as caught:
         await publish(market, replace(GATED, gate=Address(b"\x01" * 20)))
     assert (caught.value.reason, await market.owner.fetch_next_nonce()) == (Reason.BAD_TERMS, nonce)
 
 
-async def test_name_gate__contracts_of_the_first_release__says_that_they_cannot(rpc: HttpRpc) -> None:
+async def test_setting_a_gate_is_unsupported_on_first_release_contracts(rpc: HttpRpc) -> None:
     market = open_market(rpc, await deploy_first_release(rpc))
     owner = open_account(market, ACCOUNTS[OWNER])
     with pytest.raises(Invalid) as caught:

@@ -108,14 +108,14 @@ def find_facts(events: Sequence[ChainEvent], fact_class: type) -> list[Fact]:
 # ---- deployment
 
 
-async def test_deploy__key_with_history__contracts_are_where_they_were_computed(rpc: HttpRpc) -> None:
+async def test_contracts_deploy_at_the_computed_addresses_from_a_used_account(rpc: HttpRpc) -> None:
     await mine(rpc, 3)
     first, second = await deploy_market(rpc), await deploy_market(rpc)
     assert first.deployment.model_submission != second.deployment.model_submission
     assert second.deployment.deployed_at == first.deployment.deployed_at + len(ORDER)
 
 
-async def test_deploy__last_contract_not_where_the_others_expect_it__refused(rpc: HttpRpc) -> None:
+async def test_deployment_fails_if_the_last_contract_has_an_unexpected_address(rpc: HttpRpc) -> None:
     sender = make_sender(rpc, DEV_KEYS[OWNER])
     plan = plan_deployment(sender.address, await sender.fetch_next_nonce(), build_parameters(sender.address))
     *others, last = (Transaction(None, build_creation_code(step.contract, step.arguments)) for step in plan.steps)
@@ -128,7 +128,7 @@ async def test_deploy__last_contract_not_where_the_others_expect_it__refused(rpc
     assert f"modelSubmission, {expected}" in caught.value.details["arguments"]
 
 
-async def test_deploy__constructor_refuses__says_why(rpc: HttpRpc) -> None:
+async def test_deployment_reports_why_a_constructor_reverted(rpc: HttpRpc) -> None:
     sender = make_sender(rpc, DEV_KEYS[OWNER])
     parameters = build_parameters(sender.address, unbonding_blocks=1)
     with pytest.raises(Invalid) as caught:
@@ -139,7 +139,7 @@ async def test_deploy__constructor_refuses__says_why(rpc: HttpRpc) -> None:
 # ---- reading
 
 
-async def test_fetch_task__open_one__as_on_chain(market: TestMarket) -> None:
+async def test_fetched_open_task_matches_the_chain(market: TestMarket) -> None:
     project = await market.owner_market.create_project(make_params())
     (task_id,) = await market.tasks.fetch_open_tasks()
     task = await market.tasks.fetch_task(task_id)
@@ -150,13 +150,13 @@ async def test_fetch_task__open_one__as_on_chain(market: TestMarket) -> None:
     assert task.input.challenger_cid == "bafkbaseline"
 
 
-async def test_fetch_task__unknown__is_refused(market: TestMarket) -> None:
+async def test_fetching_an_unknown_task_fails(market: TestMarket) -> None:
     with pytest.raises(Invalid) as caught:
         await market.tasks.fetch_task(UNKNOWN_TASK)
     assert caught.value.reason is Reason.UNKNOWN_TASK
 
 
-async def test_create_project__cid_that_is_not_utf8__is_refused_on_chain(market: TestMarket) -> None:
+async def test_contract_rejects_a_project_with_a_non_utf8_cid(market: TestMarket) -> None:
     """Clients could not decode such a CID, so its task would block the project's queue until the deadline."""
     params = make_params(architecture_cid="bafk?")
     data = encode_call(load_abi(MODEL_SUBMISSION), "createProject", params).replace(b"bafk?", b"bafk\xff")
@@ -166,7 +166,7 @@ async def test_create_project__cid_that_is_not_utf8__is_refused_on_chain(market:
     assert caught.value.details["error"] == "BadCid"
 
 
-async def test_fetch_operator_set__sealed_one__keys_and_stakes(market: TestMarket) -> None:
+async def test_sealed_operator_set_is_fetched_with_keys_and_stakes(market: TestMarket) -> None:
     operators = await market.tasks.fetch_operator_set(SetVersion(1))
     backend = load_backend("fast")
     assert [(operator.slot, operator.stake) for operator in operators.operators] == [(n, STAKE) for n in range(4)]
@@ -178,16 +178,18 @@ async def test_fetch_operator_set__sealed_one__keys_and_stakes(market: TestMarke
     ]
 
 
-async def test_fetch_operator_set__version_not_sealed__retry(market: TestMarket) -> None:
+async def test_fetching_an_unsealed_operator_set_raises_retry(market: TestMarket) -> None:
     with pytest.raises(Retry):
         await market.tasks.fetch_operator_set(SetVersion(9))
 
 
-async def test_fetch_parameters__deployed__are_the_center_s(market: TestMarket) -> None:
+async def test_fetched_parameters_match_the_attestation_center(market: TestMarket) -> None:
     assert (await market.tasks.fetch_turn_blocks(), await market.tasks.fetch_min_operators()) == (5, 3)
 
 
-async def test_market_reader__project_and_submission__as_created(market: TestMarket, project_id: ProjectId) -> None:
+async def test_market_reader_returns_project_and_submission_as_created(
+    market: TestMarket, project_id: ProjectId
+) -> None:
     index = await market.commit_and_reveal(project_id, "bafkchallenger")
     project = await market.reader.fetch_project(project_id)
     submission = await market.reader.fetch_submission(project_id, index)
@@ -198,13 +200,13 @@ async def test_market_reader__project_and_submission__as_created(market: TestMar
     assert await market.reader.fetch_latest_set_version() == 1
 
 
-async def test_market_reader__unknown_project__names_the_error(market: TestMarket) -> None:
+async def test_market_reader_names_the_error_for_an_unknown_project(market: TestMarket) -> None:
     with pytest.raises(Invalid) as caught:
         await market.reader.fetch_project(ProjectId(99))
     assert (caught.value.reason, caught.value.details["error"]) == (Reason.REVERTED, "UnknownProject")
 
 
-async def test_market_reader__operator__as_registered(market: TestMarket) -> None:
+async def test_market_reader_returns_the_operator_as_registered(market: TestMarket) -> None:
     record = await market.reader.fetch_operator(OperatorId(market.operators[1].address))
     assert (record.status, record.slot, record.stake, record.owner) == (
         OperatorStatus.ACTIVE,
@@ -218,7 +220,7 @@ async def test_market_reader__operator__as_registered(market: TestMarket) -> Non
 # ---- sending
 
 
-async def test_submit_certificate__improved__champion_moves_and_reward_is_credited(
+async def test_improved_certificate_replaces_the_champion_and_credits_the_reward(
     market: TestMarket, project_id: ProjectId
 ) -> None:
     index = await market.commit_and_reveal(project_id, "bafkbetter")
@@ -231,7 +233,7 @@ async def test_submit_certificate__improved__champion_moves_and_reward_is_credit
     assert await market.contributor_market.withdraw(COIN, market.contributor.address) == credit
 
 
-async def test_submit_certificate__twice__second_is_refused_by_name(market: TestMarket) -> None:
+async def test_duplicate_certificate_is_rejected_with_a_named_error(market: TestMarket) -> None:
     await market.owner_market.create_project(make_params())
     certificate = await market.build_certificate(await market.open_task(), Verdict())
     await market.post(certificate)
@@ -241,7 +243,7 @@ async def test_submit_certificate__twice__second_is_refused_by_name(market: Test
 
 
 @pytest.mark.parametrize("is_approved", [True, False])
-async def test_fetch_posting__certificate_taken__names_transaction_and_sender(
+async def test_fetch_posting_returns_the_certificates_transaction_and_sender(
     market: TestMarket, is_approved: bool
 ) -> None:
     await market.owner_market.create_project(make_params())
@@ -258,14 +260,14 @@ async def test_fetch_posting__certificate_taken__names_transaction_and_sender(
     assert await market.tasks.fetch_posting(task, replace(vote, evaluation_hash=b"\x01" * 32)) is None
 
 
-async def test_advance__nothing_to_do__sends_nothing(market: TestMarket, project_id: ProjectId) -> None:
+async def test_advance_sends_nothing_when_nothing_is_due(market: TestMarket, project_id: ProjectId) -> None:
     sender = market.task_sender()
     before = await market.operators[0].fetch_next_nonce()
     assert await sender.advance(project_id, 3) is None
     assert await market.operators[0].fetch_next_nonce() == before
 
 
-async def test_submit_certificate__nobody_finishes_twice__contributor_pays_the_fee(
+async def test_contributor_pays_the_fee_after_two_unfinished_evaluations(
     market: TestMarket, project_id: ProjectId
 ) -> None:
     index = await market.commit_and_reveal(project_id, "bafkslow")
@@ -283,7 +285,9 @@ async def test_submit_certificate__nobody_finishes_twice__contributor_pays_the_f
     assert len(find_facts(await read_events(market), TaskUnfinished)) == 2
 
 
-async def test_extend__second_task_expires_too__third_one_wins(market: TestMarket, project_id: ProjectId) -> None:
+async def test_extended_submission_wins_in_its_third_task_after_two_expire(
+    market: TestMarket, project_id: ProjectId
+) -> None:
     index = await market.commit_and_reveal(project_id, "bafkbetter")
     assert not await market.reader.fetch_is_extension_due(project_id, index)
     await expire_task(market)
@@ -308,7 +312,7 @@ async def expire_task(market: TestMarket) -> None:
     await market.task_sender().expire_task(task.task_id)
 
 
-async def test_forfeit__overtaken__costs_one_fee(market: TestMarket, project_id: ProjectId) -> None:
+async def test_forfeiting_an_overtaken_submission_costs_one_fee(market: TestMarket, project_id: ProjectId) -> None:
     await market.commit_and_reveal(project_id, "bafkbetter")
     index = await market.owner_market.commit(project_id, b"\x01" * 32, value=BOND)
     assert not await market.reader.fetch_is_overtaken(project_id, index)
@@ -318,7 +322,7 @@ async def test_forfeit__overtaken__costs_one_fee(market: TestMarket, project_id:
     assert await market.reader.fetch_credit(market.owner.address, COIN) == BOND - FEE
 
 
-async def test_market_reader__second_release__nothing_is_overtaken_or_extendable(rpc: HttpRpc) -> None:
+async def test_nothing_is_overtaken_or_extendable_on_second_release_contracts(rpc: HttpRpc) -> None:
     reader = open_market(rpc, await deploy_release(rpc, SECOND)).reader
     place = ProjectId(1), SubmissionIndex(1)
     assert not await reader.fetch_is_overtaken(*place)
@@ -326,7 +330,9 @@ async def test_market_reader__second_release__nothing_is_overtaken_or_extendable
     assert await reader.fetch_prepaid_tasks(*place) is None
 
 
-async def test_advance__reveal_window_passed__finalises(market: TestMarket, project_id: ProjectId) -> None:
+async def test_advance_finalizes_a_submission_after_its_reveal_window(
+    market: TestMarket, project_id: ProjectId
+) -> None:
     index = await market.contributor_market.commit(project_id, b"\x01" * 32, value=BOND)
     for _ in ("starts the time to reveal", "finds that it is over"):
         await mine(market.rpc, make_params().reveal_blocks + 1)
@@ -335,7 +341,7 @@ async def test_advance__reveal_window_passed__finalises(market: TestMarket, proj
     assert submission.outcome is Outcome.UNREVEALED
 
 
-async def test_expire_task__before_then_after_the_deadline__refused_then_sent_once(market: TestMarket) -> None:
+async def test_expire_task_is_rejected_before_the_deadline_and_sent_once_after(market: TestMarket) -> None:
     await market.owner_market.create_project(make_params())
     task = await market.open_task()
     sender = market.task_sender()
@@ -350,7 +356,7 @@ async def test_expire_task__before_then_after_the_deadline__refused_then_sent_on
 # ---- events
 
 
-async def test_scanner__every_event__decoded_with_its_project(market: TestMarket, project_id: ProjectId) -> None:
+async def test_scanner_decodes_every_event_with_its_project(market: TestMarket, project_id: ProjectId) -> None:
     await play_every_event(market, project_id)
     events = await read_events(market)
     assert {type(event.fact).__name__ for event in events} == FACT_CLASSES.keys() - SLOW_EVENTS - RARE_EVENTS
@@ -365,7 +371,7 @@ async def test_scanner__every_event__decoded_with_its_project(market: TestMarket
     assert Outcome.IMPROVED in {fact.outcome for fact in settled if isinstance(fact, SubmissionSettled)}
 
 
-async def test_scanner__task_opened_before_the_span__project_is_fetched(
+async def test_scanner_fetches_the_project_of_a_task_opened_before_the_range(
     market: TestMarket, project_id: ProjectId
 ) -> None:
     scanner = ChainScanner(market.rpc, market.deployment)
@@ -455,7 +461,9 @@ async def play_events_of_operators(market: TestMarket) -> None:
     await administration.send("unpause")
 
 
-async def test_reveal__wrong_salt__refused_by_name(market: TestMarket, project_id: ProjectId) -> None:
+async def test_reveal_with_the_wrong_salt_is_rejected_with_a_named_error(
+    market: TestMarket, project_id: ProjectId
+) -> None:
     commitment = market.build_commitment(project_id, "bafkone")
     index = await market.contributor_market.commit(project_id, commitment, value=BOND)
     with pytest.raises(Invalid) as caught:
@@ -464,7 +472,7 @@ async def test_reveal__wrong_salt__refused_by_name(market: TestMarket, project_i
     assert index == SubmissionIndex(1)
 
 
-async def test_validate_deployment__desk_of_another_constructor__is_refused(rpc: HttpRpc) -> None:
+async def test_deployment_with_modified_project_desk_bytecode_is_rejected(rpc: HttpRpc) -> None:
     """ModelSubmission delegates to the desk contract, but its own bytecode only pins the desk's address."""
     record = await deploy_record(rpc)
     await validate_deployment(rpc, record)

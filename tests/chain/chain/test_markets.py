@@ -66,7 +66,7 @@ async def enter(market: TestMarket, client: Client, project_id: ProjectId, verdi
     return (await fetch_progress(client.reader, project_id, index)).submission.outcome
 
 
-async def test_two_markets__old_project_ends_there__new_one_begins_in_the_new_market(rpc: HttpRpc) -> None:
+async def test_old_project_ends_in_the_old_market_and_new_one_starts_in_the_new(rpc: HttpRpc) -> None:
     first = await deploy_record(rpc)
     market = open_market(rpc, first)
     await market.register_operators()
@@ -97,7 +97,9 @@ async def test_two_markets__old_project_ends_there__new_one_begins_in_the_new_ma
     await claim_all(rpc, record, owner)
 
 
-async def test_competition__new_market_beside_one_of_the_second_release__is_won(rpc: HttpRpc, tmp_path: Path) -> None:
+async def test_competition_is_won_in_a_market_added_to_a_second_release_deployment(
+    rpc: HttpRpc, tmp_path: Path
+) -> None:
     market = open_market(rpc, await deploy_release(rpc, SECOND))
     await market.register_operators()
     old = await publish(market)
@@ -134,13 +136,13 @@ async def read_events(rpc: HttpRpc, record: DeploymentRecord) -> Sequence[ChainE
     return [timed.record for span in spans for timed in span.records if isinstance(timed.record, ChainEvent)]
 
 
-async def test_project_of_a_market_that_the_file_lacks__every_call__says_so(market: TestMarket) -> None:
+async def test_every_call_reports_a_market_missing_from_the_network_file(market: TestMarket) -> None:
     with pytest.raises(Invalid) as caught:
         await top_up(open_account(market, ACCOUNTS[OWNER]), FIRST_OF_NEW, pool=Wei(1))
     assert caught.value.reason is Reason.NOT_FOUND
 
 
-async def test_deploy_market__contracts_of_the_first_release__says_that_they_cannot(rpc: HttpRpc) -> None:
+async def test_adding_a_market_is_unsupported_on_first_release_contracts(rpc: HttpRpc) -> None:
     record = await deploy_first_release(rpc)
     with pytest.raises(Invalid) as caught:
         await deploy_market(make_sender(rpc, DEV_KEYS[0]), rpc, record, NUMBER)

@@ -85,7 +85,7 @@ def list_lengths(node: Server, skipped: int = 0) -> list[int]:
 
 
 @pytest.mark.parametrize("how", REFUSALS)
-async def test_scan_spans__long_ranges_refused_in_any_way__every_log_once(ledger: Ledger, how: str) -> None:
+async def test_scan_returns_every_log_once_when_long_ranges_are_rejected(ledger: Ledger, how: str) -> None:
     async with serve_ledger(ledger, refuse_ranges(300, REFUSALS[how])) as node:
         assert await scan(node, 1_200) == list(range(10, 1_201, 10))
         # After that, the limit is known.
@@ -93,12 +93,12 @@ async def test_scan_spans__long_ranges_refused_in_any_way__every_log_once(ledger
 
 
 @pytest.mark.parametrize("how", REFUSALS)
-async def test_scan_spans__only_single_blocks_served__every_log_once(ledger: Ledger, how: str) -> None:
+async def test_scan_returns_every_log_once_when_only_single_blocks_are_served(ledger: Ledger, how: str) -> None:
     async with serve_ledger(ledger, refuse_ranges(1, REFUSALS[how])) as node:
         assert await scan(node, 60, pace=Pace(), turns=4) == [10, 20, 30, 40, 50, 60]
 
 
-async def test_scan_spans__second_scan_with_its_pace__asks_for_nothing_that_was_refused(ledger: Ledger) -> None:
+async def test_second_scan_reuses_the_learned_range_limit(ledger: Ledger) -> None:
     pace = Pace()
     async with serve_ledger(ledger, refuse_ranges(300, REFUSALS["code-32005"])) as node:
         await scan(node, 1_200, pace=pace)
@@ -107,7 +107,7 @@ async def test_scan_spans__second_scan_with_its_pace__asks_for_nothing_that_was_
         assert max(list_lengths(node, asked)) <= 300
 
 
-async def test_scan_spans__rate_limited__range_stays_long(ledger: Ledger) -> None:
+async def test_rate_limit_does_not_shrink_the_scan_range(ledger: Ledger) -> None:
     pace = Pace()
     async with serve_ledger(ledger, limit_rate(1_000, retry_after="30")) as node:
         with pytest.raises(Retry) as caught:
@@ -115,14 +115,14 @@ async def test_scan_spans__rate_limited__range_stays_long(ledger: Ledger) -> Non
         assert (caught.value.reason, len(node.bodies), pace.length) == (Reason.RATE_LIMITED, 1, FIRST_SPAN)
 
 
-async def test_scan_spans__answers_cut_off_without_a_word__every_log_once() -> None:
+async def test_scan_returns_every_log_once_when_responses_are_silently_truncated() -> None:
     ledger = Ledger()
     ledger.mine(600, logs=1)
     async with serve_ledger(ledger, cut_logs(100, Backend(ledger))) as node:
         assert await scan(node, 600) == list(range(1, 601))
 
 
-async def test_scan_spans__one_backend_is_behind__its_silence_is_never_taken_for_no_logs() -> None:
+async def test_scan_never_mistakes_a_lagging_backend_for_no_logs() -> None:
     ledger = Ledger()
     ledger.mine(20, logs=1)
     well, behind = Backend(ledger), Backend(ledger, lag=5)
@@ -132,16 +132,14 @@ async def test_scan_spans__one_backend_is_behind__its_silence_is_never_taken_for
 
 
 @pytest.mark.parametrize("has_headers", [True, False])
-async def test_scan_spans__first_endpoint_has_pruned_its_history__the_other_one_is_asked(
-    ledger: Ledger, has_headers: bool
-) -> None:
+async def test_scan_fails_over_when_an_endpoint_has_pruned_its_history(ledger: Ledger, has_headers: bool) -> None:
     node = SickNode([Backend(ledger, pruned=600)], [cut_logs(0, Backend(ledger))] if has_headers else [])
     async with serve(node.respond) as pruned, serve_ledger(ledger) as whole, HttpRpc([pruned.url, whole.url]) as rpc:
         spans = [span async for span in scan_spans(rpc, FILTER, BlockNumber(1), BlockNumber(1_200))]
     assert [log.block_number for span in spans for log in span.logs] == list(range(10, 1_201, 10))
 
 
-async def test_fetch_logs_between__first_endpoint_lacks_the_expected_event__the_other_one_is_asked() -> None:
+async def test_log_fetch_fails_over_when_an_endpoint_lacks_the_expected_event() -> None:
     ledger, block = Ledger(), BlockNumber(1)
     ledger.mine(logs=1)
     pruned_node = serve_ledger(ledger, cut_logs(0, Backend(ledger)))
@@ -149,7 +147,7 @@ async def test_fetch_logs_between__first_endpoint_lacks_the_expected_event__the_
         assert len(await fetch_logs_between(rpc, FILTER, block, block, expected="TaskOpened")) == 1
 
 
-async def test_scan_spans__provider_refuses_logs_of_all_addresses__is_asked_for_them_once(ledger: Ledger) -> None:
+async def test_scan_requests_logs_of_all_addresses_only_once_if_rejected(ledger: Ledger) -> None:
     refuse, pace = refuse_with({"code": -32701, "message": "Please specify an address in your request"}), Pace()
 
     def asks_for_all(body: Any) -> bool:
@@ -167,7 +165,7 @@ async def test_scan_spans__provider_refuses_logs_of_all_addresses__is_asked_for_
 
 
 @pytest.mark.parametrize("lacking", ["error", "empty", "null"])
-async def test_fetch_logs_of_block__one_backend_lacks_the_block__is_never_taken_for_no_logs(lacking: str) -> None:
+async def test_block_missing_on_one_backend_is_never_mistaken_for_no_logs(lacking: str) -> None:
     ledger = Ledger()
     ledger.mine(logs=2)
     block = ledger.blocks[-1]
@@ -179,7 +177,7 @@ async def test_fetch_logs_of_block__one_backend_lacks_the_block__is_never_taken_
     assert [log.log_index for log in logs] == [0, 1]
 
 
-async def test_fetch_logs_of_block__second_endpoint_has_the_logs__is_asked() -> None:
+async def test_block_logs_are_fetched_from_the_second_endpoint_that_has_them() -> None:
     ledger = Ledger()
     ledger.mine(logs=1)
     block = ledger.blocks[-1]
@@ -188,14 +186,14 @@ async def test_fetch_logs_of_block__second_endpoint_has_the_logs__is_asked() -> 
         assert len(await fetch_logs_of_block(rpc, FILTER, BlockHash(block.block_hash), block.bloom)) == 1
 
 
-async def test_fetch_logs_of_block__bloom_denies_them__empty_is_taken(ledger: Ledger) -> None:
+async def test_empty_logs_are_accepted_when_the_bloom_filter_agrees(ledger: Ledger) -> None:
     block = ledger.blocks[1]
     async with serve_ledger(ledger) as node, HttpRpc([node.url]) as rpc:
         assert await fetch_logs_of_block(rpc, FILTER, BlockHash(block.block_hash), block.bloom) == ()
 
 
 @pytest.mark.parametrize("ailments", [[], [lack("eth_getBlockReceipts")]])
-async def test_fetch_logs_in_receipts__bloom_names_what_is_not_there__proven_by_all_logs(
+async def test_bloom_false_positive_is_verified_against_all_receipt_logs(
     ailments: list[Ailment],
 ) -> None:
     """Other logs can cause a bloom filter false positive, here by supplying the address and the topic separately."""
@@ -220,7 +218,7 @@ def build_calls(count: int) -> list[Call]:
 
 @pytest.mark.parametrize("limit", [1, 3, 10])
 @pytest.mark.parametrize("how", BATCH_REFUSALS)
-async def test_call_many__long_batches_refused_in_any_way__all_results_in_order(
+async def test_call_many_returns_ordered_results_when_long_batches_are_rejected(
     ledger: Ledger, how: str, limit: int
 ) -> None:
     async with serve_ledger(ledger, refuse_batches(limit, BATCH_REFUSALS[how])) as node, HttpRpc([node.url]) as rpc:
@@ -230,12 +228,12 @@ async def test_call_many__long_batches_refused_in_any_way__all_results_in_order(
         assert max(_length(body) for body in node.bodies[asked:]) <= limit  # the limit is remembered
 
 
-async def test_call_many__answered_in_part_and_out_of_order__all_results_in_order(ledger: Ledger) -> None:
+async def test_call_many_returns_ordered_results_from_partial_shuffled_responses(ledger: Ledger) -> None:
     async with serve_ledger(ledger, answer_part_of_batches(Backend(ledger), 7)) as node, HttpRpc([node.url]) as rpc:
         assert await rpc.call_many(build_calls(60)) == list(range(60))
 
 
-async def test_call_many__one_call_is_at_fault__batches_stay_long(ledger: Ledger) -> None:
+async def test_one_bad_call_does_not_shrink_the_batch_size(ledger: Ledger) -> None:
     calls = [*build_calls(30), Call("eth_unknown", ())]
     async with serve_ledger(ledger) as node, HttpRpc([node.url]) as rpc:
         with pytest.raises(Retry):
@@ -245,7 +243,7 @@ async def test_call_many__one_call_is_at_fault__batches_stay_long(ledger: Ledger
         assert len(node.bodies) == asked + 1
 
 
-async def test_call_many__one_result_does_not_parse__the_other_endpoint_answers(ledger: Ledger) -> None:
+async def test_call_many_fails_over_when_one_result_is_unparsable(ledger: Ledger) -> None:
     sick = SickNode([Backend(ledger, results={"eth_gasPrice": None})])
     well = SickNode([Backend(ledger, results={"eth_gasPrice": "0x7"})])
     calls = [Call("eth_blockNumber", (), parse_quantity), Call("eth_gasPrice", (), parse_quantity)]

@@ -20,9 +20,7 @@ async def seal(market: TestMarket) -> None:
 
 
 @pytest.mark.parametrize("release", ["first", "newest"])
-async def test_fetch_next_operators__operators_change_and_leave__as_the_seal_then_stores_them(
-    rpc: HttpRpc, release: str
-) -> None:
+async def test_next_operator_set_reflects_changes_and_exits_as_the_seal_stores_them(rpc: HttpRpc, release: str) -> None:
     if release == "first":
         market = open_market(rpc, await deploy_first_release(rpc))
     else:

@@ -221,7 +221,7 @@ def count_transactions(shell: Shell) -> int:
     return shell.on_chain(count)
 
 
-def test_deploy__with_a_timelock__files_hold_what_is_on_chain(bare: Shell) -> None:
+def test_deploy_with_a_timelock_writes_files_that_match_the_chain(bare: Shell) -> None:
     outputs = ("--network-out", str(bare.network), "--ipfs-api-url", IPFS_API_URL)
     competitions = ("--format", "evaluator/2", "--upload-url", "https://upload.example", "--engine", "float32")
     ended = bare.run(*deploy_arguments(bare, "--chain-id", str(DEFAULT_CHAIN_ID), *outputs, *competitions))
@@ -247,7 +247,7 @@ def test_deploy__with_a_timelock__files_hold_what_is_on_chain(bare: Shell) -> No
     assert roles["PROPOSER"]["now"] == [hex_of(ADMINISTRATOR)]
 
 
-def test_deploy__as_json__prints_the_deployment_file(bare: Shell) -> None:
+def test_deploy_with_json_prints_the_deployment_file(bare: Shell) -> None:
     ended = bare.run(*deploy_arguments(bare, "--chain-id", str(DEFAULT_CHAIN_ID), "--json"))
     assert ended.document == json.loads((bare.folder / "deployment.json").read_text())
     assert "ModelSubmission" in ended.err
@@ -263,7 +263,7 @@ def test_deploy__as_json__prints_the_deployment_file(bare: Shell) -> None:
         (DEFAULT_CHAIN_ID, "guardian = ", "parameters.toml"),
     ],
 )
-def test_deploy__wrong_setting__nothing_is_sent_or_written(
+def test_deploy_with_an_invalid_setting_sends_and_writes_nothing(
     bare: Shell, chain_id: int, parameters: str, expected: str
 ) -> None:
     ended = bare.run(*deploy_arguments(bare, "--chain-id", str(chain_id), parameters=parameters))
@@ -273,7 +273,7 @@ def test_deploy__wrong_setting__nothing_is_sent_or_written(
     assert not (bare.folder / "deployment.json").exists()
 
 
-def test_deploy__file_exists__needs_force(bare: Shell) -> None:
+def test_deploy_needs_force_to_overwrite_a_file(bare: Shell) -> None:
     (bare.folder / "deployment.json").write_text("kept")
     arguments = deploy_arguments(bare, "--chain-id", str(DEFAULT_CHAIN_ID))
     refused = bare.run(*arguments)
@@ -287,7 +287,7 @@ def test_deploy__file_exists__needs_force(bare: Shell) -> None:
 # ---- calls through the timelock
 
 
-def test_admit__through_the_timelock__only_after_the_delay(shell: Shell) -> None:
+def test_admit_takes_effect_only_after_the_timelock_delay(shell: Shell) -> None:
     owner = hex_of(STRANGER)
     scheduled = shell.act(ADMINISTRATOR, "admit", owner, "--json").document
     assert scheduled["scheduled"] == f"AvsGovernance.admit({owner})"
@@ -318,14 +318,14 @@ def test_admit__through_the_timelock__only_after_the_delay(shell: Shell) -> None
     assert shell.read("AvsGovernance", "isAdmitted", compute_address(STRANGER)) is False
 
 
-def test_admit__no_proposer_or_not_scheduled__is_refused(shell: Shell) -> None:
+def test_admit_is_rejected_without_the_proposer_role_or_scheduling(shell: Shell) -> None:
     for key, more, problem in ((STRANGER, (), "missing_role"), (ADMINISTRATOR, ("--execute",), "not_scheduled")):
         ended = shell.act(key, "admit", hex_of(STRANGER), *more)
         assert (ended.status, problem in ended.err) == (FAILED, True)
     assert "not_scheduled" in shell.act(ADMINISTRATOR, "execute", "0x" + "11" * 32).err
 
 
-def test_cancel__waiting_operation__is_gone_and_can_be_scheduled_again(shell: Shell) -> None:
+def test_cancelled_operation_is_removed_and_can_be_rescheduled(shell: Shell) -> None:
     first = shell.act(ADMINISTRATOR, "admit", hex_of(STRANGER), "--json").document["operation"]
     refused = shell.act(STRANGER, "cancel", first)
     assert "role=CANCELLER" in refused.err
@@ -336,7 +336,7 @@ def test_cancel__waiting_operation__is_gone_and_can_be_scheduled_again(shell: Sh
     assert second != first
 
 
-def test_params__set_through_the_timelock__others_keep_their_value(shell: Shell) -> None:
+def test_setting_a_parameter_through_the_timelock_keeps_the_others(shell: Shell) -> None:
     change = ("params", "set", "--turn-blocks", "9", "--guilty-slash-bps", "250")
     shell.carry_out(*change)
     shown = shell.show("params", "show", "--json").document["settings"]["center"]
@@ -351,7 +351,7 @@ def test_params__set_through_the_timelock__others_keep_their_value(shell: Shell)
     assert nothing.status == WRONG_USAGE
 
 
-def test_set_stake_source__through_the_timelock__named_and_removed(shell: Shell) -> None:
+def test_stake_source_can_be_set_and_removed_through_the_timelock(shell: Shell) -> None:
     for source in (Address(b"\x50" * 20), ZERO_ADDRESS):
         name = "0x" + source.hex()
         assert "role=PROPOSER" in shell.act(STRANGER, "set-stake-source", name).err
@@ -359,7 +359,7 @@ def test_set_stake_source__through_the_timelock__named_and_removed(shell: Shell)
         assert shell.read("AvsGovernance", "stakeSource") == source
 
 
-def test_admit_market__deployed_by_anyone__opens_after_the_delay(shell: Shell) -> None:
+def test_market_deployed_by_anyone_is_admitted_after_the_delay(shell: Shell) -> None:
     assert shell.act(ADMINISTRATOR, "admit-market", "2").status == FAILED  # the network file has no market 2
     extended = shell.folder / "extended.json"
     deployed = shell.act(STRANGER, "deploy-market", "2", "--out", str(extended))
@@ -374,7 +374,7 @@ def test_admit_market__deployed_by_anyone__opens_after_the_delay(shell: Shell) -
     assert shell.show("check").status == 0
 
 
-def test_deploy_market__beside_contracts_of_the_second_release__has_a_holdout(bare: Shell) -> None:
+def test_market_added_to_a_second_release_deployment_has_a_holdout_contract(bare: Shell) -> None:
     old = bare.on_chain(lambda rpc: deploy_release(rpc, SECOND))
     save_network(NetworkFile((bare.url,), IPFS_API_URL, old), bare.network)
     assert "Holdout" not in bare.show("check", "--json").document["contracts"]
@@ -389,7 +389,7 @@ def test_deploy_market__beside_contracts_of_the_second_release__has_a_holdout(ba
     assert checked["Holdout of market 1"] == format_address(deployment.holdouts[1].address)
 
 
-def test_eject__registered_operator__leaves_and_strangers_address_is_refused_when_scheduled(shell: Shell) -> None:
+def test_eject_removes_a_registered_operator_and_rejects_an_unknown_address(shell: Shell) -> None:
     unknown = shell.act(ADMINISTRATOR, "eject", hex_of(STRANGER))
     assert unknown.status == FAILED
     assert "OperatorNotActive" in unknown.err
@@ -409,7 +409,7 @@ def test_eject__registered_operator__leaves_and_strangers_address_is_refused_whe
 # ---- direct calls
 
 
-def test_pause__guardian__at_once_and_not_twice_in_a_week(shell: Shell) -> None:
+def test_guardian_pauses_immediately_but_not_twice_in_a_week(shell: Shell) -> None:
     refused = shell.act(STRANGER, "pause")
     assert "missing_role" in refused.err
     assert "role=GUARDIAN" in refused.err
@@ -426,13 +426,13 @@ def test_pause__guardian__at_once_and_not_twice_in_a_week(shell: Shell) -> None:
     assert "Seven days must pass" in again.err
 
 
-def test_unpause__default_admin__through_the_timelock(shell: Shell) -> None:
+def test_default_admin_unpauses_through_the_timelock(shell: Shell) -> None:
     assert shell.act(GUARDIAN, "pause").status == 0
     shell.carry_out("unpause")
     assert shell.read("Administration", "isPaused") is False
 
 
-def test_resolve__disputed_verdict__resolver_overturns_it(shell: Shell) -> None:
+def test_resolver_overturns_a_disputed_verdict(shell: Shell) -> None:
     unknown = "0x" + "11" * 32
     assert "role=RESOLVER" in shell.act(ADMINISTRATOR, "resolve", unknown, "--upheld").err
     no_ruling = shell.act(RESOLVER, "resolve", unknown)
@@ -471,7 +471,7 @@ def test_resolve__disputed_verdict__resolver_overturns_it(shell: Shell) -> None:
 # ---- a deployment file that does not match the chain
 
 
-def test_check__file_says_something_else__wrong_deployment(shell: Shell) -> None:
+def test_check_reports_a_deployment_file_that_differs_from_the_chain(shell: Shell) -> None:
     text, contracts = shell.network.read_text(), to_document(shell.record)["contracts"]
     other_address = contracts["ModelSubmission"] | {"address": "0x" + "ab" * 20}
     exchanged = {"AvsLogic": contracts["Administration"], "Administration": contracts["AvsLogic"]}
@@ -494,7 +494,7 @@ def test_check__file_says_something_else__wrong_deployment(shell: Shell) -> None
         assert (ended.status, "wrong_deployment" in ended.err) == (FAILED, True)
 
 
-def test_example__every_parameter__is_a_default_and_deploys(bare: Shell) -> None:
+def test_example_parameter_file_deploys_as_written(bare: Shell) -> None:
     """`contracts/deployments/example.toml` must deploy as written, apart from its placeholder accounts."""
     example = (ROOT / "contracts" / "deployments" / "example.toml").read_text()
     ended = bare.run(*deploy_arguments(bare, "--chain-id", str(DEFAULT_CHAIN_ID), parameters=example))

@@ -70,7 +70,7 @@ async def shell(anvil: Anvil, market: TestMarket, tmp_path: Path, monkeypatch) -
                 yield Shell(await contest.publish(), tmp_path)
 
 
-async def test_commands__winner_and_loser__are_told_each_stage_and_what_to_do(shell: Shell) -> None:
+async def test_commands_show_winner_and_loser_each_stage_and_the_next_step(shell: Shell) -> None:
     contest = shell.contest
     assert "open for registration until" in await shell.run("winner", "project", "show", "1")
     assert "registering gas only" in await shell.run("winner", "submission", "quote", "1")
@@ -95,7 +95,7 @@ async def test_commands__winner_and_loser__are_told_each_stage_and_what_to_do(sh
     assert "won by submission 1" in await shell.run("owner", "project", "watch", "1")
 
 
-async def test_python_api__registers_releases_wins_and_loads_the_champion(shell: Shell) -> None:
+async def test_python_api_registers_releases_wins_and_loads_the_champion(shell: Shell) -> None:
     def open_project(account: str):
         network, profile = load_network(Path("network.json")), Profile(key_file=Path(f"{account}.json"))
         return Zarathustra(network, profile, TicketFolder(Path("tickets")), lambda _prompt: PASSWORD).project(1)

@@ -71,7 +71,7 @@ async def owner(anvil: Anvil, market: TestMarket, tmp_path: Path) -> AsyncIterat
         yield Owner(market, network, tmp_path)
 
 
-async def test_publish__killed_while_paying__pays_once_seals_the_test_set_and_never_uploads_it(owner: Owner) -> None:
+async def test_killed_publish_pays_once_and_seals_the_test_set_without_uploading_it(owner: Owner) -> None:
     async def is_broadcast() -> bool:
         return int((await owner.market.rpc.call("txpool_status"))["pending"], 16) > 0
 
@@ -95,7 +95,7 @@ async def test_publish__killed_while_paying__pays_once_seals_the_test_set_and_ne
     assert TEST_SET[-200:] not in stored
 
 
-async def test_check_and_publish__network_cannot_run_the_competition__refuse_before_paying(owner: Owner) -> None:
+async def test_check_and_publish_reject_an_unsupported_competition_before_paying(owner: Owner) -> None:
     async def expect(message: str, network: NetworkFile) -> None:
         for command in (["check"], ["publish", "--yes"]):
             assert message in str((await owner.run(*command, network=network)).exception)
@@ -108,7 +108,7 @@ async def test_check_and_publish__network_cannot_run_the_competition__refuse_bef
     assert await owner.fetch_paid() == 0
 
 
-async def test_check__node_does_not_answer__checks_the_rest_and_says_so(owner: Owner) -> None:
+async def test_check_reports_an_unreachable_node_and_runs_the_other_checks(owner: Owner) -> None:
     no_node = replace(owner.network, rpc_urls=(owner.network.ipfs_api_url,))  # a server that does not speak JSON-RPC
     document = json.loads((await owner.run("check", "--json", network=no_node)).stdout)
     assert "the RPC node did not answer" in document["not_checked"]
@@ -116,9 +116,7 @@ async def test_check__node_does_not_answer__checks_the_rest_and_says_so(owner: O
     assert "not enabled" in str((await owner.run("check", network=replace(no_node, formats=()))).exception)
 
 
-async def test_dry_run_and_brief__through_a_competition__tell_only_what_is_known(
-    market: TestMarket, tmp_path: Path
-) -> None:
+async def test_dry_run_and_brief_report_only_what_is_known_in_each_phase(market: TestMarket, tmp_path: Path) -> None:
     async def pull_brief(name: str) -> str:
         await pull_project(contest.reader, project_id, tmp_path / name)
         return (tmp_path / name / "brief.md").read_text()

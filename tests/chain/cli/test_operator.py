@@ -89,7 +89,7 @@ def shell(anvil: Anvil, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys:
     return Shell(anvil.url, network, capsys)
 
 
-def test_operator__from_new_keys_to_the_stake_back__each_command_does_its_step(shell: Shell) -> None:
+def test_operator_commands_work_from_key_generation_to_stake_withdrawal(shell: Shell) -> None:
     drawn = shell.run("keygen", "keys")
     assert sorted(path.name for path in Path("keys").iterdir()) == [
         "keeper.json",
@@ -120,7 +120,7 @@ def test_operator__from_new_keys_to_the_stake_back__each_command_does_its_step(s
     assert (status["operator"], status["record"]["status"]) == (drawn["signing"], "EXITED")
 
 
-def test_operator__in_a_sealed_set__claims_fees_and_waits_for_its_stake(shell: Shell) -> None:
+def test_operator_in_a_sealed_set_claims_fees_and_waits_for_its_stake(shell: Shell) -> None:
     operator = Address(OPERATOR_KEYS[0].operator_id)
     name = format_address(operator)
 
@@ -145,7 +145,7 @@ def test_operator__in_a_sealed_set__claims_fees_and_waits_for_its_stake(shell: S
     assert shell.run("withdraw-stake", name, status=FAILED)["error"]["details"]["error"] == "StillUnbonding"
 
 
-def test_release_slot__operator_left_its_stake_there__anyone_frees_it_and_the_owner_is_paid(
+def test_anyone_can_release_a_departed_operators_slot_and_its_owner_is_paid(
     shell: Shell, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     operator = shell.run("keygen", "keys")["signing"]
@@ -163,7 +163,7 @@ def test_release_slot__operator_left_its_stake_there__anyone_frees_it_and_the_ow
     assert int(shell.run("withdraw", group="account")["withdrawn"]) == 2 * ETHER
 
 
-def test_operator__backed_by_stake_elsewhere__votes_with_it_after_two_readings(shell: Shell) -> None:
+def test_external_stake_counts_as_voting_weight_after_two_readings(shell: Shell) -> None:
     name = format_address(Address(OPERATOR_KEYS[0].operator_id))
 
     async def open_source(market: TestMarket) -> None:
@@ -180,7 +180,7 @@ def test_operator__backed_by_stake_elsewhere__votes_with_it_after_two_readings(s
     assert wrong["error"]["details"]["error"] == "NothingToCollect"
 
 
-def test_doctor__keys_in_the_sealed_set_but_no_services__names_only_what_is_missing(
+def test_doctor_reports_only_the_missing_services_of_a_sealed_operator(
     shell: Shell, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     shell.on_chain(TestMarket.register_operators)

@@ -41,7 +41,7 @@ def count_transactions(folder: Folder, number: int) -> int:
     return int(folder.eigenlayer.w3.eth.get_transaction_count(get_address(number)))
 
 
-def test_deploy__wrong_table__names_the_cause_and_sends_nothing(folder: Folder) -> None:
+def test_deploy_with_an_invalid_config_table_gives_the_cause_and_sends_nothing(folder: Folder) -> None:
     token, before = folder.eigenlayer.token.address, count_transactions(folder, 0)
     cases: list[tuple[str, dict[str, Any], str]] = [
         ("", {"allocation_manager": RECIPIENT}, "is not EigenLayer's AllocationManager"),
@@ -57,7 +57,7 @@ def test_deploy__wrong_table__names_the_cause_and_sends_nothing(folder: Folder) 
 
 
 @nightly
-def test_deploy__deployer_has_no_role__a_proposer_schedules_the_adapter_once(folder: Folder) -> None:
+def test_proposer_schedules_the_adapter_once_if_the_deployer_has_no_role(folder: Folder) -> None:
     timelock = ("[timelock]", "delay_s = 60", f'proposers = ["{ADMIN}"]', f'executors = ["{ADMIN}"]')
     installed = folder.deploy(*timelock, by=1)["eigenlayer"]
     assert not installed["is_stake_source"]
@@ -73,7 +73,7 @@ def test_deploy__deployer_has_no_role__a_proposer_schedules_the_adapter_once(fol
     assert folder.run("admin", "check")["adapter"]["recipient"] == RECIPIENT.lower()
 
 
-def test_register__restake__names_obstacles_then_joins_once_and_doctor_follows(folder: Folder) -> None:
+def test_restaking_reports_blockers_then_registers_once_and_doctor_tracks_it(folder: Folder) -> None:
     eigenlayer, account, keys = folder.eigenlayer, get_address(1), folder.operators[0].directory
     manager, strategies = eigenlayer.allocation_manager.functions, [eigenlayer.strategy.address]
     unused = folder.deploy(f'admin = "{ADMIN}"', "activation_delay = 20")["eigenlayer"]["adapter"]

@@ -48,7 +48,7 @@ async def shell(anvil: Anvil, market: TestMarket, tmp_path: Path) -> AsyncIterat
         yield Shell(market, tmp_path)
 
 
-async def test_submission__signed_by_the_author__is_paid_and_revealed_by_another_account(shell: Shell) -> None:
+async def test_signed_submission_is_paid_and_revealed_by_another_account(shell: Shell) -> None:
     payer, author = (format_address(compute_address(key)) for key in (PAYER, AUTHOR))
     await shell.run("author", "submission", "sign-entry", "1", "model.safetensors", payer, "entry.json")
     assert "has not paid the bond yet" in await shell.run("author", "submission", "resume")
@@ -76,7 +76,7 @@ async def test_submission__signed_by_the_author__is_paid_and_revealed_by_another
     assert "not_disputable" in await shell.run("payer", "submission", "dispute", "1", "1", status=1)
 
 
-async def test_project__open_one__takes_sponsor_and_metadata_but_no_gate(shell: Shell) -> None:
+async def test_open_project_accepts_a_sponsor_and_metadata_but_not_a_gate(shell: Shell) -> None:
     payer, center = map(format_address, (compute_address(PAYER), shell.market.deployment.attestation_center))
     await shell.run("owner", "project", "sponsor", "1", payer, "9")
     (shell.folder / "metadata.json").write_text('{"format": "metadata/1", "title": "cubes"}')

@@ -79,9 +79,7 @@ async def shell(anvil: Anvil, market: TestMarket, tmp_path: Path) -> AsyncIterat
 
 
 @pytest.mark.parametrize("signal_number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
-async def test_submit__interrupted_while_the_commit_is_on_its_way__resume_pays_one_bond(
-    shell: Shell, signal_number: signal.Signals
-) -> None:
+async def test_resume_after_an_interrupted_commit_pays_one_bond(shell: Shell, signal_number: signal.Signals) -> None:
     before = await shell.fetch_paid()
     await shell.rpc.call("evm_setAutomine", False)
     process = await shell.start("submit", "1", "model.safetensors")
@@ -104,7 +102,7 @@ async def test_submit__interrupted_while_the_commit_is_on_its_way__resume_pays_o
     assert shell.tickets == [ticket]  # kept until the submission is final
 
 
-async def test_submit__same_file_twice__second_waits_for_its_turn_and_can_be_stopped(shell: Shell) -> None:
+async def test_second_submit_of_the_same_file_waits_for_its_turn_and_can_be_stopped(shell: Shell) -> None:
     assert (await shell.run("submit", "1", "model.safetensors")).status == 0
     assert not [*(shell.folder / TICKETS).glob("*.safetensors")]  # deleted once operators have the model
     process = await shell.start("submit", "1", "model.safetensors")
@@ -116,20 +114,20 @@ async def test_submit__same_file_twice__second_waits_for_its_turn_and_can_be_sto
     assert "submission 2 is committed; it is revealed when its turn comes" in stopped.err
 
 
-async def test_submit__waits_too_long__says_where_it_is(shell: Shell) -> None:
+async def test_submit_reports_the_submissions_status_on_timeout(shell: Shell) -> None:
     run = await shell.run("submit", "1", "model.safetensors", "--json", "--wait", "0")
     error = json.loads(run.out)["error"]
     assert (run.status, error["reason"]) == (4, "still_running")
     assert (error["details"]["project_id"], error["details"]["index"]) == ("1", "1")
 
 
-async def test_list__no_node__asks_to_try_later(shell: Shell) -> None:
+async def test_list_suggests_retrying_later_when_the_node_is_unreachable(shell: Shell) -> None:
     save_network(replace(shell.network, rpc_urls=("http://127.0.0.1:1",)), shell.folder / "network.json")
     run = await shell.run("list", "--json")
     assert (run.status, json.loads(run.out)["error"]["reason"]) == (3, "rpc_unreachable")
 
 
-async def test_resume__malformed_ticket__is_a_reason_and_the_others_are_finished(shell: Shell) -> None:
+async def test_resume_reports_a_malformed_ticket_and_finishes_the_others(shell: Shell) -> None:
     (shell.folder / TICKETS).mkdir()
     (shell.folder / TICKETS / f"{shell.network.record.chain_id}-0-junk.json").write_text('{"format": "ticket/1"}')
     async with open_client(shell.network.network, ACCOUNTS[CONTRIBUTOR], poll_seconds=0.01) as client:
@@ -145,7 +143,7 @@ async def test_resume__malformed_ticket__is_a_reason_and_the_others_are_finished
     ("signal_number", "command"),
     [(signal.SIGINT, ("top-up", "1", "--pool", "7 wei")), (signal.SIGKILL, ("publish", "mine", "--yes"))],
 )
-async def test_payment__interrupted_after_its_broadcast__same_command_pays_once(
+async def test_payment_rerun_after_an_interrupted_broadcast_pays_once(
     shell: Shell, signal_number: signal.Signals, command: tuple[str, ...]
 ) -> None:
     owner = replace(shell, group="project")
@@ -170,7 +168,7 @@ async def test_payment__interrupted_after_its_broadcast__same_command_pays_once(
     assert await shell.fetch_paid() - before == 2 * price
 
 
-async def test_fund__killed_after_its_first_broadcast__same_command_pays_each_account_once(shell: Shell) -> None:
+async def test_fund_rerun_after_being_killed_pays_each_account_once(shell: Shell) -> None:
     operator = replace(shell, group="operator")
     keys = json.loads((await operator.run("keygen", "keys", "--json")).out)
     await shell.rpc.call("evm_setAutomine", False)

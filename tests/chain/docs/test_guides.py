@@ -80,7 +80,7 @@ def keep_key(path: Path, key: EcdsaSecretKey) -> None:
     save_ecdsa_keystore(path, key, PASSWORD, cost=KeystoreCost.DEVELOPMENT)
 
 
-def test_owner__follows_the_guide__publishes_and_gets_the_rest_back(
+def test_owner_following_the_guide_publishes_and_recovers_unspent_funds(
     network: NetworkFile, capsys: pytest.CaptureFixture[str]
 ) -> None:
     # An existing keystore that is fast to decrypt.
@@ -92,7 +92,7 @@ def test_owner__follows_the_guide__publishes_and_gets_the_rest_back(
     assert find_width(out) <= COLUMNS
 
 
-def test_contributor__follows_the_guide__is_paid(network: NetworkFile, capsys: pytest.CaptureFixture[str]) -> None:
+def test_contributor_following_the_guide_is_paid(network: NetworkFile, capsys: pytest.CaptureFixture[str]) -> None:
     async def open_project() -> None:
         async with open_client(network.network, ACCOUNTS[OWNER], poll_seconds=0.01) as client:
             project_id = await publish_project(client, load_artefacts(), replace(TERMS, attempt_blocks=20))

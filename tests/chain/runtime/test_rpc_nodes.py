@@ -62,13 +62,11 @@ async def open_with(anvil: Anvil, record: DeploymentRecord) -> int:
         return parse_quantity(await rpc.call("eth_blockNumber"))
 
 
-async def test_open_nodes__right_deployment__opens(anvil: Anvil, record: DeploymentRecord) -> None:
+async def test_open_nodes_accepts_the_correct_deployment(anvil: Anvil, record: DeploymentRecord) -> None:
     assert await open_with(anvil, record) >= record.deployed_at
 
 
-async def test_open_nodes__requests__are_counted_under_the_nodes_version(
-    anvil: Anvil, record: DeploymentRecord
-) -> None:
+async def test_rpc_request_metrics_are_labelled_with_the_client_version(anvil: Anvil, record: DeploymentRecord) -> None:
     """Operators' dashboards group by these labels, which are standard across AVSs."""
     metrics = Metrics("indexer")
     async with open_nodes(Secret(anvil.url), record, metrics) as rpc:
@@ -88,36 +86,42 @@ async def test_open_nodes__requests__are_counted_under_the_nodes_version(
     ("answer", "version"),
     [("Geth/v1.16.7-stable/linux-amd64/go1.24", "Geth/v1.16.7-stable"), ("besu", "besu"), ("x" * 999, "x" * 64)],
 )
-def test_parse_client_version__machine_and_compiler__are_left_out(answer: str, version: str) -> None:
+def test_parsed_client_version_omits_platform_and_compiler(answer: str, version: str) -> None:
     assert parse_client_version(answer) == version
 
 
 @pytest.mark.parametrize("answer", [None, "", 1, ["Geth"]])
-def test_parse_client_version__none__retry(answer: object) -> None:
+def test_missing_or_malformed_client_version_raises_retry(answer: object) -> None:
     with pytest.raises(Retry):
         parse_client_version(answer)
 
 
-async def test_open_nodes__other_code__wrong_deployment(anvil: Anvil, record: DeploymentRecord) -> None:
+async def test_open_nodes_reports_a_wrong_deployment_for_different_bytecode(
+    anvil: Anvil, record: DeploymentRecord
+) -> None:
     with pytest.raises(Invalid) as caught:
         await open_with(anvil, forge(record))
     assert caught.value.reason is Reason.WRONG_DEPLOYMENT
 
 
-async def test_open_nodes__other_chain__bad_setting(anvil: Anvil, record: DeploymentRecord) -> None:
+async def test_open_nodes_reports_a_configuration_error_for_another_chain(
+    anvil: Anvil, record: DeploymentRecord
+) -> None:
     with pytest.raises(Invalid) as caught:
         await open_with(anvil, replace(record, chain_id=1))
     assert caught.value.reason is Reason.BAD_SETTING
 
 
-async def test_open_nodes__node_behind_the_deployment__retry(anvil: Anvil, record: DeploymentRecord) -> None:
+async def test_open_nodes_raises_retry_for_a_node_behind_the_deployment_block(
+    anvil: Anvil, record: DeploymentRecord
+) -> None:
     with pytest.raises(Retry) as caught:
         await open_with(anvil, replace(record, deployed_at=BlockNumber(1_000_000)))
     assert caught.value.reason is Reason.RPC_ERROR
 
 
 @pytest.mark.parametrize("service", ENVIRONMENTS)
-async def test_service__wrong_deployment__ends_with_that_reason(
+async def test_service_exits_with_the_wrong_deployment_reason(
     service: str, anvil: Anvil, record: DeploymentRecord, tmp_path: Path
 ) -> None:
     file = tmp_path / "deployment.json"

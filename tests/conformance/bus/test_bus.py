@@ -39,7 +39,7 @@ async def send(bus: Bus, records: list[Record]) -> None:
         await producer.send(records)
 
 
-async def test_producer__record__arrives_whole(bus: Bus, topic: str, group: str) -> None:
+async def test_produced_record_arrives_intact(bus: Bus, topic: str, group: str) -> None:
     record = Record(topic, b"key\x00", b"\xffvalue", {Header.ID: b"\x01", "type": b"Evaluated"})
     await send(bus, [record])
 
@@ -50,7 +50,7 @@ async def test_producer__record__arrives_whole(bus: Bus, topic: str, group: str)
     assert delivery.offset == 0
 
 
-async def test_producer__equal_keys__stay_in_order_on_one_partition(bus: Bus, topic: str, group: str) -> None:
+async def test_records_with_the_same_key_stay_in_order_on_one_partition(bus: Bus, topic: str, group: str) -> None:
     await send(bus, numbered(topic, KEYS, 600))
 
     async with bus.consumer(group, [topic]) as consumer:
@@ -65,7 +65,7 @@ async def test_producer__equal_keys__stay_in_order_on_one_partition(bus: Bus, to
         assert [d.offset for d in own] == sorted(d.offset for d in own)
 
 
-async def test_producer__record_over_the_topics_limit__is_invalid(bus: Bus, topic: str) -> None:
+async def test_record_over_the_topic_size_limit_is_rejected(bus: Bus, topic: str) -> None:
     async with bus.producer() as producer:
         with pytest.raises(Invalid) as caught:
             await producer.send([Record(topic, b"k", bytes(300_000))])
@@ -73,7 +73,7 @@ async def test_producer__record_over_the_topics_limit__is_invalid(bus: Bus, topi
     assert caught.value.reason is Reason.OVERSIZE
 
 
-async def test_consumer__topic_was_not_created__is_refused(bus: Bus, topic: str, group: str) -> None:
+async def test_consuming_a_missing_topic_fails(bus: Bus, topic: str, group: str) -> None:
     with pytest.raises(Invalid) as caught:
         async with bus.consumer(group, [topic, "no-such-topic"]):
             pass
@@ -82,7 +82,7 @@ async def test_consumer__topic_was_not_created__is_refused(bus: Bus, topic: str,
     assert caught.value.details["topics"] == ["no-such-topic"]
 
 
-async def test_consumer__committed__next_member_resumes_there(bus: Bus, topic: str, group: str) -> None:
+async def test_next_member_resumes_from_the_committed_offset(bus: Bus, topic: str, group: str) -> None:
     await send(bus, numbered(topic, ["one-key"], 10))
     partition = Partition(topic, choose_partition(b"one-key", 3))
 
@@ -96,9 +96,7 @@ async def test_consumer__committed__next_member_resumes_there(bus: Bus, topic: s
         assert values(await read(consumer, 6)) == [4, 5, 6, 7, 8, 9]
 
 
-async def test_consumer__commits_all_its_partitions__may_do_so_only_while_it_has_them(
-    bus: Bus, topic: str, group: str
-) -> None:
+async def test_consumer_can_commit_partitions_only_while_it_owns_them(bus: Bus, topic: str, group: str) -> None:
     offsets = dict.fromkeys(everything(topic), 0)
     consumer = bus.consumer(group, [topic])
     with pytest.raises(Retry):
@@ -108,7 +106,7 @@ async def test_consumer__commits_all_its_partitions__may_do_so_only_while_it_has
         await consumer.commit(offsets)
 
 
-async def test_consumer__leaves_without_commit__records_come_again(bus: Bus, topic: str, group: str) -> None:
+async def test_uncommitted_records_are_redelivered_after_a_consumer_leaves(bus: Bus, topic: str, group: str) -> None:
     await send(bus, numbered(topic, KEYS, 30))
 
     async with bus.consumer(group, [topic]) as consumer:
@@ -119,7 +117,7 @@ async def test_consumer__leaves_without_commit__records_come_again(bus: Bus, top
     assert sorted(values(again)) == list(range(30))
 
 
-async def test_consumer__other_group__reads_everything_too(bus: Bus, topic: str, group: str) -> None:
+async def test_another_consumer_group_also_reads_every_record(bus: Bus, topic: str, group: str) -> None:
     await send(bus, numbered(topic, KEYS, 30))
 
     for name in (group, unique_name("group")):
@@ -130,7 +128,7 @@ async def test_consumer__other_group__reads_everything_too(bus: Bus, topic: str,
         assert sorted(values(deliveries)) == list(range(30))
 
 
-async def test_consumer__in_no_group__two_read_everything_from_where_each_begins(bus: Bus, topic: str) -> None:
+async def test_consumers_without_a_group_read_all_partitions_from_their_own_offsets(bus: Bus, topic: str) -> None:
     await send(bus, numbered(topic, KEYS, 60))
     async with bus.consumer(None, [topic]) as one:
         whole = await read(one, 60)
@@ -142,7 +140,7 @@ async def test_consumer__in_no_group__two_read_everything_from_where_each_begins
             assert {partition: await other.fetch_committed(partition) for partition in last} == last
 
 
-async def test_consumer__paused_partition__delivers_after_resume(bus: Bus, topic: str, group: str) -> None:
+async def test_paused_partition_delivers_after_resume(bus: Bus, topic: str, group: str) -> None:
     async with bus.consumer(group, [topic]) as consumer:
         await consumer.fetch(max_records=1, timeout_s=0.05)
         await until(lambda: consumer.get_assignment() == everything(topic))
@@ -162,7 +160,7 @@ async def test_consumer__paused_partition__delivers_after_resume(bus: Bus, topic
     assert sorted(values(deliveries)) == list(range(60))
 
 
-async def test_consumer__reads_everything__lag_falls_to_zero(bus: Bus, topic: str, group: str) -> None:
+async def test_lag_falls_to_zero_once_everything_is_read(bus: Bus, topic: str, group: str) -> None:
     await send(bus, numbered(topic, ["one-key"], 10))
     partition = Partition(topic, choose_partition(b"one-key", 3))
 
@@ -173,9 +171,7 @@ async def test_consumer__reads_everything__lag_falls_to_zero(bus: Bus, topic: st
         assert consumer.get_lag(partition) == 0
 
 
-async def test_consumer__no_record_yet__lag_is_known_while_it_owns_the_partition(
-    bus: Bus, topic: str, group: str
-) -> None:
+async def test_lag_of_an_empty_partition_is_known_only_while_it_is_owned(bus: Bus, topic: str, group: str) -> None:
     partition = Partition(topic, 0)
     async with bus.consumer(group, [topic]) as consumer:
 
@@ -188,7 +184,7 @@ async def test_consumer__no_record_yet__lag_is_known_while_it_owns_the_partition
     assert consumer.get_lag(partition) is None
 
 
-async def test_group__second_member_joins__both_share_the_partitions(bus: Bus, topic: str, group: str) -> None:
+async def test_two_group_members_share_the_partitions(bus: Bus, topic: str, group: str) -> None:
     async with bus.consumer(group, [topic]) as first, fetching(first) as got:
         await until(lambda: first.get_assignment() == everything(topic))
         async with bus.consumer(group, [topic]) as second, fetching(second) as got_too:
@@ -205,7 +201,7 @@ async def test_group__second_member_joins__both_share_the_partitions(bus: Bus, t
     assert sorted(shares[0] + shares[1]) == list(range(200))
 
 
-async def test_is_owner_of__two_members__one_owns_each_key(bus: Bus, topic: str, group: str) -> None:
+async def test_each_key_is_owned_by_exactly_one_of_two_members(bus: Bus, topic: str, group: str) -> None:
     async with bus.consumer(group, [topic]) as first, bus.consumer(group, [topic]) as second:
 
         async def is_shared() -> bool:
@@ -218,11 +214,11 @@ async def test_is_owner_of__two_members__one_owns_each_key(bus: Bus, topic: str,
     assert not first.is_owner_of(topic, KEYS[0].encode())
 
 
-async def test_is_owner_of__member_is_not_open__owns_nothing(bus: Bus, topic: str, group: str) -> None:
+async def test_unopened_consumer_owns_no_key(bus: Bus, topic: str, group: str) -> None:
     assert not bus.consumer(group, [topic]).is_owner_of(topic, b"key")
 
 
-async def test_consumer__opened_again__joins_and_reads_again(bus: Bus, topic: str, group: str) -> None:
+async def test_reopened_consumer_rejoins_and_reads_again(bus: Bus, topic: str, group: str) -> None:
     await send(bus, [Record(topic, b"key", b"1")])
     member = bus.consumer(group, [topic])
     for _ in range(2):
@@ -230,7 +226,7 @@ async def test_consumer__opened_again__joins_and_reads_again(bus: Bus, topic: st
             assert values(await read(member, 1)) == [1]
 
 
-async def test_group__member_leaves__the_other_takes_over(bus: Bus, topic: str, group: str) -> None:
+async def test_remaining_member_takes_over_when_one_leaves(bus: Bus, topic: str, group: str) -> None:
     async with bus.consumer(group, [topic]) as first, fetching(first) as got:
         async with bus.consumer(group, [topic]) as second, fetching(second):
             await until(lambda: bool(first.get_assignment() and second.get_assignment()))
@@ -241,7 +237,7 @@ async def test_group__member_leaves__the_other_takes_over(bus: Bus, topic: str, 
     assert sorted(values(got)) == list(range(30))
 
 
-async def test_group__revoke_callback__may_still_commit(bus: Bus, topic: str, group: str) -> None:
+async def test_revoke_callback_can_still_commit(bus: Bus, topic: str, group: str) -> None:
     await send(bus, numbered(topic, ["one-key"], 10))
     partition = Partition(topic, choose_partition(b"one-key", 3))
     revoked: list[frozenset[Partition]] = []
@@ -262,7 +258,7 @@ async def test_group__revoke_callback__may_still_commit(bus: Bus, topic: str, gr
     assert values(got + got_too)[:3] == [7, 8, 9]
 
 
-async def test_group__partition_has_left__commit_is_refused(bus: Bus, topic: str, group: str) -> None:
+async def test_commit_to_a_revoked_partition_is_rejected(bus: Bus, topic: str, group: str) -> None:
     async with bus.consumer(group, [topic]) as first, fetching(first):
         await until(lambda: first.get_assignment() == everything(topic))
         async with bus.consumer(group, [topic]) as second, fetching(second):
@@ -275,14 +271,14 @@ async def test_group__partition_has_left__commit_is_refused(bus: Bus, topic: str
     assert caught.value.reason is Reason.BUS_UNREACHABLE
 
 
-async def test_create_topics__twice__creates_once(bus: Bus) -> None:
+async def test_create_topics_is_idempotent(bus: Bus) -> None:
     name = unique_name("topic")
 
     assert await bus.create(catalogue_of(name)) == [name]
     assert await bus.create(catalogue_of(name)) == []
 
 
-async def test_create_topics__other_number_of_partitions__is_reported(bus: Bus) -> None:
+async def test_create_topics_reports_a_different_partition_count(bus: Bus) -> None:
     name = unique_name("topic")
     await bus.create(catalogue_of(name, partitions=2))
 

@@ -44,7 +44,7 @@ async def take(lease: Lease) -> Term:
     return lease.term
 
 
-async def test_lease__two_candidates__one_holds_and_the_other_follows_with_its_state(bus: Bus, topic: str) -> None:
+async def test_one_candidate_holds_the_lease_and_the_other_takes_over_its_state(bus: Bus, topic: str) -> None:
     async with open_candidate(bus, topic) as (first, _):
         held = await take(first)
         await first.send([Record(topic, b"nonce", b"6"), Record(topic, b"nonce", b"7"), Record(topic, b"old", b"1")])
@@ -58,7 +58,7 @@ async def test_lease__two_candidates__one_holds_and_the_other_follows_with_its_s
     assert term.number > held.number
 
 
-async def test_lease__frozen_holder_thaws__can_neither_send_nor_confirm(bus: Bus, topic: str) -> None:
+async def test_stale_lease_holder_can_neither_send_nor_confirm(bus: Bus, topic: str) -> None:
     """A second consumer group simulates a broker that reassigned the partition while the holder was frozen."""
     async with open_candidate(bus, topic) as (frozen, _), open_candidate(bus, topic, group="others") as (active, _):
         await take(frozen)
@@ -76,7 +76,7 @@ async def test_lease__frozen_holder_thaws__can_neither_send_nor_confirm(bus: Bus
     assert [delivery.record.value for delivery in deliveries if delivery.record.key == b"k"] == [b"fresh"]
 
 
-async def test_lease__frozen_holder_thaws_and_goes_on__the_active_one_keeps_its_term(bus: Bus, topic: str) -> None:
+async def test_stale_lease_holder_does_not_end_the_active_holders_term(bus: Bus, topic: str) -> None:
     async with open_candidate(bus, topic) as (frozen, _), open_candidate(bus, topic, group="others") as (active, _):
         await take(frozen)
         term = await take(active)
@@ -89,7 +89,7 @@ async def test_lease__frozen_holder_thaws_and_goes_on__the_active_one_keeps_its_
         assert active.term is term
 
 
-async def test_lease__send_failed__next_term_begins_with_what_arrived(bus: Bus, topic: str) -> None:
+async def test_next_term_after_a_failed_send_starts_from_the_delivered_records(bus: Bus, topic: str) -> None:
     async with open_candidate(bus, topic) as (lease, _):
         first = await take(lease)
         await lease.confirm()
@@ -102,7 +102,7 @@ async def test_lease__send_failed__next_term_begins_with_what_arrived(bus: Bus, 
     assert second.number > first.number
 
 
-async def test_lease__stranger_writes_to_its_topic__state_has_only_what_is_genuine(bus: Bus, topic: str) -> None:
+async def test_lease_state_ignores_forged_records(bus: Bus, topic: str) -> None:
     async with bus.producer() as stranger:
         await stranger.send([Record(topic, b"a", b"ours"), Record(topic, b"b", b"forged")])
 
@@ -114,7 +114,7 @@ async def test_lease__stranger_writes_to_its_topic__state_has_only_what_is_genui
         assert (await take(lease)).state == {b"a": b"ours"}
 
 
-async def test_lease__second_candidate_joins__exactly_one_holds_with_all_state(bus: Bus, topic: str) -> None:
+async def test_exactly_one_holder_has_the_full_state_after_a_second_candidate_joins(bus: Bus, topic: str) -> None:
     """The first holder may win again. It then rereads the topic and meets its own earlier claim first."""
     async with open_candidate(bus, topic) as (first, _):
         held = await take(first)
@@ -131,14 +131,14 @@ async def test_lease__second_candidate_joins__exactly_one_holds_with_all_state(b
                     await lease.confirm()  # the other candidate made no claim
 
 
-async def test_fenced_producer__many_at_once__every_record_arrives(bus: Bus, topic: str) -> None:
+async def test_fenced_producer_delivers_every_record_of_concurrent_sends(bus: Bus, topic: str) -> None:
     async with bus.producer(fence=topic) as producer:
         await asyncio.gather(*(producer.send([Record(topic, b"k", b"%d" % number)]) for number in range(20)))
     async with bus.consumer(unique_name("reader"), [topic]) as reader:
         assert sorted(values(await read(reader, 20))) == list(range(20))
 
 
-async def test_fenced_producer__all_records_read__lag_falls_to_zero(bus: Bus, topic: str) -> None:
+async def test_lag_falls_to_zero_after_reading_a_fenced_producers_records(bus: Bus, topic: str) -> None:
     async with bus.producer(fence=topic) as producer:
         await producer.send([Record(topic, b"k", b"1")])
     async with bus.consumer(unique_name("reader"), [topic]) as reader:

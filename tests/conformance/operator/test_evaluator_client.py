@@ -52,7 +52,7 @@ async def refuse(**answer: Any) -> ZarathustraError:
         ("soon", {}),
     ],
 )
-async def test_evaluate__service_is_busy__says_when_to_come_back(retry_after: str, details: dict[str, int]) -> None:
+async def test_busy_service_error_says_when_to_retry(retry_after: str, details: dict[str, int]) -> None:
     error = await refuse(status=503, headers={"X-Reason": "evaluator_busy", "Retry-After": retry_after})
     assert isinstance(error, Retry)
     assert (error.reason, error.details) == (Reason.EVALUATOR_BUSY, details)
@@ -67,7 +67,7 @@ async def test_evaluate__service_is_busy__says_when_to_come_back(retry_after: st
         (503, "made up", Retry, Reason.EVALUATOR_UNREACHABLE),
     ],
 )
-async def test_evaluate__refused__says_why_and_whether_time_heals_it(
+async def test_rejected_evaluation_gives_the_reason_and_whether_it_is_retryable(
     status: int, stated: str, kind: type[ZarathustraError], reason: Reason
 ) -> None:
     error = await refuse(status=status, headers={"X-Reason": stated})
@@ -75,14 +75,14 @@ async def test_evaluate__refused__says_why_and_whether_time_heals_it(
     assert error.reason is reason
 
 
-async def test_evaluate__longest_answer__is_read_to_its_end() -> None:
+async def test_response_of_maximum_size_is_read_completely() -> None:
     error = await refuse(body=b"\xff" * MAX_RESULT_BYTES)
     assert (type(error), error.reason) == (Invalid, Reason.UNPARSABLE)
     error = await refuse(body=b"\xff" * (MAX_RESULT_BYTES + 1))
     assert (type(error), error.reason) == (Retry, Reason.EVALUATOR_UNREACHABLE)
 
 
-async def test_evaluate__answer_comes_in_pieces__is_read_to_its_end() -> None:
+async def test_chunked_response_is_read_completely() -> None:
     result = EvaluateResult(Code.INVALID, Reason.BAD_HEADER, (), ())
 
     async def on_request(request: web.Request) -> web.StreamResponse:
@@ -97,7 +97,7 @@ async def test_evaluate__answer_comes_in_pieces__is_read_to_its_end() -> None:
         assert await client.evaluate(square_request()) == result
 
 
-async def test_evaluate__answer_never_ends__is_left() -> None:
+async def test_endless_response_is_aborted() -> None:
     async def on_request(request: web.Request) -> web.StreamResponse:
         response = web.StreamResponse()
         await response.prepare(request)
@@ -109,7 +109,7 @@ async def test_evaluate__answer_never_ends__is_left() -> None:
             await within(client.evaluate(square_request()))
 
 
-async def test_probe__service_is_not_ready_or_gone__is_unreachable() -> None:
+async def test_probe_reports_an_unready_or_stopped_service_as_unreachable() -> None:
     async with connect(answer_with()) as client:
         await client.probe()
     with pytest.raises(RuntimeError, match="closed"):
@@ -124,7 +124,7 @@ async def test_probe__service_is_not_ready_or_gone__is_unreachable() -> None:
         assert caught.value.reason is Reason.EVALUATOR_UNREACHABLE
 
 
-async def test_client__not_opened__is_a_bug() -> None:
+async def test_using_an_unopened_client_is_a_programming_error() -> None:
     client = EvaluatorClient("tcp:127.0.0.1:1")
     for asking in (client.probe(), client.evaluate(square_request())):
         with pytest.raises(RuntimeError, match="context manager"):
@@ -132,14 +132,14 @@ async def test_client__not_opened__is_a_bug() -> None:
 
 
 @pytest.mark.parametrize("address", ["unix:/nobody/listens/here", "tcp:127.0.0.1:1"])
-async def test_evaluate__nobody_listens__is_unreachable(address: str) -> None:
+async def test_evaluate_reports_unreachable_when_nothing_is_listening(address: str) -> None:
     async with EvaluatorClient(address) as client:
         with pytest.raises(Retry) as caught:
             await client.evaluate(square_request())
     assert caught.value.reason is Reason.EVALUATOR_UNREACHABLE
 
 
-async def test_client__service_on_a_socket_file__is_asked(tmp_path: Path) -> None:
+async def test_client_connects_over_a_unix_socket(tmp_path: Path) -> None:
     result = EvaluateResult(Code.INVALID, Reason.UNSTABLE, (), ())
     app = web.Application()
     app.add_routes([web.post("/evaluate", answer_with(body=encode_result(result)))])
@@ -154,7 +154,7 @@ async def test_client__service_on_a_socket_file__is_asked(tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize("address", ["", "tcp:", "unix:", "unix:here", "http://127.0.0.1:80", "/run/evaluator"])
-def test_client__malformed_address__is_refused(address: str) -> None:
+def test_malformed_service_address_is_rejected(address: str) -> None:
     with pytest.raises(Invalid) as caught:
         EvaluatorClient(address)
     assert caught.value.reason is Reason.BAD_SETTING

@@ -88,7 +88,7 @@ async def ask(url: str) -> tuple[int, Any]:
             await asyncio.sleep(POLL_S)
 
 
-async def test_service__sigterm__drains_and_exits_0() -> None:
+async def test_service_drains_and_exits_0_on_sigterm() -> None:
     async with running_service(PASSWORD=PASSWORD) as service:
         started = await service.read_until("Service started")
         url = f"http://127.0.0.1:{started['http_port']}/readyz"
@@ -100,7 +100,7 @@ async def test_service__sigterm__drains_and_exits_0() -> None:
         assert messages[-2:] == ["Job drained", "Service stopped"]
 
 
-async def test_service__bus_is_away_at_the_start__is_alive_and_not_ready_until_it_comes(tmp_path: Path) -> None:
+async def test_service_is_live_but_not_ready_until_the_bus_is_reachable(tmp_path: Path) -> None:
     bus, listen = tmp_path / "bus", f"127.0.0.1:{find_free_port()}"
     settings = Settings(Secret(PASSWORD), bus_file=bus, http_listen=listen)
     reasons: list[str] = []
@@ -125,7 +125,7 @@ async def test_service__bus_is_away_at_the_start__is_alive_and_not_ready_until_i
     await within(running)
 
 
-async def test_service__logs__are_json_with_service_reason_and_hex_and_no_secret() -> None:
+async def test_logs_are_json_with_service_reason_and_hex_values_and_no_secrets() -> None:
     async with running_service(PASSWORD=PASSWORD, MANNER="end") as service:
         assert await service.wait() == 0
         lines = [json.loads(line) for line in service.lines if line]
@@ -136,7 +136,7 @@ async def test_service__logs__are_json_with_service_reason_and_hex_and_no_secret
         assert PASSWORD not in "".join(service.lines)
 
 
-async def test_service__job_fails__exits_1_and_logs_the_reason() -> None:
+async def test_failed_job_exits_1_and_logs_the_reason() -> None:
     async with running_service(PASSWORD=PASSWORD, MANNER="fail") as service:
         assert await service.wait() == 1
         failed = next(json.loads(line) for line in service.lines if "Service failed" in line)
@@ -144,7 +144,7 @@ async def test_service__job_fails__exits_1_and_logs_the_reason() -> None:
         assert PASSWORD not in "".join(service.lines)
 
 
-async def test_service__bug__exits_1_and_logs_the_traceback_as_json() -> None:
+async def test_unexpected_exception_exits_1_and_logs_the_traceback_as_json() -> None:
     async with running_service(PASSWORD=PASSWORD, MANNER="crash") as service:
         assert await service.wait() == 1
         crashed = next(json.loads(line) for line in service.lines if "Service crashed" in line)
@@ -161,7 +161,7 @@ async def test_service__bug__exits_1_and_logs_the_traceback_as_json() -> None:
         ({"PASSWORD": PASSWORD, "MANNER": "refuse"}, "MANNER needs something else"),
     ],
 )
-async def test_service__bad_setting__exits_2_and_names_it(settings: dict[str, str], named: str) -> None:
+async def test_invalid_setting_exits_2_and_is_named(settings: dict[str, str], named: str) -> None:
     async with running_service(**settings) as service:
         assert await service.wait() == 2
         told = "".join(service.lines)
@@ -184,7 +184,7 @@ async def serving(health: Health, metrics: Metrics, *routes: web.RouteDef) -> As
         yield f"http://127.0.0.1:{port}", session
 
 
-async def test_livez__a_loop_stands__names_it_and_asks_for_a_restart() -> None:
+async def test_livez_names_a_stalled_loop_and_requests_a_restart() -> None:
     now = [0.0]
     health = Health(lambda: now[0])
     health.note_turn("clock", within_s=1)
@@ -194,7 +194,7 @@ async def test_livez__a_loop_stands__names_it_and_asks_for_a_restart() -> None:
         assert await response.json() == {"alive": False, "standing_for_s": {"clock": 2.0}}
 
 
-async def test_readyz__waiting_then_fulfilled__names_what_it_waits_for() -> None:
+async def test_readyz_names_pending_conditions_until_they_are_met() -> None:
     health = Health()
     async with serving(health, Metrics("test")) as (url, session):
         health.wait_for("chain", "rpc_unreachable")
@@ -212,7 +212,7 @@ async def test_readyz__waiting_then_fulfilled__names_what_it_waits_for() -> None
             assert (await response.json())["roles"] == {"indexer": "standby"}
 
 
-async def test_metrics__counted__shows_full_name_help_and_value() -> None:
+async def test_metrics_endpoint_shows_full_name_help_and_value() -> None:
     metrics = Metrics("test")
     metrics.counter("records_handled", "Records handled", ["topic"]).labels(topic="x").inc(3)
     async with serving(Health(), metrics) as (url, session), session.get(f"{url}/metrics") as response:
@@ -222,7 +222,7 @@ async def test_metrics__counted__shows_full_name_help_and_value() -> None:
     assert "zarathustra_test_ready 1.0" in text
 
 
-async def test_app__route_of_the_service__is_served_and_large_bodies_are_refused() -> None:
+async def test_service_route_is_served_and_rejects_large_bodies() -> None:
     async def on_echo(request: web.Request) -> web.Response:
         return web.Response(body=await request.read())
 
@@ -237,19 +237,19 @@ async def test_app__route_of_the_service__is_served_and_large_bodies_are_refused
     ("text", "expected"),
     [("127.0.0.1:9100", ("127.0.0.1", 9100)), ("[::1]:0", ("::1", 0)), ("localhost:65535", ("localhost", 65535))],
 )
-def test_parse_listen__good__is_host_and_port(text: str, expected: tuple[str, int]) -> None:
+def test_valid_listen_address_is_parsed_into_host_and_port(text: str, expected: tuple[str, int]) -> None:
     assert parse_listen(text) == expected
 
 
 @pytest.mark.parametrize("text", ["", "9100", ":9100", "host:", "host:http", "host:-1", "host:65536", "host:²"])
-def test_parse_listen__bad__is_refused(text: str) -> None:
+def test_invalid_listen_address_is_rejected(text: str) -> None:
     with pytest.raises(Invalid) as caught:
         parse_listen(text)
     assert caught.value.reason is Reason.BAD_SETTING
 
 
 @pytest.mark.parametrize("manner", HANGS)
-async def test_service__hangs_at_exit__is_ended_and_shows_where(manner: str) -> None:
+async def test_service_that_hangs_at_exit_is_terminated_with_a_stack_trace(manner: str) -> None:
     async with running_service(PASSWORD=PASSWORD, MANNER=manner) as service:
         await service.read_until("Task looked at")
         if manner == "blocked loop":  # in the other cases the job ends and the service exits unprompted

@@ -78,21 +78,21 @@ def backend(request: pytest.FixtureRequest) -> BlsBackend:
 # -- signing and verifying -----------------------------------------------------------------------------------
 
 
-def test_sign__verified__passes(backend: BlsBackend) -> None:
+def test_valid_signature_verifies(backend: BlsBackend) -> None:
     signature = backend.sign(SECRETS[2], DIGEST)
     assert signature == SIGNATURES[2]
     backend.verify(backend.public_key(SECRETS[2]), DIGEST, signature)
 
 
 @pytest.mark.parametrize("length", [0, 31, 33])
-def test_sign__digest_of_wrong_length__is_refused(backend: BlsBackend, length: int) -> None:
+def test_sign_rejects_a_digest_of_the_wrong_length(backend: BlsBackend, length: int) -> None:
     with pytest.raises(Invalid):
         backend.sign(SECRETS[0], Digest(bytes(length)))
     with pytest.raises(Invalid):
         backend.verify(KEYS[0], Digest(bytes(length)), SIGNATURES[0])
 
 
-def test_verify__another_digest_key_or_negated_signature__is_refused(backend: BlsBackend) -> None:
+def test_verify_rejects_another_digest_another_key_or_a_negated_signature(backend: BlsBackend) -> None:
     negated = _shift_signature(SIGNATURES[0], neg)
     cases = ((KEYS[0], Digest(bytes(32)), SIGNATURES[0]), (KEYS[1], DIGEST, SIGNATURES[0]), (KEYS[0], DIGEST, negated))
     for key, digest, signature in cases:
@@ -100,7 +100,7 @@ def test_verify__another_digest_key_or_negated_signature__is_refused(backend: Bl
 
 
 @pytest.mark.parametrize("why", MALFORMED_KEYS)
-def test_key__malformed__is_refused_everywhere(backend: BlsBackend, why: str) -> None:
+def test_malformed_key_is_rejected_everywhere(backend: BlsBackend, why: str) -> None:
     key = BlsPublicKey(MALFORMED_KEYS[why])
     _assert_refused(Reason.BAD_KEY, lambda: backend.verify(key, DIGEST, SIGNATURES[0]))
     _assert_refused(Reason.BAD_KEY, lambda: backend.verify_possession(key, DIGEST, SIGNATURES[0]))
@@ -110,7 +110,7 @@ def test_key__malformed__is_refused_everywhere(backend: BlsBackend, why: str) ->
 
 
 @pytest.mark.parametrize("why", MALFORMED_SIGNATURES)
-def test_signature__malformed__is_refused_everywhere(backend: BlsBackend, why: str) -> None:
+def test_malformed_signature_is_rejected_everywhere(backend: BlsBackend, why: str) -> None:
     signature = BlsSignature(MALFORMED_SIGNATURES[why])
     _assert_refused(Reason.BAD_SIGNATURE, lambda: backend.verify(KEYS[0], DIGEST, signature))
     _assert_refused(Reason.BAD_SIGNATURE, lambda: backend.verify_possession(KEYS[0], DIGEST, signature))
@@ -119,7 +119,7 @@ def test_signature__malformed__is_refused_everywhere(backend: BlsBackend, why: s
     assert find_invalid(backend, DIGEST, [Signed(KEYS[0], signature)]) == (0,)
 
 
-def test_signature__plus_a_point_of_small_order__is_refused(backend: BlsBackend) -> None:
+def test_signature_plus_a_small_order_point_is_rejected(backend: BlsBackend) -> None:
     """The pairing may ignore a point of small order, so only the subgroup check detects it."""
     shifted = _shift_signature(SIGNATURES[0], lambda point: add(point, small_order_g2()))
     _assert_refused(Reason.BAD_SIGNATURE, lambda: backend.verify(KEYS[0], DIGEST, shifted))
@@ -128,14 +128,14 @@ def test_signature__plus_a_point_of_small_order__is_refused(backend: BlsBackend)
 # -- possession ------------------------------------------------------------------------------------------------
 
 
-def test_possession__proof_and_vote__are_not_interchangeable(backend: BlsBackend) -> None:
+def test_proof_of_possession_and_vote_are_not_interchangeable(backend: BlsBackend) -> None:
     proof = backend.prove_possession(SECRETS[0], DIGEST)
     backend.verify_possession(KEYS[0], DIGEST, proof)
     _assert_refused(Reason.BAD_SIGNATURE, lambda: backend.verify(KEYS[0], DIGEST, proof))
     _assert_refused(Reason.BAD_SIGNATURE, lambda: backend.verify_possession(KEYS[0], DIGEST, SIGNATURES[0]))
 
 
-def test_possession__of_another_key__is_refused(backend: BlsBackend) -> None:
+def test_proof_of_possession_for_another_key_is_rejected(backend: BlsBackend) -> None:
     proof = backend.prove_possession(SECRETS[1], DIGEST)
     _assert_refused(Reason.BAD_SIGNATURE, lambda: backend.verify_possession(KEYS[0], DIGEST, proof))
 
@@ -143,7 +143,7 @@ def test_possession__of_another_key__is_refused(backend: BlsBackend) -> None:
 # -- aggregates and batches ------------------------------------------------------------------------------------
 
 
-def test_aggregate__of_all_signers__verifies_under_the_sum_of_their_keys(backend: BlsBackend) -> None:
+def test_aggregate_signature_verifies_under_the_sum_of_the_keys(backend: BlsBackend) -> None:
     signature = backend.aggregate_signatures(SIGNATURES)
     backend.verify(backend.aggregate_public_keys(KEYS), DIGEST, signature)
     _assert_refused(
@@ -151,23 +151,23 @@ def test_aggregate__of_all_signers__verifies_under_the_sum_of_their_keys(backend
     )
 
 
-def test_aggregate__empty__is_refused(backend: BlsBackend) -> None:
+def test_empty_aggregate_is_rejected(backend: BlsBackend) -> None:
     _assert_refused(Reason.BAD_SIGNATURE, lambda: backend.aggregate_signatures([]))
     _assert_refused(Reason.BAD_KEY, lambda: backend.aggregate_public_keys([]))
 
 
-def test_aggregate__members_cancel_to_the_identity__is_refused(backend: BlsBackend) -> None:
+def test_aggregate_that_cancels_to_the_identity_is_rejected(backend: BlsBackend) -> None:
     opposite = BlsSecretKey.from_int(BLS_ORDER - 1)  # −1, the opposite of SECRETS[0]
     key, signature = FAST.public_key(opposite), FAST.sign(opposite, DIGEST)
     _assert_refused(Reason.BAD_KEY, lambda: backend.aggregate_public_keys([KEYS[0], key]))
     _assert_refused(Reason.BAD_SIGNATURE, lambda: backend.aggregate_signatures([SIGNATURES[0], signature]))
 
 
-def test_batch__all_valid__passes_and_names_none(backend: BlsBackend) -> None:
+def test_batch_of_valid_signatures_passes_and_flags_none(backend: BlsBackend) -> None:
     assert find_invalid(backend, DIGEST, SIGNED) == ()
 
 
-def test_batch__two_bad_signatures_cancel__aggregate_passes_but_batch_names_both(backend: BlsBackend) -> None:
+def test_batch_flags_two_bad_signatures_that_cancel_in_the_aggregate(backend: BlsBackend) -> None:
     """The signatures are σ₀ + δ and σ₂ − δ: neither operator signed, but the plain aggregate verifies."""
     delta = signature_to_G2(FAST.sign(SECRETS[1], Digest(b"\x0d" * 32)))  # type: ignore[arg-type]
     plus = _shift_signature(SIGNATURES[0], lambda point: add(point, delta))
@@ -180,12 +180,12 @@ def test_batch__two_bad_signatures_cancel__aggregate_passes_but_batch_names_both
     assert find_invalid(backend, DIGEST, signed) == (0, 2)
 
 
-def test_batch__signatures_swapped_between_signers__names_both(backend: BlsBackend) -> None:
+def test_batch_flags_both_signatures_swapped_between_signers(backend: BlsBackend) -> None:
     signed = [Signed(KEYS[0], SIGNATURES[1]), Signed(KEYS[1], SIGNATURES[0])]
     assert find_invalid(backend, DIGEST, signed) == (0, 1)
 
 
-def test_batch__one_malformed_member__is_named(backend: BlsBackend) -> None:
+def test_batch_flags_a_malformed_member(backend: BlsBackend) -> None:
     signed = [SIGNED[0], Signed(KEYS[1], BlsSignature(b"junk")), Signed(compress_off_subgroup_g1(), SIGNATURES[2])]
     assert find_invalid(backend, DIGEST, signed) == (1, 2)
 
@@ -193,14 +193,14 @@ def test_batch__one_malformed_member__is_named(backend: BlsBackend) -> None:
 # -- EIP-2537 ----------------------------------------------------------------------------------------------------
 
 
-def test_eip2537__written_and_read__is_the_same_point(backend: BlsBackend) -> None:
+def test_eip2537_encoding_round_trips(backend: BlsBackend) -> None:
     for key, signature in zip(KEYS, SIGNATURES, strict=True):
         assert backend.g1_from_eip2537(backend.g1_to_eip2537(key)) == key
         assert backend.g2_from_eip2537(backend.g2_to_eip2537(signature)) == signature
 
 
 @pytest.mark.parametrize("place", [0, 15, 64])
-def test_eip2537__padding_not_zero__is_refused(backend: BlsBackend, place: int) -> None:
+def test_eip2537_rejects_nonzero_padding(backend: BlsBackend, place: int) -> None:
     key = bytearray(FAST.g1_to_eip2537(KEYS[0]))
     signature = bytearray(FAST.g2_to_eip2537(SIGNATURES[0]))
     key[place] = signature[place] = 1
@@ -208,7 +208,7 @@ def test_eip2537__padding_not_zero__is_refused(backend: BlsBackend, place: int) 
     _assert_refused(Reason.BAD_SIGNATURE, lambda: backend.g2_from_eip2537(bytes(signature)))
 
 
-def test_eip2537__bad_points__are_refused(backend: BlsBackend) -> None:
+def test_eip2537_rejects_invalid_points(backend: BlsBackend) -> None:
     key, signature = FAST.g1_to_eip2537(KEYS[0]), FAST.g2_to_eip2537(SIGNATURES[0])
     unreduced_key = _add_modulus(key)
     unreduced_signature = _add_modulus(signature)

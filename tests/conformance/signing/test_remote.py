@@ -30,13 +30,13 @@ async def desk(tmp_path: Path) -> AsyncIterator[str]:
         yield address
 
 
-async def test_sign_vote__no_signer_answers__can_be_tried_again() -> None:
+async def test_sign_vote_is_retryable_when_no_signer_responds() -> None:
     with pytest.raises(Retry) as caught:
         await ask_at(NOBODY).sign_vote(make_vote(), INPUT_HASH)
     assert caught.value.reason is Reason.SIGNER_UNREACHABLE
 
 
-async def test_sign_vote__first_signers_are_away_or_stand_by__the_active_one_signs(desk: str, tmp_path: Path) -> None:
+async def test_active_signer_signs_when_earlier_ones_are_down_or_on_standby(desk: str, tmp_path: Path) -> None:
     async with (
         open_candidate(open_broker(), tmp_path / "other") as (standby, _),
         open_desk(standby, LOOPBACK) as standby_address,
@@ -49,7 +49,7 @@ async def test_sign_vote__first_signers_are_away_or_stand_by__the_active_one_sig
         assert len(await signer.sign_vote(make_vote(), INPUT_HASH)) == 96
 
 
-async def test_sign_vote__signer_of_another_operator__signs_nothing(desk: str) -> None:
+async def test_signer_of_another_operator_signs_nothing(desk: str) -> None:
     stranger = RemoteSigner(EcdsaSigner(make_keys(7).ecdsa, DOMAIN), DOMAIN, [desk])
     for asking in (stranger.fetch_public_key(), stranger.sign_vote(make_vote(), INPUT_HASH)):
         with pytest.raises(Retry) as caught:
@@ -58,7 +58,7 @@ async def test_sign_vote__signer_of_another_operator__signs_nothing(desk: str) -
     assert await ask_at(desk).find_vote(make_vote().task_id, make_vote().attempt, INPUT_HASH) is None
 
 
-async def test_probe__signer_has_a_key_that_is_not_sealed__is_said_once(desk: str) -> None:
+async def test_probe_logs_once_that_the_sealed_set_has_another_voting_key(desk: str) -> None:
     reader = FakeChain(seal_operators(OperatorKeys(KEYS.ecdsa, make_keys(7).bls)))
     probe = build_signer_probe(ask_at(desk), reader, get_logger(component="test"))
     with capture_logs() as lines:
@@ -67,7 +67,7 @@ async def test_probe__signer_has_a_key_that_is_not_sealed__is_said_once(desk: st
     assert [line["event"] for line in lines] == ["Sealed set has another voting key"]
 
 
-async def test_tls__caller_without_a_certificate_of_the_authority__gets_no_answer(tmp_path: Path) -> None:
+async def test_tls_client_without_a_certificate_from_the_ca_gets_no_response(tmp_path: Path) -> None:
     ours, others = make_certificates(tmp_path), make_certificates(tmp_path / "others")
     async with open_holder(open_broker(), tmp_path / "votes") as holder, open_desk(holder, LOOPBACK, ours) as address:
         await ask_at(address, certificates=ours).fetch_public_key()
@@ -78,9 +78,7 @@ async def test_tls__caller_without_a_certificate_of_the_authority__gets_no_answe
 
 
 @pytest.mark.parametrize("host", ["localhost", "127.0.0.1"])  # clients send no SNI to an IP address
-async def test_tls__files_are_renewed_while_both_sides_run__new_connections_have_them(
-    tmp_path: Path, host: str
-) -> None:
+async def test_new_connections_use_renewed_tls_files_without_a_restart(tmp_path: Path, host: str) -> None:
     ours, late = make_certificates(tmp_path, host), make_certificates(tmp_path / "late", host)
     async with open_holder(open_broker(), tmp_path / "votes") as holder, open_desk(holder, LOOPBACK, ours) as desk:
         address = desk.replace("localhost", host)
@@ -92,13 +90,13 @@ async def test_tls__files_are_renewed_while_both_sides_run__new_connections_have
             await outdated.fetch_public_key()
 
 
-async def test_unix_socket__of_a_running_signer__is_for_its_user_and_group(tmp_path: Path) -> None:
+async def test_signer_socket_is_accessible_only_to_its_user_and_group(tmp_path: Path) -> None:
     socket = tmp_path / "signer"
     async with open_holder(open_broker(), tmp_path / "votes") as holder, open_desk(holder, f"unix:{socket}"):
         assert socket.stat().st_mode & 0o777 == 0o660
 
 
-async def test_serve__beyond_this_machine_without_certificates__is_refused(tmp_path: Path) -> None:
+async def test_serving_on_a_non_local_address_requires_certificates(tmp_path: Path) -> None:
     async with open_holder(open_broker(), tmp_path / "votes") as holder:
         with pytest.raises(Invalid) as caught:
             async with open_desk(holder, "tcp:0.0.0.0:0"):

@@ -60,18 +60,18 @@ async def signer(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterato
         yield signer
 
 
-async def test_sign_vote__first_vote__verifies_under_the_public_key(signer: Signer) -> None:
+async def test_vote_signature_verifies_under_the_public_key(signer: Signer) -> None:
     vote = make_vote()
     signature = await signer.sign_vote(vote, INPUT_HASH)
     FAST.verify(PUBLIC_KEY, digests.vote_digest(DOMAIN, vote), signature)
 
 
-async def test_sign_vote__same_vote_again__gives_the_same_bytes(signer: Signer) -> None:
+async def test_signing_the_same_vote_twice_gives_the_same_signature(signer: Signer) -> None:
     first = await signer.sign_vote(make_vote(), INPUT_HASH)
     assert await signer.sign_vote(make_vote(), INPUT_HASH) == first
 
 
-async def test_sign_vote__another_vote__is_refused(signer: Signer) -> None:
+async def test_conflicting_vote_is_rejected(signer: Signer) -> None:
     await signer.sign_vote(make_vote(), INPUT_HASH)
     for other in (make_vote(approved=False), make_vote(evaluation=2)):
         with pytest.raises(Invalid) as caught:
@@ -79,14 +79,14 @@ async def test_sign_vote__another_vote__is_refused(signer: Signer) -> None:
         assert caught.value.reason is Reason.ALREADY_VOTED
 
 
-async def test_sign_vote__reorged_seed_gives_another_input__signs(signer: Signer) -> None:
+async def test_different_vote_is_signed_after_a_reorg_changes_the_input_hash(signer: Signer) -> None:
     await signer.sign_vote(make_vote(), INPUT_HASH)
     other = make_vote(approved=False)
     signature = await signer.sign_vote(other, b"\x20" * 32)
     FAST.verify(PUBLIC_KEY, digests.vote_digest(DOMAIN, other), signature)
 
 
-async def test_sign_vote__concurrent_contradictory_callers__one_vote_is_signed(signer: Signer) -> None:
+async def test_only_one_of_concurrent_conflicting_votes_is_signed(signer: Signer) -> None:
     votes = [make_vote(evaluation=number) for number in (1, 2, 3)] * 2
     answers = await asyncio.gather(*(_try_to_sign(signer, vote) for vote in votes))
 
@@ -94,38 +94,38 @@ async def test_sign_vote__concurrent_contradictory_callers__one_vote_is_signed(s
     assert len(signed) == 1
 
 
-async def test_find_vote__before_and_after__is_the_vote_that_was_signed(signer: Signer) -> None:
+async def test_vote_is_found_only_after_it_is_signed(signer: Signer) -> None:
     vote = make_vote(approved=False)
     assert await signer.find_vote(vote.task_id, vote.attempt, INPUT_HASH) is None
     await signer.sign_vote(vote, INPUT_HASH)
     assert await signer.find_vote(vote.task_id, vote.attempt, INPUT_HASH) == vote
 
 
-async def test_sign_vote__input_hash_of_wrong_length__is_refused(signer: Signer) -> None:
+async def test_input_hash_of_the_wrong_length_is_rejected(signer: Signer) -> None:
     with pytest.raises(Invalid):
         await signer.sign_vote(make_vote(), b"short")
 
 
-def test_sign_evaluation__own_claim__recovers_to_the_operator(record_signer: RecordSigner) -> None:
+def test_evaluation_signature_recovers_to_the_operator(record_signer: RecordSigner) -> None:
     evaluation = make_evaluation(record_signer.operator_id)
     signature = record_signer.sign_evaluation(evaluation)
     recovered = recover_address(digests.evaluation_digest(DOMAIN, evaluation), signature)
     assert OperatorId(recovered) == record_signer.operator_id
 
 
-def test_sign_evaluation__another_performers_claim__is_refused(record_signer: RecordSigner) -> None:
+def test_evaluation_of_another_performer_is_not_signed(record_signer: RecordSigner) -> None:
     with pytest.raises(Invalid) as caught:
         record_signer.sign_evaluation(make_evaluation(OperatorId(b"\x0f" * 20)))
     assert caught.value.reason is Reason.WRONG_PERFORMER
 
 
-def test_sign_envelope__opened__names_the_operator(record_signer: RecordSigner) -> None:
+def test_verified_envelope_identifies_the_operator(record_signer: RecordSigner) -> None:
     signature = record_signer.sign_envelope("evaluations.v1", b"value")
     headers = build_headers(record_signer.operator_id, signature)
     assert verify_envelope("evaluations.v1", b"value", headers, DOMAIN) == record_signer.operator_id
 
 
-def test_operator_id__of_the_key__is_its_address(record_signer: RecordSigner) -> None:
+def test_operator_id_is_the_address_of_its_key(record_signer: RecordSigner) -> None:
     assert record_signer.operator_id == OperatorId(compute_address(KEYS.ecdsa))
 
 

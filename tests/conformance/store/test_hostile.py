@@ -94,7 +94,7 @@ async def honest(tmp_path: Path) -> AsyncIterator[str]:
 
 @failing
 @pytest.mark.parametrize("kind", EndpointKind)
-async def test_fetch__only_a_bad_endpoint__is_unavailable_and_says_why(
+async def test_fetch_from_a_bad_endpoint_fails_as_unavailable_with_the_cause(
     behaviour: Behaviour, word: str, kind: EndpointKind
 ) -> None:
     async with hostile_server(behaviour) as hostile, Fetcher([Endpoint(kind, hostile.url)], limits=LIMITS) as fetcher:
@@ -107,7 +107,7 @@ async def test_fetch__only_a_bad_endpoint__is_unavailable_and_says_why(
 
 
 @failing
-async def test_fetch__bad_endpoint_first__is_left_after_one_block(honest: str, behaviour: Behaviour, word: str) -> None:
+async def test_bad_endpoint_is_abandoned_after_one_block(honest: str, behaviour: Behaviour, word: str) -> None:
     async with hostile_server(behaviour) as hostile:
         endpoints = [rpc_endpoint(hostile.url), Endpoint(EndpointKind.GATEWAY, honest)]
         async with Fetcher(endpoints, limits=LIMITS) as fetcher:
@@ -115,7 +115,7 @@ async def test_fetch__bad_endpoint_first__is_left_after_one_block(honest: str, b
     assert len(hostile.requests) == 1
 
 
-async def test_fetch__slow_endpoint_first__is_left_after_one_block(honest: str) -> None:
+async def test_slow_endpoint_is_abandoned_after_one_block(honest: str) -> None:
     """The slow endpoint meets the timeout per block, but would miss the total timeout for a large file."""
 
     async def serve_slowly(hostile: HostileServer, writer: asyncio.StreamWriter) -> None:
@@ -129,7 +129,7 @@ async def test_fetch__slow_endpoint_first__is_left_after_one_block(honest: str) 
     assert len(slow.requests) == 1
 
 
-async def test_prepare__strangers_serve_slowly__few_of_their_files_hold_connections() -> None:
+async def test_slow_downloads_hold_a_limited_number_of_connections() -> None:
     """Otherwise the slow files of five tasks would block all other downloads."""
     blocks: dict[BlockId, bytes] = {}
     *roots, quick = (
@@ -155,7 +155,7 @@ async def test_prepare__strangers_serve_slowly__few_of_their_files_hold_connecti
         assert await asyncio.gather(*preparing) == SLOW_SIZES
 
 
-async def test_prepare__only_a_gateway_has_the_file__own_node_keeps_it(honest: str, tmp_path: Path) -> None:
+async def test_file_prefetched_from_a_gateway_is_cached_on_the_local_node(honest: str, tmp_path: Path) -> None:
     """Otherwise a file that is served slowly the second time would hold the memory that all models share."""
     async with serve_store(tmp_path / "own") as own:
         async with Fetcher([rpc_endpoint(own), Endpoint(EndpointKind.GATEWAY, honest)]) as fetcher:
@@ -164,7 +164,7 @@ async def test_prepare__only_a_gateway_has_the_file__own_node_keeps_it(honest: s
             assert await fetcher.fetch(ROOT.cid, max_bytes=len(DATA)) == DATA
 
 
-async def test_fetch__each_node_has_another_half__is_joined(tmp_path: Path) -> None:
+async def test_file_split_across_nodes_is_reassembled(tmp_path: Path) -> None:
     """A node that lacks one block is still asked for the next block."""
     halves = [dict([*BLOCKS.items()][number::2]) for number in range(2)]
     async with serve_blocks(tmp_path / "0", halves[0]) as first, serve_blocks(tmp_path / "1", halves[1]) as second:
@@ -183,9 +183,7 @@ async def test_fetch__each_node_has_another_half__is_joined(tmp_path: Path) -> N
     ],
     ids=["silence", "502", "504"],
 )
-async def test_fetch__node_serves_other_files_and_does_not_find_one__counts_as_absent(
-    kind: EndpointKind, search: Behaviour
-) -> None:
+async def test_file_not_found_by_a_working_node_counts_as_absent(kind: EndpointKind, search: Behaviour) -> None:
     """Kubo searches the network indefinitely and never reports a block as missing. Gateways time out instead."""
     known, unknown = (build_file(content, lambda _block_id, _block: None).block_id for content in (b"x", b"y"))
 
@@ -201,7 +199,7 @@ async def test_fetch__node_serves_other_files_and_does_not_find_one__counts_as_a
             assert await fetcher.fetch(known.cid, max_bytes=1) == b"x"
 
 
-async def test_fetch__file_comes_a_little_at_a_time__counts_as_absent() -> None:
+async def test_file_served_too_slowly_counts_as_absent() -> None:
     """Otherwise a contributor could keep a submission pending for free by serving its file slowly."""
 
     async def serve_slowly(hostile: HostileServer, writer: asyncio.StreamWriter) -> None:
@@ -217,7 +215,7 @@ async def test_fetch__file_comes_a_little_at_a_time__counts_as_absent() -> None:
     assert caught.value.details["is_absent"] is True
 
 
-async def test_prepare__others_hold_all_places_of_slow_files__is_not_reported_as_absent(honest: str) -> None:
+async def test_file_waiting_for_a_slow_download_slot_is_not_reported_as_absent(honest: str) -> None:
     """Otherwise attackers who serve files slowly could cost an honest contributor the bond."""
     limits = FetchLimits(total_seconds=0.3, slow_seconds=0, slow_files=0)
     async with Fetcher([rpc_endpoint(honest)], limits=limits) as fetcher:
@@ -226,7 +224,7 @@ async def test_prepare__others_hold_all_places_of_slow_files__is_not_reported_as
     assert caught.value.details["is_absent"] is False
 
 
-async def test_fetch__endpoint_is_a_gateway__is_asked_as_one() -> None:
+async def test_gateway_endpoint_receives_raw_block_requests() -> None:
     block_id = build_file(b"x", lambda _block_id, _block: None).block_id
     async with hostile_server(answering("200 OK", b"x")) as gateway:
         async with Fetcher([Endpoint(EndpointKind.GATEWAY, gateway.url)], limits=LIMITS) as fetcher:
@@ -235,7 +233,7 @@ async def test_fetch__endpoint_is_a_gateway__is_asked_as_one() -> None:
         assert "\r\nAccept: application/vnd.ipld.raw\r\n" in gateway.requests[0]
 
 
-async def test_probe__own_node__answers_or_not(honest: str) -> None:
+async def test_probe_fails_only_if_the_local_node_is_unhealthy(honest: str) -> None:
     async with Fetcher([rpc_endpoint(honest)], limits=LIMITS) as fetcher:
         await fetcher.probe()
     for behaviour, answer in ((answering("403 Forbidden"), "status 403"), (hang_up, "ServerDisconnectedError")):
@@ -245,7 +243,7 @@ async def test_probe__own_node__answers_or_not(honest: str) -> None:
             assert (caught.value.reason, caught.value.details["answer"]) == (Reason.UNAVAILABLE, answer)
 
 
-async def test_fetcher__closed__is_a_bug_to_use(honest: str) -> None:
+async def test_using_a_closed_fetcher_raises_runtime_error(honest: str) -> None:
     fetcher = Fetcher([rpc_endpoint(honest)], limits=LIMITS)
     async with fetcher:
         await fetcher.probe()
@@ -254,7 +252,7 @@ async def test_fetcher__closed__is_a_bug_to_use(honest: str) -> None:
             await asking
 
 
-async def test_fetch__nobody_listens__is_unreachable_not_absent() -> None:
+async def test_refused_connection_is_reported_as_unreachable_not_absent() -> None:
     async with hostile_server(hang_up) as gone:
         pass
     async with Fetcher([rpc_endpoint(gone.url)], limits=LIMITS) as fetcher:
@@ -264,7 +262,7 @@ async def test_fetch__nobody_listens__is_unreachable_not_absent() -> None:
     assert caught.value.details["is_absent"] is False
 
 
-async def test_fetch__one_absent_one_silent__is_not_reported_as_absent() -> None:
+async def test_file_is_not_reported_as_absent_while_one_endpoint_is_silent() -> None:
     async with (
         hostile_server(answering("404 Not Found")) as absent,
         hostile_server(stay_silent) as silent,
@@ -275,7 +273,7 @@ async def test_fetch__one_absent_one_silent__is_not_reported_as_absent() -> None
     assert caught.value.details["is_absent"] is False
 
 
-async def test_fetch__every_endpoint_stalls__ends_at_the_total_deadline() -> None:
+async def test_fetch_ends_at_the_total_deadline_if_every_endpoint_stalls() -> None:
     limits = FetchLimits(block_seconds=30, total_seconds=0.3)
     async with hostile_server(stay_silent) as hostile, Fetcher([rpc_endpoint(hostile.url)], limits=limits) as fetcher:
         async with asyncio.timeout(5):
@@ -284,7 +282,7 @@ async def test_fetch__every_endpoint_stalls__ends_at_the_total_deadline() -> Non
     assert caught.value.details["seconds"] == 0.3
 
 
-async def test_fetch__server_sets_a_cookie__gets_none_back_and_is_asked_for_plain_bytes() -> None:
+async def test_fetcher_sends_no_cookies_and_requests_uncompressed_bytes() -> None:
     behaviour = answering("404 Not Found", b"", "Set-Cookie: track=me")
     async with hostile_server(behaviour) as hostile:
         named = hostile.url.replace("127.0.0.1", "localhost")  # clients store no cookies for IP addresses
@@ -297,7 +295,7 @@ async def test_fetch__server_sets_a_cookie__gets_none_back_and_is_asked_for_plai
     assert all("\naccept-encoding: identity" in head.lower() for head in hostile.requests)
 
 
-async def test_node__proxy_in_the_environment__is_not_used(honest: str, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_proxy_environment_variables_are_ignored(honest: str, monkeypatch: pytest.MonkeyPatch) -> None:
     async with hostile_server(hang_up) as proxy:
         monkeypatch.setenv("HTTP_PROXY", proxy.url)
         monkeypatch.delenv("NO_PROXY", raising=False)
@@ -307,7 +305,7 @@ async def test_node__proxy_in_the_environment__is_not_used(honest: str, monkeypa
     assert proxy.requests == []
 
 
-async def test_fetch__small_dag_that_declares_terabytes__is_refused_after_its_root(tmp_path: Path) -> None:
+async def test_small_dag_declaring_terabytes_is_rejected_after_its_root(tmp_path: Path) -> None:
     dag = Dag()
     leaf = dag.leaf(b"ab")
     branch = dag.branch([leaf] * 4000, [60 << 30] * 4000)

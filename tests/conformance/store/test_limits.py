@@ -39,7 +39,7 @@ def count_files(directory: Path) -> int:
     return sum(1 for path in directory.rglob("*") if path.is_file() and path.name != "lock")
 
 
-async def test_add__quota_used_up__is_store_full_and_leaves_nothing(tmp_path: Path) -> None:
+async def test_upload_over_the_quota_fails_as_store_full_and_stores_nothing(tmp_path: Path) -> None:
     async with serve_store(tmp_path, SMALL) as url, Fetcher([rpc_endpoint(url)]) as reader:
         writer = Writer(url, source=reader)
         kept = await writer.add(make_content(CHUNK_BYTES))
@@ -52,7 +52,7 @@ async def test_add__quota_used_up__is_store_full_and_leaves_nothing(tmp_path: Pa
         await writer.add(make_content(2 * CHUNK_BYTES))  # the rejected upload uses no quota
 
 
-async def test_add__chunked_body_over_the_limit__is_refused_and_leaves_nothing(tmp_path: Path) -> None:
+async def test_oversized_chunked_upload_is_rejected_and_stores_nothing(tmp_path: Path) -> None:
     async def endless() -> AsyncIterator[bytes]:
         for _ in range(MAX_FILE_BYTES // (1 << 20) + 2):
             yield bytes(1 << 20)
@@ -65,7 +65,7 @@ async def test_add__chunked_body_over_the_limit__is_refused_and_leaves_nothing(t
         assert count_files(tmp_path) == 0
 
 
-async def test_add__client_leaves_in_the_middle__leaves_nothing_and_logs_no_error(
+async def test_aborted_upload_stores_nothing_and_logs_no_error(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     incoming = tmp_path / "incoming"
@@ -77,7 +77,7 @@ async def test_add__client_leaves_in_the_middle__leaves_nothing_and_logs_no_erro
     assert caplog.records == []
 
 
-async def test_add__malformed_multipart__is_a_bad_request(tmp_path: Path) -> None:
+async def test_malformed_multipart_upload_is_a_bad_request(tmp_path: Path) -> None:
     headers = {"Content-Type": "multipart/form-data; boundary=b"}
     async with serve_store(tmp_path) as url, aiohttp.ClientSession(headers=headers) as session:
         for junk in (b"", b"junk", b"--b\r\n", b"--b\r\nno colon\r\n\r\n", UNFINISHED, TWO_FILES):
@@ -86,7 +86,7 @@ async def test_add__malformed_multipart__is_a_bad_request(tmp_path: Path) -> Non
         assert count_files(tmp_path) == 0
 
 
-async def test_repo_gc__unpinned_and_old__is_removed_and_the_pinned_file_stays(tmp_path: Path) -> None:
+async def test_garbage_collection_removes_old_unpinned_files_and_keeps_pinned_ones(tmp_path: Path) -> None:
     async with serve_store(tmp_path, keep_seconds=-60) as url, Fetcher([rpc_endpoint(url)]) as reader:
         cid = await Writer(url, source=reader).add(make_content(100))
 
@@ -101,7 +101,7 @@ async def test_repo_gc__unpinned_and_old__is_removed_and_the_pinned_file_stays(t
         assert await reader.fetch(cid, max_bytes=100) == make_content(100)
 
 
-async def test_copy__file_was_here_for_long__stays_until_others_fetched_it(tmp_path: Path) -> None:
+async def test_copying_an_old_file_protects_it_from_garbage_collection(tmp_path: Path) -> None:
     async with serve_store(tmp_path) as url, Fetcher([rpc_endpoint(url)]) as reader:
         writer = Writer(url, source=reader)
         cid = await writer.add(make_content(100), is_pinned=False)
@@ -112,7 +112,7 @@ async def test_copy__file_was_here_for_long__stays_until_others_fetched_it(tmp_p
         assert await reader.fetch(cid, max_bytes=100) == make_content(100)
 
 
-async def test_copy__large_file__is_never_held(tmp_path: Path) -> None:
+async def test_large_file_is_copied_without_buffering_it_in_memory(tmp_path: Path) -> None:
     """Performers copy the files of many tasks concurrently, so files must not be buffered in memory."""
     elsewhere = MemoryStore()
     cid = await elsewhere.add(bytes(64 << 20))

@@ -43,14 +43,14 @@ def fresh(size: int) -> bytes:
     return os.urandom(size)
 
 
-async def test_add__client_defaults__give_a_v0_name(url: str) -> None:
+async def test_add_with_client_defaults_returns_a_v0_cid(url: str) -> None:
     data = fresh(CHUNK_BYTES + 1)
     expected = build_file(data, lambda _block_id, _block: None, layout=LAYOUT_V0)
     added = await ask(url, "add", io.BytesIO(data))
     assert (added["Hash"], added["Size"]) == (expected.block_id.v0_text, str(expected.dag_size))
 
 
-async def test_add__only_hash__stores_nothing(url: str) -> None:
+async def test_add_with_only_hash_stores_nothing(url: str) -> None:
     data = fresh(100)
     added = await ask(url, "add", io.BytesIO(data), raw_leaves=True, cid_version=1, only_hash=True)
     assert added["Hash"] == compute_cid(data)
@@ -58,7 +58,7 @@ async def test_add__only_hash__stores_nothing(url: str) -> None:
         await ask(url, "block.get", added["Hash"], offline=True)
 
 
-async def test_add__without_pin__is_stored_but_not_pinned(url: str) -> None:
+async def test_file_added_without_pin_is_stored_unpinned(url: str) -> None:
     added = await ask(url, "add", io.BytesIO(fresh(100)), raw_leaves=True, cid_version=1, pin=False)
     assert len(await ask(url, "block.get", added["Hash"])) == 100
     with pytest.raises(ipfshttpclient.exceptions.ErrorResponse, match="not pinned"):
@@ -69,7 +69,7 @@ async def test_add__without_pin__is_stored_but_not_pinned(url: str) -> None:
     ("offset", "length"),
     [(0, None), (0, 0), (0, 10), (5, 10), (CHUNK_BYTES - 3, 6), (CHUNK_BYTES, 1), (2 * CHUNK_BYTES + 9, 5), (10**7, 1)],
 )
-async def test_cat__part_of_a_file__is_those_bytes(url: str, offset: int, length: int | None) -> None:
+async def test_cat_returns_the_requested_byte_range(url: str, offset: int, length: int | None) -> None:
     data = fresh(2 * CHUNK_BYTES + 10)
     added = await ask(url, "add", io.BytesIO(data), raw_leaves=True, cid_version=1)
     options = {"offset": offset} if length is None else {"offset": offset, "length": length}
@@ -77,7 +77,7 @@ async def test_cat__part_of_a_file__is_those_bytes(url: str, offset: int, length
     assert await ask(url, "cat", added["Hash"], **options) == expected
 
 
-async def test_block__put_then_get_and_stat__are_the_block(url: str) -> None:
+async def test_block_get_and_stat_match_the_block_that_was_put(url: str) -> None:
     block = fresh(50)
     put = await ask(url, "block.put", io.BytesIO(block))
     assert put["Key"] == compute_block_id(Codec.RAW, block).cid
@@ -86,7 +86,7 @@ async def test_block__put_then_get_and_stat__are_the_block(url: str) -> None:
     assert (stat["Key"], stat["Size"]) == (put["Key"], 50)
 
 
-async def test_pin__add_list_remove__change_the_list(url: str) -> None:
+async def test_adding_and_removing_pins_updates_the_pin_list(url: str) -> None:
     added = await ask(url, "add", io.BytesIO(fresh(100)), raw_leaves=True, cid_version=1, pin=False)
     name = added["Hash"]
     assert (await ask(url, "pin.add", name))["Pins"] == [name]
@@ -98,7 +98,7 @@ async def test_pin__add_list_remove__change_the_list(url: str) -> None:
         await ask(url, "pin.rm", name)
 
 
-async def test_pin__name_of_another_program__is_told_and_kept(url: str) -> None:
+async def test_pin_name_set_by_another_program_is_listed_and_preserved(url: str) -> None:
     cid = (await ask(url, "add", io.BytesIO(fresh(100)), raw_leaves=True, cid_version=1))["Hash"]
     await ask(url, "pin.add", cid, opts={"name": "mine"})
     await Writer(url, source=MemoryStore()).pin(cid, end=format_pin_name(1, 10))
@@ -106,13 +106,13 @@ async def test_pin__name_of_another_program__is_told_and_kept(url: str) -> None:
     assert [answer["Keys"][cid]["Name"] for answer in answers] == ["mine", ""]
 
 
-async def test_pin__name_of_version_0__is_answered_as_it_was_asked(url: str) -> None:
+async def test_pin_queried_by_v0_cid_is_listed_under_that_cid(url: str) -> None:
     name = (await ask(url, "add", io.BytesIO(fresh(CHUNK_BYTES + 1))))["Hash"]
     assert name.startswith("Qm")
     assert list((await ask(url, "pin.ls", name))["Keys"]) == [name]
 
 
-async def test_validate_room__more_than_is_left__pins_nothing_but_kubo_takes_it(url: str) -> None:
+async def test_capacity_check_rejects_oversized_pins_but_not_unpinned_files_on_kubo(url: str) -> None:
     writer = Writer(url, source=MemoryStore())
     await writer.validate_room(1, is_pinned=True)
     with pytest.raises(Retry, match="store_full"):
@@ -121,7 +121,7 @@ async def test_validate_room__more_than_is_left__pins_nothing_but_kubo_takes_it(
         await writer.validate_room(1 << 60)
 
 
-async def test_validate_room__garbage_fills_the_quota__only_pins_count(url: str) -> None:
+async def test_capacity_check_counts_only_pinned_files(url: str) -> None:
     writer = Writer(url, source=MemoryStore())
 
     async def find_room() -> int:
@@ -138,7 +138,7 @@ async def test_validate_room__garbage_fills_the_quota__only_pins_count(url: str)
     assert before - await find_room() == sum(sizes)
 
 
-async def test_pin_add__block_missing__is_an_error(url: str) -> None:
+async def test_pinning_fails_if_a_block_is_missing(url: str) -> None:
     data = fresh(CHUNK_BYTES + 1)
     blocks: dict[object, bytes] = {}
     root = build_file(data, blocks.__setitem__).block_id
@@ -147,6 +147,6 @@ async def test_pin_add__block_missing__is_an_error(url: str) -> None:
         await ask(url, "pin.add", root.cid, offline=True)
 
 
-async def test_rpc__get_request__is_refused(url: str) -> None:
+async def test_rpc_api_rejects_get_requests(url: str) -> None:
     async with aiohttp.ClientSession() as session, session.get(f"{url}/api/v0/version") as response:
         assert response.status == 405

@@ -33,20 +33,20 @@ def fresh(size: int) -> bytes:
 
 
 @pytest.mark.parametrize("size", SIZES)
-async def test_add__any_size__is_read_back_under_the_computed_name(store: Store, size: int) -> None:
+async def test_file_of_any_size_is_read_back_under_its_computed_cid(store: Store, size: int) -> None:
     data = fresh(size)
     cid = await store.writer.add(data)
     assert cid == compute_cid(data)
     assert await store.reader.fetch(cid, max_bytes=size) == data
 
 
-async def test_add__larger_than_any_artefact__is_refused(store: Store) -> None:
+async def test_file_larger_than_any_artefact_is_rejected(store: Store) -> None:
     with pytest.raises(Invalid) as caught:
         await store.writer.add(bytes(MAX_ARTEFACT_BYTES + 1))
     assert caught.value.reason is Reason.OVERSIZE
 
 
-async def test_fetch__other_text_of_the_same_cid__gives_the_same_file(store: Store) -> None:
+async def test_other_encodings_of_a_cid_fetch_the_same_file(store: Store) -> None:
     data = fresh(2 * CHUNK_BYTES)
     block_id = parse_cid(await store.writer.add(data))
     for text in (block_id.v0_text, "f" + block_id.to_bytes(version=1).hex()):
@@ -54,14 +54,14 @@ async def test_fetch__other_text_of_the_same_cid__gives_the_same_file(store: Sto
 
 
 @pytest.mark.parametrize("size", [1000, 2 * CHUNK_BYTES])
-async def test_fetch__one_byte_over_the_limit__is_oversize(store: Store, size: int) -> None:
+async def test_file_one_byte_over_the_limit_is_rejected_as_oversize(store: Store, size: int) -> None:
     cid = await store.writer.add(fresh(size))
     with pytest.raises(Invalid) as caught:
         await store.reader.fetch(cid, max_bytes=size - 1)
     assert caught.value.reason is Reason.OVERSIZE
 
 
-async def test_fetch__no_node_has_it__is_unavailable_and_reported_as_absent(store: Store) -> None:
+async def test_file_that_no_node_has_is_unavailable_and_reported_as_absent(store: Store) -> None:
     with pytest.raises(Retry) as caught:
         await store.reader.fetch(compute_cid(fresh(32)), max_bytes=100)
     assert caught.value.reason is Reason.UNAVAILABLE
@@ -69,7 +69,7 @@ async def test_fetch__no_node_has_it__is_unavailable_and_reported_as_absent(stor
 
 
 @pytest.mark.parametrize("size", [0, 3 * CHUNK_BYTES + 7])
-async def test_prepare__file_of_any_size__returns_it_or_raises_as_fetch(store: Store, size: int) -> None:
+async def test_prepare_returns_the_file_size_or_raises_like_fetch(store: Store, size: int) -> None:
     cid = await store.writer.add(fresh(size))
     assert await store.reader.prepare(cid, max_bytes=size) == size
     with pytest.raises(Retry, match="unavailable"):
@@ -80,7 +80,7 @@ async def test_prepare__file_of_any_size__returns_it_or_raises_as_fetch(store: S
 
 @pytest.mark.parametrize("is_pinned", [True, False])
 @pytest.mark.parametrize("layout", GOLDEN_LAYOUTS)
-async def test_pin_and_copy__file_of_another_node__is_served_when_that_node_is_gone(
+async def test_pinned_or_copied_file_is_served_after_its_source_node_is_gone(
     store: Store, layout: str, is_pinned: bool
 ) -> None:
     data = fresh(2 * CHUNK_BYTES + 1)
@@ -94,7 +94,7 @@ async def test_pin_and_copy__file_of_another_node__is_served_when_that_node_is_g
     assert await store.reader.fetch(cid, max_bytes=len(data)) == data
 
 
-async def test_pin__own_node_has_some_of_the_blocks__copies_the_others(store: Store) -> None:
+async def test_pinning_a_partly_stored_file_copies_the_missing_blocks(store: Store) -> None:
     first, second = fresh(CHUNK_BYTES), fresh(10)
     await store.writer.add(first)
     cid = await store.elsewhere.add(first + second)
@@ -102,20 +102,20 @@ async def test_pin__own_node_has_some_of_the_blocks__copies_the_others(store: St
     assert await store.reader.fetch(cid, max_bytes=CHUNK_BYTES + 10) == first + second
 
 
-async def test_pin__no_node_has_it__is_unavailable(store: Store) -> None:
+async def test_pinning_a_file_that_no_node_has_fails_as_unavailable(store: Store) -> None:
     with pytest.raises(Retry) as caught:
         await store.writer.pin(compute_cid(fresh(32)))
     assert caught.value.reason is Reason.UNAVAILABLE
 
 
-async def test_pin__file_over_the_limit__is_oversize(store: Store) -> None:
+async def test_pinning_a_file_over_the_limit_fails_as_oversize(store: Store) -> None:
     cid = await store.elsewhere.add(fresh(2 * CHUNK_BYTES))
     with pytest.raises(Invalid) as caught:
         await store.writer.pin(cid, max_bytes=CHUNK_BYTES)
     assert caught.value.reason is Reason.OVERSIZE
 
 
-async def test_pin__directory__is_refused(store: Store) -> None:
+async def test_pinning_a_directory_is_rejected(store: Store) -> None:
     block = encode_directory("readme", compute_block_id(Codec.RAW, fresh(10)))
     block_id = compute_block_id(Codec.DAG_PB, block)
     store.elsewhere.put_block(block_id, block)
@@ -124,7 +124,7 @@ async def test_pin__directory__is_refused(store: Store) -> None:
     assert caught.value.reason is Reason.BAD_DAG
 
 
-async def test_release__several_projects_need_the_file__goes_at_the_latest_end(store: Store) -> None:
+async def test_file_shared_by_projects_is_unpinned_at_the_latest_expiry(store: Store) -> None:
     cid = await store.elsewhere.add(fresh(2 * CHUNK_BYTES))
     for end in (END, LATER, END):
         await store.writer.pin(cid, end=end)
@@ -132,7 +132,7 @@ async def test_release__several_projects_need_the_file__goes_at_the_latest_end(s
 
 
 @pytest.mark.parametrize("ends", [(None, END), (END, None), (END, ELSEWHERE)])
-async def test_release__others_need_the_file_too__leaves_it(store: Store, ends: tuple[PinEnd | None, ...]) -> None:
+async def test_file_that_others_still_need_stays_pinned(store: Store, ends: tuple[PinEnd | None, ...]) -> None:
     cid = await store.elsewhere.add(fresh(100))
     for end in ends:
         await store.writer.pin(cid, end=end)

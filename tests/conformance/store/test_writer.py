@@ -32,14 +32,14 @@ FAILURES: dict[str, tuple[Behaviour, Reason]] = {
 
 
 @pytest.mark.parametrize(("behaviour", "reason"), FAILURES.values(), ids=FAILURES.keys())
-async def test_add__node_fails__is_retried_with_the_reason(behaviour: Behaviour, reason: Reason) -> None:
+async def test_node_failure_during_add_is_retryable_and_gives_the_reason(behaviour: Behaviour, reason: Reason) -> None:
     async with hostile_server(behaviour) as hostile, asyncio.timeout(10):
         with pytest.raises(Retry) as caught:
             await Writer(hostile.url, source=MemoryStore(), answer_seconds=0.3).add(b"some bytes")
     assert caught.value.reason is reason
 
 
-async def test_add__nobody_listens__is_retried() -> None:
+async def test_refused_connection_during_add_is_retryable() -> None:
     async with hostile_server(hang_up) as gone:
         pass
     with pytest.raises(Retry) as caught:
@@ -47,7 +47,7 @@ async def test_add__nobody_listens__is_retried() -> None:
     assert caught.value.reason is Reason.UNAVAILABLE
 
 
-async def test_pin__own_node_is_silent__is_retried_even_when_others_have_the_file() -> None:
+async def test_silent_local_node_makes_pin_retryable_even_if_others_have_the_file() -> None:
     elsewhere = MemoryStore()
     cid = await elsewhere.add(b"some bytes")
     async with hostile_server(stay_silent) as hostile, asyncio.timeout(10):
@@ -56,7 +56,7 @@ async def test_pin__own_node_is_silent__is_retried_even_when_others_have_the_fil
     assert caught.value.reason is Reason.UNAVAILABLE
 
 
-async def test_add__node_s_own_default_is_another_chunker__names_ours() -> None:
+async def test_add_overrides_the_default_chunker_of_the_node() -> None:
     """Kubo's recommended profile uses 1 MiB chunks, which would change the CID of every file above 256 KiB."""
     asked: list[str] = []
     data = bytes(2 * CHUNK_BYTES)
@@ -75,7 +75,7 @@ async def test_add__node_s_own_default_is_another_chunker__names_ours() -> None:
 
 
 @pytest.mark.parametrize("is_refused", [True, False], ids=["earlier content store", "Kubo before 0.38"])
-async def test_pin__node_tells_no_names__pins_for_good(is_refused: bool) -> None:
+async def test_pin_is_permanent_if_the_node_does_not_support_pin_names(is_refused: bool) -> None:
     """Without pin names, another project that needs the file for longer could not see that the pin expires."""
     pins: dict[str, str] = {}
 

@@ -38,14 +38,14 @@ def release(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Release]:
 
 
 @pytest.mark.usefixtures("release")
-def test_install__following_the_notes__passes_helm_test_and_pays_the_user(tmp_path: Path) -> None:
+def test_following_the_install_notes_passes_helm_test_and_pays_the_user(tmp_path: Path) -> None:
     output = follow_steps(run("helm", "get", "notes", NAME), tmp_path)
     assert "Succeeded" in output.split()
     assert "The contributor was paid: it withdrew" in output
     assert "IMPROVED" in output.split()
 
 
-async def test_dashboards__after_a_payment__have_data_in_every_panel(release: Release) -> None:
+async def test_every_dashboard_panel_has_data_after_a_payment(release: Release) -> None:
     await release.pay_during(lambda: None)
     wait_until_empty(lambda: list_empty_panels(release.prometheus_url), deadline_s=120)
 
@@ -55,13 +55,13 @@ async def test_dashboards__after_a_payment__have_data_in_every_panel(release: Re
     [("performer-1", "validator-2", "aggregator-3", "evaluator", "indexer", "store"), ("kafka", "chain")],
     ids=["services", "kafka and chain"],
 )
-async def test_pods__deleted_during_a_submission__lose_no_vote(release: Release, components: tuple[str, ...]) -> None:
+async def test_deleting_pods_during_a_submission_loses_no_vote(release: Release, components: tuple[str, ...]) -> None:
     before = list_crashes()
     await release.pay_during(lambda: replace_pods(*components))
     assert list_crashes() <= before
 
 
-async def test_evaluator__two_replicas__share_one_long_evaluation(release: Release) -> None:
+async def test_two_evaluator_replicas_share_one_long_evaluation(release: Release) -> None:
     deploy("--reuse-values", "--set=services.evaluator.replicas=2")
     wait_until_empty(lambda: query(release.prometheus_url, "count(zarathustra_evaluator_peers > 0)") != [2])
     example = load_artefacts()
@@ -77,7 +77,7 @@ async def test_evaluator__two_replicas__share_one_long_evaluation(release: Relea
     deploy("--reuse-values", "--set=services.evaluator.replicas=1")
 
 
-async def test_validators__replicas_with_a_signer__vote_once(release: Release, tmp_path: Path) -> None:
+async def test_validator_replicas_sharing_a_signer_vote_once(release: Release, tmp_path: Path) -> None:
     files = make_certificates(tmp_path, *(f"{NAME}-signer-{number}" for number in (1, 2, 3)))
     named = {"tls.key": files.key_file, "tls.crt": files.cert_file, "ca.crt": files.ca_file}
     kubectl("create", "secret", "generic", "signer", *(f"--from-file={name}={file}" for name, file in named.items()))

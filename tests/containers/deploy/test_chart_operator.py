@@ -16,7 +16,7 @@ INSIDE = (
 UNUSED = ("testnet.contributor", "services.portal.enabled", "services.notifier.enabled", "services.dropbox.enabled")
 
 
-async def test_operator__init_and_helm_install__votes_and_is_paid(tmp_path: Path) -> None:
+async def test_operator_installed_with_init_and_helm_votes_and_is_paid(tmp_path: Path) -> None:
     with open_namespace(tmp_path) as release, forward(f"service/{NAME}-kafka", 9094, local=9094):
         build_image()
         deploy("--wait-for-jobs", *(f"--set={value}=false" for value in UNUSED))

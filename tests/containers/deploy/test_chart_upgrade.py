@@ -17,7 +17,7 @@ PREVIOUS_VALUES = (
 )
 
 
-async def test_upgrade__from_the_previous_release__loses_no_vote(tmp_path: Path) -> None:
+async def test_upgrade_from_the_previous_release_loses_no_vote(tmp_path: Path) -> None:
     run("git", "archive", "--prefix=previous/", f"--output={tmp_path}/previous.tar", PREVIOUS_COMMIT)
     run("tar", "--extract", "--file=previous.tar", folder=tmp_path)
     with open_namespace(tmp_path) as release:

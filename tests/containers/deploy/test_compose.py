@@ -42,19 +42,19 @@ def first_output(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
             compose("--profile=monitoring", "down", "--volumes")
 
 
-def test_up__first_start__pays_a_contributor(first_output: str) -> None:
+def test_first_compose_up_pays_a_contributor(first_output: str) -> None:
     assert "The contributor was paid: it withdrew" in first_output
     compose("exec", "indexer", "python", "-m", *AUDIT)
 
 
 @pytest.mark.usefixtures("first_output")
-def test_image__evaluator__loads_the_c_kernels() -> None:
+def test_evaluator_image_loads_the_c_kernels() -> None:
     load = "from zarathustra.scoring.float32.native import load_kernels; print(load_kernels())"
     assert "NativeKernels" in compose("exec", "demo-evaluator", "python", "-c", load)
 
 
 @pytest.mark.usefixtures("first_output")
-def test_up__after_down__continues_and_its_steps_pay_the_user(tmp_path: Path) -> None:
+def test_restarted_demo_resumes_and_its_printed_steps_pay_the_user(tmp_path: Path) -> None:
     compose("down")
     output = start_demo()
     compose("up", "--detach", "prometheus")

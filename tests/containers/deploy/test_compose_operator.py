@@ -17,7 +17,7 @@ SERVICES = ("indexer", "demo-evaluator", *(f"{name}-{n}" for name in ("performer
 INSIDE = ("ETH_RPC_URLS=http://chain:8545", "IPFS_API_URL=http://ipfs:5001", "KAFKA_BOOTSTRAP_SERVERS=kafka:9092")
 
 
-async def test_operator__init_and_up__votes_and_is_paid(tmp_path: Path) -> None:
+async def test_operator_started_with_init_and_compose_votes_and_is_paid(tmp_path: Path) -> None:
     demo = ("env", f"RUNTIME_IMAGE={IMAGE_REPOSITORY}:{IMAGE_TAG}", "docker", "compose", f"--project-name={DEMO}")
     joined = tmp_path / "joined.yaml"
     joined.write_text(json.dumps({"networks": {"default": {"name": f"{DEMO}_default", "external": True}}}))

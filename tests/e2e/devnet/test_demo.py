@@ -26,7 +26,7 @@ RUN_SECONDS = 450.0
 NONDETERMINISTIC = PYTHON_EVALUATOR.replace(b"[:, 0]", b"[:, 0] + (id(np) >> 12) % 9973 / 9973")
 
 
-async def test_demo__services_killed_in_the_middle__every_outcome_is_still_read_back(tmp_path: Path) -> None:
+async def test_demo_reads_back_every_outcome_after_services_are_killed(tmp_path: Path) -> None:
     async with start_demo("demo", tmp_path / "run") as demo:
         await demo.read_until("✔ Contributor 1 trains", timeout_s=START_SECONDS)
         family = demo.get_family()
@@ -55,7 +55,7 @@ async def test_demo__services_killed_in_the_middle__every_outcome_is_still_read_
         assert await wait_until_gone(family) == []
 
 
-async def test_demo__on_geth__every_outcome_is_read_back(tmp_path: Path) -> None:
+async def test_demo_reads_back_every_outcome_on_geth(tmp_path: Path) -> None:
     skip_without_geth()
     async with start_demo("demo", tmp_path / "run", "--chain", "geth") as demo:
         await demo.read_until("✔ Services", timeout_s=START_SECONDS)
@@ -67,14 +67,14 @@ async def test_demo__on_geth__every_outcome_is_read_back(tmp_path: Path) -> None
         assert await wait_until_gone(family) == []
 
 
-async def test_demo__geth_is_not_installed__says_how_to_get_it(tmp_path: Path) -> None:
+async def test_demo_explains_how_to_install_geth_if_it_is_missing(tmp_path: Path) -> None:
     nothing = {BINARY_VARIABLE: str(tmp_path / "geth")}
     async with start_demo("demo", tmp_path / "run", "--chain", "geth", environment=nothing) as demo:
         assert await demo.read_to_end(timeout_s=START_SECONDS) == 2
         assert "go install" in demo.lines[-2]
 
 
-async def test_devnet__two_side_by_side__use_other_ports_slash_nobody_and_leave_no_process(tmp_path: Path) -> None:
+async def test_parallel_devnets_use_separate_ports_slash_nobody_and_leave_no_process(tmp_path: Path) -> None:
     async with start_demo("up", tmp_path / "one", "--separate-evaluators") as first:
         await first.read_until("✔ Chain", timeout_s=START_SECONDS)
         async with start_demo("up", tmp_path / "two") as second:

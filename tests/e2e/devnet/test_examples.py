@@ -39,7 +39,7 @@ CHOSEN = os.environ.get("EXAMPLES", "").replace("all", ",".join(EXAMPLES)).split
 
 
 @pytest.mark.skipif(CHOSEN == [""], reason="takes minutes; `make nightly` runs it")
-async def test_examples__trained_by_their_scripts__become_champions(tmp_path: Path) -> None:
+async def test_models_trained_by_the_example_scripts_become_champions(tmp_path: Path) -> None:
     async with run_devnet(tmp_path, Progress(Console())) as devnet:
         for name in CHOSEN:
             source = (EXAMPLES | FROM_HUB)[name]

@@ -82,7 +82,7 @@ def run_network(command: str) -> Iterator[str]:
 
 
 @pytest.mark.skipif(os.environ.get("TUTORIAL") != "all", reason="takes minutes; `make nightly` runs it")
-def test_tutorial__followed_as_written__prints_what_it_shows(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_tutorial_commands_print_the_documented_output(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     structlog.reset_defaults()  # as in a notebook, where nothing has configured it
     (tmp_path / "devnet").symlink_to(ROOT / "devnet")
     (tmp_path / "tutorial").mkdir()

@@ -33,7 +33,7 @@ def run_installed(site: Path, *arguments: str, **settings: str) -> str:
     return ended.stdout + ended.stderr
 
 
-def test_wheel__top_level__is_the_package_alone(site: Path) -> None:
+def test_package_is_the_only_top_level_entry_of_the_wheel(site: Path) -> None:
     folders = {path.name for path in site.iterdir() if not path.name.endswith(".dist-info")}
     assert folders == {"zarathustra"}
     assert (site / "zarathustra/network/services/portal/pages/static/wallet.js").is_file()
@@ -42,7 +42,7 @@ def test_wheel__top_level__is_the_package_alone(site: Path) -> None:
     assert not list(site.rglob("node_modules"))
 
 
-def test_wheel__kernels__are_there_for_every_target_and_get_loaded(site: Path) -> None:
+def test_wheel_has_kernels_for_every_target_and_loads_them(site: Path) -> None:
     folder = site / "zarathustra/scoring/float32/lib"
     program = "from zarathustra.scoring.float32.native import *; print(load_kernels().name, LIBRARIES)"
 
@@ -54,12 +54,12 @@ def test_wheel__kernels__are_there_for_every_target_and_get_loaded(site: Path) -
 
 
 @pytest.mark.parametrize("service", SERVICES)
-def test_run__each_service_of_the_wheel__reads_its_settings(site: Path, service: str) -> None:
+def test_every_service_in_the_wheel_reads_its_settings(site: Path, service: str) -> None:
     """A misspelled setting makes each service exit with an error, which shows that it started."""
     assert "ZARATHUSTRA_LOGLEVEL" in run_installed(site, "run", service, ZARATHUSTRA_LOGLEVEL="INFO")
 
 
-def test_devnet__of_the_wheel__keeps_its_runs_in_the_users_folders(site: Path) -> None:
+def test_installed_devnet_stores_its_runs_in_the_user_state_directory(site: Path) -> None:
     said = run_installed(site, "devnet", "--help")
     assert "usage: zarathustra devnet" in said
     assert str(site / ".local" / "state") in said.replace("\n                        ", "")

@@ -61,18 +61,18 @@ STRUCTS: dict[type, Parameter] = {
 }
 
 
-def test_abi__every_event__is_a_fact() -> None:
+def test_every_abi_event_has_an_event_class() -> None:
     assert EVENTS.keys() - FOREIGN_EVENTS - UNREAD_EVENTS == FACT_CLASSES.keys()
 
 
 @pytest.mark.parametrize("name", sorted(FACT_CLASSES))
-def test_abi__event__has_the_fields_of_its_fact(name: str) -> None:
+def test_abi_event_has_the_fields_of_its_event_class(name: str) -> None:
     names = [to_snake_case(parameter.name) for parameter in EVENTS[name].inputs]
     assert names == [field.name for field in dataclasses.fields(FACT_CLASSES[name])]
 
 
 @pytest.mark.parametrize("name", sorted(FACT_CLASSES))
-def test_proto__message__has_the_fields_of_its_fact(name: str) -> None:
+def test_protobuf_message_has_the_fields_of_its_event_class(name: str) -> None:
     descriptor = chain_events_pb2.DESCRIPTOR.message_types_by_name[name]
     assert [field.name for field in descriptor.fields] == [
         field.name for field in dataclasses.fields(FACT_CLASSES[name])
@@ -80,12 +80,12 @@ def test_proto__message__has_the_fields_of_its_fact(name: str) -> None:
 
 
 @pytest.mark.parametrize("value_class", STRUCTS, ids=lambda value_class: value_class.__name__)
-def test_abi__struct__has_the_fields_of_its_class(value_class: type) -> None:
+def test_abi_struct_has_the_fields_of_its_class(value_class: type) -> None:
     names = [to_snake_case(component.name) for component in STRUCTS[value_class].components]
     assert sorted(names) == sorted(field.name for field in dataclasses.fields(value_class))
 
 
-def test_abi__evaluation__is_what_submit_task_decodes() -> None:
+def test_evaluation_encoding_matches_what_submit_task_decodes() -> None:
     """The ABI does not describe a struct encoded in `bytes`, so compare with the struct that AvsLogic takes."""
     verdict = input_of(abi.AVS_LOGIC, "afterTaskSubmission", 0)
     evaluation = next(component for component in verdict.components if component.name == "evaluation")
@@ -108,7 +108,7 @@ def test_abi__evaluation__is_what_submit_task_decodes() -> None:
     ],
     ids=lambda enum_class: enum_class.__name__,
 )
-def test_enum__numbers__are_the_contracts(enum_class: type[IntEnum]) -> None:
+def test_enum_values_match_the_contracts(enum_class: type[IntEnum]) -> None:
     source = re.sub(r"//.*", "", "".join(path.read_text() for path in ENUM_FILES))
     body = re.search(rf"enum {enum_class.__name__} \{{(.*?)\}}", source, re.S)
     assert body is not None
@@ -116,7 +116,7 @@ def test_enum__numbers__are_the_contracts(enum_class: type[IntEnum]) -> None:
     assert [member.value for member in enum_class] == list(range(len(enum_class)))
 
 
-def test_abi__two_errors_of_one_selector__have_one_meaning() -> None:
+def test_errors_sharing_a_selector_have_the_same_signature() -> None:
     """`describe_revert` looks up a selector across all contracts, so selectors must be unambiguous."""
     meanings: dict[bytes, set[Entry]] = {}
     for contract in (release.load_abi(name) for release in RELEASES for name in release.contracts):

@@ -40,20 +40,18 @@ CALLS: list[tuple[str, str, tuple[object, ...]]] = [
 
 
 @pytest.mark.parametrize(("contract", "function", "arguments"), CALLS, ids=[call[1] for call in CALLS])
-def test_encode_call__each_call_we_send__equals_that_of_web3(
-    contract: str, function: str, arguments: tuple[object, ...]
-) -> None:
+def test_encoding_of_every_call_matches_web3(contract: str, function: str, arguments: tuple[object, ...]) -> None:
     theirs = _web3_contract(contract).encode_abi(function, args=[_to_web3(argument) for argument in arguments])
     assert encode_call(load_abi(contract), function, *arguments) == bytes.fromhex(theirs[2:])
 
 
 @pytest.mark.parametrize("contract", CONTRACTS)
-def test_event_topics__every_event__equal_those_of_web3(contract: str) -> None:
+def test_topics_of_every_event_match_web3(contract: str) -> None:
     theirs = {bytes(Web3.keccak(text=event.signature)) for event in _web3_contract(contract).all_events()}
     assert set(load_abi(contract).events) == theirs
 
 
-def test_constructor__market__equals_that_of_web3() -> None:
+def test_market_constructor_encoding_matches_web3() -> None:
     addresses = tuple(Address(bytes([number]) * 20) for number in range(1, 7))
     arguments = (*addresses, MarketLimits(16, 2, 7_200, 10, 0, 14_400, 7_200, Wei(10**17), Wei(10**14)))
     ours = load_abi(abi.MODEL_SUBMISSION)

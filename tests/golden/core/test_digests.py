@@ -24,12 +24,12 @@ STRUCTS = {
 SIGNED_VECTORS = [(name, vector) for name in STRUCTS for vector in GOLDEN[name]]
 
 
-def test_golden_file__compared_with_the_code__is_current() -> None:
+def test_golden_file_is_up_to_date() -> None:
     assert build_vectors() == GOLDEN
 
 
 @pytest.mark.parametrize("name,vector", SIGNED_VECTORS)
-def test_signed_digest__eth_account_encodes_the_same_struct__digests_agree(name: str, vector: dict[str, Any]) -> None:
+def test_signed_digests_match_eth_account(name: str, vector: dict[str, Any]) -> None:
     struct, type_text = STRUCTS[name]
     fields = _parse_fields(type_text)
     message = {field: _parse_value(kind, vector[field]) for kind, field in fields}
@@ -58,7 +58,9 @@ IDENTIFIER_VECTORS = [(out, text, vector) for name, out, text in IDENTIFIERS for
 
 
 @pytest.mark.parametrize("output,type_text,vector", IDENTIFIER_VECTORS)
-def test_identifier__recomputed_from_its_type_text__agrees(output: str, type_text: str, vector: dict[str, Any]) -> None:
+def test_identifier_matches_the_one_recomputed_from_its_type_string(
+    output: str, type_text: str, vector: dict[str, Any]
+) -> None:
     """Only the type string comes from our code. Each word is ABI-encoded from the golden file."""
     words = [keccak(type_text.encode())]
     for kind, field in _parse_fields(type_text):
@@ -70,17 +72,17 @@ def test_identifier__recomputed_from_its_type_text__agrees(output: str, type_tex
 
 
 @pytest.mark.parametrize("vector", GOLDEN["input"])
-def test_input_hash__root_and_seed_concatenated__agrees(vector: dict[str, Any]) -> None:
+def test_input_hash_is_the_hash_of_root_and_seed_concatenated(vector: dict[str, Any]) -> None:
     joined = bytes.fromhex(vector["inputRoot"][2:] + vector["seed"][2:])
     assert "0x" + keccak(joined).hex() == vector["inputHash"]
 
 
 @pytest.mark.parametrize("vector", GOLDEN["reportHash"])
-def test_report_hash__text_of_the_cid__agrees(vector: dict[str, Any]) -> None:
+def test_report_hash_is_the_hash_of_the_cid_string(vector: dict[str, Any]) -> None:
     assert "0x" + keccak(vector["cid"].encode("ascii")).hex() == vector["digest"]
 
 
-def test_golden_file__shape__is_what_forge_can_parse() -> None:
+def test_golden_file_has_a_shape_that_forge_can_parse() -> None:
     for vectors in GOLDEN.values():
         assert len({tuple((key, type(value)) for key, value in sorted(vector.items())) for vector in vectors}) == 1
         assert all(isinstance(value, str | bool) for vector in vectors for value in vector.values())

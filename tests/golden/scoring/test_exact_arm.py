@@ -4,5 +4,5 @@ from benchmarks.exact.arm import compare, is_installed
 
 
 @pytest.mark.skipif(not is_installed(), reason="no emulated ARM: `python -m benchmarks.exact.arm` installs it")
-def test_digests__emulated_arm__are_those_of_the_source() -> None:
+def test_digests_on_emulated_arm_match_the_pinned_ones() -> None:
     assert compare() == []

@@ -16,18 +16,18 @@ from zarathustra.scoring.owner_code.messages import Deal, RoundJob
 from zarathustra.scoring.owner_code.program import round_values, run
 
 
-def test_digests__this_machine__are_those_of_the_source() -> None:
+def test_digests_on_this_machine_match_the_pinned_ones() -> None:
     assert compute_digests() == DIGESTS
     assert name_engine() == ENGINE
 
 
-def test_digests__torch_in_place_of_numpy__are_those_of_the_source() -> None:
+def test_digests_with_torch_instead_of_numpy_match_the_pinned_ones() -> None:
     pytest.importorskip("array_api_compat")
 
     assert compute_digests(import_module("array_api_compat.torch")) == DIGESTS
 
 
-def test_policy__torch_in_place_of_numpy__plays_the_same_episodes() -> None:
+def test_policy_plays_the_same_episodes_with_torch_instead_of_numpy() -> None:
     """Each action changes the policy's next observation, so a one-bit difference would be amplified."""
     pytest.importorskip("array_api_compat")
 

@@ -22,11 +22,11 @@ LOSSES = {
 
 
 @pytest.mark.parametrize("kernels", [Kernels(), *map(NativeKernels, find_libraries())], ids=lambda one: one.name)
-def test_digests__every_build_that_runs_here__are_those_of_the_source(kernels: Kernels) -> None:
+def test_digests_of_every_runnable_build_match_the_pinned_ones(kernels: Kernels) -> None:
     assert compute_digests(kernels) == DIGESTS
 
 
-def test_name_engine__kernels_that_round_differently__names_the_ops() -> None:
+def test_engine_check_names_the_ops_that_round_differently() -> None:
     class Reordered(Kernels):
         def multiply_matrices(self, left, right):
             return super().multiply_matrices(left[..., ::-1], right[:, ::-1])
@@ -36,7 +36,7 @@ def test_name_engine__kernels_that_round_differently__names_the_ops() -> None:
 
 
 @pytest.mark.parametrize("name", LOSSES)
-def test_scores__known_model_and_seed__are_the_committed_integers(name: str) -> None:
+def test_known_model_and_seed_give_the_golden_scores(name: str) -> None:
     job = load_job(CASES[name])
     architecture = json.dumps(json.loads(job.architecture) | {"engine": "float32"}).encode()
 

@@ -9,5 +9,5 @@ from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS
 
 
 @pytest.mark.parametrize("metric", HOLDOUT_METRICS)
-def test_holdout__any_metric__has_the_golden_pseudo_values_and_bound(metric: str) -> None:
+def test_every_metric_gives_the_golden_pseudo_values_and_bound(metric: str) -> None:
     assert build_case(metric) == json.loads(GOLDEN_FILE.read_text())[metric]

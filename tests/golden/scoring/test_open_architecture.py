@@ -24,11 +24,11 @@ HEADER = (
 ).ljust(288)
 
 
-def test_encode__architecture_and_model__have_the_golden_bytes() -> None:
+def test_architecture_and_model_encode_to_the_golden_bytes() -> None:
     assert open_architecture() == ARCHITECTURE
     assert build_parabola() == len(HEADER).to_bytes(8, "little") + HEADER + bytes.fromhex("0000004b")
 
 
-def test_score__tree_and_network_on_raw_rows__have_the_golden_scores() -> None:
+def test_tree_and_neural_network_on_raw_rows_give_the_golden_scores() -> None:
     stump, parabola = (Dispatcher(worker.ENGINE).score(job).scores for job in build_jobs(open_request()))
     assert (mean_score(stump), mean_score(parabola), jackknife_lower_bound(stump, parabola)) == GOLDEN_SCORES

@@ -10,13 +10,13 @@ from zarathustra.formats.ops.prices import FLOAT32_LARGE_PRICE, FLOAT32_PRICE
 CASES = json.loads(GOLDEN_FILE.read_text())
 
 
-def test_prices__golden_graphs__are_unchanged() -> None:
+def test_prices_of_the_golden_graphs_are_unchanged() -> None:
     assert {case["op"] for case in CASES} >= OPEN_OPERATIONS.keys()
     for case in CASES:
         assert compute_price(case) == case["price"], case["nodes"]
 
 
-def test_limits__both_engines__are_unchanged() -> None:
+def test_limits_of_both_engines_are_unchanged() -> None:
     common = (1, 1024, 2048, 256, 8192, 192)
     standard = (12 * 10**12, 10**11, 128 * 10**6, 32, 50 * 10**6, 256 * 2**20, 2**23, 512, 10**8)
     large = (48 * 10**12, 10**12, 2 * 10**9, 32, 150 * 10**6, 288 * 2**20, 2**25, 1024, 2 * 10**8)

@@ -26,10 +26,10 @@ def load_job(case) -> ScoringJob:
 
 
 @pytest.mark.parametrize("name", sorted(CASES))
-def test_scores__known_model_and_seed__are_the_committed_integers(name: str) -> None:
+def test_known_model_and_seed_give_the_golden_scores(name: str) -> None:
     assert [*score_job(load_job(CASES[name])).scores] == CASES[name]["scores"]
 
 
-def test_report__known_rounds__are_the_committed_bytes() -> None:
+def test_report_of_known_rounds_has_the_golden_bytes() -> None:
     rebuilt = build_task(CASES["shifted_square"]["scores"], CASES["square"]["scores"])
     assert rebuilt == GOLDEN["task"]

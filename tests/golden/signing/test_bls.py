@@ -19,16 +19,16 @@ GOLDEN: dict[str, list[dict[str, Any]]] = json.loads(GOLDEN_FILE.read_text())
 FAST = load_backend("fast")
 
 
-def test_golden_file__rebuilt_with_py_ecc__is_current() -> None:
+def test_golden_file_matches_a_rebuild_with_py_ecc() -> None:
     assert build_vectors(load_backend("py_ecc")) == GOLDEN
 
 
-def test_golden_file__rebuilt_with_the_fast_backend__is_the_same() -> None:
+def test_golden_file_matches_a_rebuild_with_the_fast_backend() -> None:
     assert build_vectors(FAST) == GOLDEN
 
 
 @pytest.mark.parametrize("vector", GOLDEN["vote"])
-def test_vote_signature__standard_ciphersuite_signs__agrees(vector: dict[str, Any]) -> None:
+def test_vote_signature_matches_the_standard_ciphersuite(vector: dict[str, Any]) -> None:
     """The standard ciphersuite's `Sign` uses the same domain separation tag as our votes."""
     secret = int(vector["secret"], 16)
     assert bytes(G2ProofOfPossession.SkToPk(secret)) == _raw(vector, "key")
@@ -39,13 +39,13 @@ def test_vote_signature__standard_ciphersuite_signs__agrees(vector: dict[str, An
     "vector,tag",
     [(vector, VOTE_TAG) for vector in GOLDEN["vote"]] + [(vector, POSSESSION_TAG) for vector in GOLDEN["possession"]],
 )
-def test_hashed_point__native_library_hashes__agrees(vector: dict[str, Any], tag: bytes) -> None:
+def test_hash_to_curve_matches_the_native_library(vector: dict[str, Any], tag: bytes) -> None:
     point = G2Point.hash_to_curve(_raw(vector, "digest"), tag)
     assert pad_coordinates(point.to_xy_bytes_be()) == _raw(vector, "hashedEip2537")
 
 
 @pytest.mark.parametrize("vector", GOLDEN["vote"] + GOLDEN["aggregate"])
-def test_vote_signature__fast_backend_verifies__passes(vector: dict[str, Any]) -> None:
+def test_fast_backend_verifies_the_vote_signature(vector: dict[str, Any]) -> None:
     key, digest = BlsPublicKey(_raw(vector, "key")), Digest(_raw(vector, "digest"))
     FAST.verify(key, digest, BlsSignature(_raw(vector, "signature")))
     assert FAST.g1_to_eip2537(key) == _raw(vector, "keyEip2537")
@@ -53,7 +53,7 @@ def test_vote_signature__fast_backend_verifies__passes(vector: dict[str, Any]) -
 
 
 @pytest.mark.parametrize("vector", GOLDEN["possession"])
-def test_possession_proof__fast_backend_verifies__passes_only_as_a_proof(vector: dict[str, Any]) -> None:
+def test_proof_of_possession_verifies_only_as_a_proof(vector: dict[str, Any]) -> None:
     key, digest = BlsPublicKey(_raw(vector, "key")), Digest(_raw(vector, "digest"))
     proof = BlsSignature(_raw(vector, "signature"))
     assert FAST.prove_possession(BlsSecretKey(_raw(vector, "secret")), digest) == proof
@@ -64,7 +64,7 @@ def test_possession_proof__fast_backend_verifies__passes_only_as_a_proof(vector:
 
 @pytest.mark.parametrize("backend_name", ["fast", "py_ecc"])
 @pytest.mark.parametrize("vector", GOLDEN["invalid"], ids=lambda vector: str(vector["why"]))
-def test_invalid_vector__verified__is_refused(vector: dict[str, Any], backend_name: str) -> None:
+def test_invalid_test_vector_fails_verification(vector: dict[str, Any], backend_name: str) -> None:
     backend = load_backend(backend_name)
     with pytest.raises(Invalid):
         backend.verify(

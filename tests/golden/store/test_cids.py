@@ -13,14 +13,14 @@ GOLDEN = json.loads((GOLDEN_DIR / "cids.json").read_text())
 FILES = {entry["size"]: entry for entry in GOLDEN["files"]}
 
 
-def test_golden_file__sizes_content_and_origin__are_the_stated_ones() -> None:
+def test_golden_file_has_the_stated_sizes_content_and_origin() -> None:
     assert tuple(FILES) == GOLDEN_SIZES
     assert GOLDEN["content"] == CONTENT_RULE
     assert GOLDEN["made_by"].startswith("Kubo ")
 
 
 @pytest.mark.parametrize("size", GOLDEN_SIZES)
-def test_build_file__content_that_kubo_added__gives_the_same_cids(size: int) -> None:
+def test_computed_cids_match_those_from_kubo(size: int) -> None:
     content = make_content(size)
     for name, layout in GOLDEN_LAYOUTS.items():
         built = build_file(content, lambda _block_id, _block: None, layout=layout)

@@ -20,24 +20,24 @@ MODULES = (chain_events_pb2, evaluations_pb2, attestations_pb2, certificates_pb2
 
 
 @pytest.mark.parametrize("name", sorted(EXAMPLES))
-def test_encode__each_example__keeps_its_bytes(name: str) -> None:
+def test_every_example_encodes_to_its_golden_bytes(name: str) -> None:
     assert encode(EXAMPLES[name]).hex() == GOLDEN[name]
 
 
 @pytest.mark.parametrize("name", sorted(EXAMPLES))
-def test_decode__each_example__comes_back_equal(name: str) -> None:
+def test_every_example_decodes_to_its_original_value(name: str) -> None:
     value = EXAMPLES[name]
     assert decode(type(value).__name__, bytes.fromhex(GOLDEN[name])) == value
 
 
-def test_examples__cover_every_fact_and_every_message() -> None:
+def test_examples_cover_every_event_and_message() -> None:
     covered = {type(value) for value in EXAMPLES.values()}
     covered |= {type(value.fact) for value in EXAMPLES.values() if isinstance(value, events.ChainEvent)}
     assert covered >= {*FACTS, *get_args(messages.Message), events.ChainEvent, events.Retracted}
 
 
 @pytest.mark.parametrize("value_class", [*FACTS, *RECORD_TYPES.values()], ids=lambda value_class: value_class.__name__)
-def test_fields__dataclass_and_message__have_the_same_names(value_class: type) -> None:
+def test_dataclass_and_protobuf_message_have_the_same_field_names(value_class: type) -> None:
     module = next(module for module in MODULES if hasattr(module, value_class.__name__))
     descriptor = getattr(module, value_class.__name__).DESCRIPTOR
     plain = {field.name for field in descriptor.fields if field.containing_oneof is None}
@@ -54,7 +54,7 @@ def test_fields__dataclass_and_message__have_the_same_names(value_class: type) -
         ("EvaluationProposed", b"", Reason.UNPARSABLE),
     ],
 )
-def test_decode__malformed__is_refused_with_a_reason(record_type: str, data: bytes, reason: Reason) -> None:
+def test_malformed_message_is_rejected_with_a_reason(record_type: str, data: bytes, reason: Reason) -> None:
     with pytest.raises(Invalid) as caught:
         decode(record_type, data)
     assert caught.value.reason is reason

@@ -17,7 +17,7 @@ PROMTOOL = os.environ.get("PROMTOOL") or shutil.which("promtool")
 MINUTES = 88  # the time at which alerts are evaluated
 
 
-def test_alerts__all_histories__fire_or_stay_silent(tmp_path: Path) -> None:
+def test_every_alert_fires_on_bad_metrics_and_stays_silent_on_good_ones(tmp_path: Path) -> None:
     evaluate(
         tmp_path,
         (
@@ -28,11 +28,11 @@ def test_alerts__all_histories__fire_or_stay_silent(tmp_path: Path) -> None:
     )
 
 
-def test_alerts__first_event_of_its_kind__fires(tmp_path: Path) -> None:
+def test_alert_fires_on_the_first_event_of_its_kind(tmp_path: Path) -> None:
     evaluate(tmp_path, (build_test(alert, series, is_firing=True) for alert, series in FIRST_EVENTS.items()))
 
 
-def test_service_down__service_has_left_the_discovery__fires(tmp_path: Path) -> None:
+def test_service_down_alert_fires_when_a_service_leaves_discovery(tmp_path: Path) -> None:
     evaluate(tmp_path, (build_test("ServiceDown", series, is_firing=is_firing) for series, is_firing in GONE))
 
 

@@ -39,12 +39,12 @@ def rendered() -> dict[str, list[Object]]:
     return {name: render(*values) for name, values in CASES.items()}
 
 
-def test_lint__strict__finds_nothing() -> None:
+def test_strict_helm_lint_passes() -> None:
     assert "0 chart(s) failed" in run_helm("lint", "--strict", CHART, f"--values={TESTNET}")
 
 
 @pytest.mark.parametrize("version", KUBERNETES)
-def test_objects__every_toggle__fit_the_schemas(
+def test_objects_match_the_schemas_with_every_toggle(
     version: str, rendered: dict[str, list[Object]], tmp_path: Path
 ) -> None:
     texts = {yaml.safe_dump(each) for objects in rendered.values() for each in objects if each["kind"] not in CUSTOM}
@@ -55,12 +55,12 @@ def test_objects__every_toggle__fit_the_schemas(
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_pods__every_toggle__are_restricted(rendered: dict[str, list[Object]]) -> None:
+def test_pods_meet_the_restricted_standard_with_every_toggle(rendered: dict[str, list[Object]]) -> None:
     pods = [(name, *pod) for name, objects in rendered.items() for pod in list_pods(objects)]
     assert [(toggle, name, wrong) for toggle, name, pod in pods if (wrong := find_unrestricted(pod))] == []
 
 
-def test_pods__platform_chooses_the_user__name_none(tmp_path: Path) -> None:
+def test_pods_set_no_user_if_the_platform_assigns_one(tmp_path: Path) -> None:
     values = tmp_path / "values.yaml"
     values.write_text("user: null")
     contexts = [pod["securityContext"] for _, pod in list_pods(render(OPERATOR, values))]
@@ -68,7 +68,7 @@ def test_pods__platform_chooses_the_user__name_none(tmp_path: Path) -> None:
     assert not any({"runAsUser", "runAsGroup", "fsGroup"} & context.keys() for context in contexts)
 
 
-def test_pods__values_are_those_of_the_first_release__have_its_user(tmp_path: Path) -> None:
+def test_values_reused_from_the_first_release_keep_its_user(tmp_path: Path) -> None:
     """`helm upgrade --reuse-values` omits the defaults of values that were added after the installed release."""
     values = tmp_path / "values.yaml"
     values.write_text("{user: null, listen: null}")
@@ -76,7 +76,7 @@ def test_pods__values_are_those_of_the_first_release__have_its_user(tmp_path: Pa
 
 
 @pytest.mark.parametrize("name", ["KAFKA_SASL_TOKEN_FILE", "KAFKA_SSL_CERT_FILE", "SIGNER_CA_FILE"])
-def test_pods__file_that_is_renewed__is_read_where_it_follows_its_secret(tmp_path: Path, name: str) -> None:
+def test_rotated_credential_file_is_read_from_the_secret_mount(tmp_path: Path, name: str) -> None:
     values = tmp_path / "values.yaml"
     values.write_text(f"settings: {{{name}: {{secret: renewed, key: file}}}}")
     variable = {"name": name, "value": f"/run/sources/{name}"}
@@ -87,7 +87,7 @@ def test_pods__file_that_is_renewed__is_read_where_it_follows_its_secret(tmp_pat
         assert {"name": "sources", "mountPath": "/run/sources", "readOnly": True} in container["volumeMounts"]
 
 
-def test_pods__every_container__has_the_resources_that_values_give(tmp_path: Path) -> None:
+def test_every_container_has_the_resources_set_in_the_values(tmp_path: Path) -> None:
     """Kubernetes rejects a pod if any container omits a resource that a ResourceQuota counts, or is below a minimum."""
     values = tmp_path / "values.yaml"
     values.write_text("serviceDefaults: {resources: {requests: {cpu: 1}, limits: {cpu: 2}}}")
@@ -96,13 +96,13 @@ def test_pods__every_container__has_the_resources_that_values_give(tmp_path: Pat
     assert all(one["resources"] == pod[-1]["resources"] for pod in pods for one in pod)
 
 
-def test_testnet__all_pods_at_once__request_less_than_one_core(rendered: dict[str, list[Object]]) -> None:
+def test_testnet_pods_request_less_than_one_core_in_total(rendered: dict[str, list[Object]]) -> None:
     """On a two-core local cluster, the control plane requests most of the other core."""
     requests = [pod["containers"][0]["resources"]["requests"]["cpu"] for _, pod in list_pods(rendered["testnet"])]
     assert sum(int(cpu.removesuffix("m")) if cpu.endswith("m") else 1000 * int(cpu) for cpu in requests) < 1000
 
 
-def test_testnet__performers__enable_every_format() -> None:
+def test_testnet_performers_enable_every_format() -> None:
     formats = yaml.safe_load(TESTNET.read_text())["services"]["performer"]["settings"]["FORMATS"]
     assert set(formats.split(",")) == set(OPT_IN_FORMATS)
 
@@ -111,13 +111,13 @@ def test_testnet__performers__enable_every_format() -> None:
     "evaluator, expected",
     [("{}", "mine:1"), ("{repository: torch, tag: '2'}", "torch:2"), ("{tag: '2'}", "zarathustra-evaluator:2")],
 )
-def test_evaluator__image__is_the_small_one_unless_set(tmp_path: Path, evaluator: str, expected: str) -> None:
+def test_evaluator_uses_the_runtime_image_by_default(tmp_path: Path, evaluator: str, expected: str) -> None:
     values = tmp_path / "values.yaml"
     values.write_text(f"images: {{runtime: {{repository: mine, tag: '1'}}, evaluator: {evaluator}}}")
     assert dict(list_pods(render(OPERATOR, values)))["net-evaluator"]["containers"][0]["image"] == expected
 
 
-def test_pods__addresses_of_ipv6_only__services_listen_there(tmp_path: Path) -> None:
+def test_services_listen_on_ipv6_in_ipv6_only_pods(tmp_path: Path) -> None:
     values = tmp_path / "values.yaml"
     values.write_text('listen: "[::]"')
     pods = [pod for name, pod in list_pods(render(OPERATOR, values)) if "main" in name]
@@ -125,7 +125,7 @@ def test_pods__addresses_of_ipv6_only__services_listen_there(tmp_path: Path) -> 
     assert {*given} == {"[::]:9100"}
 
 
-def test_pods__a_service_s_environment__is_what_it_knows_and_needs(rendered: dict[str, list[Object]]) -> None:
+def test_pod_environment_has_only_variables_that_its_service_reads(rendered: dict[str, list[Object]]) -> None:
     seen = set()
     for _, pod in list_pods(rendered["testnet"] + rendered["every-service"] + rendered["signer"]):
         service = pod["containers"][0]["name"]
@@ -137,63 +137,63 @@ def test_pods__a_service_s_environment__is_what_it_knows_and_needs(rendered: dic
     assert seen == set(SERVICES)
 
 
-def test_pods__grace__is_longer_than_a_drain(rendered: dict[str, list[Object]]) -> None:
+def test_termination_grace_period_is_longer_than_a_drain(rendered: dict[str, list[Object]]) -> None:
     pod = find(rendered["operator"], "StatefulSet", "net-validator-main")["spec"]["template"]["spec"]
     assert pod["terminationGracePeriodSeconds"] > DRAIN_SECONDS + SHUTDOWN_SECONDS + 10  # and time to start draining
 
 
-def test_pods__brokers_are_silent_at_the_start__are_not_restarted(rendered: dict[str, list[Object]]) -> None:
+def test_pods_are_not_restarted_while_brokers_are_down_at_startup(rendered: dict[str, list[Object]]) -> None:
     """A start attempt takes 10 s and the service then responds for 3 s, so four consecutive probes can fail."""
     probes = [pod["containers"][0].get("livenessProbe") for _, pod in list_pods(rendered["every-service"])]
     assert all(probe["failureThreshold"] >= 2 * 4 for probe in probes if probe)
 
 
-def test_replicas__service_with_a_disk__each_has_its_own(rendered: dict[str, list[Object]]) -> None:
+def test_each_replica_of_a_stateful_service_has_its_own_volume(rendered: dict[str, list[Object]]) -> None:
     validators = find(rendered["replicas"], "StatefulSet", "net-validator-main")["spec"]
     assert (validators["replicas"], len(validators["volumeClaimTemplates"])) == (2, 1)
     scaled = find(rendered["replicas"], "HorizontalPodAutoscaler", "net-aggregator-main")["spec"]["scaleTargetRef"]
     assert "replicas" not in find(rendered["replicas"], scaled["kind"], scaled["name"])["spec"]
 
 
-def test_stateful_sets__every_toggle__do_not_wait_for_a_broken_pod(rendered: dict[str, list[Object]]) -> None:
+def test_stateful_sets_do_not_wait_for_a_broken_pod(rendered: dict[str, list[Object]]) -> None:
     """Otherwise `helm rollback` would not replace the broken pods of a failed upgrade."""
     sets = [each for objects in rendered.values() for each in objects if each["kind"] == "StatefulSet"]
     assert {each["spec"].get("podManagementPolicy") for each in sets} == {"Parallel"}
 
 
-def test_deployments__with_a_graphics_card__the_old_pod_goes_first(rendered: dict[str, list[Object]]) -> None:
+def test_gpu_deployment_stops_the_old_pod_before_starting_the_new_one(rendered: dict[str, list[Object]]) -> None:
     """Otherwise the new pod would stay pending forever on a node with only one GPU."""
     strategy = find(rendered["scheduling"], "Deployment", "net-evaluator")["spec"]["strategy"]["rollingUpdate"]
     assert strategy == {"maxSurge": 0, "maxUnavailable": 1}
     assert "strategy" not in find(rendered["operator"], "Deployment", "net-evaluator")["spec"]
 
 
-def test_nodes__services_wait_for_kafka__can_be_drained(rendered: dict[str, list[Object]]) -> None:
+def test_nodes_can_be_drained_while_services_wait_for_kafka(rendered: dict[str, list[Object]]) -> None:
     budgets = [each["spec"] for each in rendered["operator"] if each["kind"] == "PodDisruptionBudget"]
     assert {each["unhealthyPodEvictionPolicy"] for each in budgets} == {"AlwaysAllow"}
 
 
-def test_services__only_one_pod_can_answer__is_asked_though_not_ready(rendered: dict[str, list[Object]]) -> None:
+def test_portal_and_store_receive_traffic_while_not_ready(rendered: dict[str, list[Object]]) -> None:
     """A store with a full disk can still be read, and the portal can still serve its data while Kafka is down."""
     services = [each for each in rendered["every-service"] if each["kind"] == "Service"]
     asked = {each["metadata"]["name"] for each in services if each["spec"].get("publishNotReadyAddresses")}
     assert asked == {"net-portal", "net-store"}
 
 
-def test_images__operator_with_a_tag__its_services_alone_run_it(rendered: dict[str, list[Object]]) -> None:
+def test_image_tag_of_an_operator_applies_only_to_its_services(rendered: dict[str, list[Object]]) -> None:
     images = {name: pod["containers"][0]["image"] for name, pod in list_pods(rendered["two-operators"])}
     tagged = {name for name, image in images.items() if image.endswith(":0.2.0")}
     assert tagged == {name for name in images if name.endswith("-second")}
 
 
-def test_network__the_evaluator__may_connect_nowhere(rendered: dict[str, list[Object]]) -> None:
+def test_network_policy_denies_all_egress_from_the_evaluator(rendered: dict[str, list[Object]]) -> None:
     egress = find(rendered["operator"], "NetworkPolicy", "net-egress")["spec"]
     (excepted,) = egress["podSelector"]["matchExpressions"]
     assert (excepted["operator"], excepted["values"]) == ("NotIn", ["", "evaluator"])
     assert "egress" not in find(rendered["operator"], "NetworkPolicy", "net-default")["spec"]
 
 
-def test_evaluator__scaled_by_queue__finds_and_reaches_only_its_replicas(rendered: dict[str, list[Object]]) -> None:
+def test_queue_scaled_evaluator_discovers_and_reaches_only_its_replicas(rendered: dict[str, list[Object]]) -> None:
     objects = rendered["scale-by-queue"]
     service, policy = (find(objects, kind, "net-evaluator-peers")["spec"] for kind in ("Service", "NetworkPolicy"))
     (metric,) = find(objects, "HorizontalPodAutoscaler", "net-evaluator")["spec"]["metrics"]
@@ -205,20 +205,20 @@ def test_evaluator__scaled_by_queue__finds_and_reaches_only_its_replicas(rendere
     assert not [one for one in rendered["operator"] if one["metadata"]["name"].endswith("-peers")]
 
 
-def test_public_services__behind_an_ingress__tell_readers_apart(rendered: dict[str, list[Object]]) -> None:
+def test_public_services_behind_an_ingress_use_the_forwarded_client_address(rendered: dict[str, list[Object]]) -> None:
     pods = dict(list_pods(rendered["every-service"]))
     for name in ("net-portal", "net-dropbox"):
         assert {"name": "CLIENT_ADDRESS_HEADER", "value": "X-Forwarded-For"} in pods[name]["containers"][0]["env"]
 
 
-def test_network__readers_from_beyond_the_cluster__reach_what_is_public(rendered: dict[str, list[Object]]) -> None:
+def test_network_policy_admits_external_traffic_to_public_services(rendered: dict[str, list[Object]]) -> None:
     """A cloud load balancer is not a pod, so a namespace selector would not admit its traffic."""
     spec = find(rendered["closed-network"], "NetworkPolicy", "net-public")["spec"]
     assert spec["ingress"] == [{"ports": [{"port": 9100}]}]
     assert spec["podSelector"]["matchExpressions"][0]["values"] == ["portal", "dropbox"]
 
 
-def test_values__many_are_wrong__one_message_names_all(tmp_path: Path) -> None:
+def test_all_invalid_values_are_listed_in_one_error(tmp_path: Path) -> None:
     wrong = tmp_path / "wrong.yaml"
     wrong.write_text("""
 settings: {KAFKA_BOOTSTRAP: "kafka:9092", IPFS_API_URL: ""}
@@ -252,14 +252,14 @@ services:
         ("services: {performer: {autoscaling: {by: queue, target: 1, max: 4}}}", "only the evaluator"),
     ],
 )
-def test_values__against_the_schema__are_refused(values: str, expected: str, tmp_path: Path) -> None:
+def test_values_that_violate_the_schema_are_rejected(values: str, expected: str, tmp_path: Path) -> None:
     wrong = tmp_path / "wrong.yaml"
     wrong.write_text(values)
     with pytest.raises(HelmError, match=expected):
         render(OPERATOR, wrong)
 
 
-def test_chart__version__is_the_project_s() -> None:
+def test_chart_version_matches_the_project_version() -> None:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
     chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
     assert (chart["version"], chart["appVersion"]) == (project.replace(".dev", "-dev"), project)

@@ -64,7 +64,7 @@ EMPTY = {  # panels that stay empty without failures, better models or fee claim
 }
 
 
-async def test_testnet__installed_upgraded_scaled_and_removed__settles_all_the_while(tmp_path: Path) -> None:
+async def test_testnet_keeps_settling_through_install_upgrade_and_scaling(tmp_path: Path) -> None:
     programs = find_programs()
     write_kafka(tmp_path / "opt")
     async with (

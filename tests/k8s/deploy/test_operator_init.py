@@ -19,7 +19,7 @@ from zarathustra.sdk.operators.kubernetes import Kubernetes
 from zarathustra.sdk.operators.service_settings import build_settings
 
 
-async def test_install__new_namespace__has_all_that_the_chart_mounts_and_keeps_its_keys(
+async def test_install_in_a_new_namespace_provides_all_mounts_and_keeps_its_keys(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with run_control_plane(find_programs(), tmp_path) as api:

@@ -21,7 +21,7 @@ def read_environment(objects: list[Object], name: str) -> dict[str, str]:
     return {variable["name"]: variable["value"] for variable in pod["containers"][0]["env"]}
 
 
-def test_validators__with_a_signer__ask_it_and_have_no_key(objects: list[Object]) -> None:
+def test_validators_use_the_remote_signer_and_hold_no_key(objects: list[Object]) -> None:
     validator, signer = (read_environment(objects, f"net-{name}-main") for name in ("validator", "signer"))
     assert signer.keys() >= VOTING
     assert validator.keys().isdisjoint(VOTING)
@@ -33,7 +33,7 @@ def test_validators__with_a_signer__ask_it_and_have_no_key(objects: list[Object]
     assert signer["SIGNER_LISTEN"].endswith(f":{port}")
 
 
-def test_signer__runs_once_on_a_disk_of_its_own(objects: list[Object], tmp_path: Path) -> None:
+def test_signer_runs_as_one_replica_with_its_own_volume(objects: list[Object], tmp_path: Path) -> None:
     spec = find(objects, "StatefulSet", "net-signer-main")["spec"]
     assert (spec["replicas"], len(spec["volumeClaimTemplates"])) == (1, 1)
     two = tmp_path / "two.yaml"
@@ -42,7 +42,7 @@ def test_signer__runs_once_on_a_disk_of_its_own(objects: list[Object], tmp_path:
         render(OPERATOR, SIGNER, two)
 
 
-def test_network__signer_s_port__is_open_to_its_validators_only(objects: list[Object]) -> None:
+def test_signer_port_is_open_only_to_its_validators(objects: list[Object]) -> None:
     policies = [one["spec"] for one in objects if one["kind"] == "NetworkPolicy"]
     rules = [rule for policy in policies for rule in policy.get("ingress", ())]
     assert all("ports" in rule for rule in rules)  # a rule without ports opens all ports
@@ -51,7 +51,7 @@ def test_network__signer_s_port__is_open_to_its_validators_only(objects: list[Ob
     assert peer["podSelector"]["matchLabels"]["app.kubernetes.io/component"] == "validator-main"
 
 
-def test_values__signer_without_certificates_or_validator_without_key__are_refused(tmp_path: Path) -> None:
+def test_signer_without_certificates_or_validator_without_key_is_rejected(tmp_path: Path) -> None:
     wrong = tmp_path / "wrong.yaml"
     for text, expected in (
         ("services: {signer: {enabled: true}}", "signer-main needs the setting SIGNER_CERT_FILE"),

@@ -20,7 +20,7 @@ def deliveries(draw: st.DrawFn) -> tuple[list[int], list[int]]:
 
 
 @given(deliveries())
-def test_tracker__any_order_of_finishing__commits_the_finished_prefix(case: tuple[list[int], list[int]]) -> None:
+def test_tracker_commits_the_finished_prefix_in_any_completion_order(case: tuple[list[int], list[int]]) -> None:
     offsets, finishing = case
     tracker = OffsetTracker()
     for offset in offsets:
@@ -41,9 +41,7 @@ def test_tracker__any_order_of_finishing__commits_the_finished_prefix(case: tupl
 
 
 @given(deliveries(), st.data())
-def test_tracker__records_start_while_others_finish__never_passes_one_in_flight(
-    case: tuple[list[int], list[int]], data: st.DataObject
-) -> None:
+def test_tracker_never_commits_past_a_record_in_flight(case: tuple[list[int], list[int]], data: st.DataObject) -> None:
     offsets, _ = case
     tracker = OffsetTracker()
     assert tracker.is_settled
@@ -68,7 +66,7 @@ def test_tracker__records_start_while_others_finish__never_passes_one_in_flight(
 
 
 @given(st.lists(st.integers(0, 100), min_size=2))
-def test_tracker__offset_does_not_rise__is_refused(offsets: list[int]) -> None:
+def test_non_increasing_offset_is_rejected(offsets: list[int]) -> None:
     tracker = OffsetTracker()
     highest = -1
     for offset in offsets:

@@ -79,7 +79,7 @@ def count_requests(name: str) -> int:
 @pytest.mark.parametrize(("name", "requests"), [(name, count_requests(name)) for name in READERS])
 @settings(max_examples=40, deadline=None)
 @given(data=st.data())
-def test_read__any_place_of_an_answer_is_nonsense__value_or_refusal(
+def test_corrupted_rpc_response_gives_a_value_or_an_expected_error(
     name: str, requests: int, data: st.DataObject
 ) -> None:
     until_sick = iter(range(data.draw(st.integers(0, requests - 1))))

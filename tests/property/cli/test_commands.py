@@ -48,7 +48,7 @@ def run(*arguments: str) -> int:
 
 @in_one_folder
 @given(st.lists(st.one_of(WORDS, st.text(max_size=20)), max_size=5))
-def test_main__any_words__end_with_a_status(words: list[str]) -> None:
+def test_cli_exits_with_a_status_for_any_arguments(words: list[str]) -> None:
     assert run(*words) in STATUSES
 
 
@@ -56,20 +56,20 @@ def test_main__any_words__end_with_a_status(words: list[str]) -> None:
 @given(st.sampled_from(READERS), st.one_of(st.binary(max_size=200), st.text(max_size=200).map(str.encode)))
 @example(READERS[0], b"[" * 100_000)
 @example(READERS[2], b'{"format": "architecture/1", "inputs": 1, "nodes": [], "outputs": []}')
-def test_main__any_file__is_refused(reader: tuple[str, ...], content: bytes) -> None:
+def test_cli_rejects_arbitrary_file_content(reader: tuple[str, ...], content: bytes) -> None:
     Path("file").write_bytes(content)
     assert run(*reader, "file") in {1, 2}
 
 
 @in_one_folder
 @given(st.binary(max_size=100))
-def test_main__any_profiles__end_with_a_status(content: bytes) -> None:
+def test_cli_exits_with_a_status_for_any_profiles(content: bytes) -> None:
     Path("home/zarathustra").mkdir(parents=True, exist_ok=True)
     Path("home/zarathustra/config.toml").write_bytes(content)
     assert run("config", "show") in {0, 1}
 
 
 @given(st.integers(0, len(TERMS)), st.integers(0, 40), st.text(max_size=20))
-def test_terms__damaged_file__is_read_or_refused(start: int, length: int, text: str) -> None:
+def test_corrupted_terms_file_is_parsed_or_rejected(start: int, length: int, text: str) -> None:
     with suppress(Invalid):
         find_problems(parse_terms(TERMS[:start] + text + TERMS[start + length :], LIMITS), LIMITS, Wei(1))

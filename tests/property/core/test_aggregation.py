@@ -77,7 +77,7 @@ def play(scene: Scene, said: list[Change] | tuple[Change, ...]) -> Driven:
 
 @given(shuffled_scenes())
 @settings(max_examples=200, deadline=None)
-def test_fold__any_order_and_duplicates__same_state(drawn: tuple[Scene, list[Change]]) -> None:
+def test_state_is_independent_of_order_and_duplicates(drawn: tuple[Scene, list[Change]]) -> None:
     """States are compared before any certificate is issued, because the time of issue depends on the vote order."""
     scene, said = drawn
     patient = drive([read(scene.task, scene.operators, block=scene.task.seed_block - 1), *scene.said])
@@ -92,7 +92,7 @@ def test_fold__any_order_and_duplicates__same_state(drawn: tuple[Scene, list[Cha
 
 @given(shuffled_scenes())
 @settings(max_examples=200, deadline=None)
-def test_fold__any_order_and_duplicates__every_certificate_is_valid(drawn: tuple[Scene, list[Change]]) -> None:
+def test_every_certificate_is_valid_for_any_order_and_duplicates(drawn: tuple[Scene, list[Change]]) -> None:
     scene, said = drawn
     total = sum(operator.stake for operator in scene.operators.operators)
 
@@ -112,7 +112,7 @@ def test_fold__any_order_and_duplicates__every_certificate_is_valid(drawn: tuple
 
 @given(shuffled_scenes())
 @settings(max_examples=200, deadline=None)
-def test_fold__any_order_and_duplicates__never_both_verdicts_on_one_evaluation(
+def test_one_evaluation_never_gets_both_verdicts(
     drawn: tuple[Scene, list[Change]],
 ) -> None:
     verdicts: dict[bytes, set[bool]] = {}
@@ -124,7 +124,7 @@ def test_fold__any_order_and_duplicates__never_both_verdicts_on_one_evaluation(
 
 @given(shuffled_scenes())
 @settings(max_examples=200, deadline=None)
-def test_fold__any_order_and_duplicates__every_conflict_is_reported_once_with_good_signatures(
+def test_every_conflict_is_reported_once_with_valid_signatures(
     drawn: tuple[Scene, list[Change]],
 ) -> None:
     scene, said = drawn
@@ -145,9 +145,7 @@ def test_fold__any_order_and_duplicates__every_conflict_is_reported_once_with_go
 
 @given(shuffled_scenes(), st.data())
 @settings(max_examples=100, deadline=None)
-def test_fold__state_saved_and_loaded_in_between__nothing_changes(
-    drawn: tuple[Scene, list[Change]], data: st.DataObject
-) -> None:
+def test_saving_and_reloading_the_state_changes_nothing(drawn: tuple[Scene, list[Change]], data: st.DataObject) -> None:
     scene, said = drawn
     whole = play(scene, said)
 
@@ -166,7 +164,7 @@ def test_fold__state_saved_and_loaded_in_between__nothing_changes(
 
 @given(st.integers(0, 2**32 - 1), st.integers(1, 40))
 @settings(max_examples=50, deadline=None)
-def test_fold__honest_operators_beyond_the_quorum__approve_whatever_others_do(seed: int, byzantine: int) -> None:
+def test_honest_quorum_approves_whatever_other_operators_do(seed: int, byzantine: int) -> None:
     """67 honest operators out of 100 reach approval even if the others forge, equivocate or stay silent."""
     operators = build_operators(*[1] * 100)
     task = build_task()

@@ -52,7 +52,7 @@ def apply_steps(reader: Reader, steps: Sequence[tuple[tuple[str, int, list[list[
 
 
 @given(STEPS)
-def test_view__random_reorganisations__unretracted_records_are_the_canonical_events(
+def test_unretracted_records_equal_the_canonical_events_after_random_reorgs(
     steps: list[tuple[tuple[str, int, list[list[int]]], bool]],
 ) -> None:
     reader = Reader(EventChain())
@@ -68,7 +68,7 @@ def test_view__random_reorganisations__unretracted_records_are_the_canonical_eve
 
 
 @given(STEPS)
-def test_checkpoint__any_view__comes_back_equal_from_its_bytes(
+def test_checkpoint_of_any_view_round_trips(
     steps: list[tuple[tuple[str, int, list[list[int]]], bool]],
 ) -> None:
     reader = Reader(EventChain())

@@ -15,7 +15,7 @@ FIELDS = [
 
 
 @given(st.lists(st.one_of(FIELDS), min_size=1, max_size=9))
-def test_hash_struct__any_fields__is_the_hash_of_their_abi_encoding(fields: list[tuple[str, bytes | int]]) -> None:
+def test_struct_hash_is_the_hash_of_the_abi_encoded_fields(fields: list[tuple[str, bytes | int]]) -> None:
     types, values = zip(*fields, strict=True)
     struct = f"Any({','.join(f'{name} field{number}' for number, name in enumerate(types))})"
     assert hash_struct(struct, *values) == keccak(keccak(struct.encode()) + encode(types, values))

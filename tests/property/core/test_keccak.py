@@ -8,5 +8,5 @@ from zarathustra.core.keccak import keccak
 
 
 @given(st.binary(max_size=300))
-def test_keccak__any_bytes__equals_the_reference(data: bytes) -> None:
+def test_keccak_matches_the_reference_for_any_bytes(data: bytes) -> None:
     assert keccak(data) == reference(data)

@@ -19,27 +19,29 @@ def bound(pairs: list[tuple[Micro, Micro]], k: int = 0, alpha_ppm: int = 10_000)
 
 @given(PAIRS)
 @settings(max_examples=60, deadline=None)
-def test_gain_lower_bound__any_rounds__never_exceeds_the_mean(pairs: list[tuple[Micro, Micro]]) -> None:
+def test_gain_lower_bound_never_exceeds_the_mean(pairs: list[tuple[Micro, Micro]]) -> None:
     total = sum(challenger - champion for champion, challenger in pairs)
     assert bound(pairs) * len(pairs) <= total
 
 
 @given(PAIRS, st.integers(0, 50))
 @settings(max_examples=60, deadline=None)
-def test_gain_lower_bound__more_tries__never_rises(pairs: list[tuple[Micro, Micro]], k: int) -> None:
+def test_gain_lower_bound_never_rises_with_more_tries(pairs: list[tuple[Micro, Micro]], k: int) -> None:
     assert bound(pairs, k + 1) <= bound(pairs, k)
 
 
 @given(PAIRS, st.integers(-1000, 1000))
 @settings(max_examples=60, deadline=None)
-def test_gain_lower_bound__shifted_challenger__shifts_exactly(pairs: list[tuple[Micro, Micro]], shift: int) -> None:
+def test_shifting_challenger_scores_shifts_the_bound_by_the_same_amount(
+    pairs: list[tuple[Micro, Micro]], shift: int
+) -> None:
     shifted = [(champion, Micro(challenger + shift)) for champion, challenger in pairs]
     assert bound(shifted) == bound(pairs) + shift
 
 
 @given(PAIRS, st.randoms(use_true_random=False))
 @settings(max_examples=60, deadline=None)
-def test_gain_lower_bound__order_of_rounds__does_not_matter(
+def test_gain_lower_bound_is_independent_of_round_order(
     pairs: list[tuple[Micro, Micro]], shuffler: random.Random
 ) -> None:
     shuffled = list(pairs)
@@ -48,7 +50,7 @@ def test_gain_lower_bound__order_of_rounds__does_not_matter(
 
 
 @given(st.lists(SCORES, min_size=1, max_size=40))
-def test_mean_score__any_rounds__is_within_half_a_unit(rounds: list[Micro]) -> None:
+def test_mean_score_is_accurate_to_half_a_unit(rounds: list[Micro]) -> None:
     assert abs(2 * (mean_score(rounds) * len(rounds) - sum(rounds))) <= len(rounds)
 
 
@@ -61,7 +63,7 @@ def draw_pairs(source: random.Random, gain: float) -> list[tuple[Micro, Micro]]:
     return pairs
 
 
-def test_gain_lower_bound__equal_models_3000_times__promotes_about_alpha() -> None:
+def test_equal_models_are_promoted_at_about_the_significance_level() -> None:
     source = random.Random(1)
     promoted = sum(bound(draw_pairs(source, gain=0)) > 0 for _ in range(3000))
     # The level at k = 0 is 1 % · 6/π² = 0.61 %, so 18 promotions are expected. 40 is five standard deviations above
@@ -69,7 +71,7 @@ def test_gain_lower_bound__equal_models_3000_times__promotes_about_alpha() -> No
     assert 3 <= promoted <= 40
 
 
-def test_gain_lower_bound__one_model_tried_20_times__seldom_promotes() -> None:
+def test_model_resubmitted_20_times_is_rarely_promoted() -> None:
     source = random.Random(2)
     lucky = sum(any(bound(draw_pairs(source, gain=0), k) > 0 for k in range(20)) for _ in range(300))
     # The false promotion rate over all tries is at most α = 1 %, or 3 of 300. Comparing with a stored best score would
@@ -77,6 +79,6 @@ def test_gain_lower_bound__one_model_tried_20_times__seldom_promotes() -> None:
     assert lucky <= 11
 
 
-def test_gain_lower_bound__real_gain__is_promoted() -> None:
+def test_model_with_a_real_gain_is_promoted() -> None:
     source = random.Random(3)
     assert sum(bound(draw_pairs(source, gain=1000)) > 0 for _ in range(100)) >= 95

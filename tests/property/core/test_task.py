@@ -62,20 +62,20 @@ def walk(life: Life) -> list[tuple[Task, int, int | None, int]]:
 
 
 @given(lives)
-def test_effective_attempt__any_life__is_the_same_as_in_the_walk(life: Life) -> None:
+def test_effective_attempt_matches_a_block_by_block_simulation(life: Life) -> None:
     for task, block, attempt, _ in walk(life):
         assert effective_attempt(task, BlockNumber(block)) == attempt
 
 
 @given(lives)
-def test_attempt_begin__any_life__is_the_same_as_in_the_walk(life: Life) -> None:
+def test_attempt_begin_matches_a_block_by_block_simulation(life: Life) -> None:
     for task, _block, attempt, began in walk(life):
         if attempt is not None:
             assert attempt_begin(task, Attempt(attempt)) == began
 
 
 @given(lives)
-def test_attempt_end__no_rejection__is_the_last_block_of_the_attempt(life: Life) -> None:
+def test_attempt_end_is_the_last_block_of_an_unrejected_attempt(life: Life) -> None:
     silent = replace(life, rejected_at=frozenset())
     last: dict[int, int] = {}
     for _task, block, attempt, _ in walk(silent):
@@ -86,7 +86,7 @@ def test_attempt_end__no_rejection__is_the_last_block_of_the_attempt(life: Life)
 
 
 @given(lives)
-def test_is_half_over__no_rejection__begins_in_the_middle_of_each_attempt(life: Life) -> None:
+def test_unrejected_attempt_is_half_over_from_its_midpoint(life: Life) -> None:
     silent = replace(life, rejected_at=frozenset())
     for task, block, attempt, began in walk(silent):
         if attempt is not None and attempt < life.max_attempts:
@@ -95,13 +95,13 @@ def test_is_half_over__no_rejection__begins_in_the_middle_of_each_attempt(life: 
 
 
 @given(lives)
-def test_effective_attempt__as_blocks_pass__never_goes_back(life: Life) -> None:
+def test_effective_attempt_never_decreases(life: Life) -> None:
     attempts = [attempt for task, block, _, _ in walk(life) if (attempt := effective_attempt(task, BlockNumber(block)))]
     assert attempts == sorted(attempts)
 
 
 @given(st.integers(0, 300), st.integers(0, 10_000))
-def test_effective_attempt__any_number__fits_the_evaluations_field(stored: int, blocks: int) -> None:
+def test_effective_attempt_always_fits_the_evaluation_field(stored: int, blocks: int) -> None:
     task = replace(build_task(attempt_blocks=1, max_attempts=10_000), attempt=Attempt(min(stored, MAX_ATTEMPT)))
     attempt = effective_attempt(task, BlockNumber(task.seed_block + blocks))
     if attempt is None:
@@ -111,16 +111,14 @@ def test_effective_attempt__any_number__fits_the_evaluations_field(stored: int, 
 
 
 @given(st.binary(min_size=32, max_size=32), st.integers(1, 128))
-def test_performer_of__as_many_attempts_as_operators__each_performs_once(seed: bytes, count: int) -> None:
+def test_each_of_n_operators_performs_once_in_n_attempts(seed: bytes, count: int) -> None:
     operators = build_operators(*[10] * min(count, 100)).operators
     chosen = {performer_of(operators, Seed(seed), Attempt(attempt)).slot for attempt in range(len(operators))}
     assert chosen == {operator.slot for operator in operators}
 
 
 @given(st.integers(0, 10**9), st.integers(1, 100), st.integers(1, 100))
-def test_turn_of__one_turn_each__all_operators_have_equally_many_blocks(
-    block: int, turn_blocks: int, count: int
-) -> None:
+def test_every_operator_gets_the_same_number_of_blocks_per_rotation(block: int, turn_blocks: int, count: int) -> None:
     operators = build_operators(*[10] * count).operators
     length = turn_blocks * count
     start = block - block % length

@@ -41,14 +41,14 @@ WHOLE = st.fixed_dictionaries(
 
 
 @given(st.binary(max_size=200) | st.text(max_size=200).map(str.encode))
-def test_parse_metadata__any_bytes__refused_with_a_reason(raw: bytes) -> None:
+def test_arbitrary_bytes_are_rejected_with_a_reason(raw: bytes) -> None:
     with pytest.raises(Invalid) as caught:
         parse_metadata(raw)
     assert caught.value.reason in {Reason.BAD_JSON, Reason.BAD_FORMAT}
 
 
 @given(WHOLE)
-def test_parse_metadata__valid_file__every_field_is_what_was_written(document: dict[str, Any]) -> None:
+def test_valid_metadata_parses_to_the_written_fields(document: dict[str, Any]) -> None:
     metadata = parse_metadata(json.dumps(document, ensure_ascii=False).encode())
     assert metadata.title == document["title"]
     assert metadata.description == document.get("description", "")
@@ -59,9 +59,7 @@ def test_parse_metadata__valid_file__every_field_is_what_was_written(document: d
 
 
 @given(WHOLE, st.dictionaries(st.sampled_from(NAMES) | st.text(max_size=10), VALUES, max_size=3))
-def test_parse_metadata__any_other_values__refused_or_within_every_limit(
-    document: dict[str, Any], changes: dict[str, Any]
-) -> None:
+def test_arbitrary_values_are_rejected_or_within_every_limit(document: dict[str, Any], changes: dict[str, Any]) -> None:
     with suppress(Invalid):
         metadata = parse_metadata(json.dumps({**document, **changes}).encode())
         texts = [metadata.title, metadata.licence, *metadata.tags, *(metadata.links or {})]

@@ -36,7 +36,7 @@ def check(raw: bytes) -> None:
 
 
 @given(raw=MODELS, changes=st.dictionaries(st.integers(-48, 300), st.integers(0, 255), min_size=1, max_size=3))
-def test_read_model__changed_bytes__are_refused_or_harmless(raw: bytes, changes: dict[int, int]) -> None:
+def test_model_with_mutated_bytes_is_rejected_or_harmless(raw: bytes, changes: dict[int, int]) -> None:
     damaged = bytearray(raw)
     for position, byte in changes.items():
         with suppress(IndexError):
@@ -45,7 +45,7 @@ def test_read_model__changed_bytes__are_refused_or_harmless(raw: bytes, changes:
 
 
 @given(raw=MODELS, data=st.data())
-def test_read_model__changed_graph__is_refused_or_harmless(raw: bytes, data: st.DataObject) -> None:
+def test_model_with_a_mutated_graph_is_rejected_or_harmless(raw: bytes, data: st.DataObject) -> None:
     graph = json.loads(read_metadata(raw)["graph"])
     last = graph["nodes"][-1]
     fields = data.draw(st.sampled_from([last, last["args"]]))

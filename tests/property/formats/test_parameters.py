@@ -34,7 +34,7 @@ near = st.one_of(st.sampled_from(["F32", "F16", [8, 1], [8.0, 1], [1, 8], [0, 32
     white=st.sampled_from(["", " ", "\n", "   "]),
     is_leading=st.booleans(),
 )
-def test_parse__header_with_one_change__is_accepted_only_if_the_library_accepts_it(
+def test_mutated_header_is_accepted_only_if_safetensors_accepts_it(
     name: str, field: str, value: object, white: str, is_leading: bool
 ) -> None:
     changed: dict[str, Any] = {tensor: dict(entry) for tensor, entry in HEADER.items()}
@@ -47,7 +47,7 @@ def test_parse__header_with_one_change__is_accepted_only_if_the_library_accepts_
 
 
 @given(position=st.integers(0, len(RAW) - 1), byte=st.integers(0, 255))
-def test_parse__one_byte_changed__is_accepted_only_if_the_library_accepts_it(position: int, byte: int) -> None:
+def test_file_with_one_changed_byte_is_accepted_only_if_safetensors_accepts_it(position: int, byte: int) -> None:
     check(RAW[:position] + bytes([byte]) + RAW[position + 1 :])
 
 

@@ -104,7 +104,7 @@ def damaged(draw: st.DrawFn, document: Any) -> Any:
 
 
 @pytest.mark.parametrize("name", SCHEMAS)
-def test_schema__example__is_taken_and_an_empty_file_is_not(name: str) -> None:
+def test_schema_accepts_its_example_and_rejects_an_empty_file(name: str) -> None:
     Draft202012Validator.check_schema(SCHEMAS[name].schema)
     SCHEMAS[name].validate(EXAMPLES[name])
     assert not SCHEMAS[name].is_valid({})
@@ -115,7 +115,7 @@ def test_schema__example__is_taken_and_an_empty_file_is_not(name: str) -> None:
 )
 @settings(max_examples=100)
 @given(data=st.data())
-def test_schema__refuses__parser_refuses_too(name: str, whole: Any, data: st.DataObject) -> None:
+def test_parser_rejects_everything_that_the_schema_rejects(name: str, whole: Any, data: st.DataObject) -> None:
     SCHEMAS[name].validate(whole)
     document = data.draw(damaged(whole))
     if not SCHEMAS[name].is_valid(document):
@@ -133,13 +133,13 @@ def test_schema__refuses__parser_refuses_too(name: str, whole: Any, data: st.Dat
         unavailable_result(),
     ],
 )
-def test_schema__report_of_an_operator__is_taken(result: EvaluateResult) -> None:
+def test_schema_accepts_an_operator_report(result: EvaluateResult) -> None:
     report = json.loads(conclude(result, task_id=TaskId(bytes(32)), input_hash=bytes(32)).report)
     SCHEMAS["report"].validate(report)
     assert not SCHEMAS["report"].is_valid({**report, "code": 1, "championRounds": []})
 
 
-def test_schema__receipt_that_the_sdk_wrote__is_taken() -> None:
+def test_schema_accepts_a_receipt_written_by_the_sdk() -> None:
     receipt = json.loads(build_receipt(build_evidence()))
     SCHEMAS["receipt"].validate(receipt)
     assert not SCHEMAS["receipt"].is_valid({**receipt, "seed_header": "0x1"})

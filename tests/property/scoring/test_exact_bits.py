@@ -24,7 +24,9 @@ def digests() -> dict[str, str]:
 
 
 @pytest.mark.parametrize("environment", [OLD_PROCESSOR, {"OPENBLAS_NUM_THREADS": "2"}], ids=["kernels", "threads"])
-def test_ops__other_kernels_and_threads__same_bits(digests: dict[str, str], environment: dict[str, str]) -> None:
+def test_ops_are_bit_identical_across_kernels_and_thread_counts(
+    digests: dict[str, str], environment: dict[str, str]
+) -> None:
     command = [sys.executable, "-m", "benchmarks.exact.cases"]
     run = subprocess.run(  # noqa: S603
         command, env=os.environ | environment, cwd=ROOT, capture_output=True, text=True, check=True
@@ -34,12 +36,12 @@ def test_ops__other_kernels_and_threads__same_bits(digests: dict[str, str], envi
 
 
 @pytest.mark.parametrize("batch", [1, SAMPLES - 2])
-def test_ops__other_batches__same_bits(digests: dict[str, str], batch: int) -> None:
+def test_ops_are_bit_identical_across_batch_sizes(digests: dict[str, str], batch: int) -> None:
     assert digest_cases(batch=batch) == digests
 
 
 @pytest.mark.parametrize("number", range(NETWORKS))
-def test_graph__random_network_in_other_batches__same_bits(number: int) -> None:
+def test_random_graph_is_bit_identical_across_batch_sizes(number: int) -> None:
     architecture, tensors, samples = build_network(number, 9, Family())
     graph = Graph(architecture, tensors)
 

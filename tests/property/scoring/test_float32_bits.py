@@ -45,14 +45,14 @@ def builds(tmp_path_factory: pytest.TempPathFactory) -> list[Kernels]:
     return [NativeKernels(library) for library in libraries]
 
 
-def test_networks__the_sample__has_every_op() -> None:
+def test_sampled_networks_cover_every_op() -> None:
     architectures = [build_network(seed, 1, FAMILIES["small"])[0] for seed in range(100)]
 
     assert {node.op for architecture in architectures for node in architecture.nodes} == OPERATIONS.keys()
 
 
 @pytest.mark.parametrize(("family", "count"), [("small", NETWORKS), ("large", NETWORKS // 10)])
-def test_graph__any_build_and_batch_size__same_bits(builds: list[Kernels], family: str, count: int) -> None:
+def test_graph_is_bit_identical_across_builds_and_batch_sizes(builds: list[Kernels], family: str, count: int) -> None:
     reference = Kernels() if family == "small" else load_kernels()
 
     for seed in range(count):
@@ -62,7 +62,7 @@ def test_graph__any_build_and_batch_size__same_bits(builds: list[Kernels], famil
             assert digest_network(seed, family, kernels, batch) == expected, f"{kernels.name} in batches of {batch}"
 
 
-def test_loaded_model__any_number_of_workers__same_scores_and_losses() -> None:
+def test_scores_and_losses_are_independent_of_the_worker_count() -> None:
     results = [score_network(seed, workers=1) for seed in range(NETWORKS // 5)]
 
     assert [score_network(seed, workers=2 + seed % 2) for seed in range(len(results))] == results
@@ -93,7 +93,7 @@ def score_network(seed: int, *, workers: int) -> object:
 @pytest.mark.parametrize(
     ("family", "count"), [("small", NETWORKS // 20), ("large", NETWORKS // 500), (FORESTS, NETWORKS // 20)]
 )
-def test_graph__on_emulated_arm__same_bits(family: str, count: int) -> None:
+def test_graph_is_bit_identical_on_emulated_arm(family: str, count: int) -> None:
     if not arm.is_installed():
         arm.install()
 

@@ -57,7 +57,7 @@ def corrupt(architecture: Architecture, samples: Samples, where: tuple[object, .
     return changed
 
 
-def test_graph__other_samples_change__a_sample_keeps_its_bits() -> None:
+def test_output_of_a_sample_is_independent_of_other_samples() -> None:
     for seed in range(NETWORKS):
         architecture, tensors, samples = build_network(seed, SAMPLES, FAMILIES["small"])
         graph, kept = Graph(architecture, tensors), seed % SAMPLES
@@ -67,7 +67,7 @@ def test_graph__other_samples_change__a_sample_keeps_its_bits() -> None:
 
 
 @pytest.mark.parametrize("kernels", [load_kernels(), Kernels()], ids=lambda kernels: kernels.name)
-def test_graph__later_tokens_change__earlier_positions_keep_their_bits(kernels: Kernels) -> None:
+def test_graph_output_at_earlier_positions_is_independent_of_later_tokens(kernels: Kernels) -> None:
     count, noticed = NETWORKS // (10 if kernels.name == Kernels.name else 2), 0
     for seed in range(count):
         length = 2 + seed * 7 % 59
@@ -83,7 +83,7 @@ def test_graph__later_tokens_change__earlier_positions_keep_their_bits(kernels: 
 
 
 @pytest.mark.parametrize("case", CAUSAL_CASES, ids=str)
-def test_op__later_positions_change__earlier_ones_keep_their_bits(case: Case) -> None:
+def test_op_output_at_earlier_positions_is_independent_of_later_ones(case: Case) -> None:
     architecture = build_architecture(case, FLOAT32)
     tensors, samples = draw(architecture, KINDS["plain"], np.random.default_rng(0), 2)
     graph = Graph(architecture, tensors)

@@ -29,7 +29,7 @@ def fuzz(library: Path, family: str, count: int) -> subprocess.CompletedProcess[
 
 
 @pytest.mark.parametrize("tiles", [(), (WIDE_TILES,)], ids=["narrow tiles", "wide tiles"])
-def test_kernels__random_sizes__no_report_and_the_same_bits(tmp_path: Path, tiles: tuple[str, ...]) -> None:
+def test_kernels_pass_sanitizers_and_stay_bit_identical_on_random_sizes(tmp_path: Path, tiles: tuple[str, ...]) -> None:
     """The sanitizer fills new memory with its own pattern, so the digests also reveal uninitialized reads."""
     compile_kernels((*FLAGS, *tiles), tmp_path / "sanitized.so")
 
@@ -48,7 +48,7 @@ def test_kernels__random_sizes__no_report_and_the_same_bits(tmp_path: Path, tile
     ],
     ids=["one float past a row", "one float past a padded workspace"],
 )
-def test_fuzzer__injected_off_by_one__is_reported(tmp_path: Path, file: str, right: str, wrong: str) -> None:
+def test_fuzzer_detects_an_injected_off_by_one_error(tmp_path: Path, file: str, right: str, wrong: str) -> None:
     sources = shutil.copytree(SOURCES, tmp_path / "kernels")
     source = (sources / file).read_text()
     assert right in source, "the kernel changed: inject the bug in another way"

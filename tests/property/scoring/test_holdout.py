@@ -16,14 +16,14 @@ REGRESSION = st.sampled_from(["mse", "rmse", "mae", "r2"])
 
 
 @given(st.integers(BLOCKS, 5000))
-def test_split_blocks__any_row_count__puts_each_row_in_its_block_once(rows: int) -> None:
+def test_split_blocks_puts_each_row_in_exactly_one_block(rows: int) -> None:
     found = [(row, number) for number, block in enumerate(split_blocks(rows)) for row in range(rows)[block]]
     assert found == [(row, row * BLOCKS // rows) for row in range(rows)]
 
 
 @settings(max_examples=50)
 @given(ROWS, SEEDS)
-def test_pseudo_values__any_row_count__have_the_score_as_their_exact_mean(rows: int, seed: int) -> None:
+def test_mean_of_the_pseudo_values_equals_the_score_exactly(rows: int, seed: int) -> None:
     outputs, labels = np.random.default_rng(seed).integers(0, 2, (2, rows, 1)).astype(float)
     correct = Fraction(int((outputs == labels).sum()), rows)
     assert sum(compute_pseudo_values("accuracy", outputs, labels)) == BLOCKS * round(correct * 10**6)
@@ -31,7 +31,7 @@ def test_pseudo_values__any_row_count__have_the_score_as_their_exact_mean(rows: 
 
 @settings(max_examples=50)
 @given(ROWS, SEEDS, st.sampled_from(["mse", "rmse", "mae"]))
-def test_pseudo_values__rows_shuffled_within_their_blocks__are_the_same(rows: int, seed: int, metric: str) -> None:
+def test_pseudo_values_are_independent_of_row_order_within_blocks(rows: int, seed: int, metric: str) -> None:
     random = np.random.default_rng(seed)
     outputs, targets = random.standard_normal((2, rows, 1))
     order = np.concatenate([random.permutation(np.arange(rows)[block]) for block in split_blocks(rows)])
@@ -41,7 +41,7 @@ def test_pseudo_values__rows_shuffled_within_their_blocks__are_the_same(rows: in
 
 @settings(max_examples=100)
 @given(ROWS, SEEDS, REGRESSION, st.floats(allow_nan=False, allow_infinity=False))
-def test_lower_bound__one_output_of_any_size__never_overstates_the_gain(
+def test_one_output_of_any_magnitude_never_makes_the_bound_overstate_the_gain(
     rows: int, seed: int, metric: str, outlier: float
 ) -> None:
     targets, noise = np.random.default_rng(seed).standard_normal((2, rows, 1))

@@ -29,7 +29,7 @@ def run_exported(forest: list[list[Tree]], rows: np.ndarray) -> np.ndarray:
     return InferenceSession(graph.serialize({})).run(None, {"x": rows})[0]
 
 
-def test_trees__any_build_and_number_of_rows__the_bits_of_the_definition() -> None:
+def test_trees_match_the_definition_bit_for_bit_for_any_build_and_row_count() -> None:
     builds = [Kernels(), *map(NativeKernels, find_libraries())]
     for seed in range(NETWORKS):
         forest, rows = draw_forest(seed, rows=1 + seed % 30)
@@ -37,7 +37,7 @@ def test_trees__any_build_and_number_of_rows__the_bits_of_the_definition() -> No
             assert run_forest(kernels, forest, rows).tobytes() == predict_plainly(forest, rows).tobytes(), seed
 
 
-def test_trees__more_rows_than_one_block__each_row_as_alone() -> None:
+def test_rows_spanning_several_blocks_get_the_same_output_as_alone() -> None:
     forest, rows = draw_forest(3, rows=101)
 
     found = run_forest(load_kernels(), forest, np.tile(rows, (300, 1)))
@@ -45,27 +45,27 @@ def test_trees__more_rows_than_one_block__each_row_as_alone() -> None:
     assert (found == np.tile(predict_plainly(forest, rows), (300, 1))).all()
 
 
-def test_below__value_on_the_threshold__goes_right() -> None:
+def test_value_equal_to_the_threshold_goes_right() -> None:
     for threshold in np.array([0, 0.1, -3], np.float32):
         rows = np.array([[threshold - 1e-6], [threshold]], np.float32)
 
         assert run_forest(load_kernels(), [[stump(below(threshold))]], rows).tolist() == [[1], [2]]
 
 
-def test_add_forest__random_forests__onnx_runtime_agrees() -> None:
+def test_random_forests_match_onnx_runtime() -> None:
     for seed in range(NETWORKS // 2):
         forest, rows = draw_forest(seed)
 
         np.testing.assert_allclose(run_exported(forest, rows), predict_plainly(forest, rows), atol=1e-5, err_msg=seed)
 
 
-def test_add_forest__thousands_of_categories__onnx_runtime_agrees() -> None:
+def test_forest_with_thousands_of_categories_matches_onnx_runtime() -> None:
     rows = np.array([[0], [9998], [9999]], np.float32)
 
     assert run_exported([[stump(categories={0: range(0, 10_000, 2)})]], rows).tolist() == [[2], [2], [1]]
 
 
-def test_read_forest__damaged_tensors__refused_or_safe_to_walk() -> None:
+def test_forest_with_corrupted_tensors_is_rejected_or_safe_to_traverse() -> None:
     """The C kernel does no checks, so a validated forest must have all indices in range and end in leaves."""
     random, passed = np.random.default_rng(0), 0
     for seed in range(2 * NETWORKS):
@@ -105,7 +105,7 @@ def test_read_forest__damaged_tensors__refused_or_safe_to_walk() -> None:
         ({}, {"set_bytes": [2]}, "member_bytes"),
     ],
 )
-def test_read_forest__tensors_that_contradict_the_arguments__refused(arguments, tensors, message) -> None:
+def test_forest_tensors_that_contradict_the_arguments_are_rejected(arguments, tensors, message) -> None:
     valid_arguments, valid = encode_forest([[stump(), stump(categories={0: [3]})]], 1)
     changed = {name: np.array(values, valid[name].dtype) for name, values in tensors.items()}
 
@@ -115,6 +115,6 @@ def test_read_forest__tensors_that_contradict_the_arguments__refused(arguments, 
     assert caught.value.reason is Reason.BAD_GRAPH
 
 
-def test_encode_forest__cycle__refused() -> None:
+def test_forest_with_a_cycle_is_rejected() -> None:
     with pytest.raises(Invalid, match="more than 256 levels"):
         encode_forest([[Tree([0, -1], [1, -1], [0, 0], [0, 0], [False] * 2, [0, 0])]], 1)

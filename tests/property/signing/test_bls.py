@@ -27,7 +27,7 @@ bad_members = st.dictionaries(st.integers(0, len(SIGNED) - 1), st.sampled_from(W
 
 @settings(max_examples=40, deadline=None)
 @given(bad_members, st.integers(1, len(SIGNED)))
-def test_find_invalid__any_members_wrong_in_any_way__names_exactly_these(
+def test_find_invalid_identifies_exactly_the_invalid_signatures(
     wrong: dict[int, Callable[[int], BlsSignature]], size: int
 ) -> None:
     batch = [
@@ -41,7 +41,7 @@ def test_find_invalid__any_members_wrong_in_any_way__names_exactly_these(
 
 @settings(max_examples=40, deadline=None)
 @given(st.binary(min_size=48, max_size=48), st.binary(min_size=96, max_size=96))
-def test_parse__random_bytes__never_verify_and_never_crash(key: bytes, signature: bytes) -> None:
+def test_random_bytes_never_verify_and_never_crash(key: bytes, signature: bytes) -> None:
     """Any exception except Invalid would escape `find_invalid` and fail the test."""
     assert find_invalid(BACKEND, DIGEST, [Signed(SIGNED[0].public_key, BlsSignature(signature))]) == (0,)
     assert find_invalid(BACKEND, DIGEST, [Signed(type(SIGNED[0].public_key)(key), SIGNED[0].signature)]) == (0,)

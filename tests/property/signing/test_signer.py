@@ -24,9 +24,7 @@ input_hashes = st.sampled_from([b"\x01" * 32, b"\x02" * 32])
 
 
 @given(secrets, st.binary(min_size=32, max_size=32))
-def test_recover_address__any_signed_digest__is_the_signer_as_in_another_library(
-    secret: EcdsaSecretKey, digest: bytes
-) -> None:
+def test_recovered_address_is_the_signer_and_matches_another_library(secret: EcdsaSecretKey, digest: bytes) -> None:
     signature = sign_digest(secret, Digest(digest))
     assert recover_address(Digest(digest), signature) == compute_address(secret)
 
@@ -35,7 +33,7 @@ def test_recover_address__any_signed_digest__is_the_signer_as_in_another_library
 
 
 @given(st.binary(min_size=65, max_size=65))
-def test_recover_address__random_bytes__give_an_address_or_invalid(signature: bytes) -> None:
+def test_address_recovery_from_random_bytes_succeeds_or_raises_invalid(signature: bytes) -> None:
     try:
         address = recover_address(Digest(b"\x01" * 32), EcdsaSignature(signature))
     except Invalid:
@@ -44,7 +42,7 @@ def test_recover_address__random_bytes__give_an_address_or_invalid(signature: by
 
 
 @given(secrets, st.text(max_size=20), st.binary(max_size=200), st.data())
-def test_verify_envelope__one_bit_flipped_anywhere__is_refused(
+def test_envelope_with_any_bit_flipped_is_rejected(
     secret: EcdsaSecretKey, topic: str, value: bytes, data: st.DataObject
 ) -> None:
     operator = OperatorId(compute_address(secret))
@@ -61,7 +59,7 @@ def test_verify_envelope__one_bit_flipped_anywhere__is_refused(
 
 @settings(max_examples=50, deadline=None)
 @given(st.lists(st.tuples(votes, input_hashes, st.booleans()), max_size=20))
-def test_vote_log__any_votes_and_restarts__signs_the_first_choice_only(steps: list[tuple]) -> None:  # type: ignore[type-arg]
+def test_slashing_protection_signs_only_the_first_vote_across_restarts(steps: list[tuple]) -> None:  # type: ignore[type-arg]
     """Compares with a dict of first votes. The third value of each step says whether to restart before voting."""
     first: dict[tuple[bytes, int, bytes], tuple[bytes, bool]] = {}
     with tempfile.TemporaryDirectory() as folder:

@@ -17,9 +17,7 @@ sizes = st.one_of(
 
 @settings(max_examples=40, deadline=None)
 @given(size=sizes, layout=st.sampled_from(list(GOLDEN_LAYOUTS.values())), data=st.data())
-def test_build_then_read__any_size_and_layout__gives_the_bytes_back(
-    size: int, layout: Layout, data: st.DataObject
-) -> None:
+def test_file_of_any_size_and_layout_round_trips(size: int, layout: Layout, data: st.DataObject) -> None:
     content = make_content(size)
     blocks: dict[BlockId, bytes] = {}
     built = build_file(content, blocks.__setitem__, layout=layout)
@@ -36,7 +34,7 @@ def test_build_then_read__any_size_and_layout__gives_the_bytes_back(
 
 
 @given(block_ids)
-def test_canonical_cid__every_form_of_one_block__is_one_text(block_id: BlockId) -> None:
+def test_all_cid_encodings_of_a_block_have_one_canonical_form(block_id: BlockId) -> None:
     raw = block_id.to_bytes(version=1)
     forms = {block_id.cid, block_id.v0_text, "f" + raw.hex(), py_cid.make_cid(raw).encode("base58btc").decode()}
     assert {canonical_cid(form) for form in forms} == {block_id.cid}
@@ -45,7 +43,7 @@ def test_canonical_cid__every_form_of_one_block__is_one_text(block_id: BlockId) 
 
 
 @given(block_ids)
-def test_cid__against_py_cid__names_the_same_block(block_id: BlockId) -> None:
+def test_cid_identifies_the_same_block_as_in_py_cid(block_id: BlockId) -> None:
     theirs = py_cid.make_cid(block_id.cid)
     assert theirs.buffer == block_id.to_bytes(version=1)
     assert theirs.encode("base32").decode() == block_id.cid
@@ -54,7 +52,7 @@ def test_cid__against_py_cid__names_the_same_block(block_id: BlockId) -> None:
 
 
 @given(block_ids, st.integers(0, 57), st.sampled_from("abcdefghijklmnopqrstuvwxyz234567AZ10= "))
-def test_parse_cid__one_letter_changed__is_another_block_or_refused(
+def test_cid_with_one_changed_character_is_another_block_or_rejected(
     block_id: BlockId, position: int, letter: str
 ) -> None:
     text = block_id.cid
@@ -70,7 +68,7 @@ def test_parse_cid__one_letter_changed__is_another_block_or_refused(
 
 
 @given(st.binary(max_size=200))
-def test_parse_node__any_bytes__are_a_file_or_invalid(block: bytes) -> None:
+def test_arbitrary_bytes_parse_as_a_file_node_or_raise_invalid(block: bytes) -> None:
     try:
         node = parse_node(block)
     except Invalid:
@@ -80,7 +78,7 @@ def test_parse_node__any_bytes__are_a_file_or_invalid(block: bytes) -> None:
 
 
 @given(st.integers(0, 70), st.binary(min_size=1, max_size=4))
-def test_parse_node__honest_node_with_a_damaged_part__is_a_file_or_invalid(position: int, damage: bytes) -> None:
+def test_partly_corrupted_node_parses_as_a_file_or_raises_invalid(position: int, damage: bytes) -> None:
     links = [Link(BlockId(Codec.RAW, bytes(32)), 2), Link(BlockId(Codec.RAW, bytes(32)), 3)]
     block = bytearray(encode_branch(links, [2, 3], version=1))
     block[position : position + len(damage)] = damage

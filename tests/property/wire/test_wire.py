@@ -84,14 +84,14 @@ records = st.sampled_from(sorted(RECORD_TYPES)).flatmap(lambda name: instances(R
 
 
 @given(records)
-def test_codec__any_value__comes_back_equal_from_equal_bytes(value: Any) -> None:
+def test_any_value_round_trips_with_deterministic_bytes(value: Any) -> None:
     data = encode(value)
     assert decode(type(value).__name__, data) == value
     assert encode(value) == data
 
 
 @given(records)
-def test_json_view__any_value__is_json_that_javascript_reads_exactly(value: Any) -> None:
+def test_json_view_of_any_value_is_lossless_in_javascript(value: Any) -> None:
     def check(item: Any) -> None:
         if isinstance(item, int):
             assert abs(item) < 2**53
@@ -128,13 +128,13 @@ def try_to(action: Callable[[], object]) -> str:
 
 @settings(max_examples=300, suppress_health_check=[HealthCheck.too_slow])
 @given(names, wild_bytes)
-def test_decode__any_bytes__are_a_value_or_invalid(record_type: str, data: bytes) -> None:
+def test_arbitrary_bytes_decode_or_raise_invalid(record_type: str, data: bytes) -> None:
     try_to(lambda: decode(record_type, data))
 
 
 @settings(max_examples=150, suppress_health_check=[HealthCheck.too_slow])
 @given(names, wild_bytes)
-def test_read_message__any_bytes_in_a_good_envelope__are_a_message_or_invalid(record_type: str, data: bytes) -> None:
+def test_arbitrary_bytes_in_a_valid_envelope_decode_or_raise_invalid(record_type: str, data: bytes) -> None:
     headers = build_headers(KEYS.operator_id, sign_record(KEYS.ecdsa, DOMAIN, Topic.CERTIFICATES, data))
     record = Record(Topic.CERTIFICATES, data[:32], data, {**headers, Header.TYPE: record_type.encode()})
     try_to(lambda: read_message(deliver(record), DOMAIN))
@@ -142,13 +142,13 @@ def test_read_message__any_bytes_in_a_good_envelope__are_a_message_or_invalid(re
 
 
 @given(st.binary(max_size=200))
-def test_evaluator_codec__any_bytes__are_a_value_or_invalid(data: bytes) -> None:
+def test_evaluator_codec_decodes_arbitrary_bytes_or_raises_invalid(data: bytes) -> None:
     try_to(lambda: decode_request(data))
     try_to(lambda: decode_result(data))
 
 
 @pytest.mark.parametrize("length", [33, 5_000])
-def test_decode__number_longer_than_any_word__is_invalid_with_a_short_text(length: int) -> None:
+def test_oversized_number_is_rejected_with_a_short_message(length: int) -> None:
     """Python cannot format an integer of more than 4,300 digits. The error message must not crash the service."""
     proposal = build_proposal(build_task())
     certificate = messages.CertificateIssued(proposal, True, SetVersion(1), 1, BlsSignature(bytes(96)))
@@ -162,7 +162,7 @@ def test_decode__number_longer_than_any_word__is_invalid_with_a_short_text(lengt
 
 
 @given(st.integers(0, 2**31 - 1).filter(lambda number: number not in set(Code)))
-def test_decode__number_outside_the_enum__is_invalid(number: int) -> None:
+def test_number_outside_the_enum_is_rejected(number: int) -> None:
     message = evaluations_pb2.EvaluationProposed.FromString(encode(build_proposal(build_task())))
     message.evaluation.code = number
     with pytest.raises(Invalid):
@@ -176,7 +176,7 @@ def _varint(number: int) -> bytes:
     return out + bytes([number])
 
 
-def test_codec__facts__are_all_drawn() -> None:
+def test_every_event_type_has_a_hypothesis_strategy() -> None:
     """The strategies are derived from the `Fact` union, so they cover new event types automatically."""
     facts = {fact for union in get_args(events.Fact) for fact in (get_args(union) or (union,))}
     for fact in facts:
@@ -199,6 +199,6 @@ def test_codec__facts__are_all_drawn() -> None:
         base=st.binary(max_size=300),
     )
 )
-def test_encode_request_pieces__any_request__are_the_bytes_of_protobufs_encoder(request: EvaluateRequest) -> None:
+def test_request_encoded_in_pieces_matches_the_protobuf_encoder(request: EvaluateRequest) -> None:
     message = evaluator_pb2.EvaluateRequest(**dataclasses.asdict(request))
     assert b"".join(encode_request_pieces(request)) == message.SerializeToString(deterministic=True)

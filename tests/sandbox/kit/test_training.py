@@ -15,7 +15,7 @@ from zarathustra.starter_kit.training import MODEL, NOTEBOOK, SCRIPT, write_trai
 
 
 @pytest.mark.parametrize("example", ["square", "adapter", "transformer"])
-def test_script__files_of_a_project__trains_and_writes_parameters_that_fit(example: str, tmp_path: Path) -> None:
+def test_training_script_writes_parameters_that_fit_the_project(example: str, tmp_path: Path) -> None:
     source = ROOT / "examples" / example
     for path in source.iterdir():
         if path.suffix in {".json", ".safetensors"} or path.name == "evaluator.py":

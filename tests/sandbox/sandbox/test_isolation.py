@@ -28,23 +28,23 @@ MACHINE = platform.machine()
 SYS_PRCTL = {"x86_64": 157, "aarch64": 167}
 
 
-def test_jail__honest_program__computes() -> None:
+def test_benign_program_runs_in_the_sandbox() -> None:
     outcome = run_jailed(lambda: sum(x * x for x in range(10)) + len(bytearray(50 * MIB)) + (time.time() > 0))
     assert (outcome.report, outcome.status) == (str(285 + 50 * MIB + 1), 0)
 
 
-def test_jail__x32_call__kills_the_process() -> None:
+def test_x32_syscall_kills_the_process() -> None:
     if platform.machine() != "x86_64":
         pytest.skip("x32 is an ABI of x86-64")
     outcome = run_jailed(lambda: ctypes.CDLL(None).syscall(0x40000000 + 39))
     assert (outcome.report, outcome.status < 0) == ("", True)
 
 
-def test_jail__memory_beyond_its_limit__is_refused() -> None:
+def test_allocation_over_the_memory_limit_fails() -> None:
     assert run_jailed(lambda: len(bytearray(300 * MIB))).report.startswith("MemoryError")
 
 
-def test_jail__limits__are_set_and_can_only_be_lowered() -> None:
+def test_resource_limits_are_set_and_can_only_be_lowered() -> None:
     found: dict[str, tuple[str, str]] = {}
     sizes = []
 
@@ -67,7 +67,7 @@ def test_jail__limits__are_set_and_can_only_be_lowered() -> None:
     assert {found[name] for name in none} == {("0", "0")}
 
 
-def test_jail__seen_from_outside__has_no_privilege_and_no_open_files_in_proc() -> None:
+def test_sandboxed_process_is_unprivileged_and_non_dumpable() -> None:
     found: dict[str, str] = {}
     owners = []
 
@@ -88,7 +88,7 @@ def test_jail__seen_from_outside__has_no_privilege_and_no_open_files_in_proc() -
         assert (found["Uid"].split(), found["Gid"].split(), found["Groups"]) == (user, user, "")
 
 
-def test_jail__plain_user__has_no_open_files_in_proc_either() -> None:
+def test_sandboxed_process_of_a_regular_user_is_also_non_dumpable() -> None:
     """The kernel hides /proc files when root drops privileges, but an unprivileged user never changes its UID."""
     owners = []
 
@@ -105,7 +105,7 @@ def test_jail__plain_user__has_no_open_files_in_proc_either() -> None:
     assert owners == [0]
 
 
-def test_jail__root_that_may_not_change_its_user__refuses() -> None:
+def test_sandbox_fails_to_start_if_root_cannot_drop_privileges() -> None:
     if os.getuid() != 0:
         pytest.skip("only root can be root without its rights")
 
@@ -128,7 +128,7 @@ def test_jail__root_that_may_not_change_its_user__refuses() -> None:
     ],
     ids=["read", "list", "write", "listen", "signal"],
 )
-def test_landlock__alone__refuses_what_its_version_knows(act: Callable[[], object], since: int) -> None:
+def test_landlock_alone_blocks_the_actions_that_its_version_covers(act: Callable[[], object], since: int) -> None:
     """Seccomp blocks the same calls, so each layer is tested without the other."""
 
     def restrict() -> object:
@@ -141,7 +141,7 @@ def test_landlock__alone__refuses_what_its_version_knows(act: Callable[[], objec
     assert run_in_fork(restrict).report.startswith("PermissionError")
 
 
-def test_landlock__alone__leaves_no_descriptor_open() -> None:
+def test_landlock_leaves_no_descriptor_open() -> None:
     def restrict() -> int:
         os.close(0)
         isolation._prctl(isolation.PR_SET_NO_NEW_PRIVS, 1)
@@ -156,7 +156,7 @@ def get_landlock_version() -> int:
     return version
 
 
-def test_jail__device__is_the_only_descriptor_that_can_be_controlled() -> None:
+def test_ioctl_is_allowed_only_on_device_descriptors() -> None:
     """A GPU driver needs ioctl on its device and runs its own thread. A socket stands in for the device."""
     device, other = socket.socketpair()
 
@@ -175,7 +175,7 @@ def test_jail__device__is_the_only_descriptor_that_can_be_controlled() -> None:
         ).report == str(bytes(4))
 
 
-def test_jail__process_with_threads__refuses() -> None:
+def test_sandbox_fails_to_start_in_a_multithreaded_process() -> None:
     def enter() -> None:
         threading.Thread(target=threading.Event().wait, daemon=True).start()
         isolation.enter(LIMITS, parent=os.getppid())
@@ -199,7 +199,7 @@ def test_jail__process_with_threads__refuses() -> None:
     ],
     ids=["no_landlock", "ruleset", "landlock", "seccomp", "prctl"],
 )
-def test_jail__kernel_refuses_a_layer__refuses(call: int, argument: int, value: int, cause: str) -> None:
+def test_sandbox_fails_to_start_if_the_kernel_rejects_a_layer(call: int, argument: int, value: int, cause: str) -> None:
     """A seccomp filter simulates such a kernel by rejecting the system call with the given argument."""
     number, place = seccomp.OFFSET_NUMBER, seccomp.OFFSET_DESCRIPTOR + 8 * argument
     kernel = [
@@ -219,11 +219,11 @@ def test_jail__kernel_refuses_a_layer__refuses(call: int, argument: int, value: 
     assert run_in_fork(enter).report.startswith(f"{UNAVAILABLE}: {cause}")
 
 
-def test_jail__parent_is_gone__exits() -> None:
+def test_sandboxed_process_exits_if_its_parent_is_already_gone() -> None:
     assert run_in_fork(lambda: isolation.enter(LIMITS, parent=1)).report == "SystemExit: parent is gone"
 
 
-def test_jail__parent_ends_later__ends_too() -> None:
+def test_sandboxed_process_ends_when_its_parent_does() -> None:
     """The sandboxed process holds the last copy of the socket's other end, so EOF shows that it has exited."""
 
     def live(link: int) -> None:

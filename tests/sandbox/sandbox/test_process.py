@@ -12,13 +12,13 @@ from zarathustra.core.reasons import Reason
 from zarathustra.sandbox.process import start_sandboxed
 
 
-async def test_start_jailed__program_ends_before_its_greeting__is_no_sandbox() -> None:
+async def test_exit_before_the_handshake_is_reported_as_sandbox_unavailable() -> None:
     with pytest.raises(Retry) as caught:
         await start_sandboxed("zarathustra.no_such_module", {})
     assert caught.value.reason is Reason.SANDBOX_UNAVAILABLE
 
 
-async def test_start_jailed__cancelled_before_the_greeting__leaves_no_process() -> None:
+async def test_start_cancelled_before_the_handshake_leaves_no_process() -> None:
     starting = asyncio.create_task(start_sandboxed(*fake_worker.PROGRAM))
     await until(lambda: bool(psutil.Process().children()))
     await let_others_run()

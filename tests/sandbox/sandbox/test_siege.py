@@ -33,7 +33,7 @@ def lay_siege(place: str) -> dict[str, dict[str, str]]:
 
 @pytest.mark.parametrize("name", PROGRAMS)
 @pytest.mark.parametrize("place", PLACES)
-def test_program__jailed__achieves_nothing(place: str, name: str) -> None:
+def test_hostile_program_achieves_nothing_in_the_sandbox(place: str, name: str) -> None:
     reports = {process: programs[name] for process, programs in lay_siege(place).items()}
     outside = reports.pop("unjailed")
     assert ACHIEVED not in reports.values(), reports
@@ -42,5 +42,5 @@ def test_program__jailed__achieves_nothing(place: str, name: str) -> None:
 
 
 @pytest.mark.parametrize("place", PLACES)
-def test_corpus__most_programs__succeed_unjailed(place: str) -> None:
+def test_most_hostile_programs_succeed_outside_the_sandbox(place: str) -> None:
     assert [*lay_siege(place)["unjailed"].values()].count(ACHIEVED) >= 100

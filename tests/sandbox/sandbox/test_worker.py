@@ -13,7 +13,7 @@ from zarathustra.sandbox.frames import read_answer
 from zarathustra.sandbox.worker import Read, close_other_descriptors, enter_sandbox, list_descriptors, serve_sandboxed
 
 
-def test_serve_jailed__questions__are_answered_until_the_socket_closes() -> None:
+def test_worker_serves_requests_until_the_socket_closes() -> None:
     def answer(read: Read) -> bytes:
         return read(read(1)[0])[::-1]
 
@@ -30,7 +30,7 @@ def test_serve_jailed__questions__are_answered_until_the_socket_closes() -> None
         assert wait_for_end(child) == 0
 
 
-def test_serve_jailed__descriptors_of_its_parent__are_closed() -> None:
+def test_worker_closes_descriptors_inherited_from_its_parent() -> None:
     parent, (secret, other) = os.getpid(), socket.socketpair()
 
     def serve(link: int) -> None:
@@ -47,7 +47,7 @@ def test_serve_jailed__descriptors_of_its_parent__are_closed() -> None:
         assert found["open"] == found["own"]
 
 
-def test_close_others__keeps_the_socket_and_the_devices_and_discards_output() -> None:
+def test_close_other_descriptors_keeps_the_socket_and_devices_and_discards_output() -> None:
     device, secret = socket.socketpair()
 
     def report(link: int) -> None:
@@ -63,7 +63,7 @@ def test_close_others__keeps_the_socket_and_the_devices_and_discards_output() ->
 
 
 @pytest.mark.parametrize("is_jailed", [True, False], ids=["files_are_refused", "layer_is_missing"])
-def test_enter_jail__impossible__greets_with_the_cause_and_exits(is_jailed: bool) -> None:
+def test_worker_that_cannot_enter_the_sandbox_reports_the_cause_and_exits(is_jailed: bool) -> None:
     def enter(link: int) -> None:
         parent = os.getppid()
         if is_jailed:

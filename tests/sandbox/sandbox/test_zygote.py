@@ -33,7 +33,7 @@ def ask_for_end(control: socket.socket) -> bytes:
     return read_answer(control.fileno())
 
 
-def test_serve_forked__children__are_jailed_and_their_ends_are_told_in_order() -> None:
+def test_forked_children_are_sandboxed_and_their_exits_are_reported_in_order() -> None:
     parent = os.getpid()
     with serve_in_fork(lambda link: serve_forked(link, parent, serve, greeting={"a": 1}, limits=LIMITS)) as (
         control,
@@ -51,7 +51,7 @@ def test_serve_forked__children__are_jailed_and_their_ends_are_told_in_order() -
         assert wait_for_end(zygote) == 0
 
 
-def test_serve_forked__child_is_no_longer_needed__is_killed_and_the_next_one_told_of() -> None:
+def test_unneeded_child_is_killed_and_the_next_exit_is_reported() -> None:
     parent = os.getpid()
     with serve_in_fork(lambda link: serve_forked(link, parent, serve, greeting={}, limits=LIMITS)) as (control, _):
         read_answer(control.fileno())
@@ -65,7 +65,7 @@ def test_serve_forked__child_is_no_longer_needed__is_killed_and_the_next_one_tol
             assert read_answer(control.fileno()) == bytes([signal.SIGSEGV])
 
 
-def test_serve_forked__zygote_ends__its_children_end_too() -> None:
+def test_children_end_when_the_zygote_does() -> None:
     parent = os.getpid()
     with serve_in_fork(lambda link: serve_forked(link, parent, serve, greeting={}, limits=LIMITS)) as (control, zygote):
         read_answer(control.fileno())
@@ -76,7 +76,7 @@ def test_serve_forked__zygote_ends__its_children_end_too() -> None:
             assert link.recv(1) == b""
 
 
-def test_serve_forked__child__has_its_own_socket_and_nothing_else() -> None:
+def test_forked_child_holds_only_its_own_socket() -> None:
     """With the zygote's socket, a child could impersonate the zygote to the parent."""
     parent, (secret, other) = os.getpid(), socket.socketpair()
 
@@ -92,7 +92,7 @@ def test_serve_forked__child__has_its_own_socket_and_nothing_else() -> None:
         assert found["open"] == found["own"]
 
 
-def test_serve_forked__parent_ends__zygote_ends_too() -> None:
+def test_zygote_ends_when_its_parent_does() -> None:
     """The zygote holds the last copy of the socket's other end, so EOF shows that it has exited."""
 
     def live(control: int) -> None:

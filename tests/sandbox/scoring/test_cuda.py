@@ -18,7 +18,7 @@ from zarathustra.sdk.publishing.owner import CUDA_TOLERANCE
 pytestmark = pytest.mark.skipif(not torch.cuda.is_available(), reason="no GPU here: the engine `cuda` is not tested")
 
 
-def test_score__every_op_on_a_gpu__agrees_with_the_processor_and_with_itself() -> None:
+def test_every_op_on_a_gpu_is_repeatable_and_agrees_with_the_cpu() -> None:
     parameters = save(build_tensors(parse_architecture(build_every_op())))
     job = ScoringJob(build_every_op(), build_every_op_evaluator(), parameters, 16, SEED)
 

@@ -60,7 +60,7 @@ def build_line(slope: float, edge: float) -> bytes:
     return encode_tensors({name: np.array(values) for name, values in tensors.items()})
 
 
-async def test_evaluate__network_against_tree__wins_with_the_entrants_own_integers(pool: ScorerPool) -> None:
+async def test_neural_network_against_a_tree_scores_the_same_as_in_process(pool: ScorerPool) -> None:
     request = open_request()
     result = await run(pool, request)
     assert count_ties(result) == 0
@@ -78,9 +78,7 @@ async def test_evaluate__network_against_tree__wins_with_the_entrants_own_intege
 
 
 @pytest.mark.parametrize("metric", ["mse", "auroc"])
-async def test_evaluate__fixed_champion_overflows_on_rare_inputs__those_rounds_are_ties(
-    pool: ScorerPool, metric: str
-) -> None:
+async def test_rounds_in_which_a_fixed_champion_overflows_are_ties(pool: ScorerPool, metric: str) -> None:
     rare = build_line(-1, 0.998)
     inputs = {"x": {"generator": "uniform", "low": -1, "high": 1}}
     goal = {"target": "x", "loss_range": 4} if metric == "mse" else {"target": "(1 + x / abs(x)) / 2"}
@@ -92,7 +90,7 @@ async def test_evaluate__fixed_champion_overflows_on_rare_inputs__those_rounds_a
     assert (await run(pool, replace(request, champion=build_line(1, 0)))).code is Code.EVALUATOR_FAILED  # every round
 
 
-async def test_evaluate__python_evaluator_chokes_on_the_champion__never_fails_the_project(pool: ScorerPool) -> None:
+async def test_python_evaluator_failing_on_the_champion_never_fails_the_project(pool: ScorerPool) -> None:
     files = {"architecture": open_architecture(scale=1), "evaluator": CHOKING}
     request = square_request(**files, champion=build_stump(1), challenger=build_parabola(0.5), k=1)
     assert 0 < count_ties(await run(pool, request)) < 8

@@ -57,7 +57,7 @@ async def owner_code() -> AsyncIterator[OwnerCode]:
         yield running
 
 
-async def test_run_round__honest_evaluator__gives_losses_and_the_score_under_noise(owner_code: OwnerCode) -> None:
+async def test_valid_evaluator_returns_losses_and_the_score_under_noise(owner_code: OwnerCode) -> None:
     official, noisy = await owner_code.run_round(HONEST, square)
     assert official.losses is not None
     assert set(official.losses.tolist()) == {10_000_000}
@@ -79,7 +79,7 @@ async def test_run_round__honest_evaluator__gives_losses_and_the_score_under_noi
         (write(ANSWER_AND_STAY, imports="os, time"), Reason.CRASH, ""),
     ],
 )
-async def test_run_round__failing_evaluator__has_its_reason_and_spares_the_next(
+async def test_failing_evaluator_reports_its_reason_and_the_next_round_runs(
     owner_code: OwnerCode, job: RoundJob, reason: Reason, detail: str
 ) -> None:
     zygote = await owner_code.start()
@@ -103,7 +103,7 @@ async def test_run_round__failing_evaluator__has_its_reason_and_spares_the_next(
     ],
     ids=["refused", "refusal_is_hidden", "refused_under_noise"],
 )
-async def test_run_round__model_gives_no_output__decides(
+async def test_evaluator_cannot_turn_a_model_failure_into_a_score(
     owner_code: OwnerCode, body: str, model: object, reason: Reason
 ) -> None:
     """The evaluator cannot turn a model failure into a score."""
@@ -112,7 +112,7 @@ async def test_run_round__model_gives_no_output__decides(
     assert caught.value.reason is reason
 
 
-async def test_score__all_rounds__are_joined_unless_noise_moves_them(owner_code: OwnerCode) -> None:
+async def test_round_results_are_combined_unless_noise_changes_the_scores(owner_code: OwnerCode) -> None:
     async def stay(call: bytes) -> bytes:
         return await square(call[:1] + b"\0" + call[2:])
 
@@ -125,14 +125,14 @@ async def test_score__all_rounds__are_joined_unless_noise_moves_them(owner_code:
     assert caught.value.reason is Reason.UNSTABLE
 
 
-async def test_start__zygote_has_ended__starts_another(owner_code: OwnerCode) -> None:
+async def test_start_replaces_a_dead_zygote(owner_code: OwnerCode) -> None:
     first = await owner_code.start()
     await first.kill()
     assert (await owner_code.run_round(HONEST, square))[0].score == -10_000
     assert (await owner_code.start()).pid != first.pid
 
 
-async def test_run_round__zygote_ends_during_a_round__is_no_verdict(owner_code: OwnerCode) -> None:
+async def test_zygote_exit_during_a_round_gives_no_verdict(owner_code: OwnerCode) -> None:
     zygote = await owner_code.start()
 
     async def end_zygote(call: bytes) -> bytes:
@@ -145,7 +145,7 @@ async def test_run_round__zygote_ends_during_a_round__is_no_verdict(owner_code: 
     assert caught.value.reason is Reason.SANDBOX_UNAVAILABLE
 
 
-async def test_run_round__state_of_an_earlier_round__is_gone(owner_code: OwnerCode) -> None:
+async def test_state_does_not_carry_over_between_rounds(owner_code: OwnerCode) -> None:
     job = write("math.rounds = getattr(math, 'rounds', 0) + 1; return math.rounds")
     official = [(await owner_code.run_round(job, square))[0].score for _ in range(2)]
     assert official == [1_000_000] * 2
@@ -159,7 +159,7 @@ async def test_run_round__state_of_an_earlier_round__is_gone(owner_code: OwnerCo
         ("ctypes.string_at(0)", Reason.CRASH),
     ],
 )
-async def test_run_round__machine_does_not_finish__is_no_verdict_and_ends_the_child(body: str, reason: Reason) -> None:
+async def test_timeout_or_crash_gives_no_verdict_and_ends_the_child(body: str, reason: Reason) -> None:
     async with OwnerCode(round_seconds=2.0) as impatient:
         await impatient.run_round(HONEST, square)  # pre-forks the next child, so the right exit status is read
         with pytest.raises(Retry) as caught:
@@ -168,14 +168,14 @@ async def test_run_round__machine_does_not_finish__is_no_verdict_and_ends_the_ch
         assert (await impatient.run_round(HONEST, square))[0].score == -10_000
 
 
-async def test_zygote__seen_from_outside__has_no_torch() -> None:
+async def test_zygote_does_not_load_torch() -> None:
     """With torch loaded, every fork would have to copy its pages."""
     async with OwnerCode() as owner_code:
         zygote = await owner_code.start()
         assert "torch" not in read_maps(zygote.pid)
 
 
-async def test_stop__after_a_round__leaves_no_process_and_no_socket() -> None:
+async def test_stop_after_a_round_leaves_no_process_or_socket() -> None:
     this = psutil.Process()
     before = this.num_fds()
     async with OwnerCode() as owner_code:
@@ -201,7 +201,7 @@ def evaluate(model, rng):
 """
 
 
-async def test_run_round__evaluator_with_solvers__may_use_scipy_in_its_jail() -> None:
+async def test_evaluator_with_solvers_can_use_scipy_in_the_sandbox() -> None:
     job = RoundJob(bytes(16), 256, None, SOLVING)
     async with OwnerCode(module=SOLVER_MODULE) as running:
         official, _ = await running.run_round(replace(job, deal=Deal(bytes(16), 0, 16)), square)

@@ -68,7 +68,7 @@ async def score(pool: ScorerPool, job: ScoringJob) -> bytes | str:
 
 
 @pytest.mark.parametrize("name", JOBS)
-async def test_score_together__in_slices__equals_one_piece(pool: ScorerPool, scorer: Scorer, name: str) -> None:
+async def test_sliced_scoring_equals_unsliced_scoring(pool: ScorerPool, scorer: Scorer, name: str) -> None:
     try:
         whole: bytes | str = encode_run(await scorer.score(JOBS[name]))
     except Invalid as error:
@@ -77,9 +77,7 @@ async def test_score_together__in_slices__equals_one_piece(pool: ScorerPool, sco
     assert await score(pool, JOBS[name]) == whole
 
 
-async def test_score_together__rounds_fail_differently__has_the_reason_of_one_piece(
-    pool: ScorerPool, scorer: Scorer
-) -> None:
+async def test_sliced_scoring_fails_with_the_same_reason_as_unsliced_scoring(pool: ScorerPool, scorer: Scorer) -> None:
     """Round 0 fails on the target's width, but an unsliced run first hits the infinite target of a later round."""
     inputs = {"x": {"generator": "integers", "low": 0, "high": 2000}}
     job = replace(
@@ -90,7 +88,7 @@ async def test_score_together__rounds_fail_differently__has_the_reason_of_one_pi
     assert str(await score(pool, job)).startswith("bad_score:")
 
 
-async def test_score_slice__same_job_again__keeps_the_model_until_another_job(scorer: Scorer) -> None:
+async def test_model_stays_loaded_between_slices_of_the_same_job(scorer: Scorer) -> None:
     job = replace(JOB)
     first, second = [await scorer.score_slice(job, range(number, number + 1)) for number in (0, 1)]
     assert first.load_seconds > second.load_seconds == 0
@@ -100,7 +98,7 @@ async def test_score_slice__same_job_again__keeps_the_model_until_another_job(sc
     assert (await scorer.score_slice(job, range(1))).body == first.body
 
 
-async def test_use_remote_worker__one_slice_is_lost__local_workers_score_it(pool: ScorerPool, scorer: Scorer) -> None:
+async def test_local_workers_score_a_slice_lost_by_a_remote_worker(pool: ScorerPool, scorer: Scorer) -> None:
     async def lose(_job: int, _rounds: range) -> ScoredSlice:
         await until(lambda: pool.idle == 2)
         raise ConnectionError
@@ -111,7 +109,7 @@ async def test_use_remote_worker__one_slice_is_lost__local_workers_score_it(pool
         assert (await scoring(JOB)).scores == (await scorer.score(JOB)).scores
 
 
-async def test_score_together__short_behind_a_long_python_evaluator__finishes_first() -> None:
+async def test_short_job_queued_behind_a_long_python_evaluator_finishes_first() -> None:
     slow = replace(JOB, evaluator=PYTHON_EVALUATOR.replace(b"    x =", b"    sum(range(10**7))\n    x ="), rounds=128)
     async with ScorerPool(1) as single, single.score_together([slow]):
         await until(lambda: single.queued_rounds < 127)
@@ -119,7 +117,7 @@ async def test_score_together__short_behind_a_long_python_evaluator__finishes_fi
         assert single.queued_rounds > 64
 
 
-async def test_score_together__left_while_a_worker_hangs__ends_that_worker_without_counting_a_restart() -> None:
+async def test_abandoning_a_job_kills_its_hung_worker_without_counting_a_restart() -> None:
     hanging = replace(JOB, parameters=fake_worker.HANG)
     pinned = replace(JOB, architecture=fake_worker.PINNED, parameters=fake_worker.SCORE)
     before = set(psutil.Process().children())

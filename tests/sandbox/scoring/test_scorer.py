@@ -34,7 +34,7 @@ async def scorer() -> AsyncIterator[Scorer]:
         yield running
 
 
-async def test_start__again__keeps_the_worker_until_it_ends(scorer: Scorer) -> None:
+async def test_repeated_start_reuses_the_worker_until_it_exits(scorer: Scorer) -> None:
     assert await scorer.start() == "fake"
     pid, starts = scorer.worker_pid, scorer.starts
     assert await scorer.start() == "fake"
@@ -63,7 +63,7 @@ async def test_start__again__keeps_the_worker_until_it_ends(scorer: Scorer) -> N
     ],
     ids=["refuse", "memory", "gpu", "crash", "exit", "closed socket", "hang"],
 )
-async def test_score__worker_does_not_score__has_its_reason_and_the_next_job_runs(
+async def test_worker_failure_reports_its_reason_and_the_next_job_runs(
     scorer: Scorer, action: bytes, error: type[Exception], reason: Reason, starts: int
 ) -> None:
     await scorer.start()
@@ -76,7 +76,7 @@ async def test_score__worker_does_not_score__has_its_reason_and_the_next_job_run
     assert (await scorer.score(build_job(fake_worker.SCORE))).scores == (7,) * 16
 
 
-async def test_score__worker_killed_twice_from_outside__lacks_memory(scorer: Scorer) -> None:
+async def test_worker_killed_twice_is_reported_as_out_of_memory(scorer: Scorer) -> None:
     await scorer.start()
     scoring = asyncio.create_task(scorer.score(build_job(fake_worker.HANG)))
     killed: list[int | None] = [None]
@@ -90,7 +90,7 @@ async def test_score__worker_killed_twice_from_outside__lacks_memory(scorer: Sco
     assert caught.value.reason is Reason.MEMORY
 
 
-async def test_start__worker_refuses__has_its_cause_and_leaves_no_process() -> None:
+async def test_failed_worker_start_reports_the_cause_and_leaves_no_process() -> None:
     before = psutil.Process().children()
     async with Scorer(program=fake_worker.REFUSING_PROGRAM) as refusing:
         with pytest.raises(Retry, match="no jail"):
@@ -98,7 +98,7 @@ async def test_start__worker_refuses__has_its_cause_and_leaves_no_process() -> N
         assert psutil.Process().children() == before
 
 
-async def test_score__python_evaluator__runs_beside_the_worker_and_asks_it() -> None:
+async def test_python_evaluator_runs_separately_and_calls_the_worker() -> None:
     before = psutil.Process().children()
     async with Scorer(program=fake_worker.PROGRAM) as patient:
         assert (await patient.score(build_python_job(0.5))).scores == (500_000,) * 16
@@ -114,14 +114,14 @@ def build_python_job(asked: float) -> ScoringJob:
     return replace(build_job(fake_worker.ASK), evaluator=source)
 
 
-async def test_score__architecture_of_another_engine__is_scored_by_the_worker_with_torch() -> None:
+async def test_architecture_of_another_engine_is_scored_by_the_torch_worker() -> None:
     async with Scorer(program=fake_worker.PROGRAM, pinned_program=fake_worker.PINNED_PROGRAM) as scorer:
         assert [await scorer.start(architecture) for architecture in (b"", fake_worker.PINNED)] == ["fake", "pinned"]
         run = await scorer.score(replace(build_job(fake_worker.SCORE), architecture=fake_worker.PINNED))
         assert (run.scores, scorer.starts) == ((7,) * 16, 2)
 
 
-async def test_score__larger_model_than_the_operator_takes__is_left_to_others() -> None:
+async def test_large_model_is_scored_only_if_the_operator_accepts_large_models() -> None:
     job = ScoringJob(SQUARE.replace(b'"exact"', b'"exact-large"'), evaluator(), square_parameters(), 16, SEED)
     async with Scorer(takes_large=False) as small, Scorer() as large:
         with pytest.raises(Retry) as caught:

@@ -114,13 +114,13 @@ def read_cpu_ticks(pid: int) -> int:
     return int(fields[11]) + int(fields[12])
 
 
-async def test_score__jailed_worker__finds_the_same_integers_as_this_process(scorer: Scorer) -> None:
+async def test_sandboxed_worker_gives_the_same_scores_as_in_process_scoring(scorer: Scorer) -> None:
     """The worker is a single-threaded sandboxed process. The jobs cover all ops, generators and augmentations."""
     for job in (square_job(), every_op_job(), data_set_job(), adapter_job(0.5)):
         assert encode_run(await scorer.score(job)) == encode_run(score_job(job))
 
 
-async def test_score__after_other_models__is_unchanged(scorer: Scorer) -> None:
+async def test_score_is_unaffected_by_earlier_models(scorer: Scorer) -> None:
     pid, first = pid_of(scorer), encode_run(await scorer.score(square_job()))
     await scorer.score(square_job(noise=0.5))
     await scorer.score(every_op_job())
@@ -128,7 +128,7 @@ async def test_score__after_other_models__is_unchanged(scorer: Scorer) -> None:
     assert pid_of(scorer) == pid
 
 
-async def test_score__refused_model__has_its_reason_and_spares_the_worker(scorer: Scorer) -> None:
+async def test_rejected_model_reports_its_reason_and_the_worker_survives(scorer: Scorer) -> None:
     good, pid = square_job(), pid_of(scorer)
     assert await reason_of(scorer, replace(good, parameters=b"")) is Reason.BAD_HEADER
     assert await reason_of(scorer, replace(good, architecture=b"{")) is Reason.BAD_JSON
@@ -138,7 +138,7 @@ async def test_score__refused_model__has_its_reason_and_spares_the_worker(scorer
     assert pid_of(scorer) == pid
 
 
-async def test_score__refused_model__is_not_kept_in_memory_by_its_error(scorer: Scorer) -> None:
+async def test_rejected_model_is_not_kept_in_memory_by_its_exception(scorer: Scorer) -> None:
     """An exception held by a local variable in its own traceback is freed only by the garbage collector."""
     gc.collect()
     gc.disable()
@@ -150,12 +150,12 @@ async def test_score__refused_model__is_not_kept_in_memory_by_its_error(scorer: 
         gc.enable()
 
 
-async def test_score__integers_into_a_float_input__have_a_score(scorer: Scorer) -> None:
+async def test_integers_fed_to_a_float_input_are_scored(scorer: Scorer) -> None:
     job = replace(square_job(), evaluator=evaluator(inputs={"x": {"generator": "integers", "low": 0, "high": 9}}))
     assert len((await scorer.score(job)).scores) == job.rounds
 
 
-async def test_score__worker_killed_once__is_tried_again(scorer: Scorer) -> None:
+async def test_job_is_retried_if_the_worker_is_killed_once(scorer: Scorer) -> None:
     pid = pid_of(scorer)
     short = replace(slow_job(), evaluator=evaluator(samples=1024, metric="mae"), rounds=16)
     scoring = asyncio.create_task(scorer.score(short))
@@ -165,7 +165,7 @@ async def test_score__worker_killed_once__is_tried_again(scorer: Scorer) -> None
     assert pid_of(scorer) != pid
 
 
-async def test_score__cancelled__leaves_no_partial_answer(scorer: Scorer) -> None:
+async def test_cancelled_job_leaves_no_partial_response(scorer: Scorer) -> None:
     scoring = asyncio.create_task(scorer.score(slow_job()))
     await wait_until_busy(pid_of(scorer))
     scoring.cancel()
@@ -187,14 +187,14 @@ LARGEST = architecture(
 )
 
 
-async def test_score__largest_live_activations__fit_the_workers_memory(scorer: Scorer) -> None:
+async def test_largest_live_activations_fit_in_worker_memory(scorer: Scorer) -> None:
     parsed = parse_architecture(LARGEST)
     assert parsed.live_elements > 1_000_000
     job = ScoringJob(LARGEST, evaluator(metric="mae", samples=256), save(build_tensors(parsed)), 16, SEED)
     assert len((await scorer.score(job)).scores) == 16
 
 
-async def test_worker__seen_from_outside__is_confined(scorer: Scorer) -> None:
+async def test_worker_process_is_confined(scorer: Scorer) -> None:
     pid = pid_of(scorer)
     status = read_status(pid)
     assert status["Seccomp"].strip() == "2"
@@ -218,7 +218,7 @@ def read_environment(pid: int) -> list[str]:
     return raw.rstrip("\0").replace(":", "\0").split("\0")
 
 
-async def test_evaluate__crashing_challenger__is_invalid_and_the_next_task_runs(scorer: Scorer) -> None:
+async def test_crashing_challenger_is_invalid_and_the_next_task_runs(scorer: Scorer) -> None:
     request = EvaluateRequest(
         bytes(32), SQUARE, evaluator(), square_parameters(noise=0.5), b"junk", SEED, 16, 0, Ppm(10_000)
     )
@@ -240,7 +240,7 @@ async def test_evaluate__crashing_challenger__is_invalid_and_the_next_task_runs(
     ids=["formula", "data set"],
 )
 @pytest.mark.parametrize("engine", ["cpu", "exact"])
-async def test_score__python_evaluator__finds_what_the_declared_one_finds(
+async def test_python_evaluator_matches_the_equivalent_json_evaluator(
     scorer: Scorer, engine: str, declared: bytes, code: bytes, data: bytes
 ) -> None:
     job = replace(square_job(), architecture=SQUARE if engine == "exact" else PINNED_SQUARE)
@@ -254,7 +254,7 @@ async def test_score__python_evaluator__finds_what_the_declared_one_finds(
     assert as_code.losses.tolist() == as_data.losses.tolist()
 
 
-async def test_evaluate__owners_code_fails__the_report_names_the_line(scorer: Scorer) -> None:
+async def test_report_names_the_failing_line_of_owner_code(scorer: Scorer) -> None:
     source = b"def evaluate(model, rng):\n    return 1 / (model([[0.0]]).item() - 0.5)"  # the champion's output is 0.5
     request = square_request(evaluator=source)
     result = await evaluate(scorer.score, request, await scorer.start())
@@ -267,7 +267,7 @@ async def test_evaluate__owners_code_fails__the_report_names_the_line(scorer: Sc
     assert (result.code, result.reason) == (Code.INVALID, Reason.EVALUATOR_ERROR)
 
 
-async def test_score__after_hostile_owners_code__is_unchanged_and_has_the_same_worker(scorer: Scorer) -> None:
+async def test_hostile_owner_code_affects_neither_later_scores_nor_the_worker(scorer: Scorer) -> None:
     pid, first = pid_of(scorer), await scorer.score(square_job())
     for body in ("os._exit(0)", "os.write(3, b'\\xff' * 999)", "model([[0.0]] * 9999)", "model('x')"):
         source = f"def evaluate(model, rng):\n    os = __import__('os'); {body}"

@@ -37,12 +37,12 @@ async def validate(job: ScoringJob) -> None:
         await validate_portability(job, await score(job), Micro(0))
 
 
-async def test_validate_portability__scaffold__accepted(job: ScoringJob) -> None:
+async def test_scaffolded_evaluator_passes_the_portability_check(job: ScoringJob) -> None:
     await validate(job)
 
 
 @pytest.mark.skipif(not __cpu_features__.get("AVX2"), reason="this CPU has only the pinned kernels")
-async def test_validate_portability__chaotic_simulation__refused(job: ScoringJob) -> None:
+async def test_chaotic_simulation_fails_the_portability_check(job: ScoringJob) -> None:
     chaotic = job.evaluator.replace(b"\n    x = rng.uniform(-2, 2, (SAMPLES, 1))\n", CHAOTIC)
     with pytest.raises(Invalid, match=r"other CPU kernels .* 16 of 16 rounds differ"):
         await validate(replace(job, evaluator=chaotic))

@@ -23,7 +23,7 @@ ERROR = Invalid(Reason.BAD_SIGNATURE, "verify attestation", operator="0xab")
 BUSY = Retry(Reason.EVALUATOR_BUSY, "ask evaluator")
 
 
-def test_dead_letter__record__is_unchanged_and_has_its_reason_and_source() -> None:
+def test_dead_letter_keeps_the_record_and_adds_its_reason_and_source() -> None:
     letter = build_dead_letter(DELIVERY, ERROR, topic="g.dlq.v1", attempt=3)
 
     assert (letter.topic, letter.key, letter.value) == ("g.dlq.v1", b"task", b"value")
@@ -37,14 +37,14 @@ def test_dead_letter__record__is_unchanged_and_has_its_reason_and_source() -> No
     }
 
 
-def test_dead_letter__reason_given__keeps_the_reason_of_the_error_as_cause() -> None:
+def test_explicit_reason_keeps_the_error_reason_as_the_cause() -> None:
     letter = build_dead_letter(DELIVERY, BUSY, topic="g.dlq.v1", reason=Reason.TOO_MANY_FAILURES)
 
     assert letter.headers[Header.REASON] == b"too_many_failures"
     assert letter.headers[Header.CAUSE] == b"evaluator_busy"
 
 
-def test_dead_letter__sender_forges_our_headers__they_are_dropped() -> None:
+def test_forged_internal_headers_are_dropped() -> None:
     forged: dict[str, bytes] = {Header.CAUSE: b"crash", Header.SOURCE_OFFSET: b"0", Header.CUT_FROM: b"9"}
     delivery = Delivery(Record("attestations.v1", b"k", b"v", forged), 4, 17, 0)
 
@@ -54,7 +54,7 @@ def test_dead_letter__sender_forges_our_headers__they_are_dropped() -> None:
     assert headers.keys().isdisjoint({Header.CAUSE, Header.CUT_FROM})
 
 
-def test_dead_letter__error_quotes_a_long_record__text_is_cut_at_a_character() -> None:
+def test_long_error_text_is_truncated_at_a_character_boundary() -> None:
     error = Invalid(Reason.UNPARSABLE, "é" * MAX_ERROR_BYTES)
 
     text = build_dead_letter(DELIVERY, error, topic="g.dlq.v1").headers[Header.ERROR]
@@ -72,7 +72,7 @@ def test_dead_letter__error_quotes_a_long_record__text_is_cut_at_a_character() -
     ],
     ids=["value", "key", "headers"],
 )
-def test_dead_letter__record_too_large_to_keep__is_cut_and_marked(record: Record) -> None:
+def test_oversized_record_is_truncated_and_marked(record: Record) -> None:
     letter = build_dead_letter(Delivery(record, 4, 17, 0), ERROR, topic="g.dlq.v1")
 
     assert len(letter.key) + len(letter.value) <= MAX_KEPT_BYTES
@@ -80,14 +80,14 @@ def test_dead_letter__record_too_large_to_keep__is_cut_and_marked(record: Record
     assert letter.headers[Header.SOURCE_OFFSET] == b"17"
 
 
-def test_dead_letter__record_just_fits__is_kept_whole() -> None:
+def test_record_that_just_fits_is_kept_whole() -> None:
     record = Record("attestations.v1", b"", bytes(MAX_KEPT_BYTES))
     letter = build_dead_letter(Delivery(record, 4, 17, 0), ERROR, topic="g.dlq.v1")
     assert len(letter.value) == MAX_KEPT_BYTES
     assert Header.CUT_FROM not in letter.headers
 
 
-def test_put_back__again_and_again__gives_the_original() -> None:
+def test_repeatedly_requeued_record_parses_back_to_the_original() -> None:
     delivery = DELIVERY
     for attempt in (2, 3):
         record = build_retry(delivery, BUSY, topic="g.retry.v1", attempt=attempt, not_before_ms=10 * attempt)
@@ -99,7 +99,7 @@ def test_put_back__again_and_again__gives_the_original() -> None:
 
 @pytest.mark.parametrize("value", [b"", b"-1", b"+1", b"1_0", b" 1", b"1.5", b"\xd9\xa1", b"9" * 19])
 @pytest.mark.parametrize("header", [Header.ATTEMPT, Header.NOT_BEFORE, Header.SOURCE_PARTITION, Header.SOURCE_OFFSET])
-def test_put_back__number_is_forged__is_refused(header: Header, value: bytes) -> None:
+def test_requeued_record_with_a_forged_number_is_rejected(header: Header, value: bytes) -> None:
     record = build_retry(DELIVERY, BUSY, topic="g.retry.v1", attempt=2, not_before_ms=0)
     forged = Record(record.topic, record.key, record.value, {**record.headers, header: value})
 
@@ -107,7 +107,7 @@ def test_put_back__number_is_forged__is_refused(header: Header, value: bytes) ->
         parse_retry_record(Delivery(forged, 0, 0, 0))
 
 
-def test_replay__dead_letter__is_the_original_again_at_its_first_attempt() -> None:
+def test_replayed_dead_letter_is_the_original_record_at_its_first_attempt() -> None:
     letter = build_dead_letter(DELIVERY, BUSY, topic="g.dlq.v1", attempt=12, reason=Reason.TOO_MANY_FAILURES)
     again = build_replay(replace(DELIVERY, record=letter), topic="g.retry.v1", now_ms=5)
     put_back = parse_retry_record(Delivery(again, 0, 0, DELIVERY.timestamp_ms))
@@ -115,7 +115,7 @@ def test_replay__dead_letter__is_the_original_again_at_its_first_attempt() -> No
     assert again.headers.keys().isdisjoint({Header.REASON, Header.CAUSE, Header.ERROR})
 
 
-def test_replay__record_that_was_cut__is_refused() -> None:
+def test_truncated_record_cannot_be_replayed() -> None:
     """The service would mistake the truncated record for the complete one."""
     huge = replace(DELIVERY, record=replace(DELIVERY.record, value=bytes(MAX_KEPT_BYTES + 1)))
     letter = replace(DELIVERY, record=build_dead_letter(huge, ERROR, topic="g.dlq.v1"))
@@ -123,6 +123,6 @@ def test_replay__record_that_was_cut__is_refused() -> None:
         build_replay(letter, topic="g.retry.v1", now_ms=1)
 
 
-def test_replay__what_is_no_dead_letter__is_refused() -> None:
+def test_record_that_is_not_a_dead_letter_cannot_be_replayed() -> None:
     with pytest.raises(Invalid, match="not a topic name"):
         build_replay(DELIVERY, topic="g.retry.v1", now_ms=1)

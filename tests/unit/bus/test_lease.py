@@ -74,7 +74,7 @@ def play(act: Callable[[Scene], Coroutine[Any, Any, None]]) -> None:
 
 
 @pytest.mark.parametrize(("is_rebalanced", "least_s"), [(False, RECLAIM_S), (True, 0.0)])
-def test_renew__another_candidate_claimed__waits_unless_the_partition_was_given_anew(
+def test_fenced_candidate_waits_to_reclaim_unless_the_partition_is_reassigned(
     is_rebalanced: bool, least_s: float
 ) -> None:
     async def act(scene: Scene) -> None:
@@ -91,7 +91,7 @@ def test_renew__another_candidate_claimed__waits_unless_the_partition_was_given_
     play(act)
 
 
-def test_renew__broker_did_not_answer__claims_again_at_once() -> None:
+def test_lease_is_reclaimed_immediately_after_a_broker_timeout() -> None:
     async def act(scene: Scene) -> None:
         scene.producers[0].is_held = True
         with pytest.raises(Retry):
@@ -104,7 +104,7 @@ def test_renew__broker_did_not_answer__claims_again_at_once() -> None:
     play(act)
 
 
-def test_send__is_cancelled__ends_the_term_because_the_record_may_have_arrived() -> None:
+def test_cancelled_send_ends_the_term_because_the_record_may_have_arrived() -> None:
     async def act(scene: Scene) -> None:
         scene.producers[0].is_held = True
         with pytest.raises(TimeoutError):
@@ -114,7 +114,7 @@ def test_send__is_cancelled__ends_the_term_because_the_record_may_have_arrived()
     play(act)
 
 
-def test_send__fails_after_the_next_term_began__does_not_end_it() -> None:
+def test_late_send_failure_does_not_end_the_next_term() -> None:
     async def act(scene: Scene) -> None:
         scene.producers[0].is_held = True
         sending = asyncio.create_task(scene.lease.send([STATE]))
@@ -128,7 +128,7 @@ def test_send__fails_after_the_next_term_began__does_not_end_it() -> None:
     play(act)
 
 
-def test_send__claim_was_not_read_yet__is_refused() -> None:
+def test_send_is_rejected_until_the_lease_claim_is_read_back() -> None:
     """Records from the previous holder may still be unread."""
 
     async def act(scene: Scene) -> None:
@@ -141,7 +141,7 @@ def test_send__claim_was_not_read_yet__is_refused() -> None:
     play(act)
 
 
-def test_renew__topic_is_longer_than_a_fetch__term_begins_with_all_of_it() -> None:
+def test_term_begins_with_the_full_state_of_a_topic_longer_than_one_fetch() -> None:
     """In this case the markers of earlier terms are read after the new claim was sent."""
 
     async def act(scene: Scene) -> None:
@@ -155,7 +155,7 @@ def test_renew__topic_is_longer_than_a_fetch__term_begins_with_all_of_it() -> No
     play(act)
 
 
-def test_renew__state_was_removed_and_compacted_while_another_held_the_lease__is_forgotten() -> None:
+def test_state_deleted_and_compacted_under_another_holder_is_forgotten() -> None:
     async def act(scene: Scene) -> None:
         await scene.lease.send([STATE])
         await scene.lease.renew(wait_s=0.1)

@@ -35,11 +35,11 @@ def broker() -> MemoryBroker:
         (b"abc", 479470107),
     ],
 )
-def test_choose_partition__hashes_of_the_java_client__are_ours(data: bytes, signed: int) -> None:
+def test_partition_hash_matches_the_java_client(data: bytes, signed: int) -> None:
     assert choose_partition(data, 1_000) == (signed + 2**31) % 2**31 % 1_000  # Java's hash without the sign bit
 
 
-async def test_consumer__crashes__loses_only_what_it_had_not_committed(broker: MemoryBroker) -> None:
+async def test_crashed_consumer_loses_only_uncommitted_progress(broker: MemoryBroker) -> None:
     revoked: list[object] = []
     for record in numbered("t.v1", ["k"], 6):
         broker.append(record)
@@ -61,7 +61,7 @@ async def test_consumer__crashes__loses_only_what_it_had_not_committed(broker: M
     assert not revoked
 
 
-async def test_broker__is_unreachable__clients_raise_retry_and_lose_nothing(broker: MemoryBroker) -> None:
+async def test_clients_raise_retry_and_lose_nothing_while_the_broker_is_unreachable(broker: MemoryBroker) -> None:
     async with broker.producer() as producer, broker.consumer(group="g", topics=["t.v1"]) as consumer:
         await producer.send([Record("t.v1", b"k", b"0")])
         broker.is_reachable = False
@@ -78,21 +78,21 @@ async def test_broker__is_unreachable__clients_raise_retry_and_lose_nothing(brok
     assert (delivery.record.value, delivery.timestamp_ms) == (b"0", 1_700_000_000_000)
 
 
-async def test_clients__broker_is_unreachable__cannot_connect(broker: MemoryBroker) -> None:
+async def test_clients_cannot_connect_to_an_unreachable_broker(broker: MemoryBroker) -> None:
     broker.is_reachable = False
     for client in (broker.producer(), broker.consumer(group="g", topics=["t.v1"])):
         with pytest.raises(Retry):
             await client.__aenter__()
 
 
-async def test_producer__record_is_as_long_as_allowed__is_taken_and_a_longer_one_is_not(broker: MemoryBroker) -> None:
+async def test_producer_accepts_a_record_at_the_size_limit_and_rejects_a_longer_one(broker: MemoryBroker) -> None:
     broker.create_topics([TopicPlan("short.v1", 1, 1, {"max.message.bytes": "5"})])
     broker.append(Record("short.v1", b"k", b"1234"))
     with pytest.raises(Invalid):
         broker.append(Record("short.v1", b"k", b"12345"))
 
 
-def test_fetch__record_comes_or_partitions_do__ends_at_once(broker: MemoryBroker) -> None:
+def test_fetch_returns_as_soon_as_records_or_partitions_arrive(broker: MemoryBroker) -> None:
     async def play() -> None:
         loop = asyncio.get_running_loop()
         began = loop.time()
@@ -116,7 +116,7 @@ def test_fetch__record_comes_or_partitions_do__ends_at_once(broker: MemoryBroker
     simulate(play())
 
 
-async def test_fetch__few_records_at_a_time__come_from_each_partition_in_turn(broker: MemoryBroker) -> None:
+async def test_small_fetches_read_partitions_round_robin(broker: MemoryBroker) -> None:
     for record in numbered("t.v1", ["a", "b", "c", "d"], 40):
         broker.append(record)
     async with broker.consumer(group="g", topics=["t.v1"]) as consumer:
@@ -126,7 +126,7 @@ async def test_fetch__few_records_at_a_time__come_from_each_partition_in_turn(br
     assert len(first) == 3
 
 
-def test_fetch__paused_partition_is_resumed__ends_at_once(broker: MemoryBroker) -> None:
+def test_fetch_returns_as_soon_as_a_paused_partition_is_resumed(broker: MemoryBroker) -> None:
     async def play() -> None:
         loop = asyncio.get_running_loop()
         began = loop.time()
@@ -142,7 +142,7 @@ def test_fetch__paused_partition_is_resumed__ends_at_once(broker: MemoryBroker) 
     simulate(play())
 
 
-async def test_group__paused_partition_comes_back__is_not_paused(broker: MemoryBroker) -> None:
+async def test_paused_partition_is_unpaused_when_reassigned(broker: MemoryBroker) -> None:
     broker.append(Record("t.v1", b"k", b"0"))
     async with broker.consumer(group="g", topics=["t.v1"]) as consumer:
         consumer.pause(consumer.get_assignment())
@@ -151,7 +151,7 @@ async def test_group__paused_partition_comes_back__is_not_paused(broker: MemoryB
         assert values(await read(consumer, 1)) == [0]
 
 
-async def test_group__partitions_are_revoked__members_that_had_some_are_told_and_read_nothing(
+async def test_members_losing_partitions_are_notified_and_read_nothing(
     broker: MemoryBroker,
 ) -> None:
     told: list[tuple[int, int]] = []
@@ -174,7 +174,7 @@ async def test_group__partitions_are_revoked__members_that_had_some_are_told_and
             assert told == [(0, 1), (1, 1)]  # there are two partitions
 
 
-async def test_group__members_read_different_topics__each_has_its_own(broker: MemoryBroker) -> None:
+async def test_members_with_different_subscriptions_get_their_own_topics(broker: MemoryBroker) -> None:
     broker.create_topic("other.v1", partitions=2)
     async with (
         broker.consumer(group="g", topics=["t.v1"]) as first,
@@ -184,7 +184,7 @@ async def test_group__members_read_different_topics__each_has_its_own(broker: Me
     assert owned == [{"t.v1"}, {"other.v1"}]
 
 
-async def test_producer__topic_does_not_exist__raises(broker: MemoryBroker) -> None:
+async def test_sending_to_a_missing_topic_raises(broker: MemoryBroker) -> None:
     async with broker.producer() as producer:
         with pytest.raises(Retry, match="unknown topic"):
             await producer.send([Record("missing.v1", b"k", b"v")])

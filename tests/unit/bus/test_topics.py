@@ -30,11 +30,11 @@ group_topics:
 """
 
 
-def test_catalogue__our_table__has_exactly_the_topics_that_the_code_names() -> None:
+def test_catalogue_has_exactly_the_topics_that_the_code_uses() -> None:
     assert {topic.name for topic in load_catalogue().topics} == set(Topic)
 
 
-def test_catalogue__our_table__has_the_required_retention() -> None:
+def test_catalogue_has_the_required_retention() -> None:
     topics = {topic.name: topic for topic in load_catalogue().topics}
 
     kept = {name for name, topic in topics.items() if topic.retention_ms == NO_LIMIT}
@@ -42,25 +42,25 @@ def test_catalogue__our_table__has_the_required_retention() -> None:
     assert [name for name, t in topics.items() if t.cleanup is Cleanup.COMPACT] == [Topic.INDEXER_CHECKPOINT]
 
 
-def test_catalogue__our_table__has_the_group_topics_that_the_loop_writes() -> None:
+def test_catalogue_has_the_group_topics_that_the_consumer_loop_writes() -> None:
     names = {f"g.{topic.suffix}" for topic in load_catalogue().group_topics}
 
     assert names == set(group_topics("g"))
 
 
-def test_catalogue__our_table__dead_letters_are_larger_than_any_record_that_services_send() -> None:
+def test_dead_letter_size_limit_exceeds_any_record_that_services_send() -> None:
     catalogue = load_catalogue()
     largest = max(topic.max_record_bytes for topic in catalogue.topics if topic.cleanup is Cleanup.DELETE)
 
     assert min(topic.max_record_bytes for topic in catalogue.group_topics) > 2 * largest
 
 
-def test_catalogue__our_table__a_batch_of_each_partition_fits_into_a_request_to_event_hubs() -> None:
+def test_one_batch_per_partition_fits_in_an_event_hubs_request() -> None:
     assert MAX_BATCH_BYTES * load_catalogue().profiles[Profile.PRODUCTION].partitions < 1_000_000
 
 
 @pytest.mark.parametrize(("profile", "partitions", "replication"), [("production", 12, 3), ("test", 3, 1)])
-def test_plan__profile__sets_the_numbers(profile: str, partitions: int, replication: int) -> None:
+def test_profile_sets_partition_count_and_replication(profile: str, partitions: int, replication: int) -> None:
     plans = plan_topics(load_catalogue(), profile=Profile(profile), groups=["performer.aa"])
 
     by_name = {plan.name: plan for plan in plans}
@@ -71,13 +71,13 @@ def test_plan__profile__sets_the_numbers(profile: str, partitions: int, replicat
     assert {"performer.aa.retry.v1", "performer.aa.dlq.v1"} <= by_name.keys()
 
 
-def test_missing__some_exist__gives_the_others() -> None:
+def test_missing_topics_exclude_existing_ones() -> None:
     plans = plan_topics(parse_catalogue(TABLE), profile=Profile.TEST, groups=["g"])
 
     assert [plan.name for plan in find_missing_topics(plans, {"a.v1": 3, "unrelated": 7})] == ["g.dlq.v1"]
 
 
-def test_missing__drift__names_every_topic() -> None:
+def test_partition_count_drift_error_names_every_affected_topic() -> None:
     plans = plan_topics(parse_catalogue(TABLE), profile=Profile.TEST, groups=["g"])
 
     with pytest.raises(Invalid) as caught:
@@ -103,20 +103,20 @@ def test_missing__drift__names_every_topic() -> None:
         ("key: k", "key: k, partitions: 0"),
     ],
 )
-def test_parse__table_is_wrong__is_refused(old: str, new: str) -> None:
+def test_invalid_catalogue_is_rejected(old: str, new: str) -> None:
     assert old in TABLE
 
     with pytest.raises(Invalid, match=r"^bad_setting:"):
         parse_catalogue(TABLE.replace(old, new))
 
 
-def test_parse__number_is_wrong__says_where() -> None:
+def test_invalid_number_is_reported_with_its_location() -> None:
     with pytest.raises(Invalid, match=r"topics\[0\]\.max_record_bytes"):
         parse_catalogue(TABLE.replace("max_record_bytes: 1000", "max_record_bytes: 0"))
 
 
 @pytest.mark.parametrize("topics", ["topics", "group_topics"])
-def test_parse__name_twice__is_refused(topics: str) -> None:
+def test_duplicate_topic_name_is_rejected(topics: str) -> None:
     table = yaml.safe_load(TABLE)
     table[topics] *= 2
 
@@ -124,10 +124,10 @@ def test_parse__name_twice__is_refused(topics: str) -> None:
         parse_catalogue(yaml.safe_dump(table))
 
 
-def test_group_name__operator__is_lower_case_hex() -> None:
+def test_group_name_has_the_operator_id_in_lowercase_hex() -> None:
     assert group_name("performer", OperatorId(b"\xab" * 20)) == "performer." + "ab" * 20
 
 
-def test_group_name__not_an_operator__is_refused() -> None:
+def test_group_name_rejects_an_invalid_operator_id() -> None:
     with pytest.raises(Invalid):
         group_name("performer", OperatorId(b"\xab"))

@@ -28,35 +28,35 @@ def answering(answer: Any) -> FakeRpc:
 
 
 @pytest.mark.parametrize("asked", [BlockNumber(7), LATEST])
-async def test_fetch_header__right_block__is_read(asked: BlockNumber | str) -> None:
+async def test_header_of_the_requested_block_is_read(asked: BlockNumber | str) -> None:
     header = await fetch_header(answering(BLOCK), asked)
     assert (header.number, header.timestamp_s) == (7, 9)
 
 
 @pytest.mark.parametrize("name", ["number", "timestamp"])
-async def test_fetch_header__number_is_longer_than_the_bus_takes__retry(name: str) -> None:
+async def test_header_number_or_timestamp_over_64_bits_raises_retry(name: str) -> None:
     with pytest.raises(Retry):
         await fetch_header(answering(BLOCK | {name: hex(2**64)}), LATEST)
 
 
-async def test_fetch_header__node_has_no_such_block__is_none() -> None:
+async def test_header_of_an_unknown_block_is_none() -> None:
     assert await fetch_header(answering(None), BlockNumber(7)) is None
 
 
-async def test_fetch_header__node_answers_another_block__refused() -> None:
+async def test_header_of_the_wrong_block_is_rejected() -> None:
     """Otherwise the block's events would be published under the wrong block number."""
     with pytest.raises(Retry, match="wrong block"):
         await fetch_header(answering(BLOCK), BlockNumber(8))
 
 
-async def test_fetch_view__contract_reverts__its_error_is_named() -> None:
+async def test_reverted_view_call_names_the_contract_error() -> None:
     node = answering(build_error({"code": 3, "message": "execution reverted"}))
     for reading in (fetch_views(node, AT, [VIEW]), fetch_view(node, VIEW)):
         with pytest.raises(Invalid, match=r"^reverted:.*error=EmptyRevert"):
             await reading
 
 
-async def test_fetch_views__block__is_the_one_that_is_read() -> None:
+async def test_views_are_read_at_the_given_block() -> None:
     """Reads are pinned to a block hash, so that values from two forks are never mixed."""
     node = answering("0x" + "00" * 32)
     await fetch_views(node, AT, [VIEW])
@@ -64,6 +64,6 @@ async def test_fetch_views__block__is_the_one_that_is_read() -> None:
     assert [call.params[1] for call in node.calls] == [{"blockHash": "0x" + AT.hex()}, LATEST]
 
 
-async def test_fetch_views__answer_is_no_output_of_the_function__refused() -> None:
+async def test_response_that_does_not_match_the_output_types_is_rejected() -> None:
     with pytest.raises(Retry):
         await fetch_views(answering("0x01"), AT, [VIEW])

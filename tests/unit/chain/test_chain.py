@@ -53,7 +53,7 @@ FILTER = LogFilter((CONTRACT,), (TOPIC,))
 # ---- imports
 
 
-def test_import__sdk_evaluator_and_worker__do_not_load_web3() -> None:
+def test_importing_the_sdk_evaluator_or_worker_does_not_load_web3() -> None:
     """web3.py takes a second to import, so it is loaded only when a connection to a node is opened."""
     modules = "zarathustra.sdk.network.client, zarathustra.scoring.worker, services.evaluator.wiring"
     program = f"import sys, {modules}; sys.exit({{'web3', 'eth_utils'}} & sys.modules.keys() != set())"
@@ -67,24 +67,24 @@ def test_import__sdk_evaluator_and_worker__do_not_load_web3() -> None:
 @pytest.mark.parametrize(
     "text", ["0x", "1", "0xg", "", None, 5, "0x" + "1" * 65, "0x" + "0" * 65, "-0x1", "0x1\n", "0x\u0661"]
 )
-def test_parse_quantity__not_a_quantity__retry(text: Any) -> None:
+def test_invalid_quantity_raises_retry(text: Any) -> None:
     with pytest.raises(Retry):
         parse_quantity(text)
 
 
 @pytest.mark.parametrize("text", ["0x1", "01", "0xzz", None, "0x01\n"])
-def test_parse_data__not_data__retry(text: Any) -> None:
+def test_invalid_hex_data_raises_retry(text: Any) -> None:
     with pytest.raises(Retry):
         parse_data(text)
 
 
-def test_parse_data__wrong_length__retry() -> None:
+def test_data_of_the_wrong_length_raises_retry() -> None:
     assert parse_data("0x0102", length=2) == b"\x01\x02"
     with pytest.raises(Retry):
         parse_data("0x0102", length=3)
 
 
-def test_parse_field__not_an_object_or_no_list__retry() -> None:
+def test_value_that_is_not_the_expected_object_or_list_raises_retry() -> None:
     with pytest.raises(Retry):
         parse_field(None, "hash")
     with pytest.raises(Retry):
@@ -94,7 +94,7 @@ def test_parse_field__not_an_object_or_no_list__retry() -> None:
 # ---- ABI
 
 
-def test_decode_fact__indexed_and_plain_fields__are_decoded() -> None:
+def test_indexed_and_unindexed_event_fields_are_decoded() -> None:
     entry = load_abi(abi.MODEL_SUBMISSION).get_event("SubmissionSettled")
     topics = [entry.hash, _word(3), _word(9), b"\x44" * 32]
     data = encode(["uint8", "int64", "int64", "int64"], [int(Outcome.WORSE), -5, 6, -7])
@@ -104,21 +104,21 @@ def test_decode_fact__indexed_and_plain_fields__are_decoded() -> None:
     assert isinstance(fact.outcome, Outcome)
 
 
-def test_decode_fact__outcome_that_nobody_knows__retry() -> None:
+def test_event_with_an_unknown_outcome_raises_retry() -> None:
     entry = load_abi(abi.MODEL_SUBMISSION).get_event("SubmissionSettled")
     data = encode(["uint8", "int64", "int64", "int64"], [200, 0, 0, 0])
     with pytest.raises(Retry, match="unknown enum value"):
         decode_fact(entry, [entry.hash, _word(3), _word(9), b"\x44" * 32], data)
 
 
-def test_decode_fact__address__has_twenty_bytes() -> None:
+def test_decoded_event_address_has_twenty_bytes() -> None:
     entry = load_abi(abi.GOVERNANCE).get_event("OperatorExited")
     operator, to = b"\x0a" * 20, b"\x0b" * 20
     fact = decode_fact(entry, [entry.hash, bytes(12) + operator], encode(["address", "uint96"], [to, 7]))
     assert fact == OperatorExited(operator, to, 7)  # type: ignore[arg-type]
 
 
-def test_decode_fact__text_is_not_utf8__still_decodes() -> None:
+def test_event_with_invalid_utf8_still_decodes() -> None:
     """The text is untrusted input and must not stop the indexer."""
     entry = load_abi(abi.MODEL_SUBMISSION).get_event("SubmissionRevealed")
     fact = decode_fact(entry, [entry.hash, _word(1), _word(2)], encode(["bytes"], [b"bafk\xff\xfe"]))
@@ -126,20 +126,20 @@ def test_decode_fact__text_is_not_utf8__still_decodes() -> None:
 
 
 @pytest.mark.parametrize("data", [b"", b"\x00" * 31, encode(["uint256"], [2**200])])
-def test_decode_fact__data_of_another_shape__retry(data: bytes) -> None:
+def test_event_data_of_the_wrong_shape_raises_retry(data: bytes) -> None:
     entry = load_abi(abi.MODEL_SUBMISSION).get_event("SubmissionRevealed")
     with pytest.raises(Retry):
         decode_fact(entry, [entry.hash, _word(1), _word(2)], data)
 
 
 @pytest.mark.parametrize("count", [1, 3])
-def test_decode_fact__missing_or_additional_topic__retry(count: int) -> None:
+def test_event_with_a_missing_or_extra_topic_raises_retry(count: int) -> None:
     entry = load_abi(abi.MODEL_SUBMISSION).get_event("SubmissionRevealed")
     with pytest.raises(Retry):
         decode_fact(entry, [entry.hash, *map(_word, range(count))], encode(["string"], ["bafk"]))
 
 
-def test_parse_abi__document__has_each_entry_in_its_place() -> None:
+def test_parsed_abi_groups_entries_by_type() -> None:
     number, flag = {"name": "theNumber", "type": "uint8"}, {"name": "isGood", "type": "bool", "indexed": True}
     entries = [
         {"type": "constructor", "inputs": [flag]},
@@ -156,7 +156,7 @@ def test_parse_abi__document__has_each_entry_in_its_place() -> None:
     assert parse_abi("Reader", {"abi": entries[1:]}).constructor_inputs == ()
 
 
-def test_get_plain_hints__ids_and_units__are_what_they_are_made_of() -> None:
+def test_id_and_unit_type_hints_resolve_to_their_base_types() -> None:
     @dataclass
     class Paid:
         to: Address
@@ -165,7 +165,7 @@ def test_get_plain_hints__ids_and_units__are_what_they_are_made_of() -> None:
     assert get_plain_hints(Paid) == {"to": bytes, "amount": int}
 
 
-def test_describe_revert__errors_of_contracts_and_of_solidity__by_name() -> None:
+def test_contract_and_solidity_errors_are_described_by_name() -> None:
     wrong_value = next(e for e in load_abi(abi.MODEL_SUBMISSION).errors.values() if e.name == "WrongValue")
     described = describe_revert(wrong_value.selector + encode(["uint256", "uint256"], [1, 2]))
     assert (described.name, described.arguments) == ("WrongValue", "(1, 2)")
@@ -178,11 +178,11 @@ def test_describe_revert__errors_of_contracts_and_of_solidity__by_name() -> None
     ("data", "name", "arguments"),
     [(b"", "EmptyRevert", ""), (b"\x01\x02\x03\x04", "UnknownError", "0x01020304"), (b"\x01", "UnknownError", "0x01")],
 )
-def test_describe_revert__unreadable__still_described(data: bytes, name: str, arguments: str) -> None:
+def test_unreadable_revert_data_still_gets_a_description(data: bytes, name: str, arguments: str) -> None:
     assert describe_revert(data) == ContractError(name, arguments)
 
 
-def test_describe_revert__argument_is_bytes__is_hex() -> None:
+def test_bytes_argument_of_a_revert_is_shown_as_hex() -> None:
     selector = next(e for e in load_abi(abi.ATTESTATION_CENTER).errors.values() if e.name == "TaskNotOpen").selector
     assert describe_revert(selector + b"\x0a" * 32).arguments == f"(0x{'0a' * 32})"
 
@@ -221,26 +221,26 @@ async def scan(limit: int, first: int, last: int) -> list[Span]:
 
 
 @pytest.mark.parametrize("limit", [1, 7, 500, MAX_SPAN])
-async def test_scan_spans__any_limit__every_log_once_and_no_gap(limit: int) -> None:
+async def test_scan_returns_every_log_once_under_any_range_limit(limit: int) -> None:
     spans = await scan(limit, 5, 3_000)
     assert [span.first for span in spans] == [5, *(span.last + 1 for span in spans[:-1])]
     assert spans[-1].last == 3_000
     assert [log.block_number for span in spans for log in span.logs] == list(range(10, 3_001, 10))
 
 
-async def test_scan_spans__generous_node__asks_for_longer_and_longer_ranges() -> None:
+async def test_scan_range_grows_while_the_node_accepts_it() -> None:
     lengths = [span.last - span.first + 1 for span in await scan(10**9, 0, 40_000)]
     assert lengths[:4] == [FIRST_SPAN, 2 * FIRST_SPAN, 4 * FIRST_SPAN, 8 * FIRST_SPAN]
     assert max(lengths) == MAX_SPAN
 
 
-async def test_scan_spans__single_block_refused__gives_up() -> None:
+async def test_scan_gives_up_if_a_single_block_is_refused() -> None:
     with pytest.raises(Retry):
         await scan(0, 1, 10)
 
 
 @pytest.mark.parametrize(("reason", "requests"), [(Reason.RPC_UNREACHABLE, 1), (Reason.RPC_TIMEOUT, MAX_TIMEOUTS + 1)])
-async def test_scan_spans__node_down_or_too_slow__gives_up_after_a_few_requests(reason: Reason, requests: int) -> None:
+async def test_scan_gives_up_after_a_few_requests_to_a_dead_or_slow_node(reason: Reason, requests: int) -> None:
     def refuse(*_: object) -> None:
         raise Retry(reason, "ask node")
 
@@ -252,13 +252,13 @@ async def test_scan_spans__node_down_or_too_slow__gives_up_after_a_few_requests(
 
 
 @pytest.mark.parametrize(("log_count", "length"), [(FEW_LOGS - 1, 2 * FIRST_SPAN), (FEW_LOGS, FIRST_SPAN)])
-def test_pace__many_logs__ranges_stay_as_long(log_count: int, length: int) -> None:
+def test_scan_range_does_not_grow_after_many_logs(log_count: int, length: int) -> None:
     pace = Pace()
     pace.note_success(log_count)
     assert pace.length == length
 
 
-def test_pace__refused__is_not_asked_again_until_it_is_long_ago() -> None:
+def test_refused_range_length_is_not_retried_soon() -> None:
     pace = Pace()
     pace.shrink_range(4)
     for _ in range(FORGET_AFTER - 1):
@@ -269,7 +269,7 @@ def test_pace__refused__is_not_asked_again_until_it_is_long_ago() -> None:
     assert pace.length == 1
 
 
-async def test_fetch_logs_between__some_come_twice_or_from_removed_blocks__each_canonical_one_once() -> None:
+async def test_duplicate_and_removed_logs_are_dropped() -> None:
     orphan = {**make_log(7), "blockHash": "0x" + "ff" * 32, "removed": True}
     answer = [make_log(7), orphan, make_log(8), make_log(7)]
     rpc = FakeRpc({"eth_getLogs": lambda _query: answer, "eth_getBlockByNumber": lambda _number, _full: {}})
@@ -288,14 +288,14 @@ async def test_fetch_logs_between__some_come_twice_or_from_removed_blocks__each_
         None,
     ],
 )
-async def test_fetch_logs_of_block__log_that_was_not_asked_for__retry(log: Any) -> None:
+async def test_unrequested_log_raises_retry(log: Any) -> None:
     rpc = FakeRpc({"eth_getLogs": lambda _query: [log]})
     with pytest.raises(Retry):
         await fetch_logs_of_block(rpc, FILTER, BlockHash((7).to_bytes(32, "big")))
 
 
 @pytest.mark.parametrize("topics", [[], [TOPIC], [TOPIC, STRANGER], [STRANGER, CONTRACT]])
-async def test_fetch_logs_of_block__other_topics_than_asked_for__retry(topics: list[bytes]) -> None:
+async def test_log_with_unrequested_topics_raises_retry(topics: list[bytes]) -> None:
     """The log decoder assumes that the topics match the filter."""
     answer = {**make_log(7), "topics": ["0x" + topic.rjust(32, b"\0").hex() for topic in topics]}
     wanted = LogFilter((CONTRACT,), (TOPIC,), (CONTRACT.rjust(32, b"\0"),))
@@ -306,7 +306,7 @@ async def test_fetch_logs_of_block__other_topics_than_asked_for__retry(topics: l
 
 
 @pytest.mark.parametrize("missing", [None, CONTRACT, TOPIC, b"\x71" * 32])
-def test_may_match__bloom_lacks_one_part__denies_the_log(missing: bytes | None) -> None:
+def test_bloom_missing_one_part_rules_out_the_log(missing: bytes | None) -> None:
     """Without the bloom filter check, the logs of every empty block would be requested again."""
     wanted = LogFilter((CONTRACT,), (TOPIC,), (b"\x71" * 32,))
     parts = [part for part in (CONTRACT, TOPIC, b"\x71" * 32) if part != missing]
@@ -314,7 +314,7 @@ def test_may_match__bloom_lacks_one_part__denies_the_log(missing: bytes | None) 
 
 
 @pytest.mark.parametrize("blocks", [None, [7, 8], [8, 8]])
-async def test_fetch_logs_in_receipts__none_or_of_another_block__retry(blocks: list[int] | None) -> None:
+async def test_missing_receipts_or_those_of_another_block_raise_retry(blocks: list[int] | None) -> None:
     receipts = blocks and [{"blockHash": make_log(number)["blockHash"], "logs": []} for number in blocks]
     rpc = FakeRpc({"eth_getBlockReceipts": lambda _hash: receipts})
     with pytest.raises(Retry):
@@ -333,7 +333,7 @@ async def test_fetch_logs_in_receipts__none_or_of_another_block__retry(blocks: l
         (3, "fffd933a0bc612844eaf0c6fe3e5b8e9b6c1d19c"),
     ],
 )
-def test_contract_address__known_deployer__known_addresses(nonce: int, address: str) -> None:
+def test_contract_addresses_match_known_vectors(nonce: int, address: str) -> None:
     """Uses published test vectors for CREATE address derivation."""
     deployer = Address(bytes.fromhex("6ac7ea33f8831ea9dcc53393aaa88b25a785dbf0"))
     assert compute_contract_address(deployer, nonce).hex() == address

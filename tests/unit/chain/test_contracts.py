@@ -74,7 +74,7 @@ def read_call(pool: FakePool, contract: str) -> tuple[str, tuple[object, ...]] |
 # ---- owners and contributors
 
 
-async def test_register_operator__other_events_in_the_transaction__its_own_names_the_slot(pool: FakePool) -> None:
+async def test_register_operator_reads_the_slot_from_its_own_event(pool: FakePool) -> None:
     registered = OperatorRegistered(OPERATOR, OWNER, Slot(3), bytes(128), Wei(5), OWNER, BlockNumber(9))
     own = build_log(registered)
     others = [
@@ -91,27 +91,27 @@ async def test_register_operator__other_events_in_the_transaction__its_own_names
     assert (pool.contents[0]["to"], pool.contents[0]["value"]) == (DEPLOYMENT.governance, 5)
 
 
-async def test_register_operator__no_event__is_a_bug(pool: FakePool) -> None:
+async def test_registration_without_an_event_is_reported_as_a_bug(pool: FakePool) -> None:
     contract = GovernanceContract(make_sender(pool, DEV_KEYS[0]), DEPLOYMENT)
     with pytest.raises(LookupError):
         await within(contract.register_operator(REGISTRATION, value=Wei(5)))
 
 
 @pytest.mark.parametrize("name", ["bls_key", "possession", "signing_key", "rewards_receiver"])
-def test_registration__field_is_too_short__refused(name: str) -> None:
+def test_registration_with_a_short_field_is_rejected(name: str) -> None:
     with pytest.raises(Invalid, match=name):
         replace(REGISTRATION, **{name: getattr(REGISTRATION, name)[1:]})
 
 
 @pytest.mark.parametrize(("token", "value"), [(Address(bytes(20)), 15), (STRANGER, 0)], ids=["coin", "token"])
-async def test_create_project__coin_or_token__pays_the_escrow_in_it(pool: FakePool, token: Address, value: int) -> None:
+async def test_create_project_pays_the_escrow_in_eth_or_the_token(pool: FakePool, token: Address, value: int) -> None:
     params = replace(make_params(), token=token, pool=Wei(10), budget=Wei(5))
     pool.logs = [build_log(ProjectCreated(PROJECT, OWNER, params))]
     assert await within(MarketContract(make_sender(pool, DEV_KEYS[0]), DEPLOYMENT).create_project(params)) == PROJECT
     assert (pool.contents[0]["to"], pool.contents[0]["value"]) == (DEPLOYMENT.model_submission, value)
 
 
-async def test_commit__nonce_is_taken__is_not_sent_again(pool: FakePool) -> None:
+async def test_commit_is_not_resent_if_its_nonce_is_taken(pool: FakePool) -> None:
     """The other transaction may be the same commit from an earlier process, and a repeat would pay a second bond."""
     pool.logs = [build_log(SubmissionCommitted(PROJECT, SubmissionIndex(4), OWNER, bytes(32)))]
     pool.fixed["eth_call"] = format_data((16).to_bytes(32) * 10)  # the market's limits
@@ -123,7 +123,7 @@ async def test_commit__nonce_is_taken__is_not_sent_again(pool: FakePool) -> None
     assert caught.value.details["is_nonce_taken"]
 
 
-async def test_validate_commit__market_would_refuse__raises_and_sends_nothing(pool: FakePool) -> None:
+async def test_commit_that_would_revert_raises_and_sends_nothing(pool: FakePool) -> None:
     market = MarketContract(make_sender(pool, DEV_KEYS[0]), DEPLOYMENT)
     pool.errors["eth_call"] = [revert_with(abi.MODEL_SUBMISSION, "ProjectNotOpen")]
     with pytest.raises(Invalid) as caught:
@@ -132,13 +132,13 @@ async def test_validate_commit__market_would_refuse__raises_and_sends_nothing(po
     assert pool.offered == []
 
 
-async def test_fix_seed__header__proves_the_seed(pool: FakePool) -> None:
+async def test_fix_seed_proves_the_seed_with_the_block_header(pool: FakePool) -> None:
     await within(CenterContract(make_sender(pool, DEV_KEYS[0]), DEPLOYMENT).fix_seed(TASK, HEADER))
     assert pool.contents[0]["to"] == DEPLOYMENT.attestation_center
     assert read_call(pool, abi.ATTESTATION_CENTER) == ("fixSeed", (TASK, HEADER.encoded))
 
 
-async def test_token__allowance_and_approval__are_of_the_sender(pool: FakePool) -> None:
+async def test_token_allowance_and_approval_use_the_senders_account(pool: FakePool) -> None:
     sender = make_sender(pool, DEV_KEYS[0])
     header = {"number": "0x1", "hash": "0x" + "00" * 32, "parentHash": "0x" + "00" * 32, "timestamp": "0x1"}
     asked: list[str] = []
@@ -181,7 +181,7 @@ def certify(task_id: TaskId) -> CertificateIssued:
     return replace(CERTIFICATE, proposal=proposal)
 
 
-async def test_submit_certificate__posted__is_read_back_from_its_transaction(pool: FakePool) -> None:
+async def test_posted_certificate_is_read_back_from_its_transaction(pool: FakePool) -> None:
     await within(make_task_sender(pool).submit_certificate(CERTIFICATE, Slot(2), HEADER))
     data = format_data(pool.contents[0]["data"])
     node = FakeRpc({"eth_getTransactionByHash": lambda _hash: {"input": data}})
@@ -191,7 +191,7 @@ async def test_submit_certificate__posted__is_read_back_from_its_transaction(poo
     assert pool.contents[0]["to"] == DEPLOYMENT.attestation_center
 
 
-async def test_submit_certificate__several_in_one_moment__share_a_transaction(pool: FakePool) -> None:
+async def test_concurrent_certificates_share_a_transaction(pool: FakePool) -> None:
     tasks = [TaskId(bytes([number]) * 32) for number in (3, 1, 2)]
     sender = make_task_sender(pool)
     await within(asyncio.gather(*(sender.submit_certificate(certify(one), Slot(2), HEADER) for one in tasks)))
@@ -206,7 +206,7 @@ async def test_submit_certificate__several_in_one_moment__share_a_transaction(po
         await fetch_posted(node, bytes(32), TaskId(b"\x04" * 32))
 
 
-async def test_submit_certificate__several_for_contracts_of_the_first_release__each_has_its_transaction(
+async def test_first_release_contracts_get_one_transaction_per_certificate(
     pool: FakePool,
 ) -> None:
     sender = make_task_sender(pool, replace(DEPLOYMENT, release=FIRST))
@@ -216,7 +216,7 @@ async def test_submit_certificate__several_for_contracts_of_the_first_release__e
     assert [call and call[0] for call in calls] == ["submitTask"] * 2
 
 
-async def test_fetch_posted__node_forgot_the_hash__is_found_by_its_place_in_the_block(pool: FakePool) -> None:
+async def test_posted_transaction_is_found_by_block_index_if_its_hash_is_unknown(pool: FakePool) -> None:
     await within(make_task_sender(pool).submit_certificate(CERTIFICATE, Slot(2), HEADER))
     hashes = [format_data(bytes([number]) * 32) for number in (1, 2, 3)]
     data = format_data(pool.contents[0]["data"])
@@ -238,13 +238,13 @@ async def test_fetch_posted__node_forgot_the_hash__is_found_by_its_place_in_the_
 
 
 @pytest.mark.parametrize("data", [b"", encode_call(load_abi(abi.ATTESTATION_CENTER), "expireTask", TASK)])
-async def test_fetch_posted__transaction_calls_something_else__unparsable(data: bytes) -> None:
+async def test_transaction_that_calls_another_function_is_unparsable(data: bytes) -> None:
     node = FakeRpc({"eth_getTransactionByHash": lambda _hash: {"input": format_data(data)}})
     with pytest.raises(Invalid, match=r"^unparsable:"):
         await fetch_posted(node, bytes(32), TASK)
 
 
-async def test_prove_conflict__two_votes__are_those_of_the_slot(pool: FakePool) -> None:
+async def test_prove_conflict_sends_both_votes_with_the_operators_slot(pool: FakePool) -> None:
     votes = [CastVote(PROPOSAL.evaluation, approved, BlsSignature(b"\x06" * 96)) for approved in (True, False)]
     await within(make_task_sender(pool).prove_conflict(ConflictFound(OPERATOR, *votes), Slot(5), HEADER))
     called = read_call(pool, abi.ATTESTATION_CENTER)
@@ -254,7 +254,7 @@ async def test_prove_conflict__two_votes__are_those_of_the_slot(pool: FakePool) 
 
 
 @pytest.mark.parametrize("steps", [0, 3])
-async def test_advance__simulation_says_what_it_does__sent_only_if_something(pool: FakePool, steps: int) -> None:
+async def test_advance_is_sent_only_if_the_simulation_shows_progress(pool: FakePool, steps: int) -> None:
     pool.fixed["eth_call"] = format_data(steps.to_bytes(32))
     pool.logs = [build_log(SubmissionReopened(PROJECT, SubmissionIndex(1)))]  # every step emits an event
     receipt = await within(make_task_sender(pool).advance(PROJECT, 8))
@@ -271,7 +271,7 @@ KEEPING: dict[str, tuple[str, str, Callable[[ChainTaskSender], Awaitable[Receipt
 
 
 @pytest.mark.parametrize("function", KEEPING)
-async def test_keeping__done_by_another_account__is_no_failure(pool: FakePool, function: str) -> None:
+async def test_keeper_call_already_made_by_another_account_is_not_a_failure(pool: FakePool, function: str) -> None:
     contract, done, keep = KEEPING[function]
     sender = make_task_sender(pool)
     assert await within(keep(sender)) is not None
@@ -284,11 +284,11 @@ async def test_keeping__done_by_another_account__is_no_failure(pool: FakePool, f
         await within(keep(sender))
 
 
-def test_operator_id__sender__is_its_address(pool: FakePool) -> None:
+def test_operator_id_is_the_senders_address(pool: FakePool) -> None:
     assert make_task_sender(pool).operator_id == make_sender(pool, DEV_KEYS[0]).address
 
 
 @pytest.mark.parametrize("data", [b"", encode_evaluation(PROPOSAL.evaluation)[:-1], b"\xff" * 288])
-def test_decode_evaluation__nonsense__unparsable(data: bytes) -> None:
+def test_malformed_evaluation_is_unparsable(data: bytes) -> None:
     with pytest.raises(Invalid, match=r"^unparsable:"):
         decode_evaluation(data)

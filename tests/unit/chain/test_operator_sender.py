@@ -23,7 +23,7 @@ MARKET = load_abi(MODEL_SUBMISSION)
 HASH, OTHER = b"\x01" * 32, b"\x02" * 32
 
 
-async def test_keeping__gate_burns_gas_or_only_the_owner_may__does_what_is_left() -> None:
+async def test_keeper_tolerates_a_gas_burning_gate_and_an_owner_only_withdrawal() -> None:
     pool = FakePool(DIALECTS["geth"])
     sender = ChainTaskSender(make_sender(pool, DEV_KEYS[0]), DEPLOYMENT, curve=load_backend("fast"))
     pool.fixed["eth_call"] = format_data((1).to_bytes(32))
@@ -37,7 +37,7 @@ async def test_keeping__gate_burns_gas_or_only_the_owner_may__does_what_is_left(
     assert await within(sender.withdraw_escrow(ProjectId(7))) is None
 
 
-async def test_fetch_posted__node_answers_something_else__is_no_certificate() -> None:
+async def test_unexpected_node_response_is_not_taken_for_a_certificate() -> None:
     """Only a task's own signature proves its verdict, but `submitTasks` may omit it."""
     evaluation = make_evaluation(OperatorId(bytes(20)))
     tasks = [(("report", encode_evaluation(evaluation), bytes(20), 0), (1, True, 0, b"", bytes(65), b""))]

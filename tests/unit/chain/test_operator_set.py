@@ -15,7 +15,7 @@ HEADER = bytes(HEADER_LENGTH)
 SLOT = b"\x01" * 20 + (5).to_bytes(12) + b"\x02" * 96
 
 
-def test_parse__empty_slots__are_left_out_and_keep_the_numbers_of_others() -> None:
+def test_empty_slots_are_skipped_without_renumbering_the_others() -> None:
     parsed = parse_operator_set(VERSION, HEADER + SLOT + EMPTY_SLOT + SLOT)
     assert [(one.slot, one.operator_id, one.stake) for one in parsed.operators] == [
         (0, b"\x01" * 20, 5),
@@ -24,7 +24,7 @@ def test_parse__empty_slots__are_left_out_and_keep_the_numbers_of_others() -> No
 
 
 @pytest.mark.parametrize("count", [0, MAX_OPERATORS])
-def test_parse__fewest_and_most_slots__are_read(count: int) -> None:
+def test_sets_of_minimum_and_maximum_size_are_parsed(count: int) -> None:
     blob = HEADER + b"".join(number.to_bytes(20) + SLOT[20:] for number in range(1, count + 1))
     assert len(parse_operator_set(VERSION, blob).operators) == count
 
@@ -41,12 +41,12 @@ def test_parse__fewest_and_most_slots__are_read(count: int) -> None:
     ],
     ids=["empty", "part of a header", "less than a header", "part of a slot", "too many slots", "not data"],
 )
-def test_parse__another_shape__is_refused(blob: bytes) -> None:
+def test_malformed_operator_set_is_rejected(blob: bytes) -> None:
     with pytest.raises(Retry, match=r"^rpc_error:"):
         parse_operator_set(VERSION, blob)
 
 
-def test_compress_g1__points_of_both_signs__are_the_operators_keys() -> None:
+def test_compressed_g1_points_of_both_signs_match_the_operator_keys() -> None:
     """A wrong sign bit gives a different key, so all of that operator's votes would be rejected."""
     backend = load_backend("fast")
     keys = [backend.public_key(make_keys(number).bls) for number in range(8)]
@@ -56,6 +56,6 @@ def test_compress_g1__points_of_both_signs__are_the_operators_keys() -> None:
         assert compress_g1(point[:48], point[48:]) == key
 
 
-def test_compress_g1__around_the_middle_of_the_field__only_the_larger_root_has_the_flag() -> None:
+def test_g1_sign_flag_is_set_only_for_the_larger_root_near_the_field_midpoint() -> None:
     middle = FIELD_MODULUS // 2
     assert [compress_g1(bytes(48), y.to_bytes(48))[0] for y in (middle, middle + 1)] == [0x80, 0xA0]

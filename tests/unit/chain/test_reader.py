@@ -36,7 +36,7 @@ def make_node(sealed: SealedSet, blob: bytes) -> ContractNode:
     return node
 
 
-async def test_fetch_operator_set__adds_up__read_once_when_it_is_deep() -> None:
+async def test_deeply_confirmed_operator_set_is_read_once() -> None:
     node = make_node(SEALED, build_blob(*STAKES))
     reader = ChainTaskReader(node.rpc, DEPLOYMENT)
     assert [item.stake for item in (await reader.fetch_operator_set(VERSION)).operators] == [5, 7]
@@ -45,9 +45,7 @@ async def test_fetch_operator_set__adds_up__read_once_when_it_is_deep() -> None:
 
 
 @pytest.mark.parametrize(("depth", "reads"), [(CACHE_DEPTH - 1, 2), (CACHE_DEPTH, 1)])
-async def test_fetch_operator_set__sealed_lately__read_again_because_it_may_be_reorganised(
-    depth: int, reads: int
-) -> None:
+async def test_recently_sealed_set_is_read_again_in_case_of_a_reorg(depth: int, reads: int) -> None:
     node = make_node(replace(SEALED, sealed_at=BlockNumber(ContractNode.head - depth)), build_blob(*STAKES))
     reader = ChainTaskReader(node.rpc, DEPLOYMENT)
     for _ in range(2):
@@ -55,14 +53,14 @@ async def test_fetch_operator_set__sealed_lately__read_again_because_it_may_be_r
     assert node.count_calls("eth_getCode") == reads
 
 
-async def test_fetch_operator_set__not_sealed_on_this_node__tried_again() -> None:
+async def test_set_not_yet_sealed_on_the_node_is_retried() -> None:
     reader = ChainTaskReader(make_node(replace(SEALED, pointer=ZERO_ADDRESS), build_blob(*STAKES)).rpc, DEPLOYMENT)
     with pytest.raises(Retry, match="not sealed"):
         await reader.fetch_operator_set(VERSION)
 
 
 @pytest.mark.parametrize("stakes", [(5, 8), (5,), (12,), (5, 7, 0), (4, 7, 1)])
-async def test_fetch_operator_set__stake_or_count_differs_from_the_contract__refused(stakes: tuple[int, ...]) -> None:
+async def test_set_whose_stake_or_count_differs_from_the_contract_is_rejected(stakes: tuple[int, ...]) -> None:
     reader = ChainTaskReader(make_node(SEALED, build_blob(*stakes)).rpc, DEPLOYMENT)
     with pytest.raises(Retry, match="does not match its stored totals"):
         await reader.fetch_operator_set(VERSION)
@@ -75,7 +73,7 @@ HASH = b"\xe1" * 32
 POSTER = Address(b"\x0b" * 20)
 
 
-async def test_fetch_task__second_attempt__blocks_follow_from_the_storage() -> None:
+async def test_blocks_of_a_second_attempt_are_derived_from_contract_storage() -> None:
     node, params = ContractNode(), build_params()
     store_project(node)
     store_submission(node)
@@ -86,14 +84,14 @@ async def test_fetch_task__second_attempt__blocks_follow_from_the_storage() -> N
     assert task.deadline == seed_block + params.max_attempts * params.attempt_blocks
 
 
-async def test_fetch_task__contract_does_not_know_it__is_unknown() -> None:
+async def test_task_missing_from_the_contract_is_unknown() -> None:
     node = ContractNode()
     store_task(node, status=TaskStatus.NONE)
     with pytest.raises(Invalid, match=r"^unknown_task:"):
         await ChainTaskReader(node.rpc, DEPLOYMENT).fetch_task(TASK)
 
 
-async def test_fetch_open_tasks__some_are_final_or_too_old__open_ones_in_their_order() -> None:
+async def test_open_tasks_are_listed_in_order_without_final_or_old_ones() -> None:
     node = ContractNode(head=100_000)
     first = BlockNumber(node.head - MAX_TASK_BLOCKS - EXPIRY_MARGIN)
     store_task(node, name_task("too old"), opened_at=BlockNumber(first - 1))
@@ -104,7 +102,7 @@ async def test_fetch_open_tasks__some_are_final_or_too_old__open_ones_in_their_o
     assert await ChainTaskReader(node.rpc, DEPLOYMENT).fetch_open_tasks() == [TASK, THIRD]
 
 
-async def test_fetch_open_tasks__again__reads_new_blocks_and_those_that_may_be_reorganised() -> None:
+async def test_repeated_task_scan_reads_new_blocks_and_the_reorg_window() -> None:
     node = ContractNode(head=5_000)
     store_task(node, opened_at=BlockNumber(10))
     store_task(node, SECOND, opened_at=BlockNumber(node.head))
@@ -120,7 +118,7 @@ async def test_fetch_open_tasks__again__reads_new_blocks_and_those_that_may_be_r
     assert min(first) == node.head - 1 - REORG_DEPTH
 
 
-async def test_fetch_open_tasks__young_deployment__no_block_before_it_is_asked_for() -> None:
+async def test_task_scan_requests_no_block_before_the_deployment() -> None:
     node, deployment = ContractNode(), replace(DEPLOYMENT, deployed_at=BlockNumber(50))
     assert await ChainTaskReader(node.rpc, deployment).fetch_open_tasks() == []
     (query,) = [call.params[0] for call in node.rpc.calls if call.method == "eth_getLogs"]
@@ -145,7 +143,7 @@ def rejected(evaluation_hash: bytes) -> Fact:
     ],
     ids=["approved", "rejected", "neither"],
 )
-async def test_fetch_posting__several_certificates__the_one_of_this_vote(
+async def test_fetch_posting_picks_the_certificate_of_the_given_vote(
     events: list[Fact], approved: bool, block: int | None
 ) -> None:
     node = ContractNode(head=1_000)

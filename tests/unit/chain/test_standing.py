@@ -14,7 +14,7 @@ RECORD = OperatorRecord(
 )
 
 
-async def test_fetch_standing__signing_address_was_rotated__is_that_of_the_operator() -> None:
+async def test_rotated_signing_address_resolves_to_its_operators_standing() -> None:
     node = ContractNode()
     node.put_view(abi.GOVERNANCE, "operatorOf", ROTATED, value=FIRST)
     node.put_view(abi.GOVERNANCE, "getOperator", FIRST, value=RECORD)

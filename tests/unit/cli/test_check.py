@@ -21,7 +21,7 @@ def run_check(folder: Path, *options: str, home: Path) -> Result:
     return CliRunner().invoke(cli, ["project", "check", str(folder), *options], env=environ)
 
 
-def test_check__no_network__scores_the_baseline_and_says_what_it_could_not_check(tmp_path: Path) -> None:
+def test_offline_check_scores_the_baseline_and_reports_skipped_checks(tmp_path: Path) -> None:
     folder = write_competition(tmp_path / "my squares")
     moved = locate_test_set(folder).rename(tmp_path / "secret rows")
     baseline = json.loads(run_check(folder, "--test-set", str(moved), "--json", home=tmp_path).stdout)["baseline"]
@@ -44,9 +44,7 @@ def test_check__no_network__scores_the_baseline_and_says_what_it_could_not_check
     ],
     ids=["missing", "training file", "other size"],
 )
-def test_check__test_set_is_missing_or_wrong__names_the_file(
-    content: bytes | None, message: str, tmp_path: Path
-) -> None:
+def test_check_names_a_missing_or_invalid_test_set_file(content: bytes | None, message: str, tmp_path: Path) -> None:
     folder = write_competition(tmp_path / "squares")
     locate_test_set(folder).unlink()
     if content:
@@ -64,17 +62,17 @@ def test_check__test_set_is_missing_or_wrong__names_the_file(
         ("deadline = 2100-01-01\nattempt_blocks = 2", "attempt_blocks in terms.toml is 2"),
     ],
 )
-def test_check__terms_cannot_work__blames_the_terms(terms: str, message: str, tmp_path: Path) -> None:
+def test_check_reports_unworkable_terms(terms: str, message: str, tmp_path: Path) -> None:
     error = run_check(write_competition(tmp_path / "squares", terms=terms), home=tmp_path).exception
     assert str(error).startswith(f"bad_terms: {message}")
 
 
-def test_load_project__test_set_in_a_narrow_dtype__is_sealed_byte_for_byte(tmp_path: Path) -> None:
+def test_hidden_test_set_with_a_narrow_dtype_is_sealed_byte_for_byte(tmp_path: Path) -> None:
     folder, rows = write_competition(tmp_path / "squares"), build_rows(HIDDEN_ROWS, seed=2)
     locate_test_set(folder).write_bytes(content := save({**rows, "large": rows["large"].astype("u2")}))
     assert load_project(folder).test_set == content
 
 
-def test_check__test_set_for_a_project_without_one__is_refused(tmp_path: Path) -> None:
+def test_check_rejects_a_test_set_for_a_project_without_one(tmp_path: Path) -> None:
     result = run_check(ROOT / "examples" / "square", "--test-set", __file__, home=tmp_path)
     assert "declares no hidden test set" in str(result.exception)

@@ -27,7 +27,7 @@ def unlock(account: Account) -> None:
         (("--key-file", "other.json", "--password-file", "password"), "is the password right?"),
     ],
 )
-def test_account__another_key__uses_the_profiles_password_only_if_it_fits(
+def test_profile_password_is_used_for_another_key_only_if_it_matches(
     options: tuple[str, ...], error: str, tmp_path: Path
 ) -> None:
     for name, password in (("mine", "mine"), ("alike", "mine"), ("other", "other")):
@@ -39,7 +39,7 @@ def test_account__another_key__uses_the_profiles_password_only_if_it_fits(
     assert error in str(CliRunner().invoke(unlock, arguments, env={"XDG_CONFIG_HOME": str(tmp_path)}).exception)
 
 
-def test_path_option__quotes__are_dropped_from_a_variable_and_kept_on_the_command_line() -> None:
+def test_path_quotes_are_stripped_from_variables_but_not_from_arguments() -> None:
     @click.command()
     @click.option("--tickets", envvar="TICKETS", type=FOLDER)
     def show(tickets: Path) -> None:

@@ -20,9 +20,7 @@ SMALL_IMAGE = {"float32", "exact"}
         (SMALL_IMAGE, "exact-2", Reason.BAD_FORMAT, "a newer release"),
     ],
 )
-def test_validate_engines__one_is_missing__names_its_cause(
-    offered: set[str], needed: str, reason: Reason, cause: str
-) -> None:
+def test_missing_engine_is_reported_with_its_cause(offered: set[str], needed: str, reason: Reason, cause: str) -> None:
     validate_engines(offered, needed={"exact"})
     with pytest.raises(Invalid, match=f"uses: `{needed}` needs {cause}") as refused:
         validate_engines(offered, needed={"exact", needed})

@@ -27,7 +27,7 @@ def fill_output(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "stdout", io.TextIOWrapper(io.FileIO("/dev/full", "w")))
 
 
-def test_steps__output_fails__the_next_step_is_taken(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_steps_continue_after_an_output_failure(monkeypatch: pytest.MonkeyPatch) -> None:
     fill_output(monkeypatch)
     steps = Steps(as_json=False)
     steps.add("committed", "submission 1", index=1)
@@ -35,13 +35,15 @@ def test_steps__output_fails__the_next_step_is_taken(monkeypatch: pytest.MonkeyP
     assert steps.document == {"index": 1, "status": "revealed"}
 
 
-def test_main__output_fails__is_a_reason(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_output_failure_exits_with_an_error_message(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     fill_output(monkeypatch)
     assert run("reason", "oversize") == 1
     assert "No space left on device" in capsys.readouterr().err
 
 
-def test_main__messages_fail__the_command_goes_on() -> None:
+def test_command_continues_if_messages_cannot_be_written() -> None:
     with Path("/dev/full").open("w") as full:
         ended = subprocess.run([sys.executable, "-m", "zarathustra.cli", "reason", "nope"], stderr=full, check=False)
     assert ended.returncode == 2  # the normal status for a usage error
@@ -54,21 +56,21 @@ def test_main__messages_fail__the_command_goes_on() -> None:
         (("topics", "acl", "alice", "--service", "indexer"), {"user", "rules"}),
     ],
 )
-def test_main__json_asked_for__is_one_document(
+def test_json_flag_prints_a_single_document(
     arguments: tuple[str, ...], keys: set[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert run(*arguments, "--json") == 0
     assert json.loads(capsys.readouterr().out).keys() == keys
 
 
-def test_topics_acl__any_user__stdout_has_rules_alone_and_stderr_the_quota(capsys: pytest.CaptureFixture[str]) -> None:
+def test_topics_acl_prints_rules_to_stdout_and_the_quota_to_stderr(capsys: pytest.CaptureFixture[str]) -> None:
     assert run("topics", "acl", "alice", "--service", "indexer") == 0
     said = capsys.readouterr()
     assert {line.split()[0] for line in said.out.splitlines()} == {"--add"}
     assert f"--entity-name alice --add-config producer_byte_rate={SENT_BYTES_A_SECOND}" in said.err
 
 
-def test_main__terminal_lacks_a_letter__shows_its_code(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_character_unsupported_by_the_terminal_is_escaped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     shown = io.BytesIO()
     monkeypatch.setattr(sys, "stdout", io.TextIOWrapper(shown, encoding="latin-1"))
     assert run("project", "init", str(tmp_path / "x…")) == 0
@@ -85,14 +87,14 @@ def test_main__terminal_lacks_a_letter__shows_its_code(tmp_path: Path, monkeypat
         (("operator", "status", "0" * 300), "is not an address"),
     ],
 )
-def test_main__value_that_python_takes__is_wrong_usage(
+def test_odd_value_that_python_would_accept_is_a_usage_error(
     arguments: tuple[str, ...], message: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert run(*arguments) == 2
     assert message in capsys.readouterr().err
 
 
-def test_run__interrupted_while_it_loads__ends_as_interrupted() -> None:
+def test_interrupt_during_startup_exits_as_interrupted() -> None:
     interrupt = "signal.signal(signal.SIGALRM, signal.default_int_handler); signal.setitimer(signal.ITIMER_REAL, 0.01)"
     command = [sys.executable, "-c", f"import signal; from zarathustra.cli import run; {interrupt}; run()"]
     assert subprocess.run(command, cwd=ROOT, capture_output=True, check=False).returncode == INTERRUPTED  # noqa: S603

@@ -19,13 +19,13 @@ def list_files(folder: Path) -> list[str]:
     return sorted(path.name for path in folder.iterdir())
 
 
-def test_reserve_file__never_written__leaves_nothing(tmp_path: Path) -> None:
+def test_reserved_file_that_is_never_written_leaves_nothing_behind(tmp_path: Path) -> None:
     with pytest.raises(LookupError), reserve_file(tmp_path / "file.json"):
         raise LookupError
     assert list_files(tmp_path) == []
 
 
-def test_reserve_file__exists_or_has_no_folder__is_refused_and_kept(tmp_path: Path) -> None:
+def test_existing_file_or_missing_folder_is_rejected_without_changes(tmp_path: Path) -> None:
     path = tmp_path / "file.json"
     path.write_text("kept")
     for wrong in (path, tmp_path / "missing" / "file.json"):
@@ -37,7 +37,7 @@ def test_reserve_file__exists_or_has_no_folder__is_refused_and_kept(tmp_path: Pa
 
 
 @pytest.mark.parametrize("network, ipfs_api_url", [("network.json", None), (None, IPFS), ("deployment.json", IPFS)])
-def test_outputs__contradiction__wrong_usage(network: str | None, ipfs_api_url: str | None) -> None:
+def test_conflicting_output_options_are_a_usage_error(network: str | None, ipfs_api_url: str | None) -> None:
     with pytest.raises(click.UsageError):
         Outputs(Path("deployment.json"), Path(network) if network else None, ("http://node",), ipfs_api_url)
 
@@ -45,7 +45,7 @@ def test_outputs__contradiction__wrong_usage(network: str | None, ipfs_api_url: 
 # ---- network files
 
 
-def test_load_network_file__names_a_deployment_file__relative_to_itself(tmp_path: Path) -> None:
+def test_deployment_path_is_relative_to_the_network_file(tmp_path: Path) -> None:
     file = NetworkFile(("http://node",), IPFS, build_record())
     save_network(file, tmp_path / "whole.json")
     (tmp_path / "deployments").mkdir()

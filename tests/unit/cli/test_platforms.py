@@ -28,12 +28,12 @@ for name in ("zarathustra.cli", "zarathustra.sdk"):
 """
 
 
-def test_import__modules_of_unix_are_missing__clients_load() -> None:
+def test_clients_import_without_unix_only_modules() -> None:
     ended = subprocess.run([sys.executable, "-c", PROGRAM], check=False, cwd=ROOT, capture_output=True, text=True)  # noqa: S603  our own interpreter
     assert (ended.returncode, ended.stderr) == (0, "")
 
 
-async def test_start_jailed__no_linux__says_so(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_sandbox_reports_that_it_requires_linux(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "platform", "darwin")
     with pytest.raises(ZarathustraError, match="requires Linux") as caught:
         await start_sandboxed("zarathustra.scoring.worker", {})
@@ -43,7 +43,9 @@ async def test_start_jailed__no_linux__says_so(monkeypatch: pytest.MonkeyPatch) 
 @pytest.mark.parametrize(
     ("arguments", "words"), [(["devnet", "demo"], "needs Linux"), (["run", "indexer"], "use Linux")]
 )
-def test_start__windows__says_where_it_runs(monkeypatch: pytest.MonkeyPatch, arguments: list[str], words: str) -> None:
+def test_services_and_devnet_on_windows_say_that_they_need_linux(
+    monkeypatch: pytest.MonkeyPatch, arguments: list[str], words: str
+) -> None:
     monkeypatch.setattr(sys, "platform", "win32")
     ended = CliRunner().invoke(cli, arguments)
     assert words in str(ended.exception)

@@ -37,7 +37,7 @@ def run(folder: Path, *arguments: object) -> Result:
     return CliRunner(env=environment).invoke(project, [str(one) for one in arguments], catch_exceptions=False)
 
 
-def test_predict__raw_rows__prints_prices_and_says_which_model(houses: Path) -> None:
+def test_predict_prints_prices_for_raw_rows_and_names_the_model(houses: Path) -> None:
     result = run(houses, "predict", houses / "project", houses / "new.csv")
 
     table = pd.read_csv(io.StringIO(result.stdout))
@@ -48,7 +48,7 @@ def test_predict__raw_rows__prints_prices_and_says_which_model(houses: Path) -> 
     assert "area: 1 of 3 rows have a category that was not seen" in result.stderr
 
 
-def test_export__onnx_runtime__gives_the_predictions_of_predict(houses: Path, tmp_path: Path) -> None:
+def test_exported_onnx_model_matches_predict(houses: Path, tmp_path: Path) -> None:
     run(houses, "export", houses / "project", tmp_path / "model.onnx")
     run(houses, "predict", houses / "project", houses / "new.csv", "--output", tmp_path / "out.csv")
 
@@ -59,7 +59,7 @@ def test_export__onnx_runtime__gives_the_predictions_of_predict(houses: Path, tm
 
 
 @pytest.mark.parametrize("command", ["predict", "export"])
-def test_command__output_exists__overwrites_only_with_force(houses: Path, tmp_path: Path, command: str) -> None:
+def test_existing_output_is_overwritten_only_with_force(houses: Path, tmp_path: Path, command: str) -> None:
     output = tmp_path / "mine"
     output.write_text("mine")
     arguments = [
@@ -76,7 +76,7 @@ def test_command__output_exists__overwrites_only_with_force(houses: Path, tmp_pa
     assert b"price" in output.read_bytes()
 
 
-def test_predict__column_is_missing__names_it_and_writes_nothing(houses: Path, tmp_path: Path) -> None:
+def test_predict_names_a_missing_column_and_writes_nothing(houses: Path, tmp_path: Path) -> None:
     (tmp_path / "new.csv").write_text("area,rooms\nnorth,3\n")
     with pytest.raises(Invalid, match="size"):
         run(houses, "predict", houses / "project", tmp_path / "new.csv", "--output", tmp_path / "out.csv")
@@ -86,13 +86,13 @@ def test_predict__column_is_missing__names_it_and_writes_nothing(houses: Path, t
 @pytest.mark.parametrize(
     ("name", "cause"), [("7", "needs a network"), ("nowhere", "neither a project id nor a folder")]
 )
-def test_predict__no_model__is_a_usage_error(houses: Path, name: str, cause: str) -> None:
+def test_predict_without_a_model_is_a_usage_error(houses: Path, name: str, cause: str) -> None:
     result = run(houses, "predict", name, houses / "new.csv")
     assert result.exit_code == 2
     assert cause in result.stderr
 
 
-def test_predict__base_install__imports_no_extra(houses: Path) -> None:
+def test_predict_imports_no_optional_dependency(houses: Path) -> None:
     program = (
         "import sys, pathlib; from zarathustra.sdk.inference.loading import load_predictor; "
         "load_predictor(pathlib.Path(sys.argv[1], 'project')).predict(sys.argv[1] + '/new.csv'); "

@@ -13,7 +13,7 @@ HEAVY = {"aiohttp", "aiokafka", "eth_account", "eth_keyfile", "eth_utils", "nump
 
 
 @pytest.mark.parametrize("name", PLACES)
-def test_program__each_command__is_found_and_summed_up_in_its_own_words(name: str) -> None:
+def test_each_listed_command_exists_and_its_summary_matches_its_help(name: str) -> None:
     command: click.Command = cli.commands[name]
     assert command.get_short_help_str(limit=200) == PLACES[name][1]
 
@@ -27,7 +27,7 @@ def test_program__each_command__is_found_and_summed_up_in_its_own_words(name: st
         (["project", "show", "--help"], HEAVY - {"aiohttp", "structlog"}),
     ],
 )
-def test_program__command__loads_only_what_it_uses(arguments: list[str], unneeded: set[str]) -> None:
+def test_command_imports_only_the_modules_it_uses(arguments: list[str], unneeded: set[str]) -> None:
     """Importing everything would add seconds to each command."""
     program = (
         "import sys, zarathustra.cli.main as program\n"

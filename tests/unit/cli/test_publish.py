@@ -31,7 +31,7 @@ async def open_scorer() -> AsyncIterator[Score]:
 
 
 @pytest.mark.parametrize("stream", [Terminal, io.StringIO])
-async def test_show_models__each_model__is_counted_on_a_terminal_only(
+async def test_scoring_progress_is_shown_only_on_a_terminal(
     monkeypatch: pytest.MonkeyPatch, stream: type[io.StringIO]
 ) -> None:
     shown = stream()

@@ -33,32 +33,32 @@ def build_scheduled(state: OperationState, *, ready_at: int = 86_400, seconds_le
 # ---- results
 
 
-def test_echo_result__receipt__transaction_and_block(capsys: pytest.CaptureFixture[str]) -> None:
+def test_receipt_output_shows_the_transaction_and_block(capsys: pytest.CaptureFixture[str]) -> None:
     echo_result(Receipt(b"\x7a" * 32, BlockNumber(5), 21_000), "Administration.pause()", as_json=False)
     assert (
         capsys.readouterr().out == f"done         Administration.pause()\ntransaction  0x{'7a' * 32}\nblock        5\n"
     )
 
 
-def test_echo_result__scheduled__says_what_to_run_and_when(capsys: pytest.CaptureFixture[str]) -> None:
+def test_scheduled_operation_output_says_what_to_run_and_when(capsys: pytest.CaptureFixture[str]) -> None:
     echo_result(build_scheduled(OperationState.WAITING), "AvsGovernance.admit(0x01)", as_json=False)
     out = capsys.readouterr().out
     assert "possible   from 1970-01-02 00:00:00 UTC, in 0:01:30" in out
     assert f"then run   zarathustra admin execute {format_data(ID)}" in out
 
 
-def test_format_ready__absurd_delay_of_a_proposer__never() -> None:
+def test_absurdly_long_delay_is_shown_as_never() -> None:
     """Otherwise one operation with a huge delay would break the whole listing."""
     found = build_scheduled(OperationState.WAITING, ready_at=2**256 - 1, seconds_left=2**255)
     assert format_ready(found) == "never"
 
 
-def test_format_holders__nobody_anyone_and_an_account__words_and_hex() -> None:
+def test_role_holders_are_shown_as_none_anyone_or_an_address() -> None:
     assert format_holders(()) == "none"
     assert format_holders((ANYONE, GUARDIAN)) == f"anyone {format_data(GUARDIAN)}"
 
 
-def test_describe_roles__changed_since_deployment__shows_both() -> None:
+def test_changed_role_shows_both_original_and_current_holders() -> None:
     record = build_record()
     shown = describe_roles(record, {**record.roles, Role.PROPOSER: (GUARDIAN,)})
     assert shown["PROPOSER"] == f"{format_data(GUARDIAN)}  (at deployment: {format_data(PROPOSER)})"
@@ -68,27 +68,27 @@ def test_describe_roles__changed_since_deployment__shows_both() -> None:
 # ---- errors
 
 
-def test_meanings__each_name__is_an_error_of_a_contract() -> None:
+def test_every_explained_error_exists_in_a_contract() -> None:
     contracts = [release.load_abi(name) for release in RELEASES for name in release.contracts]
     contracts.append(abi.load_abi(abi.EIGENLAYER_ADAPTER))
     names = {entry.name for contract in contracts for entry in contract.errors.values()}
     assert MEANINGS.keys() <= names
 
 
-def test_meanings__each_error_that_our_contracts_declare__has_one() -> None:
+def test_every_contract_error_has_an_explanation() -> None:
     sources = (ROOT / "contracts" / "src").rglob("*.sol")
     declared = {name for path in sources for name in re.findall(r"^ *error (\w+)\(", path.read_text(), re.MULTILINE)}
     assert "WrongValue" in declared
     assert declared <= MEANINGS.keys()
 
 
-def test_explain_revert__known_unknown_and_none__meaning_or_nothing() -> None:
+def test_only_known_reverts_get_an_explanation() -> None:
     assert explain_revert(Invalid(Reason.REVERTED, "call", error="NotResolver")) == MEANINGS["NotResolver"]
     assert explain_revert(Invalid(Reason.REVERTED, "call", error="SomethingElse")) == ""
     assert explain_revert(Retry(Reason.RPC_UNREACHABLE, "ask node")) == ""
 
 
-def test_find_status__retry_or_refused__three_or_one() -> None:
+def test_exit_status_is_three_for_retry_and_one_for_refusal() -> None:
     assert find_status(Retry(Reason.RPC_UNREACHABLE, "ask node")) == TRY_LATER
     assert find_status(Invalid(Reason.TOO_EARLY, "execute operation")) == FAILED
     assert find_status(Retry(Reason.LOW_BALANCE, "insufficient funds")) == FAILED  # retrying does not add funds
@@ -107,7 +107,7 @@ def test_find_status__retry_or_refused__three_or_one() -> None:
         (("params", "set", "--guilty-slash-bps", "10001"), "--guilty-slash-bps"),
     ],
 )
-def test_admin__wrong_argument__usage_error(arguments: tuple[str, ...], message: str) -> None:
+def test_invalid_admin_argument_is_a_usage_error(arguments: tuple[str, ...], message: str) -> None:
     with CliRunner().isolated_filesystem():
         ended = CliRunner().invoke(cli, ["admin", *arguments])
     assert ended.exit_code == 2

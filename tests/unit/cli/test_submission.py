@@ -33,13 +33,13 @@ def options(tmp_path: Path) -> list[str]:
     return [word for name, path in files.items() for word in (f"--{name}", str(path))]
 
 
-def test_resume__no_ticket_in_the_folder__says_where_it_looked(options: list[str], tmp_path: Path) -> None:
+def test_resume_without_tickets_names_the_folder_it_searched(options: list[str], tmp_path: Path) -> None:
     ended = CliRunner().invoke(submission, ["resume", *options])
     assert ended.exit_code == 0
     assert f"no open ticket for this network in {tmp_path / 'tickets'}" in ended.stderr
 
 
-def test_submit__wrong_password__says_that_nothing_was_paid(options: list[str], tmp_path: Path) -> None:
+def test_submit_with_a_wrong_password_says_that_nothing_was_paid(options: list[str], tmp_path: Path) -> None:
     (tmp_path / "model").write_bytes(bytes(8) + b"{}")
     (tmp_path / "password-file").write_text("battery staple")
     error = CliRunner().invoke(submission, ["submit", "1", str(tmp_path / "model"), *options]).exception
@@ -48,7 +48,7 @@ def test_submit__wrong_password__says_that_nothing_was_paid(options: list[str], 
     assert describe_error(error).endswith("\nNothing was paid.")
 
 
-def test_resume__many_tickets__reveals_first_what_is_paid_and_runs_out_of_time() -> None:
+def test_resume_handles_paid_tickets_with_the_nearest_deadline_first() -> None:
     ticket = Ticket(1, Address(bytes(20)), Address(bytes(20)), ProjectId(1), Cid("bafk"), bytes(32), BlockNumber(1))
     index = SubmissionIndex(1)
     unpaid, waiting = Standing(ticket, BlockNumber(9)), Standing(ticket, BlockNumber(9), index)
@@ -56,7 +56,7 @@ def test_resume__many_tickets__reveals_first_what_is_paid_and_runs_out_of_time()
     assert sorted([unpaid, waiting, later, urgent], key=lambda one: one.urgency) == [urgent, later, waiting, unpaid]
 
 
-def test_list__interrupted_submission__programs_are_told_too(
+def test_json_list_includes_interrupted_submissions(
     options: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The chain lookups are stubbed to report no submissions for the account."""

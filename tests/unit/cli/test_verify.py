@@ -23,7 +23,7 @@ def run(network: Path, *arguments: str) -> Result:
     return CliRunner().invoke(verify, [*arguments, "--network", str(network)])
 
 
-def test_verify__file_is_no_receipt__is_said_before_a_node_is_asked(network: Path, tmp_path: Path) -> None:
+def test_invalid_receipt_file_is_reported_before_contacting_a_node(network: Path, tmp_path: Path) -> None:
     changed = tmp_path / "receipt.json"
     changed.write_text('{"format": "receipt/1"}')
     error = run(network, str(changed)).exception
@@ -32,5 +32,5 @@ def test_verify__file_is_no_receipt__is_said_before_a_node_is_asked(network: Pat
 
 
 @pytest.mark.parametrize("arguments", [["one", "1"], ["network.json", "--save", "receipt.json"]])
-def test_verify__neither_submission_nor_receipt__is_wrong_usage(network: Path, arguments: list[str]) -> None:
+def test_verify_without_a_submission_or_receipt_is_a_usage_error(network: Path, arguments: list[str]) -> None:
     assert run(network, *(str(network) if one == "network.json" else one for one in arguments)).exit_code == 2

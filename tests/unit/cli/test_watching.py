@@ -13,7 +13,7 @@ asyncio.run(follow(lambda: asyncio.sleep(0, "committed"), describe=str, is_done=
 """
 
 
-def test_follow__machine_in_another_time_zone__prints_utc_and_says_so() -> None:
+def test_times_are_printed_and_labelled_as_utc_in_any_time_zone() -> None:
     before = datetime.now(UTC)
     environ = {"TZ": "JST-9", "PYTHONPATH": str(ROOT)}
     line = subprocess.check_output([sys.executable, "-c", WATCH], env=environ, text=True)  # noqa: S603

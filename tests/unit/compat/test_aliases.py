@@ -31,13 +31,13 @@ def resolve(name: str) -> object:
     return getattr(import_module(module), attribute)
 
 
-def test_import__old_name__is_the_module_itself() -> None:
+def test_old_module_name_imports_the_same_module() -> None:
     packages = {old.rpartition(".")[0] for old in MOVED}
     modules = {old: new for old, new in MOVED.items() if old not in packages}
     assert [old for old, new in modules.items() if import_module(old) is not import_module(new)] == []
 
 
-def test_import__module_that_became_a_package__has_what_it_had() -> None:
+def test_module_that_became_a_package_keeps_its_exports() -> None:
     from zarathustra.duty.blocks import BlockClock
 
     from zarathustra.bus.kafka import KafkaConsumer
@@ -48,17 +48,17 @@ def test_import__module_that_became_a_package__has_what_it_had() -> None:
     )
 
 
-def test_iter_modules__sdk__lists_old_names_once() -> None:
+def test_iter_modules_lists_each_old_sdk_name_once() -> None:
     names = [module.name for module in iter_modules(sdk.__path__, "zarathustra.sdk.")]
     assert len(set(names)) == len(names)
     assert {name for name in MOVED if name.rpartition(".")[0] == "zarathustra.sdk"} < set(names)
 
 
-def test_import__renamed_name__is_the_same_object() -> None:
+def test_old_name_refers_to_the_renamed_object() -> None:
     assert [old for old, new in RENAMED.items() if resolve(old) is not resolve(new)] == []
 
 
-def test_import__old_path_or_name__warns_at_the_callers_line() -> None:
+def test_importing_an_old_path_or_name_warns_at_the_callers_line() -> None:
     ended = subprocess.run([sys.executable, "-c", OLD_PROGRAM], cwd=ROOT, capture_output=True, text=True, check=True)  # noqa: S603
     assert re.findall(r"<string>:(\d): DeprecationWarning: zarathustra\.(\S+)", ended.stderr) == [
         ("2", "sdk.watch"),
@@ -67,7 +67,7 @@ def test_import__old_path_or_name__warns_at_the_callers_line() -> None:
     ]
 
 
-def test_stubs__in_the_sdk__are_exactly_those_of_the_table() -> None:
+def test_sdk_stubs_match_the_table_of_moved_modules() -> None:
     stubs = {str(path): text for path, text in build_stubs().items()}
     assert "from zarathustra.sdk.network.polling import *" in stubs["zarathustra/sdk/watch.pyi"]
     assert "zarathustra/sdk/contributing/__init__.pyi" in stubs
@@ -87,7 +87,7 @@ def test_old_package_prefers_its_own_module_to_a_namesake_in_the_new_package() -
     assert resolve("zarathustra.sdk.creating.texts").__name__ == "zarathustra.sdk.templates.texts"
 
 
-def test_imports__of_our_own_code__use_no_old_path_or_name() -> None:
+def test_our_own_code_imports_no_deprecated_path_or_name() -> None:
     folders = ("zarathustra", "services", "devnet", "tools", "examples", "benchmarks", "docs")
     files = (path for folder in folders for path in (ROOT / folder).rglob("*") if path.suffix in (".py", ".md"))
     imported = set()

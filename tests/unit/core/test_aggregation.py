@@ -44,7 +44,7 @@ REJECT = vote_on(PROPOSAL, approved=False)
 BEGUN = [read(TASK, THREE), propose(PROPOSAL)]
 
 
-def test_fold__everyone_approves__issues_at_once() -> None:
+def test_unanimous_approval_is_certified_immediately() -> None:
     driven = drive([*BEGUN, *attest(APPROVE, THREE.operators)])
 
     (certificate,) = driven.certificates
@@ -54,7 +54,7 @@ def test_fold__everyone_approves__issues_at_once() -> None:
     assert certificate.set_version == 1
 
 
-def test_fold__quorum_without_one_operator__waits_until_the_collect_ends() -> None:
+def test_quorum_with_a_missing_vote_waits_for_the_collection_window() -> None:
     driven = drive([*BEGUN, *attest(APPROVE, THREE.operators[:2])])
     assert driven.certificates == []
     assert len(driven.verified) == 1  # verified immediately, so that a forged signature cannot start the wait
@@ -66,25 +66,25 @@ def test_fold__quorum_without_one_operator__waits_until_the_collect_ends() -> No
     assert [one.bitmap for one in driven.certificates] == [0b011]
 
 
-def test_fold__third_operator_voted_only_in_the_next_attempt__its_vote_is_waited_for() -> None:
+def test_operator_that_voted_only_in_the_next_attempt_is_still_awaited() -> None:
     early = attest(vote_on(build_proposal(TASK, attempt=1)), THREE.operators[2:])
     assert drive([*BEGUN, *early, *attest(APPROVE, THREE.operators[:2])]).certificates == []
 
 
-def test_fold__late_vote_within_the_collect__is_in_the_certificate() -> None:
+def test_late_vote_within_the_collection_window_is_in_the_certificate() -> None:
     driven = drive([*BEGUN, *attest(APPROVE, THREE.operators[:2])])
     drive([read(TASK, THREE, block=FIRST_BLOCK + 1), *attest(APPROVE, THREE.operators[2:])], driven=driven)
 
     assert [one.bitmap for one in driven.certificates] == [0b111]
 
 
-def test_fold__the_third_abstains__issues_without_waiting() -> None:
+def test_certificate_is_issued_at_once_if_the_last_operator_abstains() -> None:
     driven = drive([*BEGUN, *attest(APPROVE, THREE.operators[:2]), *abstain(APPROVE, THREE.operators[2:])])
 
     assert [one.bitmap for one in driven.certificates] == [0b011]
 
 
-def test_fold__collect_near_the_deadline__leaves_time_to_post() -> None:
+def test_collection_window_near_the_deadline_leaves_time_to_post() -> None:
     last = read(build_task(attempt=2, attempt_start=DEADLINE - ATTEMPT_BLOCKS), THREE, block=DEADLINE - 2)
     proposal = build_proposal(TASK, attempt=2)
 
@@ -93,7 +93,7 @@ def test_fold__collect_near_the_deadline__leaves_time_to_post() -> None:
     assert len(driven.certificates) == 1
 
 
-def test_fold__exactly_the_quorum__is_not_enough() -> None:
+def test_stake_exactly_at_the_quorum_is_not_enough() -> None:
     operators = build_operators(66, 34)
     driven = drive([read(TASK, operators), propose(PROPOSAL), *attest(APPROVE, operators.operators[:1])])
     drive([read(TASK, operators, block=FIRST_BLOCK + 10)], driven=driven)
@@ -102,7 +102,7 @@ def test_fold__exactly_the_quorum__is_not_enough() -> None:
     assert driven.certificates == []
 
 
-def test_fold__so_many_did_not_finish_that_the_rest_cannot_approve__is_enough() -> None:
+def test_blocking_minority_can_certify_an_unfinished_evaluation() -> None:
     given_up = replace(PROPOSAL, evaluation=replace(PROPOSAL.evaluation, code=Code.UNFINISHED))
     for proposal, count in ((given_up, 1), (PROPOSAL, 0)):
         operators = build_operators(34, 66)
@@ -112,20 +112,20 @@ def test_fold__so_many_did_not_finish_that_the_rest_cannot_approve__is_enough() 
         assert len(driven.certificates) == count
 
 
-def test_fold__votes_come_after_the_settlement__are_not_verified() -> None:
+def test_votes_after_settlement_are_not_verified() -> None:
     settled = read(build_task(status=TaskStatus.SETTLED), THREE, block=FIRST_BLOCK + 1)
     driven = drive([*BEGUN, settled, *attest(APPROVE, THREE.operators)])
     assert (driven.verified, driven.certificates) == ([], [])
 
 
-def test_fold__performer_signs_its_evaluation_anew__the_first_proposal_stays() -> None:
+def test_first_proposal_is_kept_if_the_performer_signs_it_again() -> None:
     """Otherwise each new signature would produce another certificate."""
     anew = replace(PROPOSAL, performer_signature=EcdsaSignature(bytes(65)))
     driven = drive([*BEGUN, propose(anew)])
     assert list(driven.state.evaluations.values()) == [PROPOSAL]
 
 
-def test_fold__operator_attests_twice__counts_once() -> None:
+def test_duplicate_attestation_counts_once() -> None:
     driven = drive([*BEGUN, *attest(APPROVE, THREE.operators[:1]) * 3])
     drive([read(TASK, THREE, block=FIRST_BLOCK + 10)], driven=driven)
 
@@ -133,7 +133,7 @@ def test_fold__operator_attests_twice__counts_once() -> None:
     assert driven.verified == []
 
 
-def test_fold__bad_signature__is_blamed_and_left_out() -> None:
+def test_bad_signature_is_excluded_and_its_operator_is_blamed() -> None:
     driven = drive(
         [*BEGUN, *attest(APPROVE, THREE.operators[2:], is_good=False), *attest(APPROVE, THREE.operators[:2])]
     )
@@ -144,7 +144,7 @@ def test_fold__bad_signature__is_blamed_and_left_out() -> None:
     ]
 
 
-def test_fold__bad_signature_would_have_decided__no_certificate() -> None:
+def test_no_certificate_is_issued_if_the_deciding_signature_is_bad() -> None:
     votes = [*attest(APPROVE, THREE.operators[:1]), *attest(APPROVE, THREE.operators[1:2], is_good=False)]
     driven = drive([*BEGUN, *votes])
     drive([read(TASK, THREE, block=FIRST_BLOCK + 10)], driven=driven)
@@ -152,11 +152,11 @@ def test_fold__bad_signature_would_have_decided__no_certificate() -> None:
     assert driven.certificates == []
 
 
-def test_fold__too_few_to_decide__verifies_nothing() -> None:
+def test_signatures_are_not_verified_below_the_quorum() -> None:
     assert drive([*BEGUN, *attest(APPROVE, THREE.operators[:1])]).verified == []
 
 
-def test_fold__votes_on_an_unknown_evaluation__verifies_nothing() -> None:
+def test_votes_on_an_unknown_evaluation_are_not_verified() -> None:
     driven = drive([read(TASK, THREE), *attest(APPROVE, THREE.operators)])
     assert driven.verified == []
 
@@ -164,7 +164,7 @@ def test_fold__votes_on_an_unknown_evaluation__verifies_nothing() -> None:
     assert [one.bitmap for one in driven.certificates] == [0b111]
 
 
-def test_fold__two_votes_to_verify_at_once__each_signature_is_verified_once() -> None:
+def test_each_signature_is_verified_once_when_two_votes_are_pending() -> None:
     other = build_proposal(TASK, input_name="the other branch")
     early = read(TASK, THREE, block=SEED_BLOCK - 1)
     votes = [*attest(APPROVE, THREE.operators), *attest(vote_on(other), THREE.operators)]
@@ -175,7 +175,7 @@ def test_fold__two_votes_to_verify_at_once__each_signature_is_verified_once() ->
     assert len(driven.certificates) == 2
 
 
-def test_fold__two_signatures_for_one_vote__first_stays_and_operator_is_blamed() -> None:
+def test_second_signature_for_a_vote_is_ignored_and_its_operator_is_blamed() -> None:
     operator = THREE.operators[0]
     driven = drive([*BEGUN, *attest(APPROVE, [operator]), *attest(APPROVE, [operator], is_good=False)])
     drive(attest(APPROVE, THREE.operators[1:]), driven=driven)
@@ -184,7 +184,7 @@ def test_fold__two_signatures_for_one_vote__first_stays_and_operator_is_blamed()
     assert [one.bitmap for one in driven.certificates] == [0b111]
 
 
-def test_fold__operator_approves_and_rejects__counts_for_neither() -> None:
+def test_operator_that_approves_and_rejects_counts_for_neither() -> None:
     byzantine = THREE.operators[0]
     driven = drive([*BEGUN, *attest(APPROVE, [byzantine]), *attest(REJECT, [byzantine])])
     drive([*attest(APPROVE, THREE.operators[1:2]), read(TASK, THREE, block=FIRST_BLOCK + 10)], driven=driven)
@@ -195,7 +195,7 @@ def test_fold__operator_approves_and_rejects__counts_for_neither() -> None:
     ]
 
 
-def test_fold__operator_approves_two_evaluations_of_one_input__is_conflicting() -> None:
+def test_approving_two_evaluations_of_one_input_is_a_conflict() -> None:
     other = build_proposal(TASK, score=7)
     driven = drive([*BEGUN, propose(other), *attest(APPROVE, THREE.operators[:2])])
     drive(attest(vote_on(other), THREE.operators[:1]), driven=driven)
@@ -205,7 +205,7 @@ def test_fold__operator_approves_two_evaluations_of_one_input__is_conflicting() 
     assert [effect.fault for effect in driven.of(OperatorBlamed)] == [Fault.CONFLICTING_VOTES]
 
 
-def test_fold__conflict_beside_a_vote_on_another_input__still_counts_for_nothing() -> None:
+def test_conflict_is_detected_despite_a_vote_on_another_input() -> None:
     other = build_proposal(TASK, input_name="the other branch")
     culprit = THREE.operators[:1]
     votes = [*attest(vote_on(other), culprit), *attest(APPROVE, culprit), *attest(REJECT, culprit)]
@@ -213,7 +213,7 @@ def test_fold__conflict_beside_a_vote_on_another_input__still_counts_for_nothing
     assert [effect.fault for effect in driven.of(OperatorBlamed)] == [Fault.CONFLICTING_VOTES]
 
 
-def test_fold__everyone_rejects_two_evaluations__both_rejections_are_issued() -> None:
+def test_two_unanimously_rejected_evaluations_are_both_certified() -> None:
     other = build_proposal(TASK, score=7)
     votes = [*attest(REJECT, THREE.operators), *attest(vote_on(other, approved=False), THREE.operators)]
     driven = drive([*BEGUN, propose(other), *votes])
@@ -221,7 +221,7 @@ def test_fold__everyone_rejects_two_evaluations__both_rejections_are_issued() ->
     assert [one.vote.approved for one in driven.certificates] == [False, False]
 
 
-def test_fold__seed_block_reorganised_between_two_approvals__no_operator_is_blamed() -> None:
+def test_no_operator_is_blamed_for_approvals_across_a_seed_block_reorg() -> None:
     other = build_proposal(TASK, input_name="the other branch")
     driven = drive([*BEGUN, propose(other), *attest(vote_on(other), THREE.operators)])
     drive(attest(APPROVE, THREE.operators), driven=driven)
@@ -230,21 +230,21 @@ def test_fold__seed_block_reorganised_between_two_approvals__no_operator_is_blam
     assert {one.vote for one in driven.certificates} == {APPROVE, vote_on(other)}
 
 
-def test_fold__two_of_three_reject__issues_a_rejection() -> None:
+def test_two_of_three_rejections_produce_a_rejection_certificate() -> None:
     driven = drive([*BEGUN, *attest(REJECT, THREE.operators[:2]), *attest(APPROVE, THREE.operators[2:])])
 
     assert [(one.vote.approved, one.bitmap) for one in driven.certificates] == [(False, 0b011)]
 
 
 @pytest.mark.parametrize(("vote", "count"), [(REJECT, 0), (APPROVE, 1)], ids=["rejection", "approval"])
-def test_fold__past_attempt_is_decided__only_an_approval_is_issued(vote: Vote, count: int) -> None:
+def test_only_an_approval_is_certified_for_a_past_attempt(vote: Vote, count: int) -> None:
     later = read(TASK, THREE, block=SEED_BLOCK + ATTEMPT_BLOCKS)
     driven = drive([later, propose(PROPOSAL), *attest(vote, THREE.operators)])
 
     assert len(driven.certificates) == count
 
 
-def test_fold__issued_and_still_open__issues_again_after_a_while() -> None:
+def test_certificate_is_reissued_later_if_the_task_is_still_open() -> None:
     driven = drive([*BEGUN, *attest(APPROVE, THREE.operators)])
 
     drive([read(TASK, THREE, block=FIRST_BLOCK + RULES.reissue_blocks - 1)], driven=driven)
@@ -255,7 +255,7 @@ def test_fold__issued_and_still_open__issues_again_after_a_while() -> None:
     assert driven.certificates[0] == driven.certificates[1]
 
 
-def test_fold__issued_without_one_operator__issues_again_without_waiting_for_it() -> None:
+def test_reissued_certificate_does_not_wait_for_the_missing_operator() -> None:
     driven = drive([*BEGUN, *attest(APPROVE, THREE.operators[:2])])
     issued = FIRST_BLOCK + RULES.collect_blocks
     drive([read(TASK, THREE, block=issued), read(TASK, THREE, block=issued + RULES.reissue_blocks)], driven=driven)
@@ -263,7 +263,7 @@ def test_fold__issued_without_one_operator__issues_again_without_waiting_for_it(
     assert [one.bitmap for one in driven.certificates] == [0b011, 0b011]
 
 
-def test_fold__settled__issues_nothing_more_and_forgets_after_a_while() -> None:
+def test_settled_task_issues_nothing_more_and_is_eventually_dropped() -> None:
     driven = drive([*BEGUN, *attest(APPROVE, THREE.operators)])
     settled = build_task(status=TaskStatus.SETTLED)
 
@@ -275,7 +275,7 @@ def test_fold__settled__issues_nothing_more_and_forgets_after_a_while() -> None:
     assert driven.state is None
 
 
-def test_fold__settlement_reorganised_away__issues_again() -> None:
+def test_certificate_is_reissued_after_a_reorg_removes_the_settlement() -> None:
     driven = drive([*BEGUN, *attest(APPROVE, THREE.operators)])
     drive([read(build_task(status=TaskStatus.SETTLED), THREE, block=110)], driven=driven)
     drive([read(TASK, THREE, block=FIRST_BLOCK + RULES.reissue_blocks)], driven=driven)
@@ -283,21 +283,21 @@ def test_fold__settlement_reorganised_away__issues_again() -> None:
     assert len(driven.certificates) == 2
 
 
-def test_fold__record_of_a_final_or_unknown_task__keeps_nothing() -> None:
+def test_record_of_a_final_or_unknown_task_is_not_stored() -> None:
     final = read(build_task(status=TaskStatus.EXPIRED), THREE)
 
     assert drive([final, propose(PROPOSAL), *attest(APPROVE, THREE.operators)]).state is None
     assert drive(attest(APPROVE, THREE.operators)).state is None
 
 
-def test_fold__quorum_no_longer_reachable__reports_a_stall_once() -> None:
+def test_unreachable_quorum_is_reported_as_a_stall_once() -> None:
     driven = drive([*BEGUN, *attest(APPROVE, THREE.operators[:1]), *abstain(APPROVE, THREE.operators[1:])])
     drive([read(TASK, THREE, block=FIRST_BLOCK + 1)], driven=driven)
 
     assert driven.effects == [ReportStall(TASK.task_id, Attempt(0), Reason.QUORUM_UNREACHABLE)]
 
 
-def test_fold__votes_that_count_elsewhere_or_nowhere__do_not_keep_the_quorum_in_reach() -> None:
+def test_invalid_or_next_attempt_votes_do_not_keep_the_quorum_reachable() -> None:
     first, second, third = ([one] for one in THREE.operators)
     stalled = [ReportStall(TASK.task_id, Attempt(0), Reason.QUORUM_UNREACHABLE)]
     early = attest(vote_on(build_proposal(TASK, attempt=1)), [*first, *second])
@@ -309,27 +309,27 @@ def test_fold__votes_that_count_elsewhere_or_nowhere__do_not_keep_the_quorum_in_
         assert drive([*BEGUN, *said, *abstain(APPROVE, third)]).of(ReportStall) == stalled
 
 
-def test_fold__one_vote_could_still_decide__is_not_stalled() -> None:
+def test_attempt_is_not_stalled_while_one_vote_could_decide_it() -> None:
     driven = drive([*BEGUN, *attest(APPROVE, THREE.operators[:1]), *abstain(APPROVE, THREE.operators[1:2])])
 
     assert driven.effects == []
 
 
-def test_fold__attempt_ends_by_time__reports_a_stall() -> None:
+def test_timed_out_attempt_is_reported_as_a_stall() -> None:
     driven = drive([*BEGUN, *attest(APPROVE, THREE.operators[:1])])
     drive([read(TASK, THREE, block=SEED_BLOCK + ATTEMPT_BLOCKS)], driven=driven)
 
     assert driven.effects == [ReportStall(TASK.task_id, Attempt(0), Reason.QUORUM_UNREACHABLE)]
 
 
-def test_fold__attempt_ended_by_a_rejection__did_not_stall() -> None:
+def test_attempt_ended_by_a_rejection_is_not_a_stall() -> None:
     driven = drive([*BEGUN, *attest(REJECT, THREE.operators[:1])])
     drive([read(build_task(attempt=1, attempt_start=110), THREE, block=111)], driven=driven)
 
     assert driven.effects == []
 
 
-def test_fold__set_replaced_by_a_reorganisation__votes_move_and_are_verified_again() -> None:
+def test_votes_are_moved_and_reverified_when_a_reorg_replaces_the_set() -> None:
     driven = drive([*BEGUN, *attest(APPROVE, THREE.operators)])
     smaller = build_operators(10, 10, version=2)
     moved = build_task(set_version=2)
@@ -342,12 +342,12 @@ def test_fold__set_replaced_by_a_reorganisation__votes_move_and_are_verified_aga
     assert tuple(driven.state.ballots[APPROVE].signatures) == members
 
 
-def test_task_read__set_of_another_version__is_refused() -> None:
+def test_operator_set_of_the_wrong_version_is_rejected() -> None:
     with pytest.raises(ValueError, match="not the task's set"):
         TaskRead(build_task(set_version=2), THREE, BlockNumber(1))
 
 
-def test_fold__strangers_flood_a_task__state_stays_below_half_a_record() -> None:
+def test_state_of_a_flooded_task_stays_below_half_the_record_size_limit() -> None:
     """Even if all 128 operators collude, including performers, the state must fit in one changelog record."""
     operators = build_operators(*[1] * MAX_OPERATORS)
     head = 200
@@ -372,14 +372,14 @@ def test_fold__strangers_flood_a_task__state_stays_below_half_a_record() -> None
     assert without_votes + MAX_OPERATORS * one_operators_votes < 512 * 1024
 
 
-def test_fold__proposals_for_attempts_far_ahead__do_not_push_out_the_current_one() -> None:
+def test_proposals_for_far_future_attempts_do_not_evict_the_current_one() -> None:
     """Otherwise the performers of later attempts could block every certificate."""
     first = MAX_ATTEMPTS_AHEAD + 1
     far = [propose(build_proposal(TASK, attempt=first + number)) for number in range(MAX_ATTEMPTS_KEPT)]
     assert len(drive([*BEGUN, *far, *attest(APPROVE, THREE.operators)]).certificates) == 1
 
 
-def test_fold__abstentions__only_those_of_the_current_and_the_next_attempts_are_kept() -> None:
+def test_only_abstentions_of_the_current_and_next_attempts_are_kept() -> None:
     votes = [Vote(TASK.task_id, Attempt(number), bytes(32), approved=True) for number in range(5)]
     marks = [mark for vote in votes for mark in abstain(vote, THREE.operators[:1])]
     driven = drive([read(TASK, THREE, block=SEED_BLOCK + ATTEMPT_BLOCKS), *marks])
@@ -388,7 +388,7 @@ def test_fold__abstentions__only_those_of_the_current_and_the_next_attempts_are_
     assert sorted(attempt for attempt, _ in driven.state.abstained) == [2, 3]
 
 
-def test_fold__operator_votes_too_often__loses_its_oldest_votes_and_no_other_operators() -> None:
+def test_operator_that_votes_too_often_evicts_only_its_own_oldest_votes() -> None:
     names = sorted(derive_bytes(32, "invented", number) for number in range(MAX_VOTES_PER_OPERATOR + 2))
     votes = [Vote(TASK.task_id, Attempt(0), name, approved=True) for name in names]
     loud, quiet = THREE.operators[:2]
@@ -399,13 +399,13 @@ def test_fold__operator_votes_too_often__loses_its_oldest_votes_and_no_other_ope
     assert held == {votes[0]: {quiet.operator_id}} | {vote: {loud.operator_id} for vote in votes[2:]}
 
 
-def test_fold__verified_votes_are_no_longer_held__changes_nothing() -> None:
+def test_verification_result_for_dropped_votes_changes_nothing() -> None:
     state = drive(BEGUN).state
     answer = SignaturesVerified(APPROVE, frozenset({THREE.operators[0].operator_id}), frozenset())
     assert fold(state, answer, RULES).state == state
 
 
-def test_fold__attempt_is_nearly_over__only_a_rejection_must_hurry() -> None:
+def test_only_a_rejection_is_issued_early_near_the_end_of_an_attempt() -> None:
     """An approval can still be posted in later attempts."""
     late = read(TASK, THREE, block=attempt_end(TASK, Attempt(0)) - 1)
     numbers = [
@@ -415,21 +415,21 @@ def test_fold__attempt_is_nearly_over__only_a_rejection_must_hurry() -> None:
     assert numbers == [1, 0]
 
 
-def test_fold__rejected_by_so_many_that_none_can_approve__issues_a_rejection() -> None:
+def test_blocking_minority_of_rejections_produces_a_rejection_certificate() -> None:
     operators = build_operators(34, 66)
     driven = drive([read(TASK, operators), propose(PROPOSAL), *attest(REJECT, operators.operators[:1])])
     drive([read(TASK, operators, block=FIRST_BLOCK + RULES.collect_blocks)], driven=driven)
     assert [(one.vote.approved, one.bitmap) for one in driven.certificates] == [(False, 0b01)]
 
 
-def test_fold__attempt_ends_with_a_certificate__did_not_stall() -> None:
+def test_attempt_that_ends_with_a_certificate_is_not_a_stall() -> None:
     driven = drive([*BEGUN, *attest(APPROVE, THREE.operators)])
     drive([read(TASK, THREE, block=SEED_BLOCK + ATTEMPT_BLOCKS)], driven=driven)
     assert driven.of(ReportStall) == []
 
 
 @pytest.mark.parametrize("attempt", [0, 2])
-def test_fold__nobody_answers_a_proposal__reports_a_stall_when_its_attempt_ends(attempt: int) -> None:
+def test_proposal_without_votes_is_reported_as_a_stall_when_its_attempt_ends(attempt: int) -> None:
     """This includes the last attempt, which ends at the task's deadline."""
     end = SEED_BLOCK + (attempt + 1) * ATTEMPT_BLOCKS
     driven = drive([read(TASK, THREE, block=end - 1), propose(build_proposal(TASK, attempt=attempt))])
@@ -438,20 +438,20 @@ def test_fold__nobody_answers_a_proposal__reports_a_stall_when_its_attempt_ends(
     assert driven.effects == [ReportStall(TASK.task_id, Attempt(attempt), Reason.QUORUM_UNREACHABLE)]
 
 
-def test_fold__nobody_can_answer_the_next_attempt__is_no_stall_before_it_begins() -> None:
+def test_abstentions_for_the_next_attempt_are_not_a_stall_before_it_begins() -> None:
     following = build_proposal(TASK, attempt=1)
     driven = drive([read(TASK, THREE), propose(following), *abstain(vote_on(following), THREE.operators)])
     assert driven.effects == []
 
 
-def test_may_certify__task_not_open_or_not_begun__is_false() -> None:
+def test_may_certify_is_false_for_a_closed_or_unstarted_task() -> None:
     assert may_certify(TASK, APPROVE, BlockNumber(FIRST_BLOCK))
     assert not may_certify(TASK, APPROVE, BlockNumber(SEED_BLOCK - 1))
     assert not may_certify(TASK, APPROVE, BlockNumber(DEADLINE + 1))
     assert not may_certify(build_task(status=TaskStatus.SETTLED), APPROVE, BlockNumber(FIRST_BLOCK))
 
 
-def test_state__encoded_and_decoded__is_the_same_value_and_bytes() -> None:
+def test_state_round_trips_to_the_same_value_and_bytes() -> None:
     driven = drive(
         [
             *BEGUN,
@@ -468,14 +468,14 @@ def test_state__encoded_and_decoded__is_the_same_value_and_bytes() -> None:
     assert encode_state(decode_state(data)) == data
 
 
-def test_fold__attestation_of_a_stranger__is_dropped() -> None:
+def test_attestation_from_a_non_operator_is_dropped() -> None:
     stranger = fake_attestation(APPROVE, build_operators(1, 1, 1, 1).operators[3])
     driven = drive([*BEGUN, AttestationAccepted(stranger)])
 
     assert driven.state.ballots == {}
 
 
-def test_issue_certificate__signatures_in_any_order__signers_in_slot_order() -> None:
+def test_certificate_lists_signers_in_slot_order() -> None:
     driven = drive([*BEGUN, *reversed(attest(APPROVE, THREE.operators))])
 
     assert [[signer.slot for signer in one.signers] for one in driven.certificates] == [[0, 1, 2]]

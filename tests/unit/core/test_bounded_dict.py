@@ -3,7 +3,7 @@
 from zarathustra.core.bounded_dict import BoundedDict
 
 
-def test_newest__more_than_the_limit__the_oldest_is_forgotten() -> None:
+def test_oldest_entry_is_evicted_over_the_limit() -> None:
     newest = BoundedDict[str, int](2)
     newest["a"] = 1
     newest["b"] = 2

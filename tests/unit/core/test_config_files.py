@@ -8,20 +8,20 @@ TEXT = '{"title": "Größe"}\n'
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"])
-def test_decode__what_notepad_and_powershell_write__is_the_text(encoding: str) -> None:
+def test_notepad_and_powershell_encodings_are_decoded(encoding: str) -> None:
     assert decode_text(TEXT.encode(encoding)) == TEXT
 
 
-def test_decode__old_line_ends__separate_lines() -> None:
+def test_legacy_line_endings_separate_lines() -> None:
     assert decode_text(b"a\rb\r\nc") == "a\nb\r\nc"
 
 
-def test_decode__old_code_page__is_refused_with_its_place() -> None:
+def test_legacy_code_page_is_rejected_with_the_position() -> None:
     with pytest.raises(ValueError, match=r"line 2, column 3: byte 0xf6 .* save the file as UTF-8"):
         decode_text("a\nGrö".encode("cp1252"))
 
 
-def test_parse__blanks_that_nobody_sees__are_blanks_outside_of_texts_only() -> None:
+def test_invisible_spaces_count_as_whitespace_only_outside_strings() -> None:
     assert parse_json('\u200b{"a\u00a0b":\u00a0"\u200b"}') == {"a\u00a0b": "\u200b"}
     assert parse_toml("a\u00a0=\u00a0\"x\u00a0y\"\u200b # \u00a0\nb = '\u00a0'") == {"a": "x\u00a0y", "b": "\u00a0"}
 
@@ -43,7 +43,7 @@ def test_parse__blanks_that_nobody_sees__are_blanks_outside_of_texts_only() -> N
         ("<<<<<<< HEAD\n{}", "line 1, column 1", "merge"),
     ],
 )
-def test_parse_json__mistake__is_refused_with_place_and_cause(text: str, place: str, why: str) -> None:
+def test_invalid_json_is_rejected_with_position_and_cause(text: str, place: str, why: str) -> None:
     with pytest.raises(ValueError, match=place) as caught:
         parse_json(text)
     assert why in str(caught.value)
@@ -60,13 +60,13 @@ def test_parse_json__mistake__is_refused_with_place_and_cause(text: str, place: 
         ("a = [1,", "ends too early", ""),
     ],
 )
-def test_parse_toml__mistake__is_refused_with_place_and_cause(text: str, place: str, why: str) -> None:
+def test_invalid_toml_is_rejected_with_position_and_cause(text: str, place: str, why: str) -> None:
     with pytest.raises(ValueError, match=place) as caught:
         parse_toml(text)
     assert why in str(caught.value)
 
 
-def test_parse__nested_without_end__is_refused() -> None:
+def test_excessive_nesting_is_rejected() -> None:
     with pytest.raises(ValueError, match="levels of brackets"):
         parse_json("[" * 100_000)
     with pytest.raises(ValueError, match="brackets"):

@@ -31,7 +31,7 @@ PROPOSAL = Evaluation(
 )
 
 
-def test_check_proposal__all_in_order__passes() -> None:
+def test_valid_proposal_passes() -> None:
     check_proposal(PROPOSAL, TASK, OPERATORS, seed=SEED, block=BLOCK)
 
 
@@ -46,7 +46,7 @@ def test_check_proposal__all_in_order__passes() -> None:
         (replace(PROPOSAL, input_hash=b"\x00" * 32), TASK, BLOCK, Reason.WRONG_INPUT),
     ],
 )
-def test_check_proposal__one_fault__gets_no_vote(proposal, task, block, reason) -> None:  # type: ignore[no-untyped-def]
+def test_proposal_with_any_fault_gets_no_vote(proposal, task, block, reason) -> None:  # type: ignore[no-untyped-def]
     with pytest.raises(Invalid, match=f"^{reason.code}:"):
         check_proposal(proposal, task, OPERATORS, seed=SEED, block=block)
 
@@ -74,7 +74,9 @@ def scores(code: Code = Code.VALID, champion: int = 0, challenger: int = 0, gain
         (scores(Code.UNFINISHED), scores(Code.VALID), Answer.ABSTAIN, Reason.TIMEOUT),
     ],
 )
-def test_decide__by_scores__answers(theirs: Scores, ours: Scores, answer: Answer, reason: Reason | None) -> None:
+def test_score_comparison_decides_between_approve_reject_and_abstain(
+    theirs: Scores, ours: Scores, answer: Answer, reason: Reason | None
+) -> None:
     decision = decide(theirs, ours, tolerance=2)
     assert (decision.answer, decision.reason) == (answer, reason)
     assert decision.reason_code == ("" if reason is None else reason.code)

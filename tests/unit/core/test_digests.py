@@ -56,7 +56,7 @@ WRONG_LENGTHS: dict[str, Callable[[bytes], object]] = {
 
 @pytest.mark.parametrize("value", [b"", SHORT, LONG], ids=["empty", "short", "long"])
 @pytest.mark.parametrize("name", WRONG_LENGTHS)
-def test_digest__value_of_wrong_length__is_refused(name: str, value: bytes) -> None:
+def test_digest_rejects_a_value_of_the_wrong_length(name: str, value: bytes) -> None:
     with pytest.raises(Invalid, match=r"^unparsable:"):
         WRONG_LENGTHS[name](value)
 
@@ -73,11 +73,11 @@ def test_digest__value_of_wrong_length__is_refused(name: str, value: bytes) -> N
         lambda: replace(INPUT, tolerance=Micro(2**32)),
     ],
 )
-def test_signed_value__number_or_text_out_of_range__is_refused(build: Callable[[], object]) -> None:
+def test_signed_value_rejects_an_out_of_range_number_or_string(build: Callable[[], object]) -> None:
     with pytest.raises(Invalid):
         build()
 
 
-def test_task_input__greatest_numbers_of_the_contract__are_accepted() -> None:
+def test_task_input_accepts_the_contracts_maximum_values() -> None:
     greatest = {"rounds": 2**16 - 1, "k": 2**32 - 1, "alpha_ppm": 2**32 - 1, "tolerance": 2**32 - 1}
     assert replace(INPUT, **greatest).rounds == 2**16 - 1  # type: ignore[arg-type]

@@ -27,12 +27,12 @@ CLAIM = Claim(ZERO_ADDRESS, 5, ZERO32, 100, 10, ClaimStatus.STANDING)
         (replace(RELEASED, phase=Phase.WON), Stage.MISSED),
     ],
 )
-def test_stage__registered_without_a_claim(competition, stage):
+def test_stage_of_a_registration_without_a_claim_follows_the_phase(competition, stage):
     assert find_stage_without_claim(competition, has_registered=True, has_unregistered=False) is stage
 
 
 @pytest.mark.parametrize("phase", list(Phase)[1:])
-def test_stage__ticket_that_was_never_registered__can_be_only_until_the_deadline(phase):
+def test_unregistered_ticket_can_be_registered_only_until_the_deadline(phase):
     stage = find_stage_without_claim(replace(RELEASED, phase=phase), has_registered=False, has_unregistered=True)
     assert stage is (Stage.UNREGISTERED if phase is Phase.REGISTRATION else Stage.MISSED)
 
@@ -48,7 +48,7 @@ def test_stage__ticket_that_was_never_registered__can_be_only_until_the_deadline
         (Phase.VERIFICATION, 2, True, Stage.CLAIMED),
     ],
 )
-def test_stage__standing_claim__only_the_best_acts(phase, number, is_unrevealed, stage):
+def test_only_the_best_standing_claim_gets_its_turn(phase, number, is_unrevealed, stage):
     assert find_stage_of_claim(replace(RELEASED, phase=phase), number, CLAIM, is_unrevealed=is_unrevealed) is stage
 
 
@@ -61,12 +61,12 @@ def test_stage__standing_claim__only_the_best_acts(phase, number, is_unrevealed,
         (Phase.NO_WINNER, ClaimStatus.STANDING, Stage.CALLED_OFF),
     ],
 )
-def test_stage__claim_whose_bond_is_gone(phase, status, stage):
+def test_claim_without_a_bond_is_won_outranked_failed_or_called_off(phase, status, stage):
     claim = replace(CLAIM, status=status, bond=0)
     assert find_stage_of_claim(replace(RELEASED, phase=phase), 1, claim, is_unrevealed=False) is stage
 
 
-def test_stage__while_the_contract_holds_a_bond__is_never_final():
+def test_stage_is_never_final_while_the_contract_holds_a_bond():
     """The client archives its tickets at a final stage, so it would never collect the bond."""
     for phase, status, number, is_unrevealed in product(Phase, ClaimStatus, (1, 2), (False, True)):
         competition, claim = replace(RELEASED, phase=phase), replace(CLAIM, status=status)
@@ -74,7 +74,7 @@ def test_stage__while_the_contract_holds_a_bond__is_never_final():
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_better_claims__are_those_sorted_ahead_by_gain_and_then_by_registration(seed):
+def test_claims_are_ranked_by_gain_and_then_by_registration(seed):
     rng = random.Random(seed)
     own, *others = (replace(CLAIM, gain=rng.randrange(3), registered_at=at) for at in rng.sample(range(99), 12))
     failed = replace(CLAIM, gain=9, status=ClaimStatus.FAILED)
@@ -82,11 +82,11 @@ def test_better_claims__are_those_sorted_ahead_by_gain_and_then_by_registration(
     assert count_better_claims([failed, *others], own.gain, own.registered_at) == ranking.index(own)
 
 
-def test_texts__every_phase_and_stage__has_its_own():
+def test_every_phase_and_stage_has_a_distinct_description():
     assert len({describe_phase(replace(RELEASED, phase=phase)) for phase in Phase}) == len(Phase)
     assert len({explain_stage(stage, RELEASED, 7) for stage in Stage}) == len(Stage)
     assert "until 2027-02-01 00:00 UTC" in explain_stage(Stage.CLAIMABLE, RELEASED, 7)
 
 
-def test_date__later_than_any_calendar__is_the_last_second():
+def test_far_future_date_is_clamped_to_the_end_of_year_9999():
     assert format_date(2**64 - 1) == "9999-12-31 23:59:59 UTC"

@@ -9,13 +9,13 @@ from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
 TOKEN, OTHER = Address(b"\x70" * 20), Address(b"\x71" * 20)
 
 
-def test_parse_floors__coin_and_tokens__each_has_its_own() -> None:
+def test_eth_and_each_token_have_their_own_fee_floor() -> None:
     floors = parse_floors(5, [f"0x{TOKEN.hex()}=70", f" {OTHER.hex()} = 0"])
     assert floors == FeeFloors({ZERO_ADDRESS: Wei(5), TOKEN: Wei(70), OTHER: Wei(0)})
 
 
 @pytest.mark.parametrize(("coin", "tokens", "is_set"), [(0, [], False), (1, [], True), (0, [TOKEN.hex() + "=1"], True)])
-def test_is_set__any_floor_above_zero__true(coin: int, tokens: list[str], is_set: bool) -> None:
+def test_is_set_is_true_if_any_floor_is_above_zero(coin: int, tokens: list[str], is_set: bool) -> None:
     assert parse_floors(coin, tokens).is_set is is_set
 
 
@@ -23,7 +23,7 @@ def test_is_set__any_floor_above_zero__true(coin: int, tokens: list[str], is_set
     ("token", "fee", "is_accepted"),
     [(ZERO_ADDRESS, 5, True), (ZERO_ADDRESS, 4, False), (TOKEN, 70, True), (TOKEN, 69, False), (OTHER, 0, True)],
 )
-def test_accept__fee_of_a_token__compared_with_its_own_floor(token: Address, fee: int, is_accepted: bool) -> None:
+def test_token_fee_is_compared_with_that_tokens_floor(token: Address, fee: int, is_accepted: bool) -> None:
     floors = FeeFloors({ZERO_ADDRESS: Wei(5), TOKEN: Wei(70)})
     assert floors.accept(token, Wei(fee)) is is_accepted
 
@@ -31,7 +31,7 @@ def test_accept__fee_of_a_token__compared_with_its_own_floor(token: Address, fee
 @pytest.mark.parametrize(
     ("token", "fee", "weight"), [(ZERO_ADDRESS, 5, 5), (TOKEN, 35, 0.5), (TOKEN, 140, 2), (OTHER, 10**30, 0)]
 )
-def test_weigh__fee_of_a_token__is_compared_with_the_least_one(token: Address, fee: int, weight: float) -> None:
+def test_token_fee_is_weighted_relative_to_its_floor(token: Address, fee: int, weight: float) -> None:
     """Anyone can mint any amount of a new token, so a token amount means nothing without a configured minimum."""
     assert FeeFloors({ZERO_ADDRESS: Wei(0), TOKEN: Wei(70)}).weigh(token, Wei(fee)) == weight
 
@@ -51,6 +51,6 @@ def test_weigh__fee_of_a_token__is_compared_with_the_least_one(token: Address, f
         (0, f"{TOKEN.hex()}=1,{TOKEN.hex()}=2"),
     ],
 )
-def test_parse_floors__malformed__bad_setting(coin: int, text: str) -> None:
+def test_malformed_fee_floors_are_a_settings_error(coin: int, text: str) -> None:
     with pytest.raises(Invalid, match=r"^bad_setting:"):
         parse_floors(coin, [part for part in text.split(",") if part])

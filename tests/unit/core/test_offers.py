@@ -20,13 +20,13 @@ OPEN = Offer(ProjectStatus.OPEN, is_over=False, pool=Wei(20), budget=Wei(5), max
         *(({"status": status}, "") for status in ProjectStatus if status is not ProjectStatus.OPEN),
     ],
 )
-def test_offer__winner_could_not_be_paid__wins_nothing_and_says_why(change: dict[str, object], word: str) -> None:
+def test_project_that_cannot_pay_offers_no_reward_and_says_why(change: dict[str, object], word: str) -> None:
     offer = replace(OPEN, **change)  # type: ignore[arg-type]
     assert (offer.reward, offer.winners) == (0, 0)
     assert offer.obstacle
     assert word in offer.obstacle
 
 
-def test_offer__money_for_two__is_the_highest_reward() -> None:
+def test_funded_project_offers_the_maximum_reward_and_counts_payable_winners() -> None:
     assert (OPEN.obstacle, OPEN.reward, OPEN.winners) == ("", 10, 2)
     assert replace(OPEN, budget=Wei(1)).winners == 1

@@ -57,31 +57,31 @@ def oracle_bound(differences: list[int], k: int, alpha_ppm: int) -> int:
 
 @pytest.mark.parametrize("rounds", [16, 17, 31, 32, 128])
 @pytest.mark.parametrize("k", [0, 1, 999])
-def test_gain_lower_bound__any_spread__equals_mpmath(rounds: int, k: int) -> None:
+def test_lower_bound_matches_mpmath_for_any_variance(rounds: int, k: int) -> None:
     champion = [900_000 + (7_919 * index) % 2_003 for index in range(rounds)]
     challenger = [901_000 + (104_729 * index) % 4_001 for index in range(rounds)]
     differences = [theirs - ours for ours, theirs in zip(champion, challenger, strict=True)]
     assert bound(champion, challenger, k) == oracle_bound(differences, k, ALPHA)
 
 
-def test_gain_lower_bound__textbook_case__equals_the_table() -> None:
+def test_lower_bound_matches_the_textbook_table() -> None:
     # t(0.95, 15 degrees) = 1.753050356; differences 1…16 million: mean 8.5e6, s/√n = √(17/12) · 10⁶.
     alpha = round(0.05 * 1e6 * mpmath.pi**2 / 6)
     got = bound([0] * 16, [1_000_000 * value for value in range(1, 17)], alpha_ppm=alpha)
     assert got == pytest.approx(8.5e6 - 1.753050356 * (17 / 12) ** 0.5 * 1e6, abs=20)
 
 
-def test_student_quantile__one_degree__is_that_of_cauchy() -> None:
+def test_student_quantile_with_one_degree_of_freedom_matches_cauchy() -> None:
     with localcontext(ARITHMETIC):
         assert abs(compute_student_quantile(1, Decimal("0.25")) - 1) < Decimal("1e-25")  # tan(π/4)
 
 
 @pytest.mark.parametrize("gain", [3, 0, -3])
-def test_gain_lower_bound__no_spread__is_the_mean(gain: int) -> None:
+def test_lower_bound_with_zero_variance_is_the_mean(gain: int) -> None:
     assert bound([*range(16)], [score + gain for score in range(16)]) == gain
 
 
-def test_gain_lower_bound__equal_rounds_of_coarse_scores__prove_nothing() -> None:
+def test_identical_rounds_of_coarse_scores_prove_no_gain() -> None:
     """If all 17 rounds gain exactly one sample in 1,024, the standard deviation counts as one such step, not 0."""
     champion, challenger = [Micro(0)] * 17, [Micro(976)] * 17
     arguments = {"champion": champion, "challenger": challenger, "k": 0, "alpha_ppm": ALPHA}
@@ -89,11 +89,11 @@ def test_gain_lower_bound__equal_rounds_of_coarse_scores__prove_nothing() -> Non
     assert gain_lower_bound(**arguments, quantum=Micro(976)) == bound([0] * 17, [0] * 8 + [976] + [2 * 976] * 8)
 
 
-def test_gain_lower_bound__extreme_level__fits_the_contract() -> None:
+def test_lower_bound_at_an_extreme_significance_level_fits_the_contract() -> None:
     assert bound([0] * 16, [0] * 15 + [2 * 10**9], k=MAX_K, alpha_ppm=1) > -(2**62)
 
 
-def test_gain_lower_bound__decimal_context_of_the_caller__does_not_matter() -> None:
+def test_lower_bound_ignores_the_callers_decimal_context() -> None:
     champion, challenger = [0, 1, 5, 2] * 4, [9, 8, 20, 4] * 4
     expected = bound(champion, challenger, k=77)
     with localcontext() as context:
@@ -114,9 +114,7 @@ def test_gain_lower_bound__decimal_context_of_the_caller__does_not_matter() -> N
         ([1, 2] * 8, [1, 3] * 8, 0, 500_000),
     ],
 )
-def test_gain_lower_bound__invalid_input__is_refused(
-    champion: list[int], challenger: list[int], k: int, alpha_ppm: int
-) -> None:
+def test_lower_bound_rejects_invalid_input(champion: list[int], challenger: list[int], k: int, alpha_ppm: int) -> None:
     with pytest.raises(Invalid):
         bound(champion, challenger, k, alpha_ppm)
 
@@ -125,11 +123,11 @@ def test_gain_lower_bound__invalid_input__is_refused(
     ("rounds", "expected"),
     [([1, 2], 2), ([2, 3], 2), ([3, 4], 4), ([-1, -2], -2), ([-2, -3], -2), ([1, 1, 2], 1), ([1, 2, 2], 2), ([7], 7)],
 )
-def test_mean_score__halves__go_to_even(rounds: list[int], expected: int) -> None:
+def test_mean_score_rounds_half_to_even(rounds: list[int], expected: int) -> None:
     assert mean_score([Micro(score) for score in rounds]) == expected == round(Fraction(sum(rounds), len(rounds)))
 
 
-def test_mean_score__no_rounds__is_refused() -> None:
+def test_mean_score_of_no_rounds_is_rejected() -> None:
     with pytest.raises(Invalid):
         mean_score([])
 
@@ -148,14 +146,14 @@ OURS = Scores(Code.VALID, Micro(100), Micro(200), Micro(90))
         (Scores(Code.VALID, Micro(100), Micro(200), Micro(90 + 2 * GAIN_TOLERANCE_FACTOR + 1)), False),
     ],
 )
-def test_scores_agree__tolerance_of_two__allows_two_and_twelve(theirs: Scores, agree: bool) -> None:
+def test_tolerance_of_two_allows_two_on_scores_and_twelve_on_the_gain(theirs: Scores, agree: bool) -> None:
     assert scores_agree(OURS, theirs, 2) is agree
 
 
 @pytest.mark.parametrize(
     ("bound", "agree"), [(-12, True), (-13, False), (12, True), (13, False), (78, True), (102, True)]
 )
-def test_scores_agree__borderline_case__allows_both_bounds_and_nothing_between(bound: int, agree: bool) -> None:
+def test_borderline_gain_agrees_with_either_bound_but_not_in_between(bound: int, agree: bool) -> None:
     theirs = replace(OURS, gain_lower_bound=Micro(bound))
     assert scores_agree(replace(OURS, other_bound=Micro(0)), theirs, 2) is agree
 
@@ -173,10 +171,10 @@ def test_scores_agree__borderline_case__allows_both_bounds_and_nothing_between(b
     ],
     ids=["score", "negative score", "quantum", "no losses", "too many losses", "negative loss", "loss"],
 )
-def test_model_run__value_out_of_range__cannot_exist(scores: list[int], losses: Losses | None, quantum: int) -> None:
+def test_model_run_rejects_out_of_range_values(scores: list[int], losses: Losses | None, quantum: int) -> None:
     with pytest.raises(Invalid):
         ModelRun(tuple(Micro(score) for score in scores), losses, Micro(quantum))
 
 
-def test_model_run__greatest_values__exist() -> None:
+def test_model_run_accepts_the_maximum_values() -> None:
     assert ModelRun((Micro(10**9), Micro(-(10**9))), np.array([0, 10**12]), Micro(10**9))

@@ -33,23 +33,23 @@ def count_promoted(gains: list[Gain]) -> int:
 
 
 @pytest.mark.parametrize("skewed", [False, True])
-def test_compute_gain__few_sequences__find_a_small_steady_gain(skewed: bool) -> None:
+def test_small_steady_gain_is_detected_with_few_sequences(skewed: bool) -> None:
     assert count_promoted(judge(0.02, 256, skewed=skewed)) >= 0.75 * TASKS
     assert count_promoted(judge(0.02, 512, skewed=skewed)) >= 0.95 * TASKS
 
 
 @pytest.mark.parametrize("skewed", [False, True])
-def test_compute_gain__equal_models__are_not_promoted(skewed: bool) -> None:
+def test_equal_models_are_not_promoted(skewed: bool) -> None:
     assert sum(count_promoted(judge(0.0, 256, skewed=skewed, k=k)) for k in range(3)) <= 0.01 * TASKS
 
 
-def test_compute_gain__without_a_limit__finds_nothing_in_so_few() -> None:
+def test_few_sequences_prove_no_gain_without_loss_clipping() -> None:
     gains = judge(0.02, 256, limit=0)
     assert count_promoted(gains) == 0
     assert not gains[0].is_limited
 
 
-def test_compute_gain__limit__is_named_and_does_not_hide_a_disaster() -> None:
+def test_loss_clipping_is_reported_and_does_not_hide_catastrophic_losses() -> None:
     champion = np.full(256, 3.5)
     challenger = champion - 0.1
     challenger[::20] = 9.0  # the betting test clips these, but the t-test on rounds sees them

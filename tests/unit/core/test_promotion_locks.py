@@ -56,32 +56,32 @@ def bet_plainly(champion: Integers, challenger: Integers) -> float:
 
 
 @pytest.mark.parametrize("gain", [-0.1, 0.0, 0.03, 0.1])
-def test_compute_best_capital__any_gain__equals_a_plain_loop_to_the_last_bit(gain: float) -> None:
+def test_best_capital_is_bit_identical_to_a_plain_loop(gain: float) -> None:
     champion, challenger = draw_losses(1, gain)
     assert compute_best_capital(champion, challenger, MAX_LOSS_NANO) == bet_plainly(champion, challenger)
 
 
-def test_compute_best_capital__perfect_champion__cannot_be_beaten() -> None:
+def test_perfect_champion_cannot_be_beaten() -> None:
     nothing = np.zeros(ROUNDS * SAMPLES, np.int64)
     assert compute_best_capital(nothing, nothing, MAX_LOSS_NANO) == 1.0
 
 
-def test_compute_best_capital__endless_gains__is_infinite() -> None:
+def test_best_capital_is_infinite_after_endless_gains() -> None:
     losses = np.full(2**15, NANO)
     assert compute_best_capital(losses, np.zeros_like(losses), MAX_LOSS_NANO) == math.inf
 
 
-def test_compute_gain__better_by_a_tenth__opens_both_locks() -> None:
+def test_model_better_by_a_tenth_passes_both_statistical_tests() -> None:
     gain = compute(*draw_losses(2, 0.1))
     assert not gain.is_approximate
     assert 500 < gain.lower_bound == gain.other_bound < 1100
 
 
-def test_compute_gain__equal_model__is_never_promoted() -> None:
+def test_equal_model_is_never_promoted() -> None:
     assert all(compute(*draw_losses(seed)).lower_bound <= 0 for seed in range(10, 60))
 
 
-def test_compute_gain__rare_disasters__are_seen_by_the_rounds() -> None:
+def test_rare_catastrophic_losses_are_caught_by_the_t_test_on_rounds() -> None:
     """The model is usually 20% better but has a loss of 16 on 1 in 3,000 samples. Betting alone would promote it."""
     champion, challenger = draw_losses(3, 0.2)
     challenger[np.random.default_rng(3).random(challenger.size) < 1 / 3000] = 16 * NANO
@@ -89,7 +89,7 @@ def test_compute_gain__rare_disasters__are_seen_by_the_rounds() -> None:
     assert compute(champion, challenger).lower_bound <= 0
 
 
-def test_compute_gain__rounds_look_better_by_luck__needs_the_bets_too() -> None:
+def test_lucky_rounds_must_also_pass_the_betting_test() -> None:
     """One sample per round is better by 0.01. The rounds have almost no variance, but 32 samples prove little."""
     challenger, _ = draw_losses(4)
     champion = challenger.copy()
@@ -110,7 +110,7 @@ def find_borderline() -> tuple[Integers, Integers, int]:
     raise AssertionError("no borderline case")
 
 
-def test_compute_gain__capital_within_a_thousandth__allows_either_side() -> None:
+def test_capital_within_a_thousandth_of_the_threshold_allows_either_result() -> None:
     champion, challenger, k = find_borderline()
     gain = compute(champion, challenger, k)
     assert min(gain.lower_bound, gain.other_bound) == 0 < max(gain.lower_bound, gain.other_bound)
@@ -118,7 +118,7 @@ def test_compute_gain__capital_within_a_thousandth__allows_either_side() -> None
     assert apart.lower_bound == apart.other_bound
 
 
-def test_compute_gain__unpaired_losses__are_refused() -> None:
+def test_unpaired_losses_are_rejected() -> None:
     champion, challenger = draw_losses(5)
     run = build_run(champion)
     for other in (ModelRun(run.scores, None), ModelRun(run.scores, challenger[1:])):
@@ -127,13 +127,13 @@ def test_compute_gain__unpaired_losses__are_refused() -> None:
                 compute_gain(*pair, k=0, alpha_ppm=ALPHA)
 
 
-def test_compute_gain__no_losses__has_the_bound_of_the_rounds_and_says_so() -> None:
+def test_gain_without_sample_losses_uses_the_round_bound_and_is_approximate() -> None:
     old, new = (ModelRun(build_run(losses).scores, None, Micro(976)) for losses in draw_losses(2, 0.1))
     bound = gain_lower_bound(champion=old.scores, challenger=new.scores, k=3, alpha_ppm=ALPHA, quantum=Micro(976))
     assert compute_gain(old, new, k=3, alpha_ppm=ALPHA) == Gain(bound, bound, is_approximate=True)
 
 
-def test_compute_gain__few_samples_whose_losses_have_a_limit__find_what_others_miss() -> None:
+def test_tight_loss_bound_detects_a_gain_in_few_samples() -> None:
     """Bets are scaled by the maximum loss. Using an unreachable maximum would make them far too small."""
     random = np.random.default_rng(1)
     champion, challenger = ((random.random(32 * 28) < share).astype(np.int64) * NANO for share in (0.9, 0.7))

@@ -45,7 +45,7 @@ def cast(proposal: EvaluationProposed, *, approved: bool = True) -> CastVote:
 # ---- conflicts that are reported
 
 
-def test_fold__approves_and_rejects_one_evaluation__both_signed_votes_are_reported() -> None:
+def test_approving_and_rejecting_one_evaluation_reports_both_signed_votes() -> None:
     driven = drive([*BEGUN, *attest(APPROVE, [CULPRIT]), *attest(REJECT, [CULPRIT])])
 
     (found,) = list_found(driven)
@@ -53,14 +53,14 @@ def test_fold__approves_and_rejects_one_evaluation__both_signed_votes_are_report
     assert {found.first, found.second} == {cast(PROPOSAL), cast(PROPOSAL, approved=False)}
 
 
-def test_fold__approves_two_evaluations__both_signed_votes_are_reported() -> None:
+def test_approving_two_evaluations_reports_both_signed_votes() -> None:
     driven = drive([*BEGUN, *attest(APPROVE, [CULPRIT]), *attest(vote_on(OTHER), [CULPRIT])])
 
     (found,) = list_found(driven)
     assert {found.first, found.second} == {cast(PROPOSAL), cast(OTHER)}
 
 
-def test_fold__evaluation_comes_after_the_votes__reported_then() -> None:
+def test_conflict_is_reported_when_the_evaluation_arrives_after_the_votes() -> None:
     driven = drive([read(TASK, THREE), *attest(APPROVE, [CULPRIT]), *attest(REJECT, [CULPRIT])])
     assert list_found(driven) == []
     assert driven.verified == []  # the evidence is incomplete without the evaluation
@@ -69,7 +69,7 @@ def test_fold__evaluation_comes_after_the_votes__reported_then() -> None:
     assert len(list_found(driven)) == 1
 
 
-def test_fold__task_is_settled_already__reported_until_it_is_forgotten() -> None:
+def test_conflict_in_a_settled_task_is_reported_until_the_task_is_dropped() -> None:
     settled = build_task(status=TaskStatus.SETTLED)
     driven = drive([*BEGUN, *attest(APPROVE, [CULPRIT]), read(settled, THREE, block=FIRST_BLOCK + 1)])
     drive(attest(REJECT, [CULPRIT]), driven=driven)
@@ -79,7 +79,7 @@ def test_fold__task_is_settled_already__reported_until_it_is_forgotten() -> None
     assert driven.state is None
 
 
-def test_fold__two_operators_contradict_themselves__each_is_reported() -> None:
+def test_two_equivocating_operators_are_both_reported() -> None:
     both = THREE.operators[:2]
     driven = drive([*BEGUN, *attest(APPROVE, both), *attest(REJECT, both)])
     assert [found.operator for found in list_found(driven)] == [one.operator_id for one in both]
@@ -88,20 +88,20 @@ def test_fold__two_operators_contradict_themselves__each_is_reported() -> None:
 # ---- each conflict is reported once
 
 
-def test_fold__three_conflicting_votes_and_repetitions__reported_once() -> None:
+def test_three_conflicting_votes_with_duplicates_are_reported_once() -> None:
     votes = [*attest(APPROVE, [CULPRIT]), *attest(REJECT, [CULPRIT]), *attest(vote_on(OTHER), [CULPRIT])]
     driven = drive([*BEGUN, *votes, *votes, read(TASK, THREE, block=FIRST_BLOCK + 30)])
     assert len(list_found(driven)) == 1
 
 
-def test_fold__state_is_saved_and_loaded__not_reported_again() -> None:
+def test_conflict_is_not_reported_again_after_reloading_the_state() -> None:
     driven = drive([*BEGUN, *attest(APPROVE, [CULPRIT]), *attest(REJECT, [CULPRIT])])
     driven.state = decode_state(encode_state(driven.state))
     drive([read(TASK, THREE, block=FIRST_BLOCK + 1), *attest(vote_on(OTHER), [CULPRIT])], driven=driven)
     assert len(list_found(driven)) == 1
 
 
-def test_fold__crash_before_the_state_is_saved__the_next_block_reports_the_same() -> None:
+def test_conflict_is_reported_again_after_a_crash_before_saving() -> None:
     """The loop saves state after performing effects, so a crash replays the input on the earlier state."""
     driven = drive([*BEGUN, *attest(APPROVE, [CULPRIT])])
     saved = driven.state
@@ -126,12 +126,12 @@ BRANCH, LATER = build_proposal(TASK, input_name="the other branch"), build_propo
     ],
     ids=["seed block reorganised", "two attempts", "rejects two evaluations", "approves one and rejects the other"],
 )
-def test_fold__votes_do_not_contradict_each_other__nothing_is_reported(votes: list[Vote]) -> None:
+def test_consistent_votes_are_not_reported(votes: list[Vote]) -> None:
     cast_votes = [change for vote in votes for change in attest(vote, [CULPRIT])]
     assert list_found(drive([*BEGUN, propose(BRANCH), propose(LATER), *cast_votes])) == []
 
 
-def test_fold__contradicts_itself_on_both_branches__reported_for_each_input() -> None:
+def test_equivocation_on_both_branches_is_reported_for_each_input() -> None:
     votes = [vote for one in (PROPOSAL, BRANCH) for vote in (vote_on(one), vote_on(one, approved=False))]
     driven = drive([*BEGUN, propose(BRANCH), *(change for vote in votes for change in attest(vote, [CULPRIT]))])
     assert {found.first.evaluation.input_hash for found in list_found(driven)} == {
@@ -140,14 +140,14 @@ def test_fold__contradicts_itself_on_both_branches__reported_for_each_input() ->
     }
 
 
-def test_fold__one_signature_is_bad__nothing_is_reported_and_no_other_is_verified() -> None:
+def test_bad_signature_stops_the_report_and_further_verification() -> None:
     votes = [*attest(REJECT, [CULPRIT], is_good=False), *attest(APPROVE, [CULPRIT])]
     driven = drive([*BEGUN, *votes])
     assert list_found(driven) == []
     assert driven.verified == [(CULPRIT.operator_id,)]
 
 
-def test_fold__task_is_reorganised_away__nothing_is_reported_until_it_comes_back() -> None:
+def test_conflict_in_a_reorged_task_is_not_reported_until_the_task_returns() -> None:
     gone = replace(TASK, status=TaskStatus.NONE)
     driven = drive([*BEGUN, *attest(APPROVE, [CULPRIT]), read(gone, THREE, block=FIRST_BLOCK + 1)])
     drive(attest(REJECT, [CULPRIT]), driven=driven)
@@ -157,7 +157,7 @@ def test_fold__task_is_reorganised_away__nothing_is_reported_until_it_comes_back
     assert len(list_found(driven)) == 1
 
 
-def test_fold__honest_operators__only_the_culprits_signatures_are_verified() -> None:
+def test_only_the_offenders_signatures_are_verified() -> None:
     driven = drive([*BEGUN, *attest(APPROVE, THREE.operators[:1]), *attest(REJECT, THREE.operators[:1])])
     drive(attest(APPROVE, THREE.operators[1:2]), driven=driven)
     assert set(driven.verified) == {(CULPRIT.operator_id,)}
@@ -166,12 +166,12 @@ def test_fold__honest_operators__only_the_culprits_signatures_are_verified() -> 
 # ---- checks before filing
 
 
-def test_is_punishable__both_votes_on_the_tasks_input__true() -> None:
+def test_conflict_is_punishable_if_both_votes_are_on_the_tasks_input() -> None:
     found = ConflictFound(CULPRIT.operator_id, cast(PROPOSAL), cast(OTHER))
     assert is_punishable(found, PROPOSAL.evaluation.input_hash)
 
 
-def test_is_punishable__either_vote_on_another_input__false() -> None:
+def test_conflict_is_not_punishable_if_either_vote_is_on_another_input() -> None:
     for first, second in ((PROPOSAL, BRANCH), (BRANCH, PROPOSAL), (BRANCH, BRANCH)):
         found = ConflictFound(CULPRIT.operator_id, cast(first), cast(second))
         assert not is_punishable(found, PROPOSAL.evaluation.input_hash)

@@ -32,16 +32,16 @@ class Repeated(Enum):
 
 
 @pytest.mark.parametrize(("table", "names"), [(Ambiguous, "ONE and OTHER"), (Repeated, "ONE and AGAIN")])
-def test_index_by_code__two_reasons_with_one_code__are_refused(table: type[Enum], names: str) -> None:
+def test_duplicate_reason_codes_are_rejected(table: type[Enum], names: str) -> None:
     with pytest.raises(ValueError, match=f"{names} share the reason code required"):
         index_by_code(table.__members__)  # type: ignore[arg-type]  # the function needs only names and codes
 
 
-def test_from_code__every_reason__is_found_by_its_code() -> None:
+def test_every_reason_is_found_by_its_code() -> None:
     assert all(Reason.from_code(reason.code) is reason for reason in Reason)
 
 
-def test_reasons__texts__fit_a_table_and_end_as_sentences() -> None:
+def test_reason_texts_fit_a_table_and_end_as_sentences() -> None:
     for reason in Reason:
         assert reason.code == reason.name.lower()
         assert len(reason.short) <= 32

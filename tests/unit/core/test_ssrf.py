@@ -6,13 +6,13 @@ from zarathustra.core.ssrf import is_allowed_host
 
 
 @pytest.mark.parametrize("host", ["93.184.215.14", "2606:2800:21f:cb07:6820:80da:af6b:8b2c"])
-def test_may_reach__public__always(host: str) -> None:
+def test_public_address_is_always_allowed(host: str) -> None:
     assert is_allowed_host(host, may_be_local=False)
     assert is_allowed_host(host, may_be_local=True)
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "::1", "::ffff:127.0.0.1"])
-def test_may_reach__this_machine__only_if_the_network_is_here(host: str) -> None:
+def test_loopback_address_is_allowed_only_for_a_local_network(host: str) -> None:
     assert is_allowed_host(host, may_be_local=True)
     assert not is_allowed_host(host, may_be_local=False)
 
@@ -31,5 +31,5 @@ def test_may_reach__this_machine__only_if_the_network_is_here(host: str) -> None
         "x",
     ],
 )
-def test_may_reach__private_or_no_address__never(host: str) -> None:
+def test_private_or_invalid_address_is_never_allowed(host: str) -> None:
     assert not is_allowed_host(host, may_be_local=True)

@@ -6,7 +6,7 @@ from zarathustra.core.sub_seeds import sub_seed
 from zarathustra.core.types import Seed
 
 
-def test_sub_seed__round__is_keccak_of_seed_and_word() -> None:
+def test_round_sub_seed_is_the_keccak_of_the_seed_and_a_word() -> None:
     seed = Seed(bytes(range(32)))
     assert sub_seed(seed, 3) == keccak(seed + bytes(31) + b"\x03")
     assert len({sub_seed(seed, number) for number in range(100)}) == 100

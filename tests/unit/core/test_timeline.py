@@ -80,7 +80,7 @@ def read(*facts: Any, **situation: Any) -> list[str]:
     return [step.text for step in build_timeline(see(*facts), Situation(**{"stakes": STAKES} | situation))]
 
 
-def test_timeline__settled_submission__has_every_stage_from_the_chain_alone() -> None:
+def test_settled_submission_has_every_stage_from_chain_events_alone() -> None:
     assert read(COMMITTED, REVEALED, OPENED, submitted(), settled()) == [
         "committed",
         "revealed",
@@ -94,21 +94,21 @@ def test_timeline__settled_submission__has_every_stage_from_the_chain_alone() ->
     ]
 
 
-def test_timeline__task_opens_with_the_reveal__was_never_queued() -> None:
+def test_task_opened_at_the_reveal_skips_the_queued_stage() -> None:
     steps = build_timeline([Seen(REVEALED, 5, b"one"), Seen(OPENED, 5, b"one")])
     assert [step.stage for step in steps] == [Stage.REVEALED, Stage.WAITING_FOR_SEED]
 
 
-def test_timeline__others_come_first__says_how_many() -> None:
+def test_queued_submission_shows_how_many_are_ahead() -> None:
     assert read(COMMITTED, REVEALED, ahead=2)[-1] == "queued (2 ahead)"
 
 
-def test_timeline__head_passes_the_seed_block__evaluates() -> None:
+def test_evaluation_stage_starts_once_the_head_passes_the_seed_block() -> None:
     assert read(REVEALED, OPENED, head=SEED_BLOCK - 1)[-1] == f"waiting for seed block {SEED_BLOCK}"
     assert read(REVEALED, OPENED, head=SEED_BLOCK)[-1] == "evaluating (attempt 0)"
 
 
-def test_timeline__votes_come_in__counts_operators_once_and_names_performer_and_time() -> None:
+def test_voting_stage_counts_operators_once_and_shows_performer_and_time() -> None:
     proposal = build_proposal(TASK)
     signature = BlsSignature(bytes(96))
     votes = [build_attestation(vote_on(proposal), one.operator_id, signature) for one in (*OPERATORS[:2], OPERATORS[0])]
@@ -117,7 +117,7 @@ def test_timeline__votes_come_in__counts_operators_once_and_names_performer_and_
     assert attested == Step(Stage.ATTESTED, "attested 2 of 3 (66.6 % of the stake)", 3_000)
 
 
-def test_timeline__evaluation_is_rejected__says_why_and_goes_on_with_the_next_attempt() -> None:
+def test_rejected_evaluation_shows_the_reason_and_moves_to_the_next_attempt() -> None:
     vote = build_attestation(
         vote_on(build_proposal(TASK), approved=False), OPERATORS[1].operator_id, BlsSignature(bytes(96))
     )
@@ -132,7 +132,7 @@ def test_timeline__evaluation_is_rejected__says_why_and_goes_on_with_the_next_at
 
 
 @pytest.mark.parametrize(("approved", "reason"), [(True, ""), (False, "score_mismatch")])
-def test_timeline__operators_disagree__shows_the_larger_group_and_why_it_rejects(approved: bool, reason: str) -> None:
+def test_split_vote_shows_the_larger_group_and_its_rejection_reason(approved: bool, reason: str) -> None:
     verdicts = [True, approved, False]  # three operators, in voting order
     votes = [
         build_attestation(vote_on(build_proposal(TASK), approved=one), operator.operator_id, BlsSignature(bytes(96)))
@@ -144,17 +144,17 @@ def test_timeline__operators_disagree__shows_the_larger_group_and_why_it_rejects
 
 
 @pytest.mark.parametrize(("approved", "text"), [(True, "certified"), (False, "rejection certified")])
-def test_timeline__certificate_is_not_posted_yet__is_certified(approved: bool, text: str) -> None:
+def test_unposted_certificate_shows_as_certified(approved: bool, text: str) -> None:
     certificate = CertificateIssued(build_proposal(TASK), approved, SetVersion(1), 0b11, BlsSignature(bytes(96)))
     assert build_timeline(see(REVEALED, OPENED, certificate))[-1] == Step(Stage.CERTIFIED, text, 2_000)
 
 
-def test_timeline__verdict_is_posted__names_who_evaluated_and_who_posted() -> None:
+def test_posted_verdict_names_the_performer_and_the_poster() -> None:
     steps = build_timeline(see(REVEALED, OPENED, submitted()))
     assert [step.actor for step in steps if step.actor] == [PERFORMER, POSTER]
 
 
-def test_timeline__attempt_stalls__keeps_the_reason_and_tries_again() -> None:
+def test_stalled_attempt_keeps_its_reason_and_is_retried() -> None:
     stalled = TaskStalled(TASK.task_id, Attempt(0), "quorum_unreachable")
     steps = build_timeline(see(REVEALED, OPENED, build_proposal(TASK), stalled))
     assert [(step.text, step.reason) for step in steps[-3:]] == [
@@ -166,7 +166,7 @@ def test_timeline__attempt_stalls__keeps_the_reason_and_tries_again() -> None:
     assert {step.reason for step in posted_after_all} == {""}
 
 
-def test_timeline__task_expires__is_queued_again_until_it_opens_again() -> None:
+def test_expired_task_shows_as_queued_until_it_reopens() -> None:
     reopened = events.SubmissionReopened(**PLACE)
     facts = [REVEALED, OPENED, events.TaskExpired(TASK.task_id), reopened]
     assert read(*facts)[-2:] == [f"waiting for seed block {SEED_BLOCK}", "queued (0 ahead)"]
@@ -174,29 +174,29 @@ def test_timeline__task_expires__is_queued_again_until_it_opens_again() -> None:
     assert read(*facts, again)[-2:] == ["queued", f"waiting for seed block {SEED_BLOCK}"]
 
 
-def test_timeline__task_expires_after_its_seed_block__nobody_evaluates_any_more() -> None:
+def test_task_expired_after_its_seed_block_no_longer_shows_as_evaluating() -> None:
     expired = events.TaskExpired(TASK.task_id)
     assert read(REVEALED, OPENED, expired, head=SEED_BLOCK)[-1] == f"waiting for seed block {SEED_BLOCK}"
     assert read(REVEALED, OPENED, rejected(), expired)[-1] == "rejection posted"
 
 
-def test_timeline__project_ends_while_it_is_queued__settles() -> None:
+def test_queued_submission_settles_when_the_project_ends() -> None:
     assert read(REVEALED, settled(Outcome.CANCELLED)) == ["revealed", "settled: CANCELLED"]
 
 
-def test_timeline__reader_saw_later_blocks_alone__begins_there() -> None:
+def test_timeline_starts_at_the_first_event_seen() -> None:
     assert read(OPENED) == [f"waiting for seed block {SEED_BLOCK}"]
 
 
-def test_timeline__never_revealed__settles_after_the_commit() -> None:
+def test_unrevealed_submission_goes_from_committed_to_settled() -> None:
     assert read(COMMITTED, settled(Outcome.UNREVEALED)) == ["committed", "settled: UNREVEALED"]
 
 
-def test_timeline__operators_of_an_unknown_set__counts_without_shares() -> None:
+def test_votes_of_an_unknown_set_are_counted_without_stake_shares() -> None:
     assert "attested 2" in read(REVEALED, OPENED, submitted(), stakes={})
 
 
-def test_timeline__message_of_another_task__changes_nothing() -> None:
+def test_message_for_another_task_changes_nothing() -> None:
     other = build_proposal(build_task(name="other"))
     assert read(REVEALED, OPENED, other) == read(REVEALED, OPENED)
     assert OperatorId(PERFORMER) not in {step.actor for step in build_timeline(see(REVEALED, OPENED, other))}

@@ -10,7 +10,7 @@ from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.turn import LAST_BLOCKS, Action, Plan, Turn, choose_action, choose_plan, limit_extensions
 
 
-def test_choose_action__any_state__uploads_only_with_a_task_or_a_reveal_that_gets_one() -> None:
+def test_model_is_uploaded_only_if_a_task_exists_or_the_reveal_opens_one() -> None:
     flags, clocks = (False, True), (None, -1, LAST_BLOCKS, LAST_BLOCKS + 1)
     for status, is_due, is_certain, left in product(SubmissionStatus, flags, flags, clocks):
         turn = Turn(status, is_due, is_certain, left)
@@ -36,13 +36,13 @@ def test_choose_action__any_state__uploads_only_with_a_task_or_a_reveal_that_get
         (Outcome.WORSE, 0.0, False, True, Plan.WITHHOLD),
     ],
 )
-def test_choose_plan__overtaken_model__gives_up_only_without_a_chance(
+def test_overtaken_model_is_abandoned_only_if_it_cannot_win(
     outcome: Outcome, chance: float | None, can_forfeit: bool, owner_pays_misses: bool, plan: Plan
 ) -> None:
     assert choose_plan(outcome, chance, can_forfeit=can_forfeit, owner_pays_misses=owner_pays_misses) is plan
 
 
-def test_limit_extensions__by_default__fees_add_up_to_at_most_the_bond() -> None:
+def test_default_extension_fees_total_at_most_the_bond() -> None:
     assert [limit_extensions(requested, bond=45, fee=10) for requested in (None, 0, 9)] == [4, 0, 9]
 
 
@@ -54,9 +54,7 @@ def test_limit_extensions__by_default__fees_add_up_to_at_most_the_bond() -> None
         (True, True, "costs the fee"),
     ],
 )
-def test_describe_stopping__any_project__rounds_the_date_down_and_names_the_cost(
-    has_gate: bool, can_forfeit: bool, cost: str
-) -> None:
+def test_stop_warning_rounds_the_date_down_and_states_the_cost(has_gate: bool, can_forfeit: bool, cost: str) -> None:
     text = describe_stopping(119, bond="4", fee="1", has_gate=has_gate, can_forfeit=can_forfeit)
     assert "before 1970-01-01 00:01 UTC" in text
     assert cost in text

@@ -63,7 +63,7 @@ RANGES: list[tuple[Any, str, int, int]] = [
     ("value", "name"),
     [pytest.param(value, name, id=f"{type(value).__name__}.{name}") for value, names in LENGTHS for name in names],
 )
-def test_value__bytes_of_another_length__cannot_exist(value: Any, name: str) -> None:
+def test_bytes_of_the_wrong_length_are_rejected(value: Any, name: str) -> None:
     right = getattr(value, name)
     for wrong in (right[1:], right + b"\0"):
         with pytest.raises(Invalid):
@@ -74,7 +74,7 @@ def test_value__bytes_of_another_length__cannot_exist(value: Any, name: str) -> 
     ("value", "name", "least", "greatest"),
     [pytest.param(*row, id=f"{type(row[0]).__name__}.{row[1]}") for row in RANGES],
 )
-def test_value__number_out_of_its_range__cannot_exist(value: Any, name: str, least: int, greatest: int) -> None:
+def test_out_of_range_number_is_rejected(value: Any, name: str, least: int, greatest: int) -> None:
     for right in (least, greatest):
         assert getattr(replace(value, **{name: right}), name) == right
     for wrong in (least - 1, greatest + 1):
@@ -83,6 +83,6 @@ def test_value__number_out_of_its_range__cannot_exist(value: Any, name: str, lea
 
 
 @pytest.mark.parametrize("length", [0, 65])
-def test_proposal__report_without_a_name_that_the_contract_takes__cannot_exist(length: int) -> None:
+def test_proposal_rejects_a_report_cid_that_the_contract_would_reject(length: int) -> None:
     with pytest.raises(Invalid, match="proof_of_task"):
         replace(PROPOSAL, proof_of_task=Cid("b" * length))

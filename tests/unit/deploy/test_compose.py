@@ -34,66 +34,66 @@ def list_given(container: str) -> set[str]:
 
 
 @pytest.mark.parametrize("container", OWN)
-def test_containers__environment__has_what_the_service_needs(container: str) -> None:
+def test_every_container_has_the_variables_its_service_needs(container: str) -> None:
     fields = dataclasses.fields(SERVICES[OWN[container]])
     required = {field.name.upper() for field in fields if field.default is dataclasses.MISSING}
     assert required <= list_given(container)
 
 
-def test_containers__every_variable__is_a_setting() -> None:
+def test_every_container_variable_is_a_known_setting() -> None:
     known = frozenset().union(*map(list_variables, SERVICES.values()))
     assert frozenset().union(*(CONTAINERS[container]["environment"] for container in OWN)) <= known
 
 
 @pytest.mark.parametrize("container", OWN)
-def test_containers__each__has_no_rights(container: str) -> None:
+def test_every_container_is_unprivileged(container: str) -> None:
     settings = CONTAINERS[container]
     assert settings["read_only"]
     assert settings["cap_drop"] == ["ALL"]
     assert settings["security_opt"] == ["no-new-privileges:true"]
 
 
-def test_containers__told_to_stop_by_a_reboot__start_again() -> None:
+def test_containers_restart_after_a_reboot() -> None:
     """Services exit with status 0 on a reboot, so the `on-failure` restart policy would leave them stopped."""
     policies = {name: container.get("restart") for name, container in CONTAINERS.items()}
     assert {policies.pop(name) for name in JOBS} == {"on-failure:3"}  # a job would otherwise run again forever
     assert set(policies.values()) == {"unless-stopped"}
 
 
-def test_containers__services_but_not_jobs__have_a_health_check() -> None:
+def test_services_have_a_health_check_but_jobs_do_not() -> None:
     assert all("/readyz" in CONTAINERS[name]["healthcheck"]["test"][-1] for name in OWN)
     assert all(CONTAINERS[name]["healthcheck"] == {"disable": True} for name in JOBS)
 
 
-def test_images__each__has_one_builder() -> None:
+def test_each_image_is_built_by_one_service() -> None:
     assert sorted(one["build"]["target"] for one in CONTAINERS.values() if "build" in one) == ["evaluator", "runtime"]
 
 
 @pytest.mark.parametrize(
     "file", ["deploy/compose/compose.yaml", "deploy/docker/Dockerfile", "docs/guides/test-networks.md"]
 )
-def test_images__default_tag__is_the_version(file: str) -> None:
+def test_default_image_tag_is_the_version(file: str) -> None:
     assert set(re.findall(r"(?:zarathustra(?:-evaluator)?:|VERSION=)(\d[\w.]*)", (ROOT / file).read_text())) == {
         VERSION
     }
 
 
-def test_demo__at_the_root__is_the_demo_profile_in_another_project() -> None:
+def test_root_compose_file_runs_the_demo_profile_as_a_separate_project() -> None:
     shared = {name for name, one in CONTAINERS.items() if {"demo", "monitoring"} & set(one["profiles"])}
     assert DEMO["services"].keys() == shared | {"contributor"}
     assert DEMO["name"] != "zarathustra"
     assert "votes" not in DEMO["volumes"]
 
 
-def test_demo__performers__enable_every_format() -> None:
+def test_demo_performers_enable_every_format() -> None:
     assert set(CONTAINERS["performer-1"]["environment"]["FORMATS"].split(",")) == set(OPT_IN_FORMATS)
 
 
-def test_containers__logs_of_years__do_not_fill_the_disk() -> None:
+def test_container_logs_are_limited_in_size() -> None:
     assert {container["logging"]["options"]["max-size"] for container in CONTAINERS.values()} == {"20m"}
 
 
-def test_evaluators__get_every_setting_of_theirs_but_no_secrets_and_no_way_out() -> None:
+def test_evaluators_get_their_settings_but_no_secrets_or_outbound_access() -> None:
     settings = {field.name.upper() for field in dataclasses.fields(SERVICES["evaluator"])}
     for name in ("evaluator", "demo-evaluator"):
         assert CONTAINERS[name]["environment"].keys() == settings
@@ -101,7 +101,7 @@ def test_evaluators__get_every_setting_of_theirs_but_no_secrets_and_no_way_out()
         assert CONTAINERS[name]["networks"] == ["scoring"]
 
 
-def test_kafka__one_broker__keeps_what_groups_and_leases_need() -> None:
+def test_single_kafka_broker_uses_replication_factor_one() -> None:
     names = (
         "OFFSETS_TOPIC_REPLICATION_FACTOR",
         "TRANSACTION_STATE_LOG_REPLICATION_FACTOR",
@@ -110,7 +110,7 @@ def test_kafka__one_broker__keeps_what_groups_and_leases_need() -> None:
     assert [CONTAINERS["kafka"]["environment"][f"KAFKA_{name}"] for name in names] == ["1", "1", "1"]
 
 
-def test_prometheus__asks_every_service() -> None:
+def test_prometheus_scrapes_every_service() -> None:
     configuration = yaml.safe_load((COMPOSE / "prometheus.yaml").read_text())
     (names,) = (job["dns_sd_configs"][0]["names"] for job in configuration["scrape_configs"])
     assert sorted(names) == sorted(OWN)

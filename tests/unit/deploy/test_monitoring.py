@@ -46,7 +46,7 @@ def list_metrics() -> frozenset[str]:
 
 
 @pytest.mark.parametrize("expression", [*dict.fromkeys(list_expressions())])
-def test_expressions__every_metric__exists(expression: str) -> None:
+def test_every_metric_in_an_expression_exists(expression: str) -> None:
     patterns = re.findall(r'__name__=~"([^"]+)"', expression)
     names = re.findall(r"\b(?:zarathustra|eigen|process)_\w+|\bup\b", re.sub(r'"[^"]*"', "", expression))
     assert patterns or names
@@ -54,7 +54,7 @@ def test_expressions__every_metric__exists(expression: str) -> None:
     assert [one for one in patterns if not any(re.fullmatch(one, metric) for metric in list_metrics())] == []
 
 
-def test_expressions__every_type_of_record__is_an_event() -> None:
+def test_every_record_type_in_an_expression_is_an_event() -> None:
     facts = [fact.__name__ for fact in get_args(events.Fact)]
     choices = [
         one for text in list_expressions() for types in re.findall(r'type=~"([^"]+)"', text) for one in types.split("|")
@@ -64,7 +64,7 @@ def test_expressions__every_type_of_record__is_an_event() -> None:
 
 
 @pytest.mark.parametrize("alert", ALERTS, ids=lambda alert: str(alert["alert"]))
-def test_alerts__each__says_how_long_how_bad_and_what_to_do(alert: dict[str, Any]) -> None:
+def test_every_alert_has_a_duration_a_severity_and_a_remedy(alert: dict[str, Any]) -> None:
     page, _, anchor = alert["annotations"]["runbook"].partition("#")
     headings = re.findall(r"^### (\w+)$", (ROOT / page).read_text(encoding="utf-8"), re.MULTILINE)
     assert alert["for"]
@@ -74,11 +74,11 @@ def test_alerts__each__says_how_long_how_bad_and_what_to_do(alert: dict[str, Any
     assert alert["alert"] in headings
 
 
-def test_alerts__each__has_its_histories() -> None:
+def test_every_alert_has_test_scenarios() -> None:
     assert [alert["alert"] for alert in ALERTS] == [*HISTORIES]
 
 
-def test_panels__each__has_a_unit_and_a_description() -> None:
+def test_every_panel_has_a_unit_and_a_description() -> None:
     panels = [panel for board in DASHBOARDS for row in board.rows.values() for panel in row]
     assert len(DASHBOARDS) == 5
     assert [panel.title for panel in panels if not (panel.unit and panel.description.endswith("."))] == []

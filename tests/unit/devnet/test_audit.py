@@ -77,29 +77,29 @@ FAULTS: Final[dict[str, Callable[[], History]]] = {
 }
 
 
-def test_judge__all_went_well__every_expectation_is_met() -> None:
+def test_successful_run_meets_every_expectation() -> None:
     assert [one.text for one in judge(GOOD).expectations if not one.is_met] == []
 
 
 @pytest.mark.parametrize("fault", FAULTS)
-def test_judge__something_went_wrong__is_seen(fault: str) -> None:
+def test_audit_detects_a_faulty_run(fault: str) -> None:
     assert [one.text for one in judge(FAULTS[fault]()).expectations if not one.is_met] != []
 
 
-def test_judge__nothing_was_submitted__is_no_success() -> None:
+def test_run_without_submissions_is_not_a_success() -> None:
     assert not all(one.is_met for one in judge(replace(GOOD, entries=(), events=[], records=[])).expectations)
 
 
 @pytest.mark.parametrize(
     ("attempt", "slots", "passes"), [(0, [0, 1], [True, True]), (0, [0, 0], [True, False]), (1, [0, 1], [False, False])]
 )
-def test_check_votes__vote_is_lost__fails(attempt: int, slots: list[int], passes: list[bool]) -> None:
+def test_lost_vote_fails_the_vote_check(attempt: int, slots: list[int], passes: list[bool]) -> None:
     event = find(TaskSubmitted)
     settled = replace(event, fact=replace(event.fact, task_id=VOTE.task_id, attempt=attempt, bitmap=0b11))
     assert list(check_votes([settled], [sign_attestation(VOTE, slot) for slot in slots]).values()) == passes
 
 
 @pytest.mark.parametrize("values", [(8, 1.0, 119.0), (8, 1.0, float("nan")), (8, 0.0, 180.0), (0, 1.0, 180.0)])
-def test_load__too_small_for_the_checks__is_refused(values: tuple[int, float, float]) -> None:
+def test_load_too_small_for_the_checks_is_rejected(values: tuple[int, float, float]) -> None:
     with pytest.raises(ValueError, match="chaos run needs"):
         Load(*values)

@@ -12,14 +12,14 @@ NAMED = re.compile(r"`((?:test|invariant)_\w+)`")
 DEFINED = re.compile(r"(?:function|def) ((?:test|invariant)_\w+)\(")
 
 
-def test_page__each_entry__names_tests() -> None:
+def test_every_attack_entry_names_tests() -> None:
     entries = re.split(r"^- ", ATTACKS.read_text(), flags=re.MULTILINE)[1:]
 
     assert entries
     assert [entry for entry in entries if not NAMED.search(entry)] == []
 
 
-def test_roles__each_row__names_tests() -> None:
+def test_every_role_row_names_tests() -> None:
     table = next(block for block in ROLES.read_text().split("\n\n") if block.startswith("| role |"))
     rows = table.splitlines()[2:]
 
@@ -28,7 +28,7 @@ def test_roles__each_row__names_tests() -> None:
 
 
 @pytest.mark.parametrize("page", [ATTACKS, ROLES], ids=["attacks", "roles"])
-def test_page__named_tests__exist(page: Path) -> None:
+def test_tests_named_on_the_page_exist(page: Path) -> None:
     files = [*(ROOT / "contracts" / "test").rglob("*.t.sol"), *(ROOT / "tests").rglob("test_*.py")]
     existing = {name for file in files for name in DEFINED.findall(file.read_text())}
 

@@ -72,13 +72,13 @@ def find_fields(parameters: Iterable[dict[str, Any]]) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("contract", PAGES)
-def test_page__every_function_that_changes_something__is_explained(contract: str) -> None:
+def test_every_state_changing_function_is_documented(contract: str) -> None:
     items = [item for item in load_items(contract) if item["type"] == "function"]
     changing = {item["name"] for item in items if item["stateMutability"] in ("nonpayable", "payable")}
     assert sorted(changing - find_names(contract)) == []
 
 
-def test_readme__every_contract__has_a_page_and_a_row() -> None:
+def test_every_contract_has_a_page_and_a_readme_row() -> None:
     readme = (FOLDER / "README.md").read_text(encoding="utf-8")
     assert [contract for contract in CONTRACTS if f"[{contract}]({contract}.md)" not in readme] == []
 
@@ -87,7 +87,7 @@ def test_readme__every_contract__has_a_page_and_a_row() -> None:
 
 
 @pytest.mark.parametrize("contract", CONTRACTS)
-def test_page__literals__name_what_exists(contract: str) -> None:
+def test_code_literals_on_a_page_name_existing_things(contract: str) -> None:
     assert [literal for literal in find_literals(contract) if not exists(literal)] == []
 
 
@@ -135,14 +135,14 @@ def is_importable(dotted: str) -> bool:
         "contracts/src/Market.sol",
     ],
 )
-def test_exists__what_does_not_exist__is_found(literal: str) -> None:
+def test_existence_check_detects_unknown_names(literal: str) -> None:
     assert not exists(literal)
 
 
 # ---- signatures
 
 
-def test_signatures__structs_and_indexed_parameters__as_in_the_source() -> None:
+def test_signatures_show_structs_and_indexed_parameters_as_in_the_source() -> None:
     signatures = build_signatures("ModelSubmission")
     assert "createProject(ProjectParams params) payable → uint256 projectId" in signatures
     assert "Withdrawn(address indexed account, address indexed token, address to, uint256 amount)" in signatures
@@ -150,10 +150,10 @@ def test_signatures__structs_and_indexed_parameters__as_in_the_source() -> None:
 
 
 @pytest.mark.parametrize("contract", PAGES)
-def test_signatures__lines__fit_the_screen(contract: str) -> None:
+def test_signature_lines_fit_the_screen(contract: str) -> None:
     assert [line for line in build_signatures(contract).split("\n") if len(line) > 120] == []
 
 
-def test_fill_page__without_markers__is_refused() -> None:
+def test_page_without_markers_is_rejected() -> None:
     with pytest.raises(ValueError, match="the page of Timelock lacks the markers"):
         fill_page("# Timelock\n", "Timelock")

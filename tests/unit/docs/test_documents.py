@@ -94,24 +94,24 @@ def build_pages() -> Mapping[Path, str]:
 # ---- generated pages
 
 
-def test_documents__every_generated_one__is_current() -> None:
+def test_every_generated_document_is_up_to_date() -> None:
     assert find_stale(ROOT, list_generated()) == [], "run `make generate`"
 
 
-def test_documents__first_line__says_where_pages_come_from() -> None:
+def test_first_line_of_a_generated_page_names_its_source() -> None:
     assert all(text.split("\n")[0].startswith("*Written by `make generate` from ") for text in build_pages().values())
 
 
-def test_documents__lines__fit_the_screen() -> None:
+def test_document_lines_fit_the_screen() -> None:
     assert [(path, line) for path, text in build_pages().items() for line in text.split("\n") if len(line) > 120] == []
 
 
-def test_reasons__page__has_every_code_once() -> None:
+def test_reasons_page_lists_every_code_once() -> None:
     codes = re.findall(r"^- `(\w+)`: ", build_reasons(), re.MULTILINE)
     assert sorted(codes) == sorted(reason.code for reason in Reason)
 
 
-def test_settings__page__has_each_setting_once_for_its_services() -> None:
+def test_settings_page_lists_each_setting_once_for_its_services() -> None:
     found: dict[str, list[str]] = {service: [] for service in SERVICES}
     for section in build_settings().split("\n## ")[1:]:
         for service in section.partition("\n")[0].split(", "):
@@ -122,11 +122,11 @@ def test_settings__page__has_each_setting_once_for_its_services() -> None:
     }
 
 
-def test_settings__services__are_all_there() -> None:
+def test_settings_page_covers_every_service() -> None:
     assert set(SERVICES) == {path.parent.name for path in (ROOT / "services").glob("*/settings.py")}
 
 
-def test_settings__field_without_a_meaning__is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_setting_without_a_description_is_named_in_the_error(monkeypatch: pytest.MonkeyPatch) -> None:
     @dataclass(frozen=True)
     class Settings:
         data_dir: Path = setting("where")
@@ -137,7 +137,7 @@ def test_settings__field_without_a_meaning__is_named(monkeypatch: pytest.MonkeyP
         list(list_settings("tiny"))
 
 
-def test_settings__kinds__are_those_that_can_be_parsed() -> None:
+def test_documented_setting_types_match_the_parsable_ones() -> None:
     assert KINDS.keys() == _PARSERS.keys()
 
 
@@ -151,19 +151,19 @@ TINY = {
 }
 
 
-def test_metrics__class_that_is_imported_and_never_named__has_none() -> None:
+def test_imported_but_unused_metrics_class_is_not_documented() -> None:
     page = build_metrics(TINY, ["tiny"])
     assert "## tiny\n\n- `used_total` (counter by `by`): Uses\n" in page
     assert "unused" not in page
 
 
 @pytest.mark.parametrize("call", ["counter(name, 'Uses')", "counter('used', f'{x}')", "counter('used')"])
-def test_metrics__declared_without_literals__is_refused(call: str) -> None:
+def test_metric_declared_without_literals_is_rejected(call: str) -> None:
     with pytest.raises(ValueError, match=r"library\.Used, line 2: a metric must be declared with literals"):
         build_metrics({**TINY, "library": f"class Used:\n    x = metrics.{call}"}, ["tiny"])
 
 
-def test_metrics__reached_modules__are_in_the_import_closure() -> None:
+def test_modules_scanned_for_metrics_are_in_the_import_closure() -> None:
     """Cross-checks our search for each service's metrics against grimp's import graph."""
     modules = {name: ast.parse(text) for name, text in read_sources(ROOT).items()}
     owners, links = {declaration.owner for declaration in find_declarations(modules)}, link_names(modules)
@@ -198,7 +198,7 @@ def list_cases() -> Iterator[Case]:
 
 
 @pytest.mark.parametrize("case", [*list_cases()], ids=lambda case: case.op)
-def test_ops__closed_form__is_what_the_measure_computes(case: Case) -> None:
+def test_documented_op_formula_matches_the_computed_measure(case: Case) -> None:
     operation = OPERATIONS[case.op]
     cost = operation.measure(list(case.shapes), case.arguments)
     rules = parse_closed_form(case.op, operation)
@@ -264,7 +264,7 @@ def list_tensors(rule: str, names: Mapping[str, Any]) -> dict[str, tuple[Shape, 
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))
-def test_paths__named_in_documents__exist(document: Path) -> None:
+def test_paths_named_in_documents_exist(document: Path) -> None:
     missing = [name for name in list_literals(document) if is_path(name) and not exists(name, document.parent)]
     assert missing == []
 
@@ -291,12 +291,12 @@ def exists(name: str, folder: Path) -> bool:
 
 
 @pytest.mark.parametrize("service", SERVICES)
-def test_settings__named_in_a_readme__exist(service: str) -> None:
+def test_settings_named_in_a_readme_exist(service: str) -> None:
     document = ROOT / "services" / service / "README.md"
     assert list_capitals(document) <= list_variables(SERVICES[service]) | WORDS
 
 
-def test_settings__named_on_the_metrics_page__exist() -> None:
+def test_settings_named_on_the_metrics_page_exist() -> None:
     known = frozenset().union(*map(list_variables, SERVICES.values()))
     assert list_capitals(ROOT / "docs" / "reference" / "metrics.md") <= known
 
@@ -322,7 +322,7 @@ LINK = re.compile(r"\[([^\]]+)\]\(([^)#:]+)[^):]*\)")
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))
-def test_links__in_documents__lead_to_files(document: Path) -> None:
+def test_links_in_documents_point_to_existing_files(document: Path) -> None:
     targets = [target for _, target in LINK.findall(document.read_text(encoding="utf-8"))]
     assert [target for target in targets if not (document.parent / target).exists()] == []
 
@@ -332,7 +332,7 @@ def test_links__in_documents__lead_to_files(document: Path) -> None:
 MOST_FILES = 12  # the most files that a newcomer should have to open
 
 
-def test_way__each_step__names_functions_that_are_in_their_files() -> None:
+def test_submission_walkthrough_links_to_existing_functions() -> None:
     way = ARCHITECTURE.read_text(encoding="utf-8").partition("## Life of a submission")[2].partition("\n## ")[0]
     steps = re.split(r"^\d+\. ", way, flags=re.MULTILINE)[1:]
     assert len(steps) == 10
@@ -382,16 +382,16 @@ def names(text: str, word: str) -> bool:
     return word in text and re.search(rf"(?<![\w-]){re.escape(word)}(?![\w-])", text) is not None
 
 
-def test_changes__list__has_every_entry() -> None:
+def test_change_checklist_has_every_expected_entry() -> None:
     others = {"add a setting", "add a metric", "change a signed struct", "change how votes are decided"}
     assert read_changes().keys() == VOCABULARIES.keys() | others | {"change vote aggregation", "add a CLI command"}
 
 
 @pytest.mark.parametrize("change", VOCABULARIES)
-def test_changes__files_that_name_most_members__are_in_the_entry(change: str) -> None:
+def test_change_checklist_entry_lists_every_affected_file(change: str) -> None:
     assert find_naming(VOCABULARIES[change]) <= read_changes()[change]
 
 
 @pytest.mark.parametrize("change", ["add an op", "add a reason"])
-def test_changes__entry__has_no_other_file(change: str) -> None:
+def test_change_checklist_entry_lists_no_unrelated_file(change: str) -> None:
     assert read_changes()[change] == find_naming(VOCABULARIES[change])

@@ -20,13 +20,13 @@ Function = Callable[[np.ndarray], np.ndarray]
         ("tanh", lambda x: tanh(np, x)),
     ],
 )
-def test_activation__random_values__has_8_digits(name: str, reference: Function) -> None:
+def test_activations_are_accurate_to_8_digits(name: str, reference: Function) -> None:
     x = np.random.default_rng(1).uniform(-30, 30, 10_000)
 
     np.testing.assert_allclose(getattr(activations, name)(np, x), reference(x), rtol=2e-8)
 
 
-def test_gelu__random_values__is_off_by_less_than_the_grid_of_phi() -> None:
+def test_gelu_error_is_within_the_rounding_step_of_phi() -> None:
     x = np.random.default_rng(1).uniform(-9, 9, 10_000)
 
     expected = x * (1 + erf(np, x * math.sqrt(0.5))) / 2
@@ -35,13 +35,13 @@ def test_gelu__random_values__is_off_by_less_than_the_grid_of_phi() -> None:
 
 
 @pytest.mark.parametrize(("name", "low"), [("gelu", 0.0), ("tanh", -1.0), ("sigmoid", 0.0)])
-def test_activation__large_negative_value__is_saturated(name: str, low: float) -> None:
+def test_activation_saturates_for_large_negative_values(name: str, low: float) -> None:
     (found,) = getattr(activations, name)(np, np.array([-1e9]))
 
     assert found == pytest.approx(low, abs=1e-17)
 
 
-def test_apply_in_blocks__array_in_another_order_of_memory__keeps_each_value_in_its_place() -> None:
+def test_apply_in_blocks_keeps_positions_in_any_memory_order() -> None:
     x = np.arange(3.0 * BLOCK).reshape(5, 3, -1).transpose(2, 0, 1)
 
     assert (apply_in_blocks(np, lambda xp, part: part + 1, x) == x + 1).all()

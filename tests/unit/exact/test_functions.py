@@ -27,7 +27,7 @@ EDGES = np.array([0.0, -0.0, math.inf, -math.inf, math.nan, 5e-324, -1.0, 710.0,
         ("sigmoid", -700, 700),
     ],
 )
-def test_function__random_values__are_within_some_units_of_the_last_place(name: str, low: float, high: float) -> None:
+def test_functions_are_accurate_to_a_few_ulps(name: str, low: float, high: float) -> None:
     x = np.random.default_rng(1).uniform(low, high, 200)
     exactly = (lambda value: 1 / (1 + mp.exp(-value))) if name == "sigmoid" else getattr(mp, name)
     with mp.workprec(200):
@@ -39,22 +39,20 @@ def test_function__random_values__are_within_some_units_of_the_last_place(name: 
 
 
 @pytest.mark.parametrize(("name", "reference"), [("exp", np.exp), ("log", np.log), ("tanh", np.tanh)])
-def test_function__edges__gives_what_ieee_libraries_give(
-    name: str, reference: Callable[[functions.Array], functions.Array]
-) -> None:
+def test_edge_cases_match_ieee_libraries(name: str, reference: Callable[[functions.Array], functions.Array]) -> None:
     with np.errstate(all="ignore"):
         np.testing.assert_allclose(getattr(functions, name)(np, EDGES), reference(EDGES), rtol=1e-15)
 
 
 @pytest.mark.parametrize("name", ["sin", "cos"])
-def test_function__angle_beyond_its_range__gives_nan(name: str) -> None:
+def test_out_of_range_angle_gives_nan(name: str) -> None:
     found = getattr(functions, name)(np, np.array([functions.MAX_ANGLE, 2 * functions.MAX_ANGLE, math.inf, math.nan]))
 
     assert np.isnan(found).tolist() == [False, True, True, True]
 
 
 @pytest.mark.parametrize("name", ["sin", "cos"])
-def test_function__large_angle__keeps_its_accuracy(name: str) -> None:
+def test_large_angle_keeps_its_accuracy(name: str) -> None:
     x = np.random.default_rng(1).uniform(-functions.MAX_ANGLE, functions.MAX_ANGLE, 200)
     with mp.workprec(200):
         expected = np.array([float(getattr(mp, name)(mp.mpf(value))) for value in x.tolist()])

@@ -12,7 +12,7 @@ def draw(*shape: int) -> np.ndarray:
     return np.ldexp(random.uniform(-1, 1, shape), random.integers(-20, 20, shape))
 
 
-def test_round_weights__products_with_rounded_values__are_exact() -> None:
+def test_products_of_rounded_weights_and_values_are_exact() -> None:
     values = round_groups(np, draw(3, 700), 1)
     weights = round_weights(np, draw(4, 700).astype(np.float32))
 
@@ -26,7 +26,7 @@ def test_round_weights__products_with_rounded_values__are_exact() -> None:
 
 
 @pytest.mark.parametrize("terms", [1, 2, 3, 1000, 65_536])
-def test_add_up__any_order__gives_the_same_sum(terms: int) -> None:
+def test_sum_is_independent_of_order(terms: int) -> None:
     x = draw(terms)
 
     (total,) = add_up(np, x, 0)
@@ -35,19 +35,19 @@ def test_add_up__any_order__gives_the_same_sum(terms: int) -> None:
     assert total == pytest.approx(x.sum(), abs=2.0 ** -count_bits(terms) * terms * np.abs(x).max())
 
 
-def test_round_groups__tiny_group__becomes_zero() -> None:
+def test_tiny_group_rounds_to_zero() -> None:
     assert round_groups(np, np.full((1, 3), FLOOR * 2.0**-30), 1).tolist() == [[0, 0, 0]]
 
 
 @pytest.mark.parametrize("largest", [2.0**494, np.inf, np.nan])
-def test_round_groups__group_whose_products_could_overflow__becomes_nan(largest: float) -> None:
+def test_group_whose_products_could_overflow_becomes_nan(largest: float) -> None:
     with np.errstate(all="ignore"):
         rounded = round_groups(np, np.array([[1.0, largest], [1.0, 2.0]]), 1)
 
     assert np.isnan(rounded).tolist() == [[True, True], [False, False]]
 
 
-def test_drop_tiny__numbers_that_products_could_make_denormal__become_zero() -> None:
+def test_values_that_could_give_denormal_products_are_flushed_to_zero() -> None:
     assert flush_tiny_to_zero(np.array([1.0, 1 / 3, 2.0**-300, 2.0**-500, 5e-324])).tolist() == [
         1.0,
         1 / 3,

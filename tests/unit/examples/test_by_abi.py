@@ -14,7 +14,7 @@ SCRIPT, MODULE = ((FOLDER / name).read_text(encoding="utf-8") for name in ("comm
 FUNCTIONS = load_abi(MODEL_SUBMISSION).functions
 
 
-def test_page__named_functions__are_in_the_abi_with_these_parameters() -> None:
+def test_documented_functions_and_parameters_match_the_abi() -> None:
     named = dict(re.findall(r"`(\w+)\((\w+(?:, \w+)*)\)`", PAGE))
     own = {name: parameters.split(", ") for name, parameters in named.items() if name not in {"approve", "keccak256"}}
     assert own.keys() >= {"getProject", "commitmentOf", "commit", "reveal", "getSubmission", "withdraw", "release"}
@@ -26,7 +26,7 @@ def fields_of(function: str) -> tuple[Parameter, ...]:
     return FUNCTIONS[function].outputs[0].components
 
 
-def test_script__structs_by_position__are_those_of_the_abi() -> None:
+def test_struct_field_positions_in_the_script_match_the_abi() -> None:
     types = "".join(re.findall(r"^types\+?=(.*)$", SCRIPT, re.MULTILINE))
     structs = (fields_of("getProject"), fields_of("getSubmission"))
     assert types == "".join(",".join(field.type for field in struct) for struct in structs)
@@ -35,7 +35,7 @@ def test_script__structs_by_position__are_those_of_the_abi() -> None:
     assert (submission[2].name, submission[3].name) == ("status", "outcome")
 
 
-def test_examples__outcomes_and_status__have_the_contracts_numbers() -> None:
+def test_outcome_and_status_numbers_in_examples_match_the_contract() -> None:
     names = [outcome.name for outcome in Outcome]
     assert re.findall(r"\w+", re.findall(r"^outcomes=\((.*)\)$", SCRIPT, re.MULTILINE)[0]) == names
     assert re.findall(r"\w+", re.findall(r"const OUTCOMES = \[(.*?)\]", MODULE, re.DOTALL)[0]) == names
@@ -44,7 +44,7 @@ def test_examples__outcomes_and_status__have_the_contracts_numbers() -> None:
     assert re.findall(r"^const FINAL = (\d+)$", MODULE, re.MULTILINE) == [final]
 
 
-def test_packages__lock__pins_viem_and_names_no_host() -> None:
+def test_lockfile_pins_viem_and_contains_no_registry_urls() -> None:
     wanted = json.loads((FOLDER / "package.json").read_text())["dependencies"]
     lock = json.loads((FOLDER / "package-lock.json").read_text())["packages"]
     assert {name: lock[f"node_modules/{name}"]["version"] for name in wanted} == wanted

@@ -28,11 +28,11 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return copy
 
 
-def test_digits__files__fit_each_other_and_the_data_set_has_its_cid(folder: Path) -> None:
+def test_digits_files_are_consistent_and_the_data_set_matches_its_cid(folder: Path) -> None:
     check_artefacts(load_artefacts(folder), rounds=128)
 
 
-def test_digits__short_training__is_a_gain_that_operators_find(folder: Path) -> None:
+def test_briefly_trained_digits_model_is_scored_as_an_improvement(folder: Path) -> None:
     artefacts = load_artefacts(folder)
     trained, _ = train(folder, steps=80)
     champion, challenger = (

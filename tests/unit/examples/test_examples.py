@@ -27,7 +27,7 @@ INITIAL_SEED = 2
 
 
 @pytest.mark.parametrize("folder", EXAMPLES, ids=lambda folder: folder.name)
-def test_example__folder__can_be_published_and_is_untrained(folder: Path) -> None:
+def test_example_is_publishable_and_untrained(folder: Path) -> None:
     artefacts = load_artefacts(folder)
     check_artefacts(artefacts, rounds=MAX_ROUNDS)
     assert artefacts.parameters == build_random_parameters(artefacts.architecture, seed=INITIAL_SEED)
@@ -44,7 +44,7 @@ def one_thread() -> Iterator[None]:
 
 @pytest.mark.usefixtures("one_thread")
 @pytest.mark.parametrize("folder", EXAMPLES, ids=lambda folder: folder.name)
-def test_example__training_script__learns(folder: Path) -> None:
+def test_example_training_script_improves_the_model(folder: Path) -> None:
     train = runpy.run_path(str(folder / "train.py"))["train"]
     architecture = (folder / ARCHITECTURE).read_bytes()
     _, before = train(architecture, steps=1)
@@ -52,7 +52,7 @@ def test_example__training_script__learns(folder: Path) -> None:
     assert after < 0.95 * before
 
 
-def test_adapter__folder__can_be_published_and_adds_nothing_yet() -> None:
+def test_initial_adapter_is_publishable_and_has_no_effect() -> None:
     artefacts = load_artefacts(ADAPTER)
     check_artefacts(artefacts, rounds=MAX_ROUNDS)
     tensors = load(artefacts.parameters)
@@ -61,7 +61,7 @@ def test_adapter__folder__can_be_published_and_adds_nothing_yet() -> None:
 
 
 @pytest.mark.usefixtures("one_thread")
-def test_adapter__short_training__is_a_gain_that_operators_find() -> None:
+def test_briefly_trained_adapter_is_scored_as_an_improvement() -> None:
     artefacts = load_artefacts(ADAPTER)
     trained, _ = runpy.run_path(str(ADAPTER / "train.py"))["train"](ADAPTER, steps=100)
     champion, challenger = (
@@ -74,7 +74,7 @@ def test_adapter__short_training__is_a_gain_that_operators_find() -> None:
 
 
 @pytest.mark.usefixtures("one_thread")
-def test_language__short_training__is_a_gain_that_operators_find(tmp_path: Path) -> None:
+def test_briefly_trained_language_model_is_scored_as_an_improvement(tmp_path: Path) -> None:
     folder = Path(shutil.copytree(LANGUAGE, tmp_path / "language"))
     (folder / "data.safetensors").write_bytes(runpy.run_path(str(folder / "write_data.py"))["build_data"]())
     artefacts = load_artefacts(folder)

@@ -9,19 +9,19 @@ from zarathustra.formats.work import validate_work
 from zarathustra.sdk.projects.defaults import build_random_parameters
 
 
-def test_square__files__fit_each_other() -> None:
+def test_square_example_files_are_consistent() -> None:
     artefacts = load_artefacts()
     architecture = parse_architecture(artefacts.architecture)
     parse_parameters(artefacts.parameters, architecture.tensors)
     validate_work(architecture, parse_evaluator(artefacts.evaluator), rounds=128)
 
 
-def test_square__evaluator_as_code__fits_too() -> None:
+def test_python_evaluator_is_compatible_with_the_square_example() -> None:
     architecture = parse_architecture(load_artefacts().architecture)
     source = (FOLDER / "python" / "evaluator.py").read_bytes()
     prepare_python(architecture, source, b"", rounds=128)
 
 
-def test_square__initial_parameters__are_untrained() -> None:
+def test_initial_weights_of_the_square_example_are_untrained() -> None:
     artefacts = load_artefacts()
     assert artefacts.parameters == build_random_parameters(artefacts.architecture, seed=INITIAL_SEED)

@@ -35,7 +35,7 @@ def refused(raw: bytes) -> Reason:
     return caught.value.reason
 
 
-def test_parse__square__cost_has_a_closed_form() -> None:
+def test_cost_of_the_square_model_matches_the_formula() -> None:
     parsed = parse_architecture(SQUARE)
     assert parsed.parameters == 8 + 8 + 8 + 1
     assert parsed.flops == 2 * 8 + 8 + 2 * 8
@@ -48,7 +48,7 @@ def test_parse__square__cost_has_a_closed_form() -> None:
     assert list(parsed.tensors) == ["h.weight", "h.bias", "y.weight", "y.bias"]
 
 
-def test_parse__exact__has_prices_of_its_own() -> None:
+def test_exact_engine_has_its_own_op_costs() -> None:
     parsed = parse_architecture(json.dumps(json.loads(SQUARE) | {"engine": "exact"}).encode())
     reads = (SUM.element * (1 + 8), MOVE.element * (8 + 8), SUM.element * (8 + 1))
     assert parsed.work == parsed.flops + sum(reads)
@@ -56,7 +56,7 @@ def test_parse__exact__has_prices_of_its_own() -> None:
     assert parsed.batch_size == 2**15
 
 
-def test_parse__exact__pays_for_what_runs_one_after_another() -> None:
+def test_exact_engine_charges_for_sequential_steps() -> None:
     lstm = node("y", "LSTM", "x", input_size=1, hidden_size=1, bias=False)
     pool = node("y", "MaxPool2d", "x", kernel_size=2)
     for one, shape, price, steps, stored in ((lstm, [9, 1], RECURRENCE, 9, 8), (pool, [3, 8, 8], POOL, 4, 0)):
@@ -65,13 +65,13 @@ def test_parse__exact__pays_for_what_runs_one_after_another() -> None:
         assert parse_architecture(json.dumps(document).encode()).batch_work == expected
 
 
-def test_parse__pool__holds_its_workspace_beside_input_and_output() -> None:
+def test_pooling_memory_includes_workspace_input_and_output() -> None:
     parsed = parse_architecture(architecture([node("y", "MaxPool2d", "x", kernel_size=2)], inputs=IMAGE))
     assert (parsed.activations, parsed.live_elements) == (48 + 48, 192 + 48 + 48)
     assert parsed.batch_size == 8192 // 2  # 288 × 2¹³ elements would fit
 
 
-def test_batch_size__large_sample__is_the_power_of_two_that_fits() -> None:
+def test_batch_size_for_large_samples_is_the_power_of_two_that_fits() -> None:
     parsed = parse_architecture(architecture([node("y", "ReLU", "x")], inputs=[{"id": "x", "shape": [1500]}]))
     assert (parsed.live_elements, parsed.batch_size) == (3000, 1024)  # 1398 would fit
 
@@ -97,7 +97,7 @@ def test_batch_size__large_sample__is_the_power_of_two_that_fits() -> None:
     ],
     ids=lambda value: value.code if isinstance(value, Reason) else repr(value[:30]),
 )
-def test_parse__not_strict_json__is_refused(raw: bytes, reason: Reason) -> None:
+def test_non_strict_json_is_rejected(raw: bytes, reason: Reason) -> None:
     assert refused(raw) is reason
 
 
@@ -190,7 +190,7 @@ def test_parse__not_strict_json__is_refused(raw: bytes, reason: Reason) -> None:
     ],
     ids=lambda value: value.code if isinstance(value, Reason) else None,
 )
-def test_parse__bad_node__is_refused(nodes: Nodes, inputs: Nodes, reason: Reason) -> None:
+def test_invalid_node_is_rejected(nodes: Nodes, inputs: Nodes, reason: Reason) -> None:
     assert refused(architecture(nodes, inputs=inputs)) is reason
 
 
@@ -221,16 +221,14 @@ def test_parse__bad_node__is_refused(nodes: Nodes, inputs: Nodes, reason: Reason
         ("MatMul", {}, [[4, 2, 3], [5, 3, 5]]),
     ],
 )
-def test_parse__shape_that_the_op_does_not_take__is_refused(
-    op: str, arguments: dict[str, int], shapes: list[list[int]]
-) -> None:
+def test_shape_unsupported_by_the_op_is_rejected(op: str, arguments: dict[str, int], shapes: list[list[int]]) -> None:
     inputs = [{"id": f"x{number}", "shape": shape} for number, shape in enumerate(shapes)]
     raw = architecture([node("y", op, *(item["id"] for item in inputs), **arguments)], inputs=inputs)
     assert refused(raw) is Reason.BAD_SHAPE
 
 
 @pytest.mark.parametrize("outputs", [[], ["y", "y"], ["x"], ["z"], [1], [["y"]], ["y"] * 5])
-def test_parse__bad_outputs__are_refused(outputs: list[Any]) -> None:
+def test_invalid_outputs_are_rejected(outputs: list[Any]) -> None:
     assert refused(architecture([LINEAR], inputs=X, outputs=outputs)) in (Reason.BAD_GRAPH, Reason.BAD_JSON)
 
 
@@ -273,13 +271,13 @@ def test_parse__bad_outputs__are_refused(outputs: list[Any]) -> None:
         ),
     ],
 )
-def test_parse__over_a_limit__is_too_expensive(nodes: Nodes, inputs: Nodes, limit: str) -> None:
+def test_architecture_over_a_limit_is_too_expensive(nodes: Nodes, inputs: Nodes, limit: str) -> None:
     with pytest.raises(Invalid, match=f"too_expensive: {limit}"):
         parse_architecture(architecture(nodes, inputs=inputs))
 
 
 @pytest.mark.parametrize("count", [512, 513])
-def test_parse__chain_of_nodes__is_accepted_up_to_the_limit(count: int) -> None:
+def test_node_chain_is_accepted_up_to_the_limit(count: int) -> None:
     chain = [node(f"n{i}", "ReLU", f"n{i - 1}") for i in range(1, count + 1)]
     raw = architecture(chain, inputs=[{"id": "n0", "shape": [1]}], outputs=[f"n{count}"])
     if count > 512:
@@ -296,7 +294,7 @@ def test_parse__chain_of_nodes__is_accepted_up_to_the_limit(count: int) -> None:
     ],
     ids=["convolution", "pool"],
 )
-def test_parse__window_as_large_as_the_padded_input__is_accepted(window: dict[str, Any]) -> None:
+def test_window_as_large_as_the_padded_input_is_accepted(window: dict[str, Any]) -> None:
     assert parse_architecture(architecture([window], inputs=IMAGE)).output_shapes[0][1:] == (1, 1)
 
 
@@ -315,11 +313,11 @@ def test_parse__window_as_large_as_the_padded_input__is_accepted(window: dict[st
     ],
     ids=["parameters", "growth", "one place", "positions", "softmax", "mean", "rank", "number", "integer"],
 )
-def test_parse__at_a_limit__is_accepted(last: dict[str, Any], shape: list[int]) -> None:
+def test_architecture_exactly_at_a_limit_is_accepted(last: dict[str, Any], shape: list[int]) -> None:
     assert parse_architecture(architecture([last], inputs=[{"id": "x", "shape": shape}]))
 
 
-def test_parse__base__holds_the_tensors_of_its_nodes() -> None:
+def test_tensors_of_frozen_nodes_belong_to_the_base() -> None:
     parsed = parse_architecture(freeze(SQUARE, b"", "h"))
     assert list(parsed.base_tensors) == ["h.weight", "h.bias"]
     assert list(parsed.tensors) == ["y.weight", "y.bias"]
@@ -338,11 +336,11 @@ def test_parse__base__holds_the_tensors_of_its_nodes() -> None:
     ],
     ids=str,
 )
-def test_parse__wrong_base__is_refused(base: object, reason: Reason) -> None:
+def test_invalid_base_is_rejected(base: object, reason: Reason) -> None:
     assert refused(json.dumps(json.loads(SQUARE) | {"base": base}).encode()) is reason
 
 
-def test_parse__engine__is_the_processor_unless_it_is_named() -> None:
+def test_engine_defaults_to_cpu() -> None:
     document = {name: value for name, value in json.loads(SQUARE).items() if name != "engine"}
     named = [{}, {"engine": "cuda"}, {"engine": "exact"}]
     engines = [parse_architecture(json.dumps(document | more).encode()).engine for more in named]
@@ -351,14 +349,14 @@ def test_parse__engine__is_the_processor_unless_it_is_named() -> None:
         assert refused(json.dumps(document | {"engine": value}).encode()) is Reason.BAD_ARGUMENT
 
 
-def test_parse__refusal__message_is_short() -> None:
+def test_rejection_message_is_short() -> None:
     raw = json.dumps({"format": "architecture/1", "k" * 10_000: 1}).encode()
     with pytest.raises(Invalid) as caught:
         parse_architecture(raw)
     assert len(str(caught.value)) < 300
 
 
-def test_parse__brackets_in_strings__are_not_nesting() -> None:
+def test_brackets_in_strings_do_not_count_as_nesting() -> None:
     # Rejected only for its unknown key.
     assert refused(b'{"' + b"[" * 1000 + b'": 1, "format": "architecture/1"}') is Reason.BAD_JSON
     assert "too deep" not in message_of(b'{"' + b"[" * 1000 + b'": 1, "format": "architecture/1"}')
@@ -366,7 +364,7 @@ def test_parse__brackets_in_strings__are_not_nesting() -> None:
     assert "too deep" not in message_of(b'{"a": ' + b"[" * 31 + b"]" * 31 + b"}")
 
 
-def test_parse__recursion_limit_raised_by_a_library__still_refuses() -> None:
+def test_deep_nesting_is_rejected_even_with_a_raised_recursion_limit() -> None:
     import py_ecc  # noqa: F401  raises the limit to 100,000; the C parser would then overrun the stack
 
     assert refused(b"[" * 200_000) is Reason.BAD_JSON
@@ -379,7 +377,7 @@ def message_of(raw: bytes) -> str:
 
 
 @pytest.mark.parametrize(("engine", "is_taken"), [(EXACT, False), (LARGE, True), ("float32", True)])
-def test_parse__logits_of_a_large_vocabulary__are_held_for_a_few_positions_only(engine: str, is_taken: bool) -> None:
+def test_large_vocabulary_logits_fit_only_on_engines_that_chunk_them(engine: str, is_taken: bool) -> None:
     size, vocabulary, length = 64, 50_257, 1_024
     nodes = [
         node("seen", "Embedding", "text", num_embeddings=vocabulary, embedding_dim=size),

@@ -37,7 +37,7 @@ def build(engine: str, steps: list[tuple[str, dict[str, Any]]]) -> bytes:
         ([("LSTM", {"input_size": 8, "hidden_size": 8})], NEXT_TOKEN, False),
     ],
 )
-def test_describe_leak__causal_model__only_legacy_engines_get_a_warning(
+def test_causal_leak_warning_is_given_only_for_legacy_engines(
     steps: list[tuple[str, dict[str, Any]]], evaluator: bytes, leaks: bool
 ) -> None:
     for engine, successor in (("exact", "float32"), ("exact-large", "float32-large")):
@@ -45,7 +45,7 @@ def test_describe_leak__causal_model__only_legacy_engines_get_a_warning(
         assert describe_leak(build(successor, steps), evaluator) == ""
 
 
-def test_describe_small_columns__rate_beside_a_price__warns_on_exact_only() -> None:
+def test_column_scale_warning_is_given_only_for_the_exact_engine() -> None:
     raw = np.array([[600_000, 0.1, 0], [550_000, 0.02, 0]])
     assert "0.1 and 6e+05" in describe_small_columns("exact", raw)
     assert describe_small_columns("float32", raw) == describe_small_columns("exact", raw / [1e4, 1, 1]) == ""

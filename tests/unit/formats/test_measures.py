@@ -20,13 +20,13 @@ DRAWN = {
 
 
 @pytest.mark.parametrize("metric", METRIC_NAMES)
-def test_describe_evaluator__each_metric__has_words(metric: str) -> None:
+def test_every_metric_has_a_description(metric: str) -> None:
     document = LANGUAGE if metric == LANGUAGE["metric"] else {**DRAWN, "metric": metric}
     measure = describe_evaluator(json.dumps(document).encode())
     assert (measure.metric, bool(measure.words), measure.best in (0, 1_000_000)) == (metric, True, True)
 
 
-def test_describe_evaluator__tokens_of_known_length__are_scored_in_bits_a_byte() -> None:
+def test_tokens_of_known_length_are_scored_in_bits_per_byte() -> None:
     in_nats = {name: value for name, value in LANGUAGE.items() if name != "bytes_per_token"}
     words = [describe_evaluator(json.dumps(one).encode()).words for one in (LANGUAGE, in_nats)]
     assert ["bits" in one for one in words] == [True, False]
@@ -43,7 +43,7 @@ def test_describe_evaluator__tokens_of_known_length__are_scored_in_bits_a_byte()
         ("mae", 0, "MAE 0", "800.0"),
     ],
 )
-def test_measure__on_chain_score__is_shown_as_the_usual_number_in_the_targets_unit(
+def test_on_chain_score_is_shown_as_the_usual_metric_in_target_units(
     metric: str, score: int, shown: str, gain: str
 ) -> None:
     measure = describe_evaluator(json.dumps({**DRAWN, "metric": metric}).encode()).in_target_unit(80_000)
@@ -51,12 +51,12 @@ def test_measure__on_chain_score__is_shown_as_the_usual_number_in_the_targets_un
 
 
 @pytest.mark.parametrize(("scale", "shown"), [(80_000.0, "RMSE 20,000"), (1e308, "RMSE 0.2500"), (-1.0, "RMSE 0.2500")])
-def test_describe_evaluator__preprocessing__gives_the_unit_unless_it_is_absurd(scale: float, shown: str) -> None:
+def test_score_uses_the_preprocessing_scale_unless_it_is_implausible(scale: float, shown: str) -> None:
     table = TablePreprocessing((NumberColumn("x", 0, 0, 1, 10),), Target("price", scale=scale))
     assert describe_evaluator(holdout_evaluator(), encode_preprocessing(table)).format_score(-250_000) == shown
 
 
-def test_describe_test_data__each_source__claims_secrecy_only_where_it_holds() -> None:
+def test_description_calls_test_data_secret_only_when_it_is() -> None:
     hidden, public, generated = map(describe_evaluator, (holdout_evaluator(), data_evaluator(b"rows"), evaluator()))
     assert "hidden test set of 501 rows" in describe_test_data(hidden, is_gated=True)
     assert "public rows; contributors can train on all of" in describe_test_data(public)

@@ -43,7 +43,7 @@ def read_refusal(raw: bytes) -> Reason:
 # ---- accepted files
 
 
-def test_parse_metadata__every_field__is_read() -> None:
+def test_every_metadata_field_is_parsed() -> None:
     assert parse_metadata(write()) == Metadata(
         title="f(x) = x²",
         description="A line.\n\tAnother line.",
@@ -54,11 +54,11 @@ def test_parse_metadata__every_field__is_read() -> None:
     )
 
 
-def test_parse_metadata__title_alone__other_fields_are_empty() -> None:
+def test_fields_other_than_the_title_default_to_empty() -> None:
     assert parse_metadata(b'{"format": "metadata/1", "title": "t"}') == Metadata(title="t", links={})
 
 
-def test_parse_metadata__the_examples_file__is_accepted() -> None:
+def test_example_metadata_file_is_accepted() -> None:
     assert parse_metadata((ROOT / "examples" / "square" / "metadata.json").read_bytes()).title
 
 
@@ -77,11 +77,11 @@ def test_parse_metadata__the_examples_file__is_accepted() -> None:
         {"tags": [], "links": {}, "description": "", "licence": "", "ofLaterReleases": 1},
     ],
 )
-def test_parse_metadata__at_a_limit__is_accepted(changes: dict[str, Any]) -> None:
+def test_metadata_exactly_at_a_limit_is_accepted(changes: dict[str, Any]) -> None:
     parse_metadata(write(**changes))
 
 
-def test_parse_metadata__longest_file__is_accepted_and_one_byte_more_is_not() -> None:
+def test_file_size_limit_is_inclusive() -> None:
     raw = write()
     assert parse_metadata(raw + b" " * (MAX_BYTES - len(raw))) == parse_metadata(raw)
     assert read_refusal(raw + b" " * (MAX_BYTES - len(raw) + 1)) is Reason.OVERSIZE
@@ -103,13 +103,13 @@ def test_parse_metadata__longest_file__is_accepted_and_one_byte_more_is_not() ->
         (b'{"format": "metadata/1", "title": "a", "title": "b"}', Reason.BAD_JSON),
     ],
 )
-def test_parse_metadata__no_such_object_in_json__refused(raw: bytes, reason: Reason) -> None:
+def test_file_that_is_not_a_metadata_json_object_is_rejected(raw: bytes, reason: Reason) -> None:
     assert read_refusal(raw) is reason
 
 
 @pytest.mark.parametrize("name", ["title", "description", "licence", "tags", "links", "dropBox"])
 @pytest.mark.parametrize("value", [None, 5, True, {"a": {}}, [["a"]]])
-def test_parse_metadata__field_of_another_type__refused(name: str, value: Any) -> None:
+def test_field_of_the_wrong_type_is_rejected(name: str, value: Any) -> None:
     assert read_refusal(write(**{name: value})) is Reason.BAD_JSON
 
 
@@ -137,12 +137,12 @@ def test_parse_metadata__field_of_another_type__refused(name: str, value: Any) -
         *({name: "x"} for name in ("license", "Title", "drop_box", "formats")),  # misspelt
     ],
 )
-def test_parse_metadata__over_a_limit_empty_or_misspelt__refused(changes: dict[str, Any]) -> None:
+def test_oversized_empty_or_misspelt_field_is_rejected(changes: dict[str, Any]) -> None:
     assert read_refusal(write(**changes)) is Reason.BAD_JSON
 
 
 @pytest.mark.parametrize("text", UNPRINTABLE)
-def test_parse_metadata__control_characters_in_any_text__refused(text: str) -> None:
+def test_control_characters_are_rejected_in_every_text_field(text: str) -> None:
     texts = [{name: f"a{text}b"} for name in ("title", "description", "licence")]
     for changes in (*texts, {"tags": [f"a{text}"]}, {"links": {f"a{text}": "https://a"}}):
         assert read_refusal(write(**changes)) is Reason.BAD_JSON
@@ -173,10 +173,10 @@ BAD_ADDRESSES = [
 
 
 @pytest.mark.parametrize("address", [*BAD_ADDRESSES, 5, None, ["https://a"]])
-def test_parse_metadata__bad_link__refused(address: Any) -> None:
+def test_invalid_link_is_rejected(address: Any) -> None:
     assert read_refusal(write(links={"paper": address})) is Reason.BAD_JSON
 
 
 @pytest.mark.parametrize("address", [*BAD_ADDRESSES[1:], "ipfs://bafkdrop"])
-def test_parse_metadata__bad_drop_box__refused(address: str) -> None:
+def test_invalid_upload_service_is_rejected(address: str) -> None:
     assert read_refusal(write(dropBox=address)) is Reason.BAD_JSON

@@ -57,20 +57,20 @@ def embed(rows: int) -> bytes:
     ],
     ids=lambda value: "file" if isinstance(value, bytes) else None,  # safetensors writes metadata in random order
 )
-def test_read_model__bad_file__is_refused(raw: bytes, reason: Reason) -> None:
+def test_invalid_model_file_is_rejected(raw: bytes, reason: Reason) -> None:
     with pytest.raises(Invalid) as caught:
         read_model(PROJECT, raw)
     assert caught.value.reason is reason
 
 
-def test_read_model__embedding__needs_a_row_for_each_of_the_projects_values() -> None:
+def test_embedding_needs_a_row_for_every_possible_input_value() -> None:
     project = replace(PROJECT, output_specs=(replace(PROJECT.output_specs[0], shape=(1, 1)),))
     read_model(project, embed(5))
     with pytest.raises(Invalid, match="fewer rows"):
         read_model(project, embed(4))
 
 
-def test_read_model__tree_reads_a_feature_that_does_not_exist__is_refused() -> None:
+def test_tree_that_reads_a_nonexistent_feature_is_rejected() -> None:
     graph, tensors = read_model(PROJECT, build_stump())
     nodes = [node("forest", "Trees", "x", **graph.nodes[0].arguments)]
     with pytest.raises(Invalid) as caught:
@@ -80,7 +80,7 @@ def test_read_model__tree_reads_a_feature_that_does_not_exist__is_refused() -> N
     assert caught.value.reason is Reason.BAD_GRAPH
 
 
-def test_read_model__several_outputs__need_the_projects_ids_in_order() -> None:
+def test_outputs_must_match_the_project_output_ids_in_order() -> None:
     project = replace(PROJECT, output_specs=(*PROJECT.output_specs, replace(PROJECT.output_specs[0], id="z")))
     nodes = [node("y", "Log", "x"), node("z", "FillNaN", "x")]
     read_model(project, encode_model(nodes, ["y", "z"], {}))
@@ -88,7 +88,7 @@ def test_read_model__several_outputs__need_the_projects_ids_in_order() -> None:
         read_model(project, encode_model(nodes, ["z", "y"], {}))
 
 
-def test_read_model__ceilings__are_inclusive() -> None:
+def test_model_ceilings_are_inclusive() -> None:
     raw = build_parabola()
     usage = measure_usage(PROJECT, raw)
     tight = replace(PROJECT, max_bytes=len(raw), max_work=usage.work)
@@ -100,7 +100,7 @@ def test_read_model__ceilings__are_inclusive() -> None:
 
 @pytest.mark.parametrize("batch_size", [1, 100, 256])
 @pytest.mark.parametrize("width", [1, 3_000, 60_000])
-def test_compute_work__model_at_the_ceiling__never_exceeds_the_projects_price(batch_size: int, width: int) -> None:
+def test_model_at_the_ceiling_never_exceeds_the_project_work_estimate(batch_size: int, width: int) -> None:
     nodes = [node("wide", "Linear", "x", in_features=1, out_features=width)]
     nodes.append(node("y", "Linear", "wide", in_features=width, out_features=1))
     project = replace(PROJECT, ops=frozenset({"Linear"}), batch_size=batch_size, max_work=10**12)
@@ -110,7 +110,7 @@ def test_compute_work__model_at_the_ceiling__never_exceeds_the_projects_price(ba
         assert compute_work(graph, effort) <= compute_work(project, effort)
 
 
-def test_find_max_work__evaluator__is_the_last_that_fits_the_budget() -> None:
+def test_max_work_is_the_largest_value_that_fits_the_budget() -> None:
     project, parsed = parse_open_architecture(open_architecture()), parse_evaluator(evaluator(), "float32")
     most = find_max_work(project, parsed, 16)
     validate_work(replace(project, max_work=most), parsed, 16)
@@ -131,20 +131,20 @@ def test_find_max_work__evaluator__is_the_last_that_fits_the_budget() -> None:
         {"base": {"cid": "bafk", "nodes": ["y"]}},
     ],
 )
-def test_parse__bad_open_architecture__is_refused_and_still_needs_the_opt_in(change: dict[str, object]) -> None:
+def test_invalid_open_architecture_is_rejected_and_still_requires_opt_in(change: dict[str, object]) -> None:
     raw = json.dumps(json.loads(open_architecture()) | change).encode()
     with pytest.raises(Invalid):
         parse_any_architecture(raw)
     assert "architecture/2" in list_opt_ins(raw, evaluator())
 
 
-def test_parse_architecture__new_op__is_refused() -> None:
+def test_fixed_architecture_rejects_an_op_of_open_architectures() -> None:
     with pytest.raises(Invalid) as caught:
         parse_architecture(architecture([node("y", "Log", "x")]).replace(b'"exact"', b'"float32"'))
     assert caught.value.reason is Reason.UNKNOWN_OP
 
 
-def test_prepare__open_architecture_on_public_rows__is_refused() -> None:
+def test_open_architecture_scored_on_public_rows_is_rejected() -> None:
     project, rows = parse_any_architecture(open_architecture()), build_squares()
     with pytest.raises(Invalid, match="memorize"):
         prepare_evaluator(project, data_evaluator(rows), rows, 16)
@@ -153,7 +153,7 @@ def test_prepare__open_architecture_on_public_rows__is_refused() -> None:
 
 
 @pytest.mark.parametrize(("name", "value"), [("x", np.inf), ("y", np.nan)])
-def test_prepare_evaluator__infinite_input_or_missing_label__is_refused(name: str, value: float) -> None:
+def test_infinite_input_or_missing_label_is_rejected(name: str, value: float) -> None:
     rows = build_prices()
     rows[name][1] = value
     with pytest.raises(Invalid) as caught:

@@ -23,5 +23,5 @@ from zarathustra.store.unixfs import compute_cid
         (json.dumps({"base": "bafk"}).encode(), None),
     ],
 )
-def test_find_named_cid__any_artefact__names_its_file_or_none(raw: bytes, expected: str | None) -> None:
+def test_find_named_cid_returns_the_referenced_cid_or_none(raw: bytes, expected: str | None) -> None:
     assert find_named_cid(raw) == expected

@@ -45,7 +45,7 @@ def changed(name: str, values: Any) -> bytes:
     [square_parameters(), save(square_tensors()), save(square_tensors(), metadata={"format": "pt"})],
     ids=["ours", "library", "metadata"],
 )
-def test_parse__valid_file__gives_the_tensors(raw: bytes) -> None:
+def test_valid_file_is_parsed_into_tensors(raw: bytes) -> None:
     tensors = parse_parameters(raw, EXPECTED)
     assert tensors.keys() == square_tensors().keys()
     for name, values in square_tensors().items():
@@ -53,11 +53,11 @@ def test_parse__valid_file__gives_the_tensors(raw: bytes) -> None:
         assert not tensors[name].flags.writeable  # a view, since a copy would double memory use
 
 
-def test_parse__greatest_values__are_accepted() -> None:
+def test_largest_allowed_values_are_accepted() -> None:
     assert parse_parameters(changed("y.bias", [-1000.0]), EXPECTED)["y.bias"] == -1000
 
 
-def test_parse__model_without_parameters__has_a_file_without_tensors() -> None:
+def test_model_without_parameters_accepts_a_file_without_tensors() -> None:
     assert parse_parameters(encode_file(b"{}"), {}) == {}
     with pytest.raises(Invalid, match=r"^bad_header:"):
         parse_parameters(struct.pack("<Q", 3) + b"{}", {})
@@ -94,11 +94,11 @@ def test_parse__model_without_parameters__has_a_file_without_tensors() -> None:
         (changed("y.bias", [-1e30]), Reason.OUT_OF_RANGE),
     ],
 )
-def test_parse__wrong_file__is_refused(raw: bytes, reason: Reason) -> None:
+def test_invalid_weights_file_is_rejected(raw: bytes, reason: Reason) -> None:
     assert refused(raw) is reason
 
 
-def test_parse__shared_bytes__are_refused() -> None:
+def test_overlapping_tensors_are_rejected() -> None:
     """Overlapping tensors would pass a check that looks at each tensor separately."""
     specs = {"a": TensorSpec("a", (1,)), "b": TensorSpec("b", (1,))}
     entry = {"dtype": "F32", "shape": [1], "data_offsets": [0, 4]}
@@ -107,12 +107,12 @@ def test_parse__shared_bytes__are_refused() -> None:
         parse_parameters(raw, specs)
 
 
-def test_parse__over_256_mib__is_oversize() -> None:
+def test_file_over_256_mib_is_rejected_as_oversize() -> None:
     assert refused(bytes(STANDARD_MODEL_BYTES + 1)) is Reason.OVERSIZE
     assert refused(bytes(STANDARD_MODEL_BYTES)) is Reason.BAD_HEADER
 
 
-def test_compute_max_bytes__any_tensors__the_largest_file_that_can_hold_them() -> None:
+def test_max_bytes_is_the_size_of_the_largest_valid_file() -> None:
     """This size limits the download, so a smaller value would reject valid models."""
     spec = next(iter(EXPECTED.values()))
     sizes = [compute_max_bytes({"a": replace(spec, shape=(elements,))}) for elements in (0, 1_000, 10**9)]
@@ -130,7 +130,7 @@ def test_compute_max_bytes__any_tensors__the_largest_file_that_can_hold_them() -
         ("float32-large", 4, 8, (159, 257)),  # an operator holds at most two such files and the base
     ],
 )
-def test_file_limits__large_models__only_the_new_engine_exceeds_256_mib(
+def test_only_float32_large_allows_files_over_256_mib(
     engine: str, frozen: int, layers: int, mebibytes: tuple[int, int]
 ) -> None:
     square = {"in_features": 4096, "out_features": 4096, "bias": False}
@@ -141,7 +141,7 @@ def test_file_limits__large_models__only_the_new_engine_exceeds_256_mib(
     assert (compute_max_parameters_bytes(model) >> 20, compute_max_base_bytes(model) >> 20) == mebibytes
 
 
-def test_parse__negative_variance__is_refused() -> None:
+def test_negative_variance_is_rejected() -> None:
     specs = {"b.running_var": TensorSpec("running_var", (2,), is_buffer=True)}
     raw = encode_tensors({"b.running_var": np.array([1.0, -0.1])})
     with pytest.raises(Invalid, match=r"^out_of_range:"):
@@ -183,14 +183,14 @@ def header_with(**entry: object) -> bytes:
         (encode_file(b"\xef\xbb\xbf{}"), Reason.BAD_HEADER),
     ],
 )
-def test_parse__what_the_library_refuses__is_refused(raw: bytes, reason: Reason) -> None:
+def test_file_rejected_by_the_safetensors_library_is_also_rejected(raw: bytes, reason: Reason) -> None:
     assert refused(raw) is reason
     with pytest.raises(SafetensorError):
         deserialize(raw)
 
 
 @pytest.mark.parametrize("dtype", [torch.float16, torch.bfloat16])
-def test_parse__halves__are_cast_up_exactly(dtype: torch.dtype) -> None:
+def test_half_precision_values_are_upcast_exactly(dtype: torch.dtype) -> None:
     halves = {name: torch.from_numpy(values).to(dtype) for name, values in square_tensors().items()}
     tensors = parse_parameters(save_torch(halves), EXPECTED)
     for name, values in halves.items():
@@ -199,7 +199,7 @@ def test_parse__halves__are_cast_up_exactly(dtype: torch.dtype) -> None:
 
 
 @pytest.mark.parametrize("value", [float("nan"), float("inf"), 2000.0])
-def test_parse__bad_value_in_float16__is_refused(value: float) -> None:
+def test_invalid_float16_value_is_rejected(value: float) -> None:
     halves = {name: values.astype(np.float16) for name, values in square_tensors().items()}
     halves["y.bias"] = np.array([value], np.float16)
     assert refused(save(halves)) in (Reason.NOT_FINITE, Reason.OUT_OF_RANGE)

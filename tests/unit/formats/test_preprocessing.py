@@ -42,7 +42,7 @@ def fit(columns, target="price", *, has_classes=False):
     return features, parse_preprocessing(encode_preprocessing(features.preprocessing))
 
 
-def test_file__column_with_gaps__records_the_scaling_that_was_applied() -> None:
+def test_file_records_the_scaling_applied_to_a_column_with_missing_values() -> None:
     features, fitted = fit(COLUMNS)
     income = json.loads(encode_preprocessing(fitted))["columns"][0]
     filled = np.nan_to_num(COLUMNS["income"], nan=income["median"])
@@ -61,7 +61,7 @@ def test_file__column_with_gaps__records_the_scaling_that_was_applied() -> None:
 
 
 @pytest.mark.parametrize("labels", [[f"kind-{one}" for one in range(20)], [1_234_567.0, 1_234_568.0, 0.1 + 0.2, -0.0]])
-def test_file__many_columns_and_classes__keeps_them_all(labels) -> None:
+def test_file_keeps_all_of_many_columns_and_classes(labels) -> None:
     columns = {f"feature {one}": random.normal(size=ROWS) for one in range(300)}
     kinds = random.choice(np.array(labels, object if isinstance(labels[0], str) else float), ROWS)
     features, fitted = fit({**columns, "kind": kinds}, "kind", has_classes=True)
@@ -70,7 +70,7 @@ def test_file__many_columns_and_classes__keeps_them_all(labels) -> None:
     np.testing.assert_array_equal(decoded.astype(kinds.dtype), kinds)
 
 
-def test_apply__unseen_missing_and_extreme_values__are_defined() -> None:
+def test_unseen_missing_and_extreme_values_have_defined_results() -> None:
     _, fitted = fit(COLUMNS)
     new = {
         "INCOME": np.array([1e308, np.nan, -1e30]),
@@ -95,13 +95,13 @@ def test_apply__unseen_missing_and_extreme_values__are_defined() -> None:
         ({"pair": np.zeros(ROWS)}, "'pair' has a different shape"),
     ],
 )
-def test_apply__column_does_not_fit__is_named(change, why: str) -> None:
+def test_error_names_the_incompatible_column(change, why: str) -> None:
     columns = {name: values for name, values in {**COLUMNS, **change}.items() if values is not None}
     with pytest.raises(Invalid, match=why):
         apply_preprocessing(fit(COLUMNS)[1], columns)
 
 
-def test_apply__images_and_texts__give_what_the_data_set_stores() -> None:
+def test_preprocessed_images_and_texts_match_the_stored_data_set() -> None:
     images = random.integers(20, 200, (ROWS, 6, 5, 3), np.uint8)
     _, fitted = fit({"image": images, "class": COLUMNS["garden"]}, "class", has_classes=True)
     np.testing.assert_allclose(apply_preprocessing(fitted, {"image": images}), images.transpose(0, 3, 1, 2) / 255, 1e-3)
@@ -122,14 +122,14 @@ def test_apply__images_and_texts__give_what_the_data_set_stores() -> None:
         lambda file: file["target"].update(classes=["a", "b"]),
     ],
 )
-def test_parse__malformed_file__is_refused(change) -> None:
+def test_malformed_preprocessing_file_is_rejected(change) -> None:
     document = json.loads(encode_preprocessing(fit(COLUMNS)[1]))
     change(document)
     with pytest.raises(Invalid):
         parse_preprocessing(json.dumps(document).encode())
 
 
-def test_load_artefacts__edited_file__is_linked_by_its_new_cid(tmp_path: Path) -> None:
+def test_edited_preprocessing_file_is_linked_by_its_new_cid(tmp_path: Path) -> None:
     start = build_start(build_features(Table({"a\x07\nb": COLUMNS["income"], "c": COLUMNS["price"]}, "c")), "c")
     create_from_data(tmp_path, start.artefacts, start.rounds)
     assert load_artefacts(tmp_path) == start.artefacts

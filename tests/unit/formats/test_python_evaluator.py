@@ -29,13 +29,13 @@ DATA_FUNCTION = b"def evaluate(model, rng, data): return 1\n"
 DATA = build_squares(rows=300)
 
 
-def test_is_python__any_file__follows_from_its_first_character() -> None:
+def test_python_evaluator_is_detected_by_its_first_character() -> None:
     assert is_python(PYTHON_EVALUATOR)
     assert is_python(b"")
     assert not is_python(b"\n " + evaluator())
 
 
-def test_parse__constants__are_read_without_running_the_file() -> None:
+def test_constants_are_read_without_running_the_file() -> None:
     assert parse_python_evaluator(PYTHON_EVALUATOR) == PythonEvaluator(samples=256, loss_range=4)
     annotated = b"SAMPLES: int = 300\nLOSS_RANGE: float = 2\n" + FUNCTION
     assert parse_python_evaluator(annotated) == PythonEvaluator(samples=300, loss_range=2)
@@ -44,7 +44,7 @@ def test_parse__constants__are_read_without_running_the_file() -> None:
     assert parse_python_evaluator(largest) == PythonEvaluator(samples=65_536, loss_range=1000)
 
 
-def test_parse__code_beside_the_function__is_the_owners_own() -> None:
+def test_helper_code_outside_the_evaluate_function_is_accepted() -> None:
     source = b"TABLE = [1, 2]\ndef look_up(row): return TABLE[row]\n" + FUNCTION
     assert parse_python_evaluator(source.ljust(MAX_EVALUATOR_BYTES)) == PythonEvaluator(samples=1024, loss_range=None)
 
@@ -53,11 +53,11 @@ def test_parse__code_beside_the_function__is_the_owners_own() -> None:
     "imports",
     [b"import numpy as np, math", b"from math import sqrt", b"from zarathustra.scoring.metrics import LOSSES"],
 )
-def test_parse__allowed_import__is_accepted(imports: bytes) -> None:
+def test_allowed_import_is_accepted(imports: bytes) -> None:
     assert parse_python_evaluator(imports + b"\n" + FUNCTION)
 
 
-def test_parse__exact_engine__has_functions_and_small_rounds_of_its_own() -> None:
+def test_exact_functions_and_small_rounds_require_an_exact_engine() -> None:
     source = b"from zarathustra.exact.elementwise import exp\n" + FUNCTION
     assert parse_python_evaluator(source, "exact")
     few = b'SAMPLES = 4\nDATA = "bafk"\ndef evaluate(model, rng, data): return data.rows[0]\n'
@@ -98,23 +98,23 @@ def test_parse__exact_engine__has_functions_and_small_rounds_of_its_own() -> Non
         b"a" + b".b" * 30_000,
     ],
 )
-def test_parse__file_that_operators_would_not_run_alike__is_refused(source: bytes) -> None:
+def test_invalid_or_non_reproducible_source_is_rejected(source: bytes) -> None:
     with pytest.raises(Invalid, match=r"^bad_evaluator:"):
         parse_python_evaluator(source)
 
 
-def test_parse__long_file__is_refused_unread() -> None:
+def test_oversized_file_is_rejected_without_parsing() -> None:
     with pytest.raises(Invalid, match=r"^oversize:"):
         parse_python_evaluator(b"(" * (MAX_EVALUATOR_BYTES + 1))
 
 
 @pytest.mark.parametrize(("samples", "rounds"), [(65_536, 128), (1024, 8)])
-def test_prepare__over_the_budget__is_refused(samples: int, rounds: int) -> None:
+def test_evaluator_over_the_work_budget_is_rejected(samples: int, rounds: int) -> None:
     with pytest.raises(Invalid):
         prepare_python(parse_architecture(SQUARE), f"SAMPLES = {samples}\n".encode() + FUNCTION, b"", rounds)
 
 
-def test_prepare__largest_number_of_rounds__fits() -> None:
+def test_maximum_round_count_fits_the_budget() -> None:
     prepare_python(parse_architecture(SQUARE), FUNCTION, b"", 128)
     with pytest.raises(
         Invalid, match=r"^bad_data:"
@@ -122,14 +122,14 @@ def test_prepare__largest_number_of_rounds__fits() -> None:
         prepare_python(parse_architecture(SQUARE), b"DATA = 'bafk'\n" + DATA_FUNCTION, bytes(MAX_DATA_BYTES), 128)
 
 
-def test_prepare__data_set__is_read_without_expecting_names_or_shapes() -> None:
+def test_data_set_may_have_any_tensor_names_and_shapes() -> None:
     assert prepare_python(parse_architecture(SQUARE), python_data_evaluator(DATA), DATA, 16).has_data
     assert {name: values.shape for name, values in read_arrays(DATA).items()} == {"x": (300, 1), "y": (300,)}
     deep = np.zeros((1, 1, 1, 1, 1, 2), np.float32)
     assert read_arrays(save({"x": deep}, metadata={"format": "np"}))["x"].shape == deep.shape
 
 
-def test_read_arrays__over_the_limit__is_oversize() -> None:
+def test_arrays_over_the_limit_are_rejected_as_oversize() -> None:
     with pytest.raises(Invalid, match=r"^oversize:"):
         read_arrays(bytes(MAX_DATA_BYTES + 1))
 
@@ -147,7 +147,7 @@ def test_read_arrays__over_the_limit__is_oversize() -> None:
     ],
     ids=["missing", "cut", "negative shape", "no tensor", "no rows", "many directions", "type"],
 )
-def test_prepare__other_file__is_refused(content: bytes) -> None:
+def test_malformed_data_file_is_rejected(content: bytes) -> None:
     with pytest.raises(Invalid, match=r"^bad_data:"):
         prepare_python(parse_architecture(SQUARE), python_data_evaluator(DATA), content, 16)
 
@@ -155,7 +155,7 @@ def test_prepare__other_file__is_refused(content: bytes) -> None:
 SIMULATOR = b"SAMPLES = 8\nCALLS = 1000\nLOSS_RANGE = 4\nDIFFERENCE_RANGE = 1\nGRID = 1e-6\n" + FUNCTION
 
 
-def test_parse__simulator__declares_its_calls_and_may_play_few_episodes() -> None:
+def test_simulator_declares_its_calls_and_may_run_few_episodes() -> None:
     declared = parse_python_evaluator(SIMULATOR, "exact")
     assert (declared.samples, declared.calls, declared.difference_range) == (8, 1000, 1.0)
     assert declared.max_samples_per_round == 8000
@@ -165,14 +165,14 @@ def test_parse__simulator__declares_its_calls_and_may_play_few_episodes() -> Non
     "changed",
     [(b"CALLS = 1000", b"CALLS = 0"), (b"GRID = 1e-6", b"GRID = 2"), (b"RANGE = 1\n", b"RANGE = 5\n")],
 )
-def test_parse__simulator_out_of_range__is_refused(changed: tuple[bytes, bytes]) -> None:
+def test_simulator_with_out_of_range_constants_is_rejected(changed: tuple[bytes, bytes]) -> None:
     with pytest.raises(Invalid):
         parse_python_evaluator(SIMULATOR.replace(*changed), "exact")
     with pytest.raises(Invalid, match="need the engine exact"):
         parse_python_evaluator(SIMULATOR, "cpu")
 
 
-def test_prepare__simulator__is_priced_by_the_work_of_its_calls() -> None:
+def test_simulator_cost_is_the_work_of_its_model_calls() -> None:
     prepare_python(parse_architecture(SQUARE), SIMULATOR, b"", 16)
     with pytest.raises(Invalid, match="too much work"):
         prepare_python(parse_architecture(SQUARE), SIMULATOR.replace(b"1000", b"100000"), b"", 128)
@@ -181,12 +181,12 @@ def test_prepare__simulator__is_priced_by_the_work_of_its_calls() -> None:
 @pytest.mark.parametrize(
     "line", [b"import scipy.integrate", b"from scipy import signal", b"from scipy.linalg import expm"]
 )
-def test_parse__imports_solvers__needs_an_exact_engine(line: bytes) -> None:
+def test_importing_solvers_requires_an_exact_engine(line: bytes) -> None:
     assert parse_python_evaluator(line + b"\n" + FUNCTION, EXACT).has_solvers
     with pytest.raises(Invalid, match="may not import"):
         parse_python_evaluator(line + b"\n" + FUNCTION)
 
 
-def test_parse__part_of_scipy_that_no_jail_has__is_refused() -> None:
+def test_scipy_module_missing_from_the_sandbox_is_rejected() -> None:
     with pytest.raises(Invalid, match="may not import"):
         parse_python_evaluator(b"from scipy import io\n" + FUNCTION, EXACT)

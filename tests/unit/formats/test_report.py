@@ -44,31 +44,31 @@ def claimed(conclusion: Conclusion) -> Evaluation:
     )
 
 
-def test_conclude__valid_rounds__gives_means_and_bound() -> None:
+def test_valid_rounds_give_mean_scores_and_a_lower_bound() -> None:
     scores = concluded(VALID).scores
     assert (scores.champion_score, scores.challenger_score) == (108, 208)
     assert (scores.gain_lower_bound, scores.other_bound) == (90, 0)
 
 
 @pytest.mark.parametrize("result", [INVALID, unavailable_result()])
-def test_conclude__no_scores__gives_zeros(result: EvaluateResult) -> None:
+def test_result_without_scores_is_reported_as_zeros(result: EvaluateResult) -> None:
     scores = concluded(result).scores
     assert (scores.champion_score, scores.challenger_score, scores.gain_lower_bound) == (0, 0, 0)
     assert scores.code == result.code
 
 
-def test_conclude__fifteen_rounds__are_refused() -> None:
+def test_fifteen_rounds_are_rejected() -> None:
     with pytest.raises(Invalid):
         concluded(EvaluateResult(Code.VALID, None, CHAMPION[:15], CHALLENGER[:15], GAIN))
 
 
-def test_conclude__any_result__gives_canonical_bytes() -> None:
+def test_report_is_always_canonically_encoded() -> None:
     """Operators on every release must publish identical bytes for identical evaluations."""
     for result in (VALID, replace(INVALID, engine="é", detail="line 3: ValueError")):
         assert concluded(result).report == edit(concluded(result).report)
 
 
-def test_conclude__owners_code_failed__the_report_says_where() -> None:
+def test_report_says_where_the_evaluator_code_failed() -> None:
     conclusion = concluded(replace(INVALID, detail="line 3: ValueError"))
     assert json.loads(conclusion.report)["detail"] == "line 3: ValueError"
     check_report(conclusion.report, claimed(conclusion))
@@ -83,20 +83,20 @@ def test_conclude__owners_code_failed__the_report_says_where() -> None:
         (GAIN, "robust"),
     ],
 )
-def test_conclude__gain__names_how_far_its_bound_can_be_trusted(gain: Gain, word: str) -> None:
+def test_report_labels_the_bound_as_robust_limited_or_approximate(gain: Gain, word: str) -> None:
     conclusion = concluded(replace(VALID, gain=gain))
     assert json.loads(conclusion.report)["bound"] == word
     check_report(conclusion.report, claimed(conclusion))
 
 
 @pytest.mark.parametrize("lengths", [(31, 32), (32, 33)])
-def test_conclude__identifier_of_another_length__is_refused(lengths: tuple[int, int]) -> None:
+def test_identifier_of_the_wrong_length_is_rejected(lengths: tuple[int, int]) -> None:
     task_id, input_hash = map(bytes, lengths)
     with pytest.raises(Invalid):
         conclude(VALID, task_id=TaskId(task_id), input_hash=input_hash)
 
 
-def test_conclude__largest_task__fits_the_report() -> None:
+def test_report_of_the_largest_task_fits_the_size_limit() -> None:
     """Otherwise attesters would reject an honest performer's report as too large."""
     rounds = tuple(Micro(-(10**9)) for _ in range(MAX_ROUNDS))
     longest = EvaluateResult(Code.VALID, None, rounds, rounds, GAIN, "e" * MAX_ENGINE_LENGTH)
@@ -104,17 +104,17 @@ def test_conclude__largest_task__fits_the_report() -> None:
 
 
 @pytest.mark.parametrize("result", [VALID, INVALID, unavailable_result()])
-def test_check_report__own_report__passes(result: EvaluateResult) -> None:
+def test_generated_report_passes_the_check(result: EvaluateResult) -> None:
     conclusion = concluded(result)
     check_report(conclusion.report, claimed(conclusion))
 
 
-def test_check_report__a_later_release_says_more__passes() -> None:
+def test_report_with_extra_fields_from_a_later_release_passes() -> None:
     conclusion = concluded(VALID)
     check_report(edit(conclusion.report, more=1, bound="certain"), claimed(conclusion))
 
 
-def test_check_report__later_format__is_unknown_and_no_mismatch() -> None:
+def test_newer_report_format_is_unknown_rather_than_a_mismatch() -> None:
     with pytest.raises(Unknown, match=r"^bad_format:"):
         check_report(b'{"format": "report/2"}', claimed(concluded(VALID)))
 
@@ -151,13 +151,13 @@ def edit(report: bytes, **changes: Any) -> bytes:
         lambda report: edit(report, engine="x" * MAX_REPORT_BYTES),
     ],
 )
-def test_check_report__any_difference__is_a_mismatch(spoil: Callable[[bytes], bytes]) -> None:
+def test_any_difference_in_the_report_is_a_mismatch(spoil: Callable[[bytes], bytes]) -> None:
     conclusion = concluded(VALID)
     with pytest.raises(Invalid, match=r"^report_mismatch:"):
         check_report(spoil(conclusion.report), claimed(conclusion))
 
 
-def test_check_report__flipped_bit_outside_of_rounds_and_versions__is_found() -> None:
+def test_flipped_bit_outside_rounds_and_versions_is_detected() -> None:
     """Round scores (if their mean holds) and version strings can change. Only the report's hash protects them."""
     conclusion = concluded(VALID)
     for position in set(range(len(conclusion.report))) - find_free_positions(conclusion.report):

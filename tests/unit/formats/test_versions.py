@@ -29,7 +29,7 @@ def parse(raw: bytes) -> object:
         (code(f"{DECLARATION}  # noqa", "LEVEL = 2.5e-5  # a large prize"), "0.000025"),
     ],
 )
-def test_find_level__evaluator_3__constant_level_and_opt_in(raw: bytes, level: str) -> None:
+def test_evaluator_3_has_a_constant_significance_level_and_requires_opt_in(raw: bytes, level: str) -> None:
     parse(raw)
     assert (find_level(raw), find_opt_in_format(raw)) == (Decimal(level), EVALUATOR_3)
 
@@ -45,7 +45,7 @@ def test_find_level__evaluator_3__constant_level_and_opt_in(raw: bytes, level: s
         code("TEXT = '''", DECLARATION, "'''"),
     ],
 )
-def test_find_level__file_that_earlier_releases_accept__keeps_their_rules(raw: bytes) -> None:
+def test_legacy_evaluator_has_no_significance_level_and_needs_no_opt_in(raw: bytes) -> None:
     parse(raw)
     assert (find_level(raw), find_opt_in_format(raw)) == (None, "")
 
@@ -62,10 +62,10 @@ def test_find_level__file_that_earlier_releases_accept__keeps_their_rules(raw: b
         (code("SAMPLES = 256", DECLARATION), "among the first imports"),
     ],
 )
-def test_parse__wrong_or_ambiguous_level__refused_with_the_cause(raw: bytes, cause: str) -> None:
+def test_invalid_or_ambiguous_level_is_rejected_with_the_cause(raw: bytes, cause: str) -> None:
     with pytest.raises(Invalid, match=cause):
         parse(raw)
 
 
-def test_find_format__python_evaluator_3__not_taken_for_json() -> None:
+def test_python_evaluator_3_is_not_mistaken_for_json() -> None:
     assert find_format(code(DECLARATION)) == ""  # attesters reject a mismatch only for JSON

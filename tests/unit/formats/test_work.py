@@ -77,13 +77,13 @@ NO_ROW = "generated integers are outside the range of an Embedding"
         (SQUARE, evaluator(samples=65_536), 64, ""),
     ],
 )
-def test_validate_work__task__fits_or_is_refused(
+def test_task_is_accepted_or_rejected_with_the_expected_reason(
     raw_architecture: bytes, raw_evaluator: bytes, rounds: int, expected: str
 ) -> None:
     assert refuse_work(raw_architecture, raw_evaluator, rounds) == expected
 
 
-def test_compute_work__any_effort__has_a_closed_form() -> None:
+def test_work_matches_the_formula() -> None:
     """The formula is fixed, so that operators on every release reject the same jobs."""
     square = parse_architecture(SQUARE)
     effort = Effort(samples=5_000, rounds=16, steps=3, calls=5, beside=7, loaded=11, sent=13)
@@ -165,23 +165,23 @@ TABLE = {"c0": WORDS["x"], "c1": WORDS["x"], "c2": WORDS["x"], "x": {"generator"
     ],
     ids=["images", "next token", "all tokens", "table"],
 )
-def test_validate_work__usual_model__fits(raw_architecture: bytes, raw_evaluator: bytes) -> None:
+def test_typical_model_fits_the_work_limit(raw_architecture: bytes, raw_evaluator: bytes) -> None:
     assert refuse_work(raw_architecture, raw_evaluator, 32) == ""
 
 
-def test_validate_work__exact__judges_models_that_others_refuse() -> None:
+def test_exact_engine_accepts_a_model_too_expensive_for_the_cpu_engine() -> None:
     model, raw_evaluator = language_model(width=192, blocks=4), evaluator(inputs=WORDS, target="x[0]", samples=1024)
     exact = json.dumps(json.loads(model) | {"engine": "exact"}).encode()
     assert [refuse_work(one, raw_evaluator, 32) for one in (model, exact)] == ["too much work in the scoring job", ""]
 
 
-def test_compute_work__exact__has_one_run_and_pays_for_shuffled_rows() -> None:
+def test_exact_engine_work_counts_one_run_and_the_shuffled_rows() -> None:
     square = parse_architecture(json.dumps(json.loads(SQUARE) | {"engine": "exact"}).encode())
     effort = Effort(samples=5_000, rounds=16, steps=3, beside=7, loaded=11, dealt=13)
     model = 5_000 * square.work + square.batch_work + 5_000 * 2_048
     assert compute_work(square, effort) == 16 * (model + 5_000 * (1 + 7) * 3 * 1_024) + 11 * 256 + 13 * 8_192
 
 
-def test_validate_work__larger_model__is_refused() -> None:
+def test_model_over_the_work_limit_is_rejected() -> None:
     raw_evaluator = evaluator(inputs=WORDS, target="x[0]", metric="cross_entropy")
     assert refuse_work(language_model(width=512, blocks=8), raw_evaluator, 32) == "too much work in the scoring job"

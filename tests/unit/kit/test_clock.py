@@ -8,7 +8,7 @@ from tests.kit.clock import FakeClock
 from tests.kit.waiting import let_others_run, within
 
 
-async def test_now_ms__clock_is_advanced__moves_by_as_much() -> None:
+async def test_advancing_the_clock_moves_now_ms_by_the_same_amount() -> None:
     clock = FakeClock(5)
     assert clock.now_ms() == 5
     clock.advance(7)
@@ -16,7 +16,7 @@ async def test_now_ms__clock_is_advanced__moves_by_as_much() -> None:
 
 
 @pytest.mark.parametrize("has_run", [False, True])
-async def test_sleep__clock_advanced_before_or_after_the_task_first_runs__ends(has_run: bool) -> None:
+async def test_sleep_ends_whether_the_clock_advances_before_or_after_the_task_starts(has_run: bool) -> None:
     """As in the consumer loop, the sleep is created and the clock advances in the same event loop iteration."""
     clock = FakeClock()
     sleeping = asyncio.create_task(clock.sleep(1.0))
@@ -26,7 +26,7 @@ async def test_sleep__clock_advanced_before_or_after_the_task_first_runs__ends(h
     await within(sleeping)
 
 
-async def test_sleep__too_little_time_passes__waits_for_the_rest() -> None:
+async def test_sleep_continues_until_its_full_duration_has_passed() -> None:
     clock = FakeClock()
     sleeping = asyncio.create_task(clock.sleep(1.0))
     clock.advance(999)
@@ -36,7 +36,7 @@ async def test_sleep__too_little_time_passes__waits_for_the_rest() -> None:
     await within(sleeping)
 
 
-async def test_sleep__asked_for_after_an_advance__counts_from_then() -> None:
+async def test_sleep_started_after_an_advance_counts_from_the_new_time() -> None:
     clock = FakeClock()
     clock.advance(1_000)
     sleeping = asyncio.create_task(clock.sleep(1.0))
@@ -46,11 +46,11 @@ async def test_sleep__asked_for_after_an_advance__counts_from_then() -> None:
     await within(sleeping)
 
 
-async def test_sleep__no_time__ends_without_an_advance() -> None:
+async def test_zero_sleep_ends_without_an_advance() -> None:
     await within(FakeClock().sleep(0))
 
 
-async def test_advance__several_are_due__the_one_due_first_wakes_first() -> None:
+async def test_sleepers_wake_in_deadline_order() -> None:
     clock, woken = FakeClock(), list[float]()
 
     async def sleep(seconds: float) -> None:
@@ -64,7 +64,7 @@ async def test_advance__several_are_due__the_one_due_first_wakes_first() -> None
     assert woken == [1.0, 2.0, 3.0]
 
 
-async def test_advance__sleeper_was_cancelled__wakes_the_others() -> None:
+async def test_cancelled_sleeper_does_not_keep_others_from_waking() -> None:
     clock = FakeClock()
     cancelled, other = (asyncio.create_task(clock.sleep(1.0)) for _ in range(2))
     cancelled.cancel()

@@ -8,7 +8,7 @@ from tests.kit.simulated_time import simulate
 from tests.kit.waiting import DEADLINE_S, until
 
 
-async def test_until__condition_holds_for_one_turn_of_the_loop__is_seen() -> None:
+async def test_until_detects_a_condition_that_holds_for_one_loop_iteration() -> None:
     steps: list[int] = []
 
     async def count_up() -> None:
@@ -22,7 +22,7 @@ async def test_until__condition_holds_for_one_turn_of_the_loop__is_seen() -> Non
     await counting
 
 
-async def test_until__coroutine_function__is_awaited() -> None:
+async def test_until_awaits_an_async_condition() -> None:
     answers = [False, False, True]
 
     async def answer() -> bool:
@@ -33,7 +33,7 @@ async def test_until__coroutine_function__is_awaited() -> None:
     assert answers == []
 
 
-def test_until__condition_never_holds__fails_at_the_deadline() -> None:
+def test_until_fails_at_the_deadline_if_the_condition_never_holds() -> None:
     async def wait() -> float:
         loop = asyncio.get_running_loop()
         before_s = loop.time()

@@ -91,7 +91,7 @@ def spoil(task: Task, name: str) -> Task:
     return replace(task, input=replace(task.input, **changes))
 
 
-async def test_assess__better_challenger__is_valid_with_its_gain(scene: Scene) -> None:
+async def test_better_challenger_is_valid_and_has_its_gain_reported(scene: Scene) -> None:
     task = await scene.open()
     assessment = await scene.assess(task)
     scores = assessment.scores
@@ -100,7 +100,7 @@ async def test_assess__better_challenger__is_valid_with_its_gain(scene: Scene) -
     assert scores.gain_lower_bound == 400_000  # the gain is the same in every round
 
 
-async def test_assess__task__evaluator_gets_its_bytes_and_seed(scene: Scene) -> None:
+async def test_evaluator_receives_the_task_files_and_seed(scene: Scene) -> None:
     task = await scene.open()
     await scene.assess(task)
     (request,) = scene.evaluator.requests
@@ -111,7 +111,7 @@ async def test_assess__task__evaluator_gets_its_bytes_and_seed(scene: Scene) -> 
     assert request.input_hash == input_hash(task.input_root, SEED)
 
 
-async def test_assess__machine_does_not_finish__costs_the_task_once(scene: Scene) -> None:
+async def test_timed_out_evaluation_is_not_run_again_for_the_same_task(scene: Scene) -> None:
     task = await scene.open()
 
     def run_out_of_time() -> None:
@@ -130,7 +130,7 @@ async def test_assess__machine_does_not_finish__costs_the_task_once(scene: Scene
 
 @pytest.mark.parametrize("name", OWNERS)
 @pytest.mark.parametrize("gives_up", [False, True])
-async def test_assess__owners_artefact_is_permanently_wrong__evaluator_failed(name: str, gives_up: bool) -> None:
+async def test_permanently_invalid_owner_artefact_gives_evaluator_failed(name: str, gives_up: bool) -> None:
     scene = Scene()
     task = spoil(await scene.open(), name)
     assessment = await scene.assess(task, gives_up=gives_up)
@@ -140,7 +140,7 @@ async def test_assess__owners_artefact_is_permanently_wrong__evaluator_failed(na
 
 @pytest.mark.parametrize("name", OWNERS)
 @pytest.mark.parametrize("gives_up", [False, True])
-async def test_assess__owners_artefact_is_unavailable__is_always_tried_again(name: str, gives_up: bool) -> None:
+async def test_unavailable_owner_artefact_is_always_retried(name: str, gives_up: bool) -> None:
     """This must never become a verdict, or an owner could suspend the project by hiding the champion."""
     scene = Scene()
     task = await scene.open()
@@ -157,12 +157,12 @@ async def test_assess__owners_artefact_is_unavailable__is_always_tried_again(nam
     ],
     ids=["architecture", "evaluator"],
 )
-async def test_assess__owners_file_over_its_limit__is_the_owners_fault(scene: Scene, artefacts: Artefacts) -> None:
+async def test_oversized_owner_file_is_blamed_on_the_owner(scene: Scene, artefacts: Artefacts) -> None:
     assessment = await scene.assess(await scene.open(artefacts))
     assert (assessment.scores.code, assessment.reason) == (Code.EVALUATOR_FAILED, Reason.OVERSIZE)
 
 
-async def test_assess__artefacts_name_a_base_and_a_data_set__they_are_fetched_once_and_evaluated(scene: Scene) -> None:
+async def test_referenced_base_and_data_set_are_fetched_once_and_evaluated(scene: Scene) -> None:
     cids = await scene.files.add(b"base"), await scene.files.add(b"rows")
     task = await scene.open(WITH_FILES)
     assessments = [await scene.assess(task) for _ in range(2)]
@@ -171,7 +171,7 @@ async def test_assess__artefacts_name_a_base_and_a_data_set__they_are_fetched_on
     assert [scene.artefacts.fetched.count(cid) for cid in cids] == [1, 1]
 
 
-async def test_assess__gate_names_data__they_replace_the_evaluators_data_set(scene: Scene) -> None:
+async def test_gate_data_replaces_the_evaluator_data_set(scene: Scene) -> None:
     shown, hidden = await scene.files.add(b"rows"), await scene.files.add(b"hidden rows")
     task = await scene.open(Artefacts(evaluator=data_evaluator(b"rows")))
     gated = replace(task, input=replace(task.input, data=parse_cid(hidden).digest), input_root=bytes(32))
@@ -180,20 +180,20 @@ async def test_assess__gate_names_data__they_replace_the_evaluators_data_set(sce
     assert [one.named_cids for one in assessments] == [(shown,), (hidden,)]
 
 
-async def test_assess__gate_of_an_evaluator_without_a_data_set__only_says_when(scene: Scene) -> None:
+async def test_gate_data_is_ignored_if_the_evaluator_has_no_data_set(scene: Scene) -> None:
     task = await scene.open()
     assessment = await scene.assess(replace(task, input=replace(task.input, data=b"\x01" * 32)))
     assert assessment.scores.code is Code.VALID
 
 
 @pytest.mark.parametrize("served", [b"base", b"rows"])
-async def test_assess__base_or_data_set_is_unavailable__is_always_tried_again(served: bytes, scene: Scene) -> None:
+async def test_unavailable_base_or_data_set_is_always_retried(served: bytes, scene: Scene) -> None:
     await scene.files.add(served)
     with pytest.raises(Retry, match=r"^unavailable:"):
         await scene.assess(await scene.open(WITH_FILES), gives_up=True)
 
 
-async def test_assess__data_set_can_never_be_fetched__evaluator_failed(scene: Scene) -> None:
+async def test_permanently_unfetchable_data_set_gives_evaluator_failed(scene: Scene) -> None:
     raw = data_evaluator(b"rows", data={"cid": "bafkno-such-thing", "rows": 5})
     assessment = await scene.assess(await scene.open(Artefacts(evaluator=raw)))
     assert (assessment.scores.code, assessment.reason) == (Code.EVALUATOR_FAILED, Reason.BAD_CID)
@@ -202,7 +202,7 @@ async def test_assess__data_set_can_never_be_fetched__evaluator_failed(scene: Sc
 # ---- the contributor's artefact
 
 
-async def test_assess__challenger_is_permanently_wrong__invalid_unless_the_champion_is_too(scene: Scene) -> None:
+async def test_broken_challenger_is_invalid_unless_the_champion_is_broken_too(scene: Scene) -> None:
     spoiled = spoil(await scene.open(), "challenger_cid")
     assessment = await scene.assess(spoiled)
     assert (assessment.scores.code, assessment.reason) == (Code.INVALID, Reason.BAD_CID)
@@ -218,15 +218,13 @@ async def test_assess__challenger_is_permanently_wrong__invalid_unless_the_champ
     ],
     ids=["challenger", "champion", "both"],
 )
-async def test_assess__model_does_not_load__who_published_it_is_at_fault(
-    scene: Scene, names: list[str], code: Code
-) -> None:
+async def test_model_that_fails_to_load_is_blamed_on_its_publisher(scene: Scene, names: list[str], code: Code) -> None:
     assessment = await scene.assess(await scene.open(Artefacts(**dict.fromkeys(names, BROKEN_MODEL))))
     assert (assessment.scores.code, assessment.reason) == (code, Reason.BAD_HEADER)
     assert assessment.scores.champion_score == 0  # operators must agree on the code only
 
 
-async def test_assess__challenger_is_larger_than_its_architecture_allows__is_invalid_and_not_fetched() -> None:
+async def test_oversized_challenger_is_invalid_and_not_fetched() -> None:
     """Otherwise a few large junk files could keep an operator busy."""
     scene = Scene()
     limit = compute_max_bytes(parse_architecture(SQUARE).tensors)
@@ -237,7 +235,7 @@ async def test_assess__challenger_is_larger_than_its_architecture_allows__is_inv
     assert len(scene.evaluator.requests) == 1
 
 
-async def test_assess__project_has_many_long_tasks__anothers_comes_next() -> None:
+async def test_project_with_many_long_tasks_does_not_starve_another() -> None:
     scene = Scene()
     order, is_over = [], asyncio.Event()
 
@@ -258,7 +256,7 @@ async def test_assess__project_has_many_long_tasks__anothers_comes_next() -> Non
     assert order == [make_model(number) for number in (0, 4, 1, 2, 3)]
 
 
-async def test_assess__much_background_work__holds_few_slots_and_none_of_a_proposal(scene: Scene) -> None:
+async def test_background_work_uses_few_slots_and_never_blocks_a_proposal(scene: Scene) -> None:
     scene.assessor = Assessor(scene.artefacts, scene.evaluator.evaluate, count_workers=lambda: 2)
     gate = scene.evaluator.gate = asyncio.Event()
     task, assessing = await scene.open(), []
@@ -271,7 +269,7 @@ async def test_assess__much_background_work__holds_few_slots_and_none_of_a_propo
     await asyncio.gather(*assessing)
 
 
-async def test_assess__champion_and_challenger_are_one_file__room_is_taken_for_both(scene: Scene) -> None:
+async def test_memory_is_reserved_twice_for_an_identical_champion_and_challenger(scene: Scene) -> None:
     """Otherwise baseline tasks, which anyone can open, could use twice the memory reserved for models."""
     rooms = []
 
@@ -287,7 +285,7 @@ async def test_assess__champion_and_challenger_are_one_file__room_is_taken_for_b
     assert rooms[0][0] == rooms[0][1]
 
 
-async def test_assess__strangers_files_come_slowly__others_are_evaluated_meanwhile() -> None:
+async def test_slow_downloads_do_not_block_other_evaluations() -> None:
     scene = Scene(SlowStore)
     slow, quick = [await scene.open(Artefacts(challenger=make_model(number))) for number in (1, 2)]
     scene.artefacts.slow.add(slow.input.challenger_cid)
@@ -299,7 +297,7 @@ async def test_assess__strangers_files_come_slowly__others_are_evaluated_meanwhi
     assert (await waiting).scores.code is Code.VALID
 
 
-async def test_assess__challenger_is_unavailable_and_late__unavailable(scene: Scene) -> None:
+async def test_challenger_still_missing_at_the_deadline_is_unavailable(scene: Scene) -> None:
     task = await scene.open()
     lose(scene, task, "challenger_cid")
     assessment = await scene.assess(task, gives_up=True)
@@ -307,7 +305,7 @@ async def test_assess__challenger_is_unavailable_and_late__unavailable(scene: Sc
     assert scene.evaluator.requests == []
 
 
-async def test_assess__our_endpoints_are_unreachable_and_late__is_tried_again_not_unavailable(scene: Scene) -> None:
+async def test_own_endpoint_outage_is_retried_even_past_the_deadline(scene: Scene) -> None:
     """Our outage is not the contributor's fault. UNAVAILABLE requires a "not found" from every endpoint."""
     task = await scene.open()
     scene.artefacts.unanswered.add(task.input.challenger_cid)
@@ -327,7 +325,7 @@ class Fading(ArtefactStore):
         return await self._store.fetch_block(block_id)
 
 
-async def test_assess__our_endpoints_fail_between_two_reads_and_late__is_tried_again_not_unavailable() -> None:
+async def test_own_endpoint_failure_between_reads_is_retried_even_past_the_deadline() -> None:
     scene = Scene()
     task = await scene.open()
     fading = Fading(scene.files)
@@ -337,7 +335,7 @@ async def test_assess__our_endpoints_fail_between_two_reads_and_late__is_tried_a
 
 
 @pytest.mark.parametrize("name", ["challenger", "base", "data"])
-async def test_assess__file_appears_after_it_was_measured__waits_for_the_next_time(name: str) -> None:
+async def test_file_that_appears_after_the_size_check_waits_for_the_retry(name: str) -> None:
     """Memory is reserved from the measured sizes, so none is reserved for a file that appears later."""
     scene = Scene(LateStore)
     task = await scene.open(WITH_FILES)
@@ -350,7 +348,7 @@ async def test_assess__file_appears_after_it_was_measured__waits_for_the_next_ti
     assert (await scene.assess(task)).scores.code is Code.VALID
 
 
-async def test_assess__evaluator_busy_and_late__is_tried_again_not_unavailable(scene: Scene) -> None:
+async def test_busy_evaluator_is_retried_even_past_the_deadline(scene: Scene) -> None:
     task = await scene.open()
     scene.evaluator.busy = 3
     assert (await scene.assess(task, gives_up=True)).scores.code is Code.VALID
@@ -358,7 +356,7 @@ async def test_assess__evaluator_busy_and_late__is_tried_again_not_unavailable(s
 
 
 @pytest.mark.parametrize(("drawn", "seconds"), [(0.0, 1.0), (1.0, 3.0)])
-def test_assess__evaluator_busy__tasks_come_back_at_different_times(drawn: float, seconds: float) -> None:
+def test_retries_on_a_busy_evaluator_are_staggered(drawn: float, seconds: float) -> None:
     """Without jitter, all tasks would retry at the same moment and only a few would get a slot."""
 
     async def play() -> float:
@@ -376,14 +374,14 @@ def test_assess__evaluator_busy__tasks_come_back_at_different_times(drawn: float
 
 
 @pytest.mark.parametrize("artefacts", [Artefacts(), Artefacts(challenger=BROKEN_MODEL)], ids=["valid", "invalid"])
-async def test_assess__two_operators__write_the_same_bytes(artefacts: Artefacts) -> None:
+async def test_two_operators_produce_identical_bytes(artefacts: Artefacts) -> None:
     performer, attester = Scene(), Scene()
     first = await performer.assess(await performer.open(artefacts))
     second = await attester.assess(await attester.open(artefacts), gives_up=True)
     assert first == second
 
 
-async def test_assess__report__states_task_input_and_scores(scene: Scene) -> None:
+async def test_report_contains_the_task_input_and_scores(scene: Scene) -> None:
     task = await scene.open()
     assessment = await scene.assess(task)
     report = json.loads(assessment.report)

@@ -6,7 +6,7 @@ from zarathustra.operator.file_cache import FileCache
 from zarathustra.store.memory import MemoryStore
 
 
-async def test_fetch__same_file_again__is_not_fetched_again() -> None:
+async def test_cached_file_is_not_fetched_again() -> None:
     store = MemoryStore()
     artefacts = ArtefactStore(store)
     small, other = await store.add(b"small"), await store.add(b"other")
@@ -15,7 +15,7 @@ async def test_fetch__same_file_again__is_not_fetched_again() -> None:
     assert artefacts.fetched == [small, other]
 
 
-async def test_fetch__more_than_the_room__forgets_what_was_used_longest_ago() -> None:
+async def test_full_cache_evicts_the_least_recently_used_file() -> None:
     store = MemoryStore()
     artefacts = ArtefactStore(store)
     small, other = await store.add(b"small"), await store.add(b"other")

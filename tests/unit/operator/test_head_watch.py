@@ -39,7 +39,7 @@ def build() -> tuple[Node, Runtime, HeadWatch]:
     return node, runtime, HeadWatch(node.fetch_block_number, runtime, max_seconds=MAX_SECONDS)
 
 
-async def test_fetch__nodes_go_away_and_return__health_follows() -> None:
+async def test_health_tracks_node_outage_and_recovery() -> None:
     node, runtime, watch = build()
     await watch.fetch()
     assert runtime.health.is_ready
@@ -54,7 +54,7 @@ async def test_fetch__nodes_go_away_and_return__health_follows() -> None:
     assert runtime.health.is_ready
 
 
-async def test_fetch__head_stands_for_too_long__is_not_ready_until_it_moves() -> None:
+async def test_stalled_head_makes_the_service_unready_until_it_advances() -> None:
     node, runtime, watch = build()
     await watch.fetch()
     node.now_ms = 1000 * MAX_SECONDS
@@ -71,7 +71,7 @@ async def test_fetch__head_stands_for_too_long__is_not_ready_until_it_moves() ->
     assert runtime.health.is_ready
 
 
-async def test_fetch__nodes_stand_at_different_heights__is_not_ready() -> None:
+async def test_nodes_stalled_at_different_heights_make_the_service_unready() -> None:
     node, runtime, watch = build()
     for turn in range(MAX_SECONDS + 2):
         node.head, node.now_ms = BlockNumber(7 + turn % 2), 1000 * turn
@@ -82,7 +82,7 @@ async def test_fetch__nodes_stand_at_different_heights__is_not_ready() -> None:
     assert runtime.health.get_unmet_conditions() == {"chain": "stale_head"}
 
 
-async def test_fetch__clock_is_set_back_while_the_chain_stands__is_not_ready_in_time() -> None:
+async def test_stall_is_detected_on_time_even_if_the_clock_is_set_back() -> None:
     node, runtime, watch = build()
     for now_ms in (0, -3_600_000, -3_600_000 + 1000 * MAX_SECONDS + 1):
         node.now_ms = now_ms
@@ -90,7 +90,7 @@ async def test_fetch__clock_is_set_back_while_the_chain_stands__is_not_ready_in_
     assert runtime.health.get_unmet_conditions() == {"chain": "stale_head"}
 
 
-async def test_follow_chain__no_node_answered_yet__is_not_ready() -> None:
+async def test_service_is_not_ready_until_a_node_responds() -> None:
     node, runtime, watch = build()
     answers = asyncio.Event()
 

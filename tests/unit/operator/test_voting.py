@@ -28,7 +28,7 @@ def broker() -> MemoryBroker:
     return open_broker()
 
 
-async def test_sign_vote__another_replica_voted_before__signs_the_same_vote_only(
+async def test_replica_signs_only_the_vote_that_another_replica_already_signed(
     broker: MemoryBroker, tmp_path: Path
 ) -> None:
     async with open_holder(broker, tmp_path / "first.db") as first:
@@ -40,7 +40,7 @@ async def test_sign_vote__another_replica_voted_before__signs_the_same_vote_only
         assert await second.sign_vote(VOTE, INPUT_HASH) == signature
 
 
-async def test_sign_vote__contradicts_an_earlier_vote__is_told_to_no_later_holder(
+async def test_rejected_conflicting_vote_is_not_passed_to_the_next_lease_holder(
     broker: MemoryBroker, tmp_path: Path
 ) -> None:
     broker.append(Record(LEASE_TOPIC, b"another state", b"1"))  # a record that is not a vote
@@ -52,7 +52,7 @@ async def test_sign_vote__contradicts_an_earlier_vote__is_told_to_no_later_holde
         assert await second.find_vote(VOTE.task_id, VOTE.attempt, INPUT_HASH) == VOTE
 
 
-async def test_sign_vote__input_hash_of_another_length__is_refused(broker: MemoryBroker, tmp_path: Path) -> None:
+async def test_input_hash_of_the_wrong_length_is_rejected(broker: MemoryBroker, tmp_path: Path) -> None:
     """The stored record would be decoded as a different vote."""
     async with open_holder(broker, tmp_path / "votes.db") as signer:
         before = broker.get_deliveries(LEASE_TOPIC)
@@ -61,7 +61,9 @@ async def test_sign_vote__input_hash_of_another_length__is_refused(broker: Memor
         assert broker.get_deliveries(LEASE_TOPIC) == before
 
 
-async def test_sign_vote__frozen_holder_thaws__signs_nothing(broker: MemoryBroker, tmp_path: Path) -> None:
+async def test_former_lease_holder_signs_nothing_after_resuming_from_a_freeze(
+    broker: MemoryBroker, tmp_path: Path
+) -> None:
     async with (
         open_holder(broker, tmp_path / "frozen.db") as frozen,
         open_holder(broker, tmp_path / "active.db") as active,
@@ -72,7 +74,7 @@ async def test_sign_vote__frozen_holder_thaws__signs_nothing(broker: MemoryBroke
         await active.sign_vote(CONTRADICTION, INPUT_HASH)
 
 
-async def test_sign_vote__has_the_lease_but_not_the_votes_of_others__signs_nothing(
+async def test_new_lease_holder_signs_nothing_before_loading_earlier_votes(
     broker: MemoryBroker, tmp_path: Path
 ) -> None:
     async with open_holder(broker, tmp_path / "first.db") as first:
@@ -85,7 +87,9 @@ async def test_sign_vote__has_the_lease_but_not_the_votes_of_others__signs_nothi
         assert lease.term is not None
 
 
-async def test_sign_vote__vote_log_was_lost__earlier_votes_still_bind(broker: MemoryBroker, tmp_path: Path) -> None:
+async def test_earlier_votes_still_bind_after_losing_the_slashing_protection_database(
+    broker: MemoryBroker, tmp_path: Path
+) -> None:
     async with open_holder(broker, tmp_path / "votes.db") as signer:
         await signer.sign_vote(VOTE, INPUT_HASH)
     (tmp_path / "votes.db").unlink()
@@ -94,7 +98,7 @@ async def test_sign_vote__vote_log_was_lost__earlier_votes_still_bind(broker: Me
             await signer.sign_vote(CONTRADICTION, INPUT_HASH)
 
 
-async def test_take_over__own_log_has_the_votes__nothing_of_them_is_verified_or_copied(
+async def test_takeover_does_not_verify_or_copy_votes_already_stored_locally(
     broker: MemoryBroker, tmp_path: Path
 ) -> None:
     """Otherwise the delay before the first vote after a restart would grow with the operator's voting history."""
@@ -105,7 +109,7 @@ async def test_take_over__own_log_has_the_votes__nothing_of_them_is_verified_or_
             assert len(lease.term.state) == news
 
 
-async def test_take_over__votes_of_a_later_release_are_longer__they_bind(broker: MemoryBroker, tmp_path: Path) -> None:
+async def test_longer_vote_records_from_a_later_release_still_bind(broker: MemoryBroker, tmp_path: Path) -> None:
     key, choice = encode_key(VOTE.task_id, VOTE.attempt, INPUT_HASH), encode_choice(VOTE) + b"\x07"
     with open_log(tmp_path / "later.db") as log:
         signature = make_signer(log, load_backend("fast")).sign_envelope(LEASE_TOPIC, key + choice)
@@ -116,9 +120,7 @@ async def test_take_over__votes_of_a_later_release_are_longer__they_bind(broker:
 
 
 @pytest.mark.parametrize("value", [b"", b"\x01", bytes(33), bytes(98)], ids=["deleted", "short", "unsigned", "forged"])
-async def test_take_over__stranger_wrote_over_a_vote__the_vote_still_binds(
-    broker: MemoryBroker, tmp_path: Path, value: bytes
-) -> None:
+async def test_vote_overwritten_by_an_attacker_still_binds(broker: MemoryBroker, tmp_path: Path, value: bytes) -> None:
     async with open_holder(broker, tmp_path / "first.db") as signer:
         await signer.sign_vote(VOTE, INPUT_HASH)
     [voted] = [one.record for one in broker.get_deliveries(LEASE_TOPIC) if len(one.record.key) == KEY_BYTES]
@@ -129,9 +131,7 @@ async def test_take_over__stranger_wrote_over_a_vote__the_vote_still_binds(
         assert await signer.find_vote(VOTE.task_id, VOTE.attempt, INPUT_HASH) == VOTE
 
 
-async def test_run_in_terms__process_takes_over__knows_earlier_votes_before_its_work_begins(
-    broker: MemoryBroker, tmp_path: Path
-) -> None:
+async def test_new_lease_holder_loads_earlier_votes_before_starting_work(broker: MemoryBroker, tmp_path: Path) -> None:
     async with open_holder(broker, tmp_path / "first.db") as first:
         await first.sign_vote(VOTE, INPUT_HASH)
     known = []

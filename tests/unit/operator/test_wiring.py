@@ -19,7 +19,7 @@ TOPIC = "poster.a1.lease.v1"
 TASK = TaskId(b"\x01" * 32)
 
 
-async def test_task_sender__without_the_lease__broadcasts_nothing() -> None:
+async def test_task_sender_broadcasts_nothing_without_the_lease() -> None:
     """Two senders with one key would take each other's nonces."""
     pool, broker, runtime = FakePool(DIALECTS["geth"]), MemoryBroker(), Runtime("performer")
     broker.create_topic(TOPIC, partitions=1)

@@ -12,7 +12,7 @@ from zarathustra.runtime.lifecycle import Runtime
 
 
 @pytest.mark.parametrize("comes_back", [True, False])
-def test_join_group__no_broker_answers__waits_for_one_or_for_the_stop(comes_back: bool) -> None:
+def test_join_group_waits_until_a_broker_responds_or_the_service_stops(comes_back: bool) -> None:
     async def run() -> None:
         runtime, broker, stop = Runtime("performer"), MemoryBroker(), asyncio.Event()
         broker.create_topic("in.v1", partitions=1)

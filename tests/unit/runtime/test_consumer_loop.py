@@ -222,7 +222,7 @@ def refused() -> Invalid:
 # Committing
 
 
-async def test_loop__records__are_handled_produced_and_committed(world: World) -> None:
+async def test_records_are_handled_produced_and_committed(world: World) -> None:
     world.send(1, 2, 3)
 
     async with world.running(handle_echo):
@@ -234,7 +234,7 @@ async def test_loop__records__are_handled_produced_and_committed(world: World) -
 
 
 @pytest.mark.parametrize("lane", [lane_by_key, no_lane])
-async def test_loop__records_are_finished__nothing_of_them_is_kept(world: World, lane: Lane) -> None:
+async def test_finished_records_are_not_retained(world: World, lane: Lane) -> None:
     failures, stop = [busy()], asyncio.Event()
     world.send(1, 2, 3)
     async with world.consumer() as consumer:
@@ -247,7 +247,7 @@ async def test_loop__records_are_finished__nothing_of_them_is_kept(world: World,
         await running
 
 
-async def test_loop__later_record_finishes_first__offset_stays_at_the_one_in_flight(world: World) -> None:
+async def test_committed_offset_does_not_pass_a_record_in_flight(world: World) -> None:
     gates = Gates()
     world.send(0, 1, 2, 3)
 
@@ -261,7 +261,7 @@ async def test_loop__later_record_finishes_first__offset_stays_at_the_one_in_fli
         await until(lambda: world.get_committed() == 4)
 
 
-async def test_loop__commit_fails__is_tried_again(world: World) -> None:
+async def test_failed_commit_is_retried(world: World) -> None:
     class Refusing(MemoryConsumer):
         refusals = 2
 
@@ -282,7 +282,7 @@ async def test_loop__commit_fails__is_tried_again(world: World) -> None:
     assert world.get_numbers(OUT) == [1]
 
 
-async def test_loop__bus_unreachable_while_producing__sends_again_without_handling_again(world: World) -> None:
+async def test_failed_produce_is_retried_without_rerunning_the_handler(world: World) -> None:
     gates = Gates()
     world.send(1)
 
@@ -301,7 +301,7 @@ async def test_loop__bus_unreachable_while_producing__sends_again_without_handli
     assert world.get_numbers(OUT) == [1]
 
 
-async def test_loop__bus_does_not_answer__asks_again_after_a_delay(world: World) -> None:
+async def test_unresponsive_bus_is_retried_after_a_delay(world: World) -> None:
     class Silent(MemoryConsumer):
         fetches = lags = 0
 
@@ -333,7 +333,7 @@ async def test_loop__bus_does_not_answer__asks_again_after_a_delay(world: World)
 # Retrying and giving up
 
 
-async def test_loop__retry__record_waits_in_the_retry_topic_and_is_handled_again(world: World) -> None:
+async def test_retried_record_waits_in_the_retry_topic_and_is_handled_again(world: World) -> None:
     failures = {1: [busy(), busy()]}
     world.send(1, 2)
     start_ms = world.clock.now_ms()
@@ -359,7 +359,7 @@ async def test_loop__retry__record_waits_in_the_retry_topic_and_is_handled_again
     assert not world.get_records(DEAD)
 
 
-async def test_loop__record_comes_from_the_retry_topic__handler_sees_the_original(world: World) -> None:
+async def test_handler_sees_the_original_of_a_requeued_record(world: World) -> None:
     seen: list[Delivery] = []
 
     async def handle(delivery: Delivery) -> Sequence[Record]:
@@ -377,7 +377,7 @@ async def test_loop__record_comes_from_the_retry_topic__handler_sees_the_origina
     assert seen[1] == seen[0]
 
 
-async def test_loop__retries_used_up__becomes_a_dead_letter_with_its_cause(world: World) -> None:
+async def test_record_is_dead_lettered_with_its_cause_after_the_last_retry(world: World) -> None:
     world.send(1)
 
     async with world.running(failing(lambda _: busy()), replace(SETTINGS, max_attempts=3)):
@@ -395,7 +395,7 @@ async def test_loop__retries_used_up__becomes_a_dead_letter_with_its_cause(world
     assert world.notes.dead == [(0, Reason.TOO_MANY_FAILURES)]
 
 
-async def test_loop__put_back_records_fill_their_bound__new_records_are_still_handled(world: World) -> None:
+async def test_new_records_are_handled_when_the_retry_buffer_is_full(world: World) -> None:
     settings = replace(SETTINGS, max_in_flight=2, max_put_back=2)
     world.send(*range(10))
 
@@ -408,7 +408,7 @@ async def test_loop__put_back_records_fill_their_bound__new_records_are_still_ha
     assert world.get_numbers(RETRY) == [0, 1, 2, 3, 4]
 
 
-async def test_loop__put_back_records_fill_their_bound__the_others_wait_on_the_bus(world: World) -> None:
+async def test_requeued_records_stay_on_the_bus_when_the_retry_buffer_is_full(world: World) -> None:
     """An outage can requeue thousands of records, and memory use must not grow with them."""
     gates, refused_once = Gates(), set[int]()
 
@@ -432,7 +432,7 @@ async def test_loop__put_back_records_fill_their_bound__the_others_wait_on_the_b
     assert world.notes.most_put_back == 2
 
 
-async def test_loop__invalid__becomes_a_dead_letter_at_once(world: World) -> None:
+async def test_invalid_record_is_dead_lettered_immediately(world: World) -> None:
     world.send(1, 2)
 
     async with world.running(failing(lambda n: refused() if n == 1 else None)):
@@ -446,7 +446,7 @@ async def test_loop__invalid__becomes_a_dead_letter_at_once(world: World) -> Non
     assert world.get_numbers(OUT) == [2]
 
 
-async def test_loop__decompressed_record_is_over_the_limit__is_cut_and_dead_lettered_unhandled(world: World) -> None:
+async def test_oversized_decompressed_record_is_truncated_and_dead_lettered_unhandled(world: World) -> None:
     gates = Gates()
     world.broker.append(Record(IN, b"k", bytes(MAX_KEPT_BYTES + 10)))
 
@@ -460,7 +460,7 @@ async def test_loop__decompressed_record_is_over_the_limit__is_cut_and_dead_lett
     assert not gates.begun
 
 
-async def test_loop__record_is_as_long_as_allowed__is_handled_and_a_longer_one_is_not(world: World) -> None:
+async def test_record_size_limit_is_inclusive(world: World) -> None:
     for value in (b"0001", b"00002"):
         world.broker.append(Record(IN, b"k", value))
 
@@ -476,7 +476,7 @@ def forge_put_back(source: bytes, *, not_before: bytes) -> Record:
 
 
 @pytest.mark.parametrize("source", [b"", b"\xff"])
-async def test_loop__forged_record_in_the_retry_topic__is_given_up(world: World, source: bytes) -> None:
+async def test_forged_record_in_the_retry_topic_is_abandoned(world: World, source: bytes) -> None:
     world.broker.append(forge_put_back(source, not_before=b"0"))
 
     async with world.running(handle_echo):
@@ -485,7 +485,7 @@ async def test_loop__forged_record_in_the_retry_topic__is_given_up(world: World,
     assert [letter.headers[Header.REASON] for letter in world.get_records(DEAD)] == [b"unparsable"]
 
 
-async def test_loop__later_release_put_back_a_record_of_a_new_topic__it_gets_another_chance(world: World) -> None:
+async def test_requeued_record_of_an_unknown_topic_is_requeued_again(world: World) -> None:
     world.broker.append(forge_put_back(b"new.v1", not_before=b"0"))
     async with world.running(handle_echo):
         await until(lambda: len(world.get_records(RETRY)) == 2)
@@ -493,7 +493,7 @@ async def test_loop__later_release_put_back_a_record_of_a_new_topic__it_gets_ano
     assert (again.headers[Header.SOURCE_TOPIC], again.headers[Header.ATTEMPT]) == (b"new.v1", b"3")
 
 
-async def test_loop__not_before_is_far_in_the_future__waits_no_longer_than_the_longest_delay(world: World) -> None:
+async def test_far_future_retry_time_is_capped_at_the_maximum_delay(world: World) -> None:
     world.broker.append(forge_put_back(IN.encode(), not_before=b"9" * 18))
 
     async with world.running(handle_echo):
@@ -505,7 +505,7 @@ async def test_loop__not_before_is_far_in_the_future__waits_no_longer_than_the_l
 # Stopping on a bug in a handler
 
 
-async def test_loop__handler_has_a_bug__raises_and_commits_only_what_is_before(world: World) -> None:
+async def test_handler_bug_propagates_and_only_earlier_records_are_committed(world: World) -> None:
     world.send(0, 1, 2)
 
     with pytest.raises(ZeroDivisionError):
@@ -515,7 +515,7 @@ async def test_loop__handler_has_a_bug__raises_and_commits_only_what_is_before(w
     assert not world.get_records(DEAD)
 
 
-async def test_loop__earlier_record_of_the_lane_hits_a_bug__later_one_is_not_begun(world: World) -> None:
+async def test_handler_bug_keeps_later_records_of_the_lane_from_starting(world: World) -> None:
     begun: list[int] = []
 
     async def handle(delivery: Delivery) -> Sequence[Record]:
@@ -529,7 +529,7 @@ async def test_loop__earlier_record_of_the_lane_hits_a_bug__later_one_is_not_beg
     assert begun == [1]
 
 
-async def test_loop__handler_ends_as_cancelled__raises(world: World) -> None:
+async def test_loop_raises_if_a_handler_ends_as_cancelled(world: World) -> None:
     world.send(1)
 
     with pytest.raises(HandlerCancelledError):
@@ -538,14 +538,14 @@ async def test_loop__handler_ends_as_cancelled__raises(world: World) -> None:
     assert world.get_committed() is None
 
 
-async def test_loop__just_enough_records_and_all_invalid__stops(world: World) -> None:
+async def test_loop_stops_after_the_minimum_number_of_records_if_all_are_invalid(world: World) -> None:
     world.send(*range(SETTINGS.invalid_minimum))
 
     with pytest.raises(MostlyInvalidError, match="20 of the last 20"):
         await world.run_to_failure(failing(lambda _: refused()))
 
 
-async def test_loop__a_later_release_sends_new_kinds__are_skipped_and_counted(world: World) -> None:
+async def test_unknown_record_types_from_a_later_release_are_skipped_and_counted(world: World) -> None:
     world.send(*range(60))
 
     async with world.running(failing(lambda _: Unknown(Reason.UNKNOWN_TYPE, "read fact"))):
@@ -556,7 +556,7 @@ async def test_loop__a_later_release_sends_new_kinds__are_skipped_and_counted(wo
 
 
 @pytest.mark.parametrize(("count", "step"), [(60, 2), (19, 1)], ids=["half", "few so far"])
-async def test_loop__half_or_few_records_invalid__continues(world: World, count: int, step: int) -> None:
+async def test_loop_continues_if_only_half_or_a_few_records_are_invalid(world: World, count: int, step: int) -> None:
     invalid = range(step - 1, count, step)
     world.send(*range(count))
 
@@ -566,7 +566,7 @@ async def test_loop__half_or_few_records_invalid__continues(world: World, count:
     assert world.get_numbers(DEAD) == list(invalid)  # all are kept, since only untrusted writers have a limit
 
 
-async def test_loop__strangers_send_invalid_records__continues(world: World) -> None:
+async def test_invalid_records_from_untrusted_senders_do_not_stop_the_loop(world: World) -> None:
     world.send(*range(60))
 
     async with world.running(Route(failing(lambda _: refused()), has_foreign_writers=True)):
@@ -580,7 +580,7 @@ async def test_loop__strangers_send_invalid_records__continues(world: World) -> 
 # Backpressure and ordering
 
 
-async def test_loop__is_full__takes_no_more_but_keeps_fetching(world: World) -> None:
+async def test_full_loop_accepts_no_more_records_but_keeps_polling(world: World) -> None:
     gates = Gates()
     world.send(*range(10))
 
@@ -617,7 +617,7 @@ class Watched(MemoryConsumer):
         await super().commit(offsets)
 
 
-async def test_loop__is_full_for_a_moment__does_not_pause(world: World) -> None:
+async def test_briefly_full_loop_does_not_pause(world: World) -> None:
     """Pausing a partition discards the client's prefetched records, which must then be fetched again."""
     world.send(*range(5))
 
@@ -626,7 +626,7 @@ async def test_loop__is_full_for_a_moment__does_not_pause(world: World) -> None:
         assert not one.paused
 
 
-async def test_loop__records_of_one_partition_are_unfinished__does_not_wait_long_for_new_ones() -> None:
+async def test_poll_timeout_is_short_while_any_partition_has_unfinished_records() -> None:
     world, gates = make_world(partitions=2), Gates()
     world.send(*range(8))
     first = [number(one) for one in world.broker.get_deliveries(IN) if one.partition == 0]
@@ -644,14 +644,14 @@ async def test_loop__records_of_one_partition_are_unfinished__does_not_wait_long
     assert len(set(consumer.commits)) == len(consumer.commits)
 
 
-async def test_wait_for_first__one_ends__the_others_are_cancelled() -> None:
+async def test_wait_for_first_cancels_the_remaining_tasks() -> None:
     never = asyncio.ensure_future(asyncio.Event().wait())
     await wait_for_first(asyncio.sleep(0), never)
     await asyncio.wait({never})
     assert never.cancelled()
 
 
-async def test_loop__equal_keys__are_handled_one_after_the_other_in_order(world: World) -> None:
+async def test_records_with_the_same_key_are_handled_sequentially_in_order(world: World) -> None:
     gates = Gates()
     world.send(1, 2, 3, key=b"same")
 
@@ -665,7 +665,9 @@ async def test_loop__equal_keys__are_handled_one_after_the_other_in_order(world:
 
 
 @pytest.mark.parametrize(("key", "lane"), [(None, lane_by_key), (b"same", no_lane)])
-async def test_loop__other_keys_or_no_lane__run_at_once(world: World, key: bytes | None, lane: Lane) -> None:
+async def test_records_with_different_keys_or_no_lane_run_concurrently(
+    world: World, key: bytes | None, lane: Lane
+) -> None:
     gates = Gates()
     world.send(1, 2, 3, key=key)
 
@@ -674,7 +676,7 @@ async def test_loop__other_keys_or_no_lane__run_at_once(world: World, key: bytes
         gates.open(1, 2, 3)
 
 
-async def test_loop__no_lane__does_not_wait_for_what_was_put_back(world: World) -> None:
+async def test_record_without_a_lane_does_not_wait_for_the_retry_topic(world: World) -> None:
     class Unanswered(MemoryConsumer):
         async def fetch_lag(self, partition: Partition) -> int | None:
             return None
@@ -689,7 +691,7 @@ async def test_loop__no_lane__does_not_wait_for_what_was_put_back(world: World) 
         assert world.notes.lags == {}
 
 
-async def test_loop__no_lane__a_record_that_was_put_back_waits_all_the_same(world: World) -> None:
+async def test_requeued_record_without_a_lane_still_waits_for_its_delay(world: World) -> None:
     failures = [busy()]
     world.send(1)
 
@@ -703,7 +705,7 @@ async def test_loop__no_lane__a_record_that_was_put_back_waits_all_the_same(worl
 # Draining and revoking
 
 
-async def test_loop__stop__finishes_what_is_begun_and_begins_nothing(world: World) -> None:
+async def test_stop_finishes_started_records_and_starts_no_new_ones(world: World) -> None:
     gates = Gates()
     stop = asyncio.Event()
     world.send(1, 2, key=b"same")
@@ -720,7 +722,7 @@ async def test_loop__stop__finishes_what_is_begun_and_begins_nothing(world: Worl
 
 
 @pytest.mark.parametrize("fails", [False, True])
-def test_loop__ends_during_long_work__lets_it_finish_unless_a_handler_failed(world: World, fails: bool) -> None:
+def test_shutdown_lets_long_work_finish_unless_a_handler_failed(world: World, fails: bool) -> None:
     """After a failure the service restarts and redoes the work, so waiting for it would only delay the restart."""
 
     async def handle(delivery: Delivery) -> Sequence[Record]:
@@ -747,7 +749,7 @@ def test_loop__ends_during_long_work__lets_it_finish_unless_a_handler_failed(wor
     assert (world.get_numbers(OUT), world.get_committed()) == (([], None) if fails else ([1], 1))
 
 
-async def test_loop__stop_while_a_record_waits_for_its_next_attempt__ends_at_once(world: World) -> None:
+async def test_stop_during_a_retry_delay_is_immediate(world: World) -> None:
     world.send(1)
 
     async with (
@@ -759,7 +761,7 @@ async def test_loop__stop_while_a_record_waits_for_its_next_attempt__ends_at_onc
     assert world.get_committed(Partition(RETRY, 0)) is None
 
 
-async def test_loop__handler_outlasts_the_drain__is_cancelled_and_uncommitted(world: World) -> None:
+async def test_handler_exceeding_the_drain_timeout_is_cancelled_and_not_committed(world: World) -> None:
     gates = Gates()
     world.send(0, 1)
 
@@ -772,7 +774,7 @@ async def test_loop__handler_outlasts_the_drain__is_cancelled_and_uncommitted(wo
     assert world.get_numbers(OUT) == [0]
 
 
-async def test_loop__run_is_cancelled__its_handlers_are_too(world: World) -> None:
+async def test_cancelling_the_loop_cancels_its_handlers(world: World) -> None:
     gates = Gates()
     world.send(1)
 
@@ -787,7 +789,7 @@ async def test_loop__run_is_cancelled__its_handlers_are_too(world: World) -> Non
     assert world.get_committed() is None
 
 
-async def test_loop__another_member_finished_what_was_put_back__the_lane_goes_on(world: World) -> None:
+async def test_lane_resumes_when_another_consumer_finished_its_requeued_record(world: World) -> None:
     async with world.running(failing(lambda n: busy() if n == 1 else None)) as consumer:
         async with world.consumer() as other:
             assert other.get_assignment() == {Partition(RETRY, 0)}
@@ -800,7 +802,7 @@ async def test_loop__another_member_finished_what_was_put_back__the_lane_goes_on
 
 
 @pytest.mark.parametrize("turn", [0, 1])  # whichever partition is read first
-async def test_loop__partitions_come_back_with_put_back_records__these_are_first(world: World, turn: int) -> None:
+async def test_requeued_records_go_first_when_partitions_are_reassigned(world: World, turn: int) -> None:
     class Asking(MemoryConsumer):
         async def fetch_lag(self, partition: Partition) -> int | None:
             await let_others_run()  # yields to the event loop, as on Kafka
@@ -829,7 +831,7 @@ async def test_loop__partitions_come_back_with_put_back_records__these_are_first
     assert [value for value in world.get_numbers(OUT) if value != 7] == [0, 0, 1, 2]
 
 
-async def test_loop__work_outlasts_the_grace__is_cancelled_and_the_rest_committed_before_the_partition_leaves(
+async def test_revocation_cancels_work_past_the_grace_period_and_commits_the_rest(
     world: World,
 ) -> None:
     """The next owner redoes the work. Running both at once would waste an evaluation or send a record twice."""
@@ -845,7 +847,7 @@ async def test_loop__work_outlasts_the_grace__is_cancelled_and_the_rest_committe
         await until(lambda: world.get_committed() == 2)
 
 
-async def test_loop__work_ends_within_the_grace__is_committed_before_the_partition_leaves(world: World) -> None:
+async def test_work_finished_in_the_grace_period_is_committed_before_revocation(world: World) -> None:
     gates = Gates()
     world.send(0)
 
@@ -879,9 +881,7 @@ class RacingConsumer(MemoryConsumer):
 
 
 @pytest.mark.parametrize("comes_back", [True, False])
-async def test_loop__partitions_leave_between_fetch_and_handling__nothing_is_lost_or_begun_twice(
-    world: World, comes_back: bool
-) -> None:
+async def test_revocation_between_fetch_and_handling_loses_and_repeats_nothing(world: World, comes_back: bool) -> None:
     others: list[MemoryConsumer] = []
     seen: list[int] = []
 
@@ -910,7 +910,7 @@ async def test_loop__partitions_leave_between_fetch_and_handling__nothing_is_los
     assert seen == list(range(5))
 
 
-async def test_loop__broker_refuses_one_partition__others_are_committed() -> None:
+async def test_commit_failure_on_one_partition_does_not_block_the_others() -> None:
     class Refusing(MemoryConsumer):
         async def commit(self, offsets: Mapping[Partition, int]) -> None:
             if Partition(IN, 0) in offsets:
@@ -929,7 +929,7 @@ async def test_loop__broker_refuses_one_partition__others_are_committed() -> Non
 # Order within a lane
 
 
-async def test_loop__earlier_record_of_the_lane_was_put_back__later_ones_follow_it(world: World) -> None:
+async def test_later_records_of_a_lane_follow_a_requeued_record(world: World) -> None:
     failures = {1: [busy(), busy()]}
     world.send(1, 2, 3, key=b"lane")
     world.send(4)
@@ -942,7 +942,7 @@ async def test_loop__earlier_record_of_the_lane_was_put_back__later_ones_follow_
     assert not world.get_records(DEAD)
 
 
-async def test_loop__restart_while_a_record_of_the_lane_waits__later_ones_stay_behind_it(world: World) -> None:
+async def test_lane_order_behind_a_requeued_record_survives_a_restart(world: World) -> None:
     """The order also holds when the later record is fetched first."""
     world.send(7)
     world.send(1, key=b"lane")
@@ -957,7 +957,7 @@ async def test_loop__restart_while_a_record_of_the_lane_waits__later_ones_stay_b
     assert [value for value in world.get_numbers(OUT) if value != 7] == [1, 2]
 
 
-async def test_loop__restart_with_more_put_back_records_than_it_holds__handles_all(world: World) -> None:
+async def test_restart_handles_more_requeued_records_than_the_buffer_holds(world: World) -> None:
     world.send(*range(5))
     async with world.running(failing(lambda _: busy())):
         await until(lambda: world.get_committed() == 5)
@@ -966,7 +966,7 @@ async def test_loop__restart_with_more_put_back_records_than_it_holds__handles_a
         await until(lambda: pass_time(world) and sorted(world.get_numbers(OUT)) == list(range(5)))
 
 
-async def test_loop__record_of_the_lane_is_given_up__later_ones_go_on(world: World) -> None:
+async def test_lane_continues_after_a_record_is_abandoned(world: World) -> None:
     world.send(1, 2, key=b"lane")
     settings = replace(SETTINGS, max_attempts=2)
     async with world.running(failing(lambda n: busy() if n == 1 else None), settings):
@@ -974,7 +974,7 @@ async def test_loop__record_of_the_lane_is_given_up__later_ones_go_on(world: Wor
     assert world.get_numbers(DEAD) == [1]
 
 
-async def test_loop__too_early__is_put_back_without_counting_as_an_attempt(world: World) -> None:
+async def test_premature_record_is_requeued_without_using_an_attempt(world: World) -> None:
     calls: list[int] = []
 
     def early(_number: int) -> Exception | None:
@@ -1036,7 +1036,9 @@ class FusedConsumer(MemoryConsumer):
 
 @pytest.mark.parametrize("is_after", [False, True])
 @pytest.mark.parametrize("effects", range(12))
-async def test_loop__crash_at_any_effect__restart_loses_nothing(world: World, effects: int, is_after: bool) -> None:
+async def test_restart_after_a_crash_at_any_side_effect_loses_nothing(
+    world: World, effects: int, is_after: bool
+) -> None:
     """With twelve records, some retried and some rejected, the outputs are the same for every crash point."""
     fuse = Fuse(effects, is_after=is_after)
     tried: set[int] = set()
@@ -1073,13 +1075,13 @@ async def test_loop__crash_at_any_effect__restart_loses_nothing(world: World, ef
     assert set(world.get_numbers(DEAD)) == {1, 5, 9}
 
 
-def test_settings__records_larger_than_what_is_kept__are_refused() -> None:
+def test_settings_reject_a_record_size_limit_above_the_retained_size() -> None:
     ConsumerLoopSettings(group=GROUP, max_record_bytes=MAX_KEPT_BYTES)
     with pytest.raises(Invalid, match=r"^bad_setting:"):
         ConsumerLoopSettings(group=GROUP, max_record_bytes=MAX_KEPT_BYTES + 1)
 
 
-async def test_loop__client_begins_the_partition_again__handles_and_commits_it_again(world: World) -> None:
+async def test_rewound_partition_is_handled_and_committed_again(world: World) -> None:
     """The Kafka client rewinds like this when a broker has lost the end of its log."""
     gates = Gates()
     gates.open(0, 1)

@@ -32,7 +32,7 @@ def at(offset: int, partition: int = 0) -> Delivery:
     return Delivery(Record("in.v1", b"lane", b""), partition, offset, 0)
 
 
-def test_find_earlier__record_was_put_back__only_later_ones_of_its_partition_wait() -> None:
+def test_requeued_record_blocks_only_later_records_of_its_partition() -> None:
     lanes = build()
     lanes.announce(LANE, at(5), 11_000)
     assert lanes.find_earlier(LANE, at(6)) == 11_000
@@ -42,7 +42,7 @@ def test_find_earlier__record_was_put_back__only_later_ones_of_its_partition_wai
     assert lanes.find_earlier(("in.v1", b"other"), at(6)) is None
 
 
-def test_find_earlier__several_wait__is_the_time_of_the_last() -> None:
+def test_find_earlier_returns_the_latest_retry_time_of_waiting_records() -> None:
     lanes = build()
     lanes.announce(LANE, at(1), 12_000)
     lanes.announce(LANE, at(2), 11_000)
@@ -50,7 +50,7 @@ def test_find_earlier__several_wait__is_the_time_of_the_last() -> None:
     assert lanes.find_earlier(LANE, at(2)) == 12_000
 
 
-def test_find_earlier__ten_times_as_many_wait__each_costs_the_same() -> None:
+def test_find_earlier_cost_does_not_grow_with_the_number_of_waiting_records() -> None:
     """A quadratic cost would take minutes here. A webhook can be down while a project emits many events."""
     lanes, began = build(), process_time()
     for offset in range(30_000):
@@ -59,7 +59,7 @@ def test_find_earlier__ten_times_as_many_wait__each_costs_the_same() -> None:
     assert process_time() - began < 10
 
 
-def test_close__opened_record_is_finished__nothing_waits() -> None:
+def test_closing_a_finished_record_unblocks_the_lane() -> None:
     lanes = build()
     lanes.announce(LANE, at(1), 11_000)
     lanes.open(LANE, at(1), 11_000)
@@ -68,7 +68,7 @@ def test_close__opened_record_is_finished__nothing_waits() -> None:
     assert lanes.find_earlier(LANE, at(2)) is None
 
 
-def test_close__two_copies_of_a_record__end_one_after_the_other() -> None:
+def test_closing_both_copies_of_a_record_unblocks_the_lane() -> None:
     lanes = build()
     for _ in range(2):
         lanes.open(LANE, at(1), 11_000)
@@ -77,7 +77,7 @@ def test_close__two_copies_of_a_record__end_one_after_the_other() -> None:
     assert lanes.find_earlier(LANE, at(2)) is None
 
 
-def test_close__put_back_again_before_it_closes__still_waits() -> None:
+def test_record_requeued_again_before_closing_still_blocks_the_lane() -> None:
     lanes = build()
     lanes.open(LANE, at(1), 11_000)
     lanes.announce(LANE, at(1), 12_000)
@@ -85,7 +85,7 @@ def test_close__put_back_again_before_it_closes__still_waits() -> None:
     assert lanes.find_earlier(LANE, at(2)) == 12_000
 
 
-def test_find_earlier__announced_record_never_comes__waits_no_longer_than_the_patience() -> None:
+def test_announced_record_that_never_arrives_blocks_only_until_the_timeout() -> None:
     time = Time()
     lanes = build(time)
     lanes.announce(LANE, at(1), 11_000)
@@ -95,7 +95,7 @@ def test_find_earlier__announced_record_never_comes__waits_no_longer_than_the_pa
     assert lanes.find_earlier(LANE, at(2)) is None
 
 
-def test_forget_announced__opened_ones__still_count() -> None:
+def test_forget_announced_keeps_opened_records() -> None:
     lanes = build()
     lanes.announce(LANE, at(1), 12_000)
     lanes.open(LANE, at(2), 11_000)
@@ -103,7 +103,7 @@ def test_forget_announced__opened_ones__still_count() -> None:
     assert lanes.find_earlier(LANE, at(3)) == 11_000
 
 
-def test_lanes__nothing_waits_any_more__nothing_is_kept() -> None:
+def test_lanes_keep_no_state_once_nothing_is_waiting() -> None:
     """Untrusted senders choose the keys, and therefore the lanes, so empty lanes must not leak memory."""
     lanes = build()
     lanes.open(LANE, at(1), 11_000)
@@ -117,7 +117,7 @@ def sent_by(name: bytes, size: int = 0) -> Record:
     return Record("votes", b"", bytes(size), {Header.OPERATOR: name})
 
 
-def test_admit__one_sender__has_its_share_of_each_minute() -> None:
+def test_dead_letter_quota_is_per_sender_and_minute() -> None:
     quota = DeadLetterQuota()
     admitted = [quota.admit(sent_by(b"a"), now_ms) for now_ms in range(MAX_PER_SENDER + 1)]
     assert admitted == [True] * MAX_PER_SENDER + [False]
@@ -126,14 +126,14 @@ def test_admit__one_sender__has_its_share_of_each_minute() -> None:
 
 
 @pytest.mark.parametrize(("size", "count"), [(0, MAX_IN_ALL), (MAX_BYTES // 4, 3)])
-def test_admit__a_new_name_in_each_record__is_bounded_too(size: int, count: int) -> None:
+def test_dead_letter_quota_is_bounded_when_every_sender_is_new(size: int, count: int) -> None:
     quota = DeadLetterQuota()
     for window_ms in (0, WINDOW_MS):
         names = (number.to_bytes(4, "big") for number in range(3 * MAX_IN_ALL))
         assert sum(quota.admit(sent_by(name, size), window_ms) for name in names) == count
 
 
-def test_admit__name_is_as_long_as_a_record__only_its_beginning_is_kept() -> None:
+def test_dead_letter_quota_truncates_long_sender_names() -> None:
     quota = DeadLetterQuota()
     quota.admit(sent_by(bytes(100_000)), 0)
     assert [len(name) for name in quota._letters] == [SENDER_BYTES]

@@ -66,14 +66,14 @@ async def replicas() -> AsyncIterator[list[Replica]]:
             await asyncio.wait({replica.running})
 
 
-async def test_run__two_replicas__one_works_and_the_other_says_that_it_stands_by(replicas: list[Replica]) -> None:
+async def test_one_of_two_replicas_works_and_the_other_reports_standby(replicas: list[Replica]) -> None:
     for replica in replicas:
         replica.start()
     await until(lambda: sorted((replica.role, replica.is_working) for replica in replicas) == ONE_WORKS)
     assert all(replica.runtime.health.is_ready for replica in replicas)
 
 
-async def test_run__holder_crashes__the_other_works(replicas: list[Replica]) -> None:
+async def test_standby_takes_over_when_the_leader_crashes(replicas: list[Replica]) -> None:
     first, second = replicas
     first.start()
     await until(lambda: first.begun == 1)
@@ -82,7 +82,7 @@ async def test_run__holder_crashes__the_other_works(replicas: list[Replica]) -> 
     await until(lambda: second.is_working)
 
 
-async def test_run__term_ends__the_work_begins_again_in_the_next_one(replicas: list[Replica]) -> None:
+async def test_work_restarts_in_the_next_lease_term(replicas: list[Replica]) -> None:
     replica = replicas[0]
     replica.start()
     await until(lambda: replica.begun == 1)
@@ -90,7 +90,7 @@ async def test_run__term_ends__the_work_begins_again_in_the_next_one(replicas: l
     await until(lambda: (replica.begun, replica.ended) == (2, 1))
 
 
-async def test_run__service_stops__the_work_is_told_and_has_ended(replicas: list[Replica]) -> None:
+async def test_shutdown_signals_the_work_and_waits_for_it(replicas: list[Replica]) -> None:
     replica = replicas[0]
     running = replica.start()
     await until(lambda: replica.begun == 1)
@@ -99,7 +99,7 @@ async def test_run__service_stops__the_work_is_told_and_has_ended(replicas: list
     assert replica.ended == 1
 
 
-async def test_run__bug_in_the_work__reaches_the_service(replicas: list[Replica]) -> None:
+async def test_bug_in_the_work_propagates_to_the_service(replicas: list[Replica]) -> None:
     async def fail(_term: Term, _over: asyncio.Event) -> None:
         raise ZeroDivisionError
 
@@ -107,7 +107,7 @@ async def test_run__bug_in_the_work__reaches_the_service(replicas: list[Replica]
         await within(replicas[0].start(fail))
 
 
-async def test_run__work_ends_by_itself__is_not_begun_again(replicas: list[Replica]) -> None:
+async def test_work_that_returns_is_not_restarted(replicas: list[Replica]) -> None:
     begun: list[int] = []
 
     async def work(term: Term, _over: asyncio.Event) -> None:
@@ -117,7 +117,7 @@ async def test_run__work_ends_by_itself__is_not_begun_again(replicas: list[Repli
     assert len(begun) == 1
 
 
-def test_run__bus_is_away_for_a_minute__works_on_and_begins_again_only_after_a_lost_term() -> None:
+def test_work_restarts_only_after_a_bus_outage_has_cost_the_lease() -> None:
     async def play() -> None:
         broker = build_broker()
         replica = Replica(broker)
@@ -141,7 +141,7 @@ def test_run__bus_is_away_for_a_minute__works_on_and_begins_again_only_after_a_l
     simulate(play())
 
 
-def test_run__bus_fails_at_every_question__is_not_asked_without_a_pause() -> None:
+def test_failing_bus_is_retried_with_a_delay() -> None:
     class Broken(MemoryConsumer):
         asked = 0
 
@@ -162,7 +162,7 @@ def test_run__bus_fails_at_every_question__is_not_asked_without_a_pause() -> Non
     simulate(play())
 
 
-def test_run__work_does_not_end_with_its_term__is_cancelled_and_has_tidied_up() -> None:
+def test_work_outlasting_its_term_is_cancelled_and_cleaned_up() -> None:
     async def play() -> None:
         replica, tidied = Replica(build_broker()), list[float]()
         loop = asyncio.get_running_loop()

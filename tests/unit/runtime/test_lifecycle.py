@@ -48,7 +48,7 @@ def note_stop(runtime: Runtime, ended: list[str], name: str) -> Job:
     return job
 
 
-async def test_run_jobs__one_fails__others_are_stopped_and_its_error_is_raised() -> None:
+async def test_failing_job_stops_the_others_and_its_error_is_raised() -> None:
     runtime, ended = Runtime("test"), list[str]()
     error = Retry(Reason.RPC_UNREACHABLE, "ask node")
     with pytest.raises(Retry) as caught:
@@ -57,7 +57,7 @@ async def test_run_jobs__one_fails__others_are_stopped_and_its_error_is_raised()
     assert ended == ["good"]
 
 
-async def test_run_jobs__one_ends_early__stops_the_service() -> None:
+async def test_job_that_ends_early_stops_the_service() -> None:
     runtime, ended = Runtime("test"), list[str]()
     await within(runtime.run_jobs({"waits": note_stop(runtime, ended, "waits"), "ends": end_at_once}))
     assert ended == ["waits"]
@@ -65,7 +65,7 @@ async def test_run_jobs__one_ends_early__stops_the_service() -> None:
 
 
 @pytest.mark.parametrize("others", [1, 7])
-async def test_run_jobs__others_fail_while_draining__first_error_is_raised(others: int) -> None:
+async def test_first_error_is_raised_when_more_jobs_fail_while_draining(others: int) -> None:
     """The earliest error is raised regardless of job order, because later errors may be its consequences."""
     runtime = Runtime("test")
 
@@ -81,7 +81,7 @@ async def test_run_jobs__others_fail_while_draining__first_error_is_raised(other
         await within(runtime.run_jobs({**jobs, "first": fail_with(ZeroDivisionError("cause"))}))
 
 
-async def test_run_jobs__draining__is_not_ready_and_expects_no_more_turns() -> None:
+async def test_draining_service_is_not_ready_but_stays_live_without_heartbeats() -> None:
     now = [0.0]
     runtime = Runtime("test", health=Health(lambda: now[0]))
     seen: list[tuple[bool, dict[str, str]]] = []
@@ -103,9 +103,7 @@ async def test_run_jobs__draining__is_not_ready_and_expects_no_more_turns() -> N
     ("needed_s", "took_s", "end"),
     [(DRAIN_SECONDS / 2, DRAIN_SECONDS / 2, "finished"), (10**6, DRAIN_SECONDS, "cancelled")],
 )
-def test_run_jobs__drain_takes_long__finishes_or_is_cancelled_at_the_deadline(
-    needed_s: float, took_s: float, end: str
-) -> None:
+def test_slow_drain_finishes_or_is_cancelled_at_the_deadline(needed_s: float, took_s: float, end: str) -> None:
     ended: list[str] = []
 
     async def drain() -> None:
@@ -126,7 +124,7 @@ def test_run_jobs__drain_takes_long__finishes_or_is_cancelled_at_the_deadline(
     assert ended == [end]
 
 
-async def test_run_jobs__is_cancelled__jobs_are_cancelled() -> None:
+async def test_cancelling_run_jobs_cancels_the_jobs() -> None:
     runtime, ended = Runtime("test"), list[str]()
     started = asyncio.Event()
 
@@ -148,7 +146,7 @@ async def test_run_jobs__is_cancelled__jobs_are_cancelled() -> None:
 # ---- health
 
 
-def test_health__condition_not_fulfilled__says_what_it_waits_for_until_it_is() -> None:
+def test_health_reports_an_unmet_condition_until_it_is_met() -> None:
     health = Health()
     health.wait_for("chain", "rpc_unreachable")
     health.wait_for("bus", "bus_unreachable")
@@ -160,7 +158,7 @@ def test_health__condition_not_fulfilled__says_what_it_waits_for_until_it_is() -
     assert health.is_ready
 
 
-def test_health__loop_stands__is_neither_live_nor_ready() -> None:
+def test_service_with_a_stalled_loop_is_neither_live_nor_ready() -> None:
     now = [100.0]
     health = Health(lambda: now[0])
     health.note_turn("clock", within_s=10)
@@ -174,13 +172,13 @@ def test_health__loop_stands__is_neither_live_nor_ready() -> None:
     assert health.is_ready
 
 
-def test_health__given_answer__cannot_be_changed_from_outside() -> None:
+def test_mutating_the_returned_status_does_not_affect_health() -> None:
     health = Health()
     health.get_unmet_conditions()["x"] = "y"
     assert health.is_ready
 
 
-def test_note_turn__loop_stands_then_ends__is_live_again_and_its_metric_is_gone() -> None:
+def test_ending_a_stalled_loop_restores_liveness_and_removes_its_metric() -> None:
     now = [0.0]
     runtime = Runtime("test", health=Health(lambda: now[0]), now_ms=lambda: 5_000)
     runtime.note_turn("clock")
@@ -211,7 +209,7 @@ class NoSettings:
         (Retry(Reason.BUS_UNREACHABLE, "fetch"), EXIT_FAILED),
     ],
 )
-def test_run_service__job_fails__exit_status_says_whether_to_start_it_again(error: Exception, status: int) -> None:
+def test_exit_status_of_a_failed_service_says_whether_to_restart_it(error: Exception, status: int) -> None:
     async def start(_settings: NoSettings, runtime: Runtime) -> None:
         await runtime.run_jobs({"job": fail_with(error)})
 
@@ -220,12 +218,12 @@ def test_run_service__job_fails__exit_status_says_whether_to_start_it_again(erro
     assert caught.value.code == status
 
 
-def test_now_ms__any_time__is_the_clock_of_this_machine() -> None:
+def test_now_ms_returns_the_system_time() -> None:
     assert now_ms() == pytest.approx(time.time() * 1_000, abs=60_000)
 
 
 @pytest.mark.parametrize("reasons", [[Reason.BUS_UNREACHABLE] * 3, [Reason.BUS_UNREACHABLE, Reason.RPC_UNREACHABLE]])
-def test_run_until_stopped__dependencies_are_away__tries_again_and_warns_once_of_each(reasons: list[Reason]) -> None:
+def test_unavailable_dependencies_are_retried_with_one_warning_each(reasons: list[Reason]) -> None:
     log, left, tries = io.StringIO(), list(reasons), list[float]()
     configure_logging("test", stream=log)
 
@@ -241,7 +239,7 @@ def test_run_until_stopped__dependencies_are_away__tries_again_and_warns_once_of
     assert [later - tries[0] for later in tries] == [START_AGAIN_SECONDS * number for number in range(len(reasons) + 1)]
 
 
-def test_run_until_stopped__told_to_stop_while_a_dependency_is_away__ends() -> None:
+def test_service_can_stop_while_a_dependency_is_unavailable() -> None:
     async def start(_settings: NoSettings, runtime: Runtime) -> None:
         assert not runtime.stop.is_set()
         runtime.stop.set()

@@ -40,7 +40,7 @@ async def probing(dependency: Dependency, runtime: Runtime) -> AsyncIterator[Non
         await job
 
 
-async def test_keep_probing__goes_away_and_returns__health_follows() -> None:
+async def test_health_tracks_dependency_outage_and_recovery() -> None:
     dependency, runtime = Dependency(is_there=False), Runtime("test")
     async with probing(dependency, runtime):
         await until(lambda: runtime.health.get_unmet_conditions() == {"store": "unavailable"})
@@ -50,7 +50,7 @@ async def test_keep_probing__goes_away_and_returns__health_follows() -> None:
         await until(lambda: not runtime.health.is_ready)
 
 
-async def test_keep_probing__stays_away__warns_once() -> None:
+async def test_continuing_outage_logs_one_warning() -> None:
     log = io.StringIO()
     configure_logging("test", stream=log)
     dependency, runtime = Dependency(is_there=False), Runtime("test")
@@ -60,7 +60,7 @@ async def test_keep_probing__stays_away__warns_once() -> None:
     assert (json.loads(line)["level"], json.loads(line)["dependency"]) == ("warning", "store")
 
 
-def test_keep_probing__never_answers__is_away_after_a_while() -> None:
+def test_hanging_dependency_is_marked_down_after_a_timeout() -> None:
     async def play() -> None:
         runtime = Runtime("test")
         probes = {"store": Probe(asyncio.Event().wait, Reason.UNAVAILABLE)}
@@ -75,7 +75,7 @@ def test_keep_probing__never_answers__is_away_after_a_while() -> None:
     simulate(play())
 
 
-def test_keep_probing__answers_each_time__is_asked_with_pauses() -> None:
+def test_healthy_dependency_is_probed_at_intervals() -> None:
     async def play() -> int:
         dependency, runtime = Dependency(), Runtime("test")
         job = asyncio.create_task(run_probe_loop({"store": Probe(dependency.ask, Reason.UNAVAILABLE)}, runtime))
@@ -87,7 +87,7 @@ def test_keep_probing__answers_each_time__is_asked_with_pauses() -> None:
     assert simulate(play()) == 6
 
 
-async def test_probe_bus__member_has_partitions_or_none__asks_for_an_offset_where_it_can() -> None:
+async def test_bus_probe_fetches_an_offset_only_when_partitions_are_assigned() -> None:
     asked: list[Partition] = []
 
     class Asked(MemoryConsumer):

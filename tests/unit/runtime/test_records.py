@@ -67,11 +67,11 @@ def with_header(record: Record, header: str, value: bytes) -> Record:
     return replace(record, headers={**record.headers, header: value})
 
 
-def test_open__sealed_record__gives_sender_and_message() -> None:
+def test_signed_record_yields_its_sender_and_message() -> None:
     assert read_message(deliver(seal()), DOMAIN) == (SIGNER.operator_id, MESSAGE)
 
 
-def test_build__headers__are_what_the_topics_specify() -> None:
+def test_record_headers_match_the_topic_specification() -> None:
     record = seal(time_ms=1_700_000_000_123)
     assert record.key == TASK
     assert record.headers[Header.TYPE] == b"Abstained"
@@ -80,13 +80,13 @@ def test_build__headers__are_what_the_topics_specify() -> None:
     assert set(record.headers) == {Header.ID, Header.TYPE, Header.TIME, Header.OPERATOR, Header.SIGNATURE}
 
 
-def test_build__same_message_later__has_the_same_id_and_bytes() -> None:
+def test_same_message_built_later_has_the_same_id_and_bytes() -> None:
     first, second = seal(time_ms=1), seal(time_ms=2)
     assert first.headers[Header.ID] == second.headers[Header.ID]
     assert (first.value, first.headers[Header.SIGNATURE]) == (second.value, second.headers[Header.SIGNATURE])
 
 
-def test_build__another_message__has_another_id() -> None:
+def test_different_messages_have_different_ids() -> None:
     assert seal().headers[Header.ID] != seal(replace(MESSAGE, attempt=Attempt(2))).headers[Header.ID]
 
 
@@ -102,12 +102,12 @@ def test_build__another_message__has_another_id() -> None:
     ],
     ids=["topic", "chain", "deployment"],
 )
-def test_open__record_of_another_topic_or_network__is_refused(topic: Topic, domain: Domain) -> None:
+def test_record_from_another_topic_or_network_is_rejected(topic: Topic, domain: Domain) -> None:
     assert refuse(replace(seal(), topic=topic), domain) is Reason.BAD_ENVELOPE
 
 
 @pytest.mark.parametrize("record_type", ["Nonsense", "Abstained"])
-def test_open__envelope_and_value_both_wrong__nothing_is_decoded(record_type: str) -> None:
+def test_envelope_is_verified_before_the_value_is_decoded(record_type: str) -> None:
     """The envelope's error shows that it is checked first, so unauthenticated bytes never reach the decoder."""
     record = sealed_bytes(record_type, b"\xff\xff\xff")
     assert refuse(without(record, Header.SIGNATURE)) is Reason.BAD_ENVELOPE
@@ -124,7 +124,7 @@ def test_open__envelope_and_value_both_wrong__nothing_is_decoded(record_type: st
         with_header(seal(), Header.TYPE, b"\xff\xfe"),
     ],
 )
-def test_open__type_is_unknown_missing_or_not_text__is_refused(record: Record) -> None:
+def test_unknown_missing_or_non_text_record_type_is_rejected(record: Record) -> None:
     assert refuse(record) is Reason.UNKNOWN_TYPE
 
 
@@ -135,18 +135,18 @@ def test_open__type_is_unknown_missing_or_not_text__is_refused(record: Record) -
         ("EvaluationProposed", encode(MESSAGE)),
     ],
 )
-def test_open__bytes_are_not_a_message_of_that_type__is_refused(record_type: str, value: bytes) -> None:
+def test_value_that_does_not_decode_as_its_type_is_rejected(record_type: str, value: bytes) -> None:
     assert refuse(sealed_bytes(record_type, value)) is Reason.UNPARSABLE
 
 
 @pytest.mark.parametrize("event", [EVENT, Retracted(EVENT)], ids=["event", "retraction"])
-def test_open__operator_claims_a_chain_event__is_refused(event: ChainEvent | Retracted) -> None:
+def test_chain_event_sent_by_an_operator_is_rejected(event: ChainEvent | Retracted) -> None:
     record = sealed_bytes(type(event).__name__, encode(event))
     assert refuse(record) is Reason.UNKNOWN_TYPE
 
 
 @pytest.mark.parametrize("key", [b"", b"\x12" * 32])
-def test_open__key_is_another_task__is_refused(key: bytes) -> None:
+def test_record_keyed_by_another_task_is_rejected(key: bytes) -> None:
     """The key selects the partition and the aggregator's table row, so another task's key would hide the record."""
     assert refuse(replace(seal(), key=key)) is Reason.UNPARSABLE
 
@@ -155,17 +155,17 @@ def test_open__key_is_another_task__is_refused(key: bytes) -> None:
 
 
 @pytest.mark.parametrize("event", [EVENT, Retracted(EVENT)], ids=["event", "retraction"])
-def test_open_chain_event__valid__comes_back(event: ChainEvent | Retracted) -> None:
+def test_valid_chain_event_round_trips(event: ChainEvent | Retracted) -> None:
     assert read_chain_event(deliver(event_record(event))) == event
 
 
 @pytest.mark.parametrize("message", [MESSAGE, TaskStalled(TASK, Attempt(0), "quorum_unreachable")])
-def test_open_chain_event__operators_message__is_refused(message: Message) -> None:
+def test_operator_message_is_rejected_as_a_chain_event(message: Message) -> None:
     with pytest.raises(Invalid, match=r"^unknown_type:"):
         read_chain_event(deliver(event_record(message)))
 
 
-def test_open_chain_event__malformed__is_refused() -> None:
+def test_malformed_chain_event_is_rejected() -> None:
     record = replace(event_record(EVENT), value=b"\xff\xff")
     with pytest.raises(Invalid, match=r"^unparsable:"):
         read_chain_event(deliver(record))

@@ -17,7 +17,7 @@ from zarathustra.runtime.lifecycle import Runtime
 GROUP = "performer.a1"
 
 
-async def test_build_consumer_loop__runs_and_ends__counts_and_leaves_no_loop_that_stands() -> None:
+async def test_consumer_loop_counts_records_and_clears_its_heartbeat_on_exit() -> None:
     runtime, broker, stop = Runtime("performer"), MemoryBroker(), asyncio.Event()
     for name in ("in.v1", *group_topics(GROUP)):
         broker.create_topic(name, partitions=1)

@@ -97,7 +97,7 @@ def refuse(settings_class: type, environ: dict[str, str]) -> str:
     return caught.value.message
 
 
-def test_load__every_kind__is_parsed() -> None:
+def test_every_setting_type_is_parsed() -> None:
     extra = {"MAYBE_TEXT": "x", "MAYBE_NUMBER": "3", "MAYBE_PATH": "/x", "MAYBE_SECRET": "y"}
     assert load_settings(Everything, COMPLETE | extra) == Everything(
         a_text="some text",
@@ -116,11 +116,11 @@ def test_load__every_kind__is_parsed() -> None:
 
 
 @pytest.mark.parametrize(("text", "expected"), [("true", True), ("False", False), ("FALSE", False)])
-def test_load__switch__accepts_true_and_false(text: str, expected: bool) -> None:
+def test_boolean_setting_accepts_true_and_false(text: str, expected: bool) -> None:
     assert load_settings(Everything, COMPLETE | {"A_SWITCH": text}).a_switch is expected
 
 
-def test_load__nothing_given__names_every_required_variable_at_once() -> None:
+def test_error_lists_all_missing_required_variables() -> None:
     message = refuse(Everything, {})
     missing = {part.removesuffix(" is missing") for part in message.split("; ")}
     assert missing == set(COMPLETE)
@@ -139,11 +139,11 @@ def test_load__nothing_given__names_every_required_variable_at_once() -> None:
         ("MAYBE_NUMBER", "x"),
     ],
 )
-def test_load__malformed__names_the_variable(variable: str, text: str) -> None:
+def test_error_names_the_malformed_variable(variable: str, text: str) -> None:
     assert refuse(Everything, COMPLETE | {variable: text}).startswith(f"{variable} cannot be read")
 
 
-def test_load__missing_and_contradictory__one_message_names_all() -> None:
+def test_missing_and_conflicting_settings_are_reported_in_one_message() -> None:
     given = {"KAFKA_SECURITY_PROTOCOL": "SASL_SSL", "KEEPER_KEY_FILE": "keeper.json", "POLL_SECONDS": "often"}
     message = refuse(PerformerSettings, given)
     for expected in (
@@ -155,13 +155,13 @@ def test_load__missing_and_contradictory__one_message_names_all() -> None:
         assert expected in message
 
 
-def test_load__empty_variable__counts_as_missing() -> None:
+def test_empty_variable_counts_as_missing() -> None:
     assert refuse(Numbers, {"RETRIES": ""}) == "RETRIES is missing"
     assert load_settings(Numbers, {"RETRIES": "1", "SECONDS": ""}).seconds == 2.0
 
 
 @pytest.mark.parametrize("end", ["\r", "\r\n", " ", "\t"])
-def test_load__value_ends_invisibly__means_what_people_see(end: str) -> None:
+def test_trailing_whitespace_is_stripped(end: str) -> None:
     """A trailing carriage return in a path must not select a new, empty slashing-protection database."""
     assert load_settings(
         Everything,
@@ -171,14 +171,14 @@ def test_load__value_ends_invisibly__means_what_people_see(end: str) -> None:
 
 
 @pytest.mark.parametrize("password", ["x ", " x", "x\t", '"x', "it's"])
-def test_load__password_has_spaces_or_one_quote__is_kept_from_variable_and_file(password: str, tmp_path: Path) -> None:
+def test_password_keeps_spaces_or_a_lone_quote_from_variable_and_file(password: str, tmp_path: Path) -> None:
     (tmp_path / "password").write_text(f"{password}\r\n")
     for given in ({"KEY_PASSWORD": f"{password}\r\n"}, {"KEY_PASSWORD_FILE": f'"{tmp_path}/password"'}):
         assert load_settings(Login, given).key_password == Secret(password)
 
 
 @pytest.mark.parametrize("form", ['"{}"', "'{}'", "“{}”", ' "{}" \r'])
-def test_load__values_in_quotes_as_docker_leaves_them__are_read_without(form: str) -> None:
+def test_surrounding_quotes_left_by_docker_are_stripped(form: str) -> None:
     quoted = {name: form.format(text) for name, text in (COMPLETE | {"MAYBE_TEXT": ""}).items()}
     assert load_settings(Everything, quoted) == load_settings(Everything, COMPLETE)
     assert load_settings(Login, {"KEY_PASSWORD": form.format("")}).key_password is None
@@ -186,12 +186,12 @@ def test_load__values_in_quotes_as_docker_leaves_them__are_read_without(form: st
 
 @pytest.mark.parametrize("variable", ["A_PATH", "A_LIST", "A_SECRET"])
 @pytest.mark.parametrize("text", ['"hunter2', '"hunter2","b"', '"hunter2" # comment', "'hunter2\""])
-def test_load__stray_quotes__are_refused_without_showing_the_value(variable: str, text: str) -> None:
+def test_stray_quotes_are_rejected_without_showing_the_value(variable: str, text: str) -> None:
     message = refuse(Everything, COMPLETE | {variable: text})
     assert message == f"{variable} cannot be read: the value has stray quotes: write it without any"
 
 
-def test_load__password_in_quotes__is_refused_unless_it_comes_from_a_file(tmp_path: Path) -> None:
+def test_quoted_password_is_rejected_unless_it_comes_from_a_file(tmp_path: Path) -> None:
     message = refuse(Login, {"KEY_PASSWORD": '"hunter2"'})
     assert "KEY_PASSWORD_FILE" in message
     assert "hunter2" not in message
@@ -201,12 +201,12 @@ def test_load__password_in_quotes__is_refused_unless_it_comes_from_a_file(tmp_pa
 
 @pytest.mark.parametrize("variable", ["A_TEXT", "A_PATH", "MAYBE_PATH"])
 @pytest.mark.parametrize("mark", ["\u200b", "\ufeff", "\r"])
-def test_load__invisible_character_in_a_value__names_the_variable(variable: str, mark: str) -> None:
+def test_error_names_the_variable_with_an_invisible_character(variable: str, mark: str) -> None:
     assert refuse(Everything, COMPLETE | {variable: f"/z/vo{mark}tes"}).startswith(f"{variable} cannot be read")
 
 
 @pytest.mark.parametrize("text", ["nan", "inf", "-inf"])
-def test_load__number_is_not_finite__is_refused(text: str) -> None:
+def test_non_finite_number_is_rejected(text: str) -> None:
     assert refuse(Numbers, {"RETRIES": "1", "SECONDS": text}).startswith("SECONDS cannot be read")
 
 
@@ -216,7 +216,7 @@ def test_load__number_is_not_finite__is_refused(text: str) -> None:
 @pytest.mark.parametrize(
     ("name", "end"), [("API_KEY_FILE", ""), ("API_KEY_FILE", "\r"), ("ZARATHUSTRA_API_KEY_FILE", "")]
 )
-def test_load__secret_file__is_read_instead_of_the_variable(tmp_path: Path, name: str, end: str) -> None:
+def test_secret_is_read_from_a_file_instead_of_the_variable(tmp_path: Path, name: str, end: str) -> None:
     """The file name may end in a Windows line ending."""
     file = tmp_path / "key"
     file.write_text(f"{PASSWORD}\n", encoding="utf-8")
@@ -224,11 +224,11 @@ def test_load__secret_file__is_read_instead_of_the_variable(tmp_path: Path, name
     assert load_settings(Keys, given) == Keys(Secret(PASSWORD), Secret(PASSWORD))
 
 
-def test_load__secret_file_is_missing__names_the_variable(tmp_path: Path) -> None:
+def test_error_for_a_missing_secret_file_names_the_variable(tmp_path: Path) -> None:
     assert refuse(Keys, {"API_KEY_FILE": str(tmp_path / "nothing")}).startswith("API_KEY cannot be read")
 
 
-def test_load__secret_file_is_not_text__names_the_variable_and_shows_nothing(tmp_path: Path) -> None:
+def test_error_for_a_binary_secret_file_names_the_variable_and_hides_the_content(tmp_path: Path) -> None:
     file = tmp_path / "key"
     file.write_bytes(b"hunter2 \xff\xfe")
     message = refuse(Keys, {"API_KEY_FILE": str(file)})
@@ -236,17 +236,17 @@ def test_load__secret_file_is_not_text__names_the_variable_and_shows_nothing(tmp
     assert "hunter2" not in message
 
 
-def test_load__secret_file_is_empty__counts_as_missing(tmp_path: Path) -> None:
+def test_empty_secret_file_counts_as_missing(tmp_path: Path) -> None:
     file = tmp_path / "key"
     file.write_text("\n", encoding="utf-8")
     assert refuse(Keys, {"API_KEY_FILE": str(file)}) == "API_KEY is missing"
 
 
-def test_load__secret_file_variable_is_empty__counts_as_not_given() -> None:
+def test_empty_secret_file_variable_counts_as_unset() -> None:
     assert load_settings(Keys, {"API_KEY_FILE": "", "API_KEY": "x"}).api_key.reveal() == "x"
 
 
-def test_load__plain_field__is_never_read_from_a_file(tmp_path: Path) -> None:
+def test_non_secret_setting_is_never_read_from_a_file(tmp_path: Path) -> None:
     assert refuse(Numbers, {"RETRIES_FILE": str(tmp_path)}) == "RETRIES is missing"
 
     @dataclass(frozen=True)
@@ -258,12 +258,12 @@ def test_load__plain_field__is_never_read_from_a_file(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("show", [repr, str, lambda secret: f"{secret}", lambda secret: f"{secret!r}"])
-def test_secret__shown_in_any_way__shows_stars(show: Any) -> None:
+def test_secret_is_masked_in_every_string_representation(show: Any) -> None:
     assert show(Secret(PASSWORD)) == "***"
     assert PASSWORD not in show(Keys(Secret(PASSWORD)))
 
 
-def test_public_fields__settings_with_secrets__show_stars_and_the_rest() -> None:
+def test_public_fields_mask_secrets_and_show_other_settings() -> None:
     shown = public_fields(load_settings(Everything, COMPLETE))
     assert shown["a_secret"] == "***"
     assert shown["a_number"] == "-7"
@@ -274,33 +274,33 @@ def test_public_fields__settings_with_secrets__show_stars_and_the_rest() -> None
 # ---- names
 
 
-def test_load__prefixed_variable__is_the_same_setting() -> None:
+def test_prefixed_variable_sets_the_same_setting() -> None:
     assert load_settings(Numbers, {"ZARATHUSTRA_RETRIES": "3"}).retries == 3
 
 
-def test_load__setting_of_a_later_release__is_left_out_and_named() -> None:
+def test_setting_from_a_later_release_is_ignored_and_reported() -> None:
     environ = {"RETRIES": "3", "ZARATHUSTRA_RETRIES": "3", "ZARATHUSTRA_TOPICS_PROFILE": "test"}
     assert load_settings(Numbers, environ).retries == 3
     assert list_unknown(Numbers, environ) == ["ZARATHUSTRA_TOPICS_PROFILE"]
 
 
 @pytest.mark.parametrize("name", ["RETRIE", "ZARATHUSTRA_RETRIESS", "SECOND", "SECCONDS"])
-def test_load__misspelt_name_of_a_setting__is_refused_with_a_hint(name: str) -> None:
+def test_misspelt_setting_is_rejected_with_a_hint(name: str) -> None:
     message = refuse(Numbers, {"RETRIES": "3", name: "4"})
     assert message.startswith(f"{name} is not a setting of this service (did you mean ")
 
 
-def test_load__names_of_the_system_and_the_command_line__are_ignored() -> None:
+def test_system_and_cli_variables_are_ignored() -> None:
     others = {"PATH": "/bin", "HTTP_PROXY": "x", "KAFKA_HOME": "x", "ZARATHUSTRA_NETWORK": "network.json"}
     assert load_settings(Numbers, {"RETRIES": "3"} | others).retries == 3
 
 
-def test_load__given_twice_with_and_without_prefix__is_refused_unless_equal() -> None:
+def test_prefixed_and_unprefixed_values_must_agree() -> None:
     assert load_settings(Numbers, {"RETRIES": "3", "ZARATHUSTRA_RETRIES": "3"}).retries == 3
     assert "RETRIES is given twice" in refuse(Numbers, {"RETRIES": "3", "ZARATHUSTRA_RETRIES": "4"})
 
 
-def test_services__settings_of_one__are_never_taken_for_a_misspelling_in_another() -> None:
+def test_setting_of_one_service_is_not_treated_as_a_typo_by_another() -> None:
     """Several services may share one environment, which may also hold the CLI's variables."""
     for settings_class in SERVICES:
         known = list_variables(settings_class)
@@ -312,7 +312,7 @@ def test_services__settings_of_one__are_never_taken_for_a_misspelling_in_another
 # ---- settings of the services
 
 
-def test_bus_access__password_or_none__is_what_the_settings_say() -> None:
+def test_bus_credentials_follow_the_settings() -> None:
     given = {"KAFKA_BOOTSTRAP_SERVERS": "127.0.0.1:9092"}
     login = {"KAFKA_SECURITY_PROTOCOL": "SASL_SSL", "KAFKA_SASL_MECHANISM": "PLAIN", "KAFKA_SASL_USERNAME": "alice"}
     assert load_settings(BusSettings, given).bus_access == BusAccess("127.0.0.1:9092")
@@ -321,7 +321,7 @@ def test_bus_access__password_or_none__is_what_the_settings_say() -> None:
 
 
 @pytest.mark.parametrize("settings_class", SERVICES, ids=lambda settings_class: settings_class.__module__)
-def test_services__empty_environment__every_required_name_is_reported(settings_class: type) -> None:
+def test_every_service_reports_all_required_variables_in_an_empty_environment(settings_class: type) -> None:
     """Also checks that every field type has a parser, because an unknown type raises KeyError here."""
     fields = dataclasses.fields(settings_class)
     required = {field.name.upper() for field in fields if field.default is dataclasses.MISSING}
@@ -339,7 +339,7 @@ def find_text(kind: str) -> str:
     return next((text for name, text in texts.items() if name in kind), "1")
 
 
-def test_load__list_of_addresses__parsed_each() -> None:
+def test_each_address_in_a_list_is_parsed() -> None:
     @dataclasses.dataclass(frozen=True)
     class Settings:
         some: tuple[Address, ...]
@@ -350,7 +350,7 @@ def test_load__list_of_addresses__parsed_each() -> None:
 
 
 @pytest.mark.parametrize("settings_class", SERVICES, ids=lambda settings_class: settings_class.__module__)
-def test_services__listen__on_this_machine_only(settings_class: type) -> None:
+def test_services_listen_on_localhost_by_default(settings_class: type) -> None:
     defaults = {field.name: field.default for field in dataclasses.fields(settings_class)}
     listening = {name: value for name, value in defaults.items() if "listen" in name and value is not None}
     assert listening

@@ -10,7 +10,7 @@ from zarathustra.runtime.stopping import finishes_before, pause, watch
 
 
 @pytest.mark.parametrize(("stops_after_s", "seconds"), [(3.0, 3.0), (99.0, 10.0)])
-def test_pause__stop_is_set__returns_then_and_not_later(stops_after_s: float, seconds: float) -> None:
+def test_pause_returns_as_soon_as_stop_is_set(stops_after_s: float, seconds: float) -> None:
     async def play() -> float:
         loop, stop = asyncio.get_running_loop(), asyncio.Event()
         began = loop.time()
@@ -21,7 +21,7 @@ def test_pause__stop_is_set__returns_then_and_not_later(stops_after_s: float, se
     assert simulate(play()) == seconds
 
 
-def test_finishes_before__service_stops__work_has_ended_as_cancelled() -> None:
+def test_finishes_before_cancels_and_awaits_the_work_on_stop() -> None:
     async def play() -> float:
         stop, ended = asyncio.Event(), list[str]()
         began = asyncio.get_running_loop().time()
@@ -43,7 +43,7 @@ def test_finishes_before__service_stops__work_has_ended_as_cancelled() -> None:
     assert simulate(play()) == 11
 
 
-def test_finishes_before__work_fails__raises_its_error() -> None:
+def test_finishes_before_raises_the_error_of_failed_work() -> None:
     async def fail() -> None:
         raise ZeroDivisionError
 
@@ -56,7 +56,7 @@ def test_finishes_before__work_fails__raises_its_error() -> None:
     simulate(play())
 
 
-def test_do_together__more_than_may_run_at_once__all_are_done_in_their_turns() -> None:
+def test_run_concurrently_completes_more_jobs_than_its_concurrency_limit() -> None:
     async def play() -> list[float]:
         ended: list[float] = []
 

@@ -16,7 +16,7 @@ TASK = b"\xab" * 32
 HERE, MOVED = Partition("in.v1", 0), Partition("in.v1", 1)
 
 
-def test_on_lags__partition_moved_to_another_replica__is_not_counted_here() -> None:
+def test_lag_of_a_partition_moved_to_another_replica_is_not_counted() -> None:
     metrics = Metrics("test")
     telemetry = LoopTelemetry(metrics, lambda: None)
     telemetry.on_lags({HERE: 1, MOVED: 2})
@@ -24,7 +24,7 @@ def test_on_lags__partition_moved_to_another_replica__is_not_counted_here() -> N
     assert [count(metrics, "lag_records", topic="in.v1", partition=partition) for partition in "01"] == [3, 0]
 
 
-def test_on_in_flight__fresh_and_put_back_records__are_told_apart() -> None:
+def test_new_and_requeued_records_have_separate_gauges() -> None:
     metrics = Metrics("test")
     LoopTelemetry(metrics, lambda: None).on_in_flight(5, 7)
     assert (count(metrics, "records_in_flight"), count(metrics, "put_back_records")) == (5, 7)
@@ -34,7 +34,7 @@ def read_log(log: io.StringIO) -> list[dict[str, object]]:
     return [json.loads(line) for line in log.getvalue().splitlines()]
 
 
-def test_failures__of_each_kind__are_logged_and_counted() -> None:
+def test_every_kind_of_failure_is_logged_and_counted() -> None:
     metrics, log, delivery = Metrics("test"), io.StringIO(), deliver(Record("in.v1", b"k", b"v"), offset=7)
     configure_logging("test", stream=log)
     telemetry = LoopTelemetry(metrics, lambda: None)
@@ -50,7 +50,7 @@ def test_failures__of_each_kind__are_logged_and_counted() -> None:
     assert count(metrics, "bus_errors_total") == 1
 
 
-def test_on_retried__record_came_too_early__is_no_warning() -> None:
+def test_retry_of_a_premature_record_logs_no_warning() -> None:
     log = io.StringIO()
     configure_logging("test", level="DEBUG", stream=log)
     telemetry = LoopTelemetry(Metrics("test"), lambda: None)
@@ -59,7 +59,7 @@ def test_on_retried__record_came_too_early__is_no_warning() -> None:
     assert [line["level"] for line in read_log(log)] == ["debug", "warning"]
 
 
-def test_around__record_of_a_task_or_not__lines_carry_the_task_while_it_is_handled() -> None:
+def test_log_lines_carry_the_task_id_only_while_its_record_is_handled() -> None:
     log, telemetry = io.StringIO(), LoopTelemetry(Metrics("test"), lambda: None)
     configure_logging("test", stream=log)
     for key in (TASK, b"\x01"):

@@ -56,7 +56,7 @@ def id_of(span: ReadableSpan) -> str:
     return f"{span.get_span_context().span_id:016x}"
 
 
-async def test_send__within_a_span__the_handler_s_span_comes_below_it() -> None:
+async def test_handler_span_is_a_child_of_the_sender_span() -> None:
     scene = Scene()
     handled = scene.handle(await scene.send(Record(Topic.EVALUATIONS, TASK, b"value")))
     sent, proposed = scene.find("send evaluations.v1"), scene.find("propose")
@@ -66,12 +66,12 @@ async def test_send__within_a_span__the_handler_s_span_comes_below_it() -> None:
 
 
 @pytest.mark.parametrize("header", [b"00-" + b"ab" * 16 + b"-" + b"cd" * 8 + b"-01", b"\xff", b"", b"00-0-0-01"])
-def test_around__header_of_another_trace_or_none__span_stays_in_the_task_s_trace(header: bytes) -> None:
+def test_span_stays_in_the_task_trace_with_a_foreign_or_missing_header(header: bytes) -> None:
     record = Record(Topic.EVALUATIONS, TASK, b"value", {Header.TRACEPARENT: header})
     assert describe(Scene().handle(record)) == (TRACE, "")
 
 
-def test_around__record_of_no_task__has_no_span() -> None:
+def test_record_without_a_task_has_no_span() -> None:
     scene = Scene()
     with scene.loop.around(deliver(Record(Topic.CHAIN_EVENTS, TASK[:8], b"value"))):
         pass
@@ -86,16 +86,16 @@ def test_around__record_of_no_task__has_no_span() -> None:
     ],
     ids=["put back", "of no task"],
 )
-async def test_send__record_names_its_first_sender_or_has_no_task__stays_as_it_is(record: Record) -> None:
+async def test_record_with_a_traceparent_or_without_a_task_is_sent_unchanged(record: Record) -> None:
     assert await Scene().send(record) == record
 
 
-async def test_send__operator_has_switched_open_telemetry_off__is_sent(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_record_is_sent_when_opentelemetry_is_disabled(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("OTEL_SDK_DISABLED", "true")
     assert (await Scene().send(Record(Topic.EVALUATIONS, TASK, b"value"))).value == b"value"
 
 
-async def test_open__producer_below__is_opened_and_closed_too() -> None:
+async def test_wrapped_producer_is_opened_and_closed_with_the_wrapper() -> None:
     steps: list[str] = []
 
     class Producer(RecordingProducer):
@@ -111,6 +111,6 @@ async def test_open__producer_below__is_opened_and_closed_too() -> None:
     assert steps == ["opened", "closed"]
 
 
-def test_trace_records__nothing_is_traced__is_the_same_producer() -> None:
+def test_producer_is_not_wrapped_when_tracing_is_off() -> None:
     producer = RecordingProducer()
     assert trace_records(producer, SILENT) is producer

@@ -6,5 +6,5 @@ from tests.kit.paths import ROOT
 from zarathustra.runtime.version import VERSION
 
 
-def test_version__of_services__is_the_project_s() -> None:
+def test_service_version_matches_the_project_version() -> None:
     assert tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"] == VERSION

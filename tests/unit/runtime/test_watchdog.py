@@ -7,7 +7,7 @@ from zarathustra.runtime.health import Health
 from zarathustra.runtime.watchdog import EXIT_SECONDS, FEED_SECONDS, SILENT_SECONDS, Watchdog
 
 
-def test_watchdog__loop_falls_silent_then_service_stops__is_fed_only_while_live() -> None:
+def test_watchdog_is_notified_only_while_the_service_is_live() -> None:
     async def run() -> None:
         timers: list[float] = []
         health, stop = Health(asyncio.get_running_loop().time), asyncio.Event()

@@ -10,7 +10,7 @@ from zarathustra.sandbox.frames import READ_BYTES, read_answer, read_exactly, wr
 
 
 @pytest.mark.parametrize("length", [0, 1, READ_BYTES - 1, READ_BYTES, READ_BYTES + 1, 2 * READ_BYTES + 5])
-def test_answer__any_length__comes_back(length: int) -> None:
+def test_response_of_any_length_round_trips(length: int) -> None:
     body = os.urandom(length)
     reader, writer = os.pipe()
     writing = threading.Thread(target=write_answer, args=(writer, body))  # a pipe holds 64 KiB
@@ -26,7 +26,7 @@ def test_answer__any_length__comes_back(length: int) -> None:
     os.close(reader)
 
 
-def test_read_exactly__more_than_one_read_takes__leaves_what_follows(tmp_path: Path) -> None:
+def test_read_exactly_spans_several_reads_and_leaves_the_following_bytes(tmp_path: Path) -> None:
     file = tmp_path / "frames"
     file.write_bytes(bytes(READ_BYTES + 5) + b"next")
     with file.open("rb", buffering=0) as opened:

@@ -20,12 +20,12 @@ from zarathustra.sandbox.isolation import build_ruleset
         (9, [0xFFFF, 0b11, 0b11]),
     ],
 )
-def test_build_ruleset__abi__has_every_right_that_it_knows_and_no_other(abi: int, rights: list[int]) -> None:
+def test_ruleset_has_exactly_the_access_rights_of_the_landlock_abi(abi: int, rights: list[int]) -> None:
     """The kernel rejects the whole ruleset if it contains a single unknown right."""
     assert build_ruleset(abi) == struct.pack(f"={len(rights)}Q", *rights)
 
 
 @pytest.mark.parametrize("abi", [-1, 0])
-def test_build_ruleset__kernel_without_landlock__is_refused(abi: int) -> None:
+def test_kernel_without_landlock_is_rejected(abi: int) -> None:
     with pytest.raises(Retry):
         build_ruleset(abi)

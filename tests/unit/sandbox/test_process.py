@@ -19,20 +19,20 @@ async def open_link() -> AsyncIterator[tuple[Link, socket.socket]]:
         yield link, theirs
 
 
-async def test_link__block_ends__closes_the_socket() -> None:
+async def test_link_closes_its_socket_on_context_exit() -> None:
     async with open_link() as (link, theirs):
         with link:
             theirs.setblocking(False)
         assert await within(asyncio.get_running_loop().sock_recv(theirs, 1)) == b""
 
 
-async def test_answer__two_parts__arrive_as_one() -> None:
+async def test_response_sent_in_two_parts_arrives_as_one() -> None:
     async with open_link() as (link, theirs):
         await link.answer(b"ab", b"cde")
         assert read_answer(theirs.fileno()) == b"abcde"
 
 
-async def test_send__nobody_reads__waits_instead_of_keeping_everything() -> None:
+async def test_send_blocks_instead_of_buffering_when_the_peer_does_not_read() -> None:
     async with open_link() as (link, _):
         sending = asyncio.create_task(link.send([bytes(1 << 20)]))
         await let_others_run()
@@ -40,7 +40,7 @@ async def test_send__nobody_reads__waits_instead_of_keeping_everything() -> None
         sending.cancel()
 
 
-async def test_read_answer__longer_than_the_limit__is_refused() -> None:
+async def test_response_over_the_size_limit_is_rejected() -> None:
     async with open_link() as (link, theirs):
         for _ in range(2):
             write_answer(theirs.fileno(), b"abc")

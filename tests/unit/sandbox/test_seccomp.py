@@ -49,14 +49,14 @@ def run_filter(
 
 
 @pytest.mark.parametrize("machine", MACHINES)
-def test_filter__every_number__only_the_listed_pass(machine: str) -> None:
+def test_only_allowlisted_syscalls_pass(machine: str) -> None:
     allowed = {number for number in range(600) if run_filter(machine, number) == ALLOW}
     assert allowed == set(SYSTEM_CALLS[machine].values())
     assert all(run_filter(machine, number) == REFUSED for number in set(range(600)) - allowed)
 
 
 @pytest.mark.parametrize("machine", MACHINES)
-def test_filter__without_randomness__is_the_same_less_one_call(machine: str) -> None:
+def test_filter_without_randomness_differs_by_one_syscall(machine: str) -> None:
     allowed = {number for number in range(600) if run_filter(machine, number, has_randomness=False) == ALLOW}
     assert set(SYSTEM_CALLS[machine].values()) - allowed == {SYSTEM_CALLS[machine]["getrandom"]}
 
@@ -64,19 +64,19 @@ def test_filter__without_randomness__is_the_same_less_one_call(machine: str) -> 
 @pytest.mark.parametrize("machine", MACHINES)
 @pytest.mark.parametrize("name", sorted(EXECUTABLE_MAPPERS))
 @pytest.mark.parametrize(("prot", "verdict"), [(1, ALLOW), (3, ALLOW), (4, REFUSED), (5, REFUSED), (7, REFUSED)])
-def test_filter__memory_mapping__is_never_executable(machine: str, name: str, prot: int, verdict: int) -> None:
+def test_memory_mappings_are_never_executable(machine: str, name: str, prot: int, verdict: int) -> None:
     assert run_filter(machine, SYSTEM_CALLS[machine][name], prot=prot) == verdict
 
 
 @pytest.mark.parametrize("machine", MACHINES)
-def test_filter__other_calls__may_have_any_third_argument(machine: str) -> None:
+def test_other_syscalls_may_have_any_third_argument(machine: str) -> None:
     """For `write`, for example, the third argument is a length and not a set of protection flags."""
     others = SYSTEM_CALLS[machine].keys() - EXECUTABLE_MAPPERS
     assert {run_filter(machine, SYSTEM_CALLS[machine][name], prot=4) for name in others} == {ALLOW}
 
 
 @pytest.mark.parametrize("machine", MACHINES)
-def test_filter__control_of_a_device__is_for_the_named_descriptors(machine: str) -> None:
+def test_ioctl_is_allowed_only_on_the_listed_descriptors(machine: str) -> None:
     control = CONTROL_DEVICE[machine]
     verdicts = [run_filter(machine, control, descriptor=number, devices={5, 7}) for number in range(4, 9)]
     assert verdicts == [REFUSED, ALLOW, REFUSED, ALLOW, REFUSED]
@@ -84,17 +84,17 @@ def test_filter__control_of_a_device__is_for_the_named_descriptors(machine: str)
 
 
 @pytest.mark.parametrize("machine", MACHINES)
-def test_filter__another_architecture__kills(machine: str) -> None:
+def test_syscall_of_another_architecture_kills_the_process(machine: str) -> None:
     others = {AUDIT_ARCH[other] for other in MACHINES if other != machine} | {0x40000003}  # i386
     assert all(run_filter(machine, 0, arch=arch) == KILL for arch in others)
 
 
-def test_filter__x32_number__kills() -> None:
+def test_x32_syscall_kills_the_process() -> None:
     assert run_filter("x86_64", X32_BIT + 1) == KILL
     assert run_filter("aarch64", X32_BIT + 1) == REFUSED  # aarch64 has no x32 ABI
 
 
 @pytest.mark.parametrize("machine", MACHINES)
-def test_table__dangerous_calls__are_not_in_it(machine: str) -> None:
+def test_dangerous_syscalls_are_not_in_the_allowlist(machine: str) -> None:
     forbidden = {"open", "openat", "socket", "connect", "clone", "clone3", "fork", "execve", "ptrace", "ioctl", "prctl"}
     assert not forbidden & set(SYSTEM_CALLS[machine])

@@ -28,7 +28,7 @@ def find_loose(environment: dict[str, str]) -> set[str]:
     return set(run.stdout.split())
 
 
-def test_configure_torch__process__computes_in_one_way() -> None:
+def test_torch_is_configured_for_deterministic_results() -> None:
     """Runs in a forked process, because torch's settings are process-wide."""
 
     def configure() -> list[object]:
@@ -41,7 +41,7 @@ def test_configure_torch__process__computes_in_one_way() -> None:
     assert run_in_fork(configure).report == "[1, 0.0, False, False]"
 
 
-def test_name_engine__process_without_pins__is_refused() -> None:
+def test_process_without_pinned_cpu_kernels_is_rejected() -> None:
     if platform.machine() != "x86_64":
         pytest.skip("libraries have one way on other processors")
     with pytest.raises(Retry) as caught:
@@ -60,16 +60,16 @@ def test_name_engine__process_without_pins__is_refused() -> None:
         ("DEFAULT", [False, False], 1, ["MKL"]),
     ],
 )
-def test_judge_libraries__one_chooses_by_processor__names_it(
+def test_library_that_selects_kernels_by_cpu_is_reported(
     torch_kernels: str, numpy_features: list[bool], mkl_branch: int | None, loose: list[str]
 ) -> None:
     assert list_cpu_specific_libraries(torch_kernels, numpy_features, mkl_branch) == loose
 
 
-def test_find_loose_libraries__pinned_process__has_none() -> None:
+def test_pinned_process_has_no_cpu_dependent_libraries() -> None:
     assert find_loose(dict(PINS)) == set()
 
 
-def test_find_loose_libraries__process_without_pins__names_them() -> None:
+def test_unpinned_process_reports_its_cpu_dependent_libraries() -> None:
     """On a CPU without AVX2, NumPy and torch have no kernels to choose from, but MKL still needs its pin."""
     assert "MKL" in find_loose({})

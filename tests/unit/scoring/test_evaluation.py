@@ -46,7 +46,7 @@ BAD = Invalid(Reason.NOT_FINITE, "test")
         (FakeSandbox(champion=BAD, challenger=BAD), Code.EVALUATOR_FAILED, Reason.NOT_FINITE),
     ],
 )
-async def test_evaluate__failing_model__decides_the_code(
+async def test_result_code_depends_on_which_model_fails(
     sandbox: FakeSandbox, code: Code, reason: Reason | None
 ) -> None:
     result = await evaluate(sandbox.score, REQUEST, ENGINE)
@@ -54,18 +54,18 @@ async def test_evaluate__failing_model__decides_the_code(
     assert sandbox.scored[0] == REQUEST.champion
 
 
-async def test_evaluate__champion_fails__challenger_is_not_run() -> None:
+async def test_challenger_is_not_run_if_the_champion_fails() -> None:
     sandbox = FakeSandbox(champion=BAD, challenger=HIGH)
     await evaluate(sandbox.score, REQUEST, ENGINE)
     assert sandbox.scored == [REQUEST.champion]
 
 
-async def test_evaluate__better_challenger__has_the_gains_bound() -> None:
+async def test_better_challenger_gets_a_lower_bound_on_its_gain() -> None:
     result = await evaluate(FakeSandbox(champion=LOW, challenger=HIGH).score, REQUEST, ENGINE)
     assert result.gain == Gain(Micro(2), Micro(2), is_approximate=True)
 
 
-async def test_evaluate__same_bytes__are_scored_once() -> None:
+async def test_identical_models_are_scored_once() -> None:
     sandbox = FakeSandbox(champion=LOW)
     result = await evaluate(sandbox.score, replace(REQUEST, challenger=REQUEST.champion), ENGINE)
     assert result.champion_rounds == result.challenger_rounds == LOW.scores
@@ -73,7 +73,7 @@ async def test_evaluate__same_bytes__are_scored_once() -> None:
 
 
 @pytest.mark.parametrize("who", ["champion", "challenger"])
-async def test_evaluate__infrastructure_fails__raises_retry(who: str) -> None:
+async def test_infrastructure_failure_raises_retry(who: str) -> None:
     answers: dict[str, Any] = {"champion": LOW, "challenger": HIGH, who: Retry(Reason.SANDBOX_UNAVAILABLE, "test")}
     with pytest.raises(Retry):
         await evaluate(FakeSandbox(**answers).score, REQUEST, ENGINE)

@@ -67,7 +67,7 @@ def draw(metric: str) -> tuple[Any, Any, Any]:
 
 
 @pytest.mark.parametrize("metric", ORACLES)
-def test_compute_lower_bound__any_metric__is_the_jackknife_of_scikit_learns_score(metric: str) -> None:
+def test_lower_bound_equals_the_jackknife_of_the_sklearn_score(metric: str) -> None:
     targets, *models = draw(metric)
     block = np.arange(ROWS) * 32 // ROWS
     kept = [block != number for number in range(-1, 32)]
@@ -79,26 +79,26 @@ def test_compute_lower_bound__any_metric__is_the_jackknife_of_scikit_learns_scor
     assert compute_lower_bound(baseline, challenger) == pytest.approx(expected * 1e6, abs=3)
 
 
-def test_compute_pseudo_values__one_huge_loss__is_not_clipped() -> None:
+def test_pseudo_values_do_not_clip_a_huge_loss() -> None:
     outputs = np.zeros((640, 1))
     outputs[7] = 100
     assert mean_score(compute_pseudo_values("mse", outputs, np.zeros((640, 1)))) == -15_625_000
 
 
-def test_compute_pseudo_values__token_that_loses_over_1000_nats__is_not_clipped() -> None:
+def test_pseudo_values_do_not_clip_a_token_loss_over_1000_nats() -> None:
     outputs = np.tile([50.0, 0.0], (640, 1))
     outputs[7] = 0, 6400
     assert mean_score(compute_pseudo_values("next_token", outputs, np.zeros((640, 1)))) == -10_000_000
 
 
 @pytest.mark.parametrize("metric", ["auroc", "r2"])
-def test_compute_pseudo_values__target_varies_in_one_block_only__is_undefined(metric: str) -> None:
+def test_pseudo_values_are_undefined_if_the_target_varies_in_one_block_only(metric: str) -> None:
     targets = (np.arange(ROWS) < 5).astype(float).reshape(-1, 1)
     with pytest.raises(Invalid, match=r"^bad_score:"):
         compute_pseudo_values(metric, targets, targets)
 
 
-def test_compute_pseudo_values__f1_with_a_class_in_one_block__averages_the_remaining_classes() -> None:
+def test_f1_averages_the_other_classes_if_a_class_is_in_one_block_only() -> None:
     targets = (np.arange(ROWS) < 5).astype(float).reshape(-1, 1)
     assert compute_pseudo_values("f1", targets - 0.5, targets) == (1_000_000,) * 32
 
@@ -110,7 +110,7 @@ async def evaluate_here(**changes: Any) -> EvaluateResult:
     return await evaluate(score, holdout_request(**changes), "engine")
 
 
-async def test_evaluate__other_seed_k_and_alpha__same_result() -> None:
+async def test_result_does_not_depend_on_seed_k_or_alpha() -> None:
     result = await evaluate_here()
     assert result == await evaluate_here(seed=Seed(b"\xff" * 32), k=1000, alpha_ppm=7)
     assert compute_scores(result).gain_lower_bound == compute_lower_bound(
@@ -120,19 +120,19 @@ async def test_evaluate__other_seed_k_and_alpha__same_result() -> None:
     assert json.loads(report)["bound"] == "jackknife"
 
 
-async def test_evaluate__challenger_out_of_range__is_worse() -> None:
+async def test_out_of_range_challenger_counts_as_worse() -> None:
     result = await evaluate_here(evaluator=holdout_evaluator("mse"), challenger=square_parameters(noise=50))
     assert result.challenger_rounds == OUT_OF_RANGE
     assert judge(compute_scores(result), min_gain=Micro(1), worse_tolerance=Micro(1000)) is Outcome.WORSE
 
 
-async def test_evaluate__baseline_out_of_range__is_the_owners_fault() -> None:
+async def test_out_of_range_baseline_is_blamed_on_the_owner() -> None:
     result = await evaluate_here(evaluator=holdout_evaluator("mse"), champion=square_parameters(noise=50))
     assert (result.code, result.reason) == (Code.EVALUATOR_FAILED, Reason.OUT_OF_RANGE)
 
 
 @pytest.mark.parametrize("metric", ORACLES)
-def test_score_job__hidden_test_set__scores_the_outputs_of_all_rows(metric: str) -> None:
+def test_all_rows_of_the_hidden_test_set_are_scored(metric: str) -> None:
     job, rows = holdout_job(metric), load(TEST_SET)
     model = parse_architecture(SQUARE)
     outputs = Graph(model, parse_model(model, b"", job.parameters)).run({"x": rows["x"].astype(float)})["y"]
@@ -141,13 +141,13 @@ def test_score_job__hidden_test_set__scores_the_outputs_of_all_rows(metric: str)
     assert (run.scores, run.is_jackknife) == (compute_pseudo_values(metric, outputs, targets), True)
 
 
-def test_score_job__training_file__scores_as_many_first_rows_as_are_hidden() -> None:
+def test_training_file_is_scored_on_a_prefix_as_long_as_the_test_set() -> None:
     first = save({name: values[:HIDDEN_ROWS] for name, values in load(TRAINING_FILE).items()})
     on_training, on_first = (score_job(replace(holdout_job(), data=data)) for data in (TRAINING_FILE, first))
     assert on_training.scores == on_first.scores != score_job(holdout_job()).scores
 
 
-def test_score_job__token_stream__is_bits_per_byte_on_both_exact_engines() -> None:
+def test_token_stream_is_scored_in_bits_per_byte_on_both_exact_engines() -> None:
     job, length, rows = language_job(), 4, 500
     architecture = job.architecture.replace(b"[%d]" % LENGTH, b"[%d]" % length)
     document = json.loads(job.evaluator)

@@ -34,7 +34,7 @@ from zarathustra.scoring.jobs import (
 SCORES = (Micro(1), Micro(-2))
 
 
-def test_read_question__each_kind__comes_back_one_after_the_other() -> None:
+def test_every_request_type_round_trips_in_sequence() -> None:
     job = ScoringJob(b"a", b"ev", b"par", 128, Seed(bytes(range(32))), b"data", b"basis")
     questions = [job, Load(job), range(2, 5), Join(b"rows"), Call(b"call"), Call(b""), EngineRequest(b"{}")]
     sent = BytesIO(b"".join(part for question in questions for part in encode_worker_request(question)))
@@ -42,18 +42,18 @@ def test_read_question__each_kind__comes_back_one_after_the_other() -> None:
     assert not sent.read()
 
 
-def test_max_answer_bytes__most_losses__are_the_longest_answer() -> None:
+def test_response_size_limit_equals_a_run_with_the_most_losses() -> None:
     longest = ModelRun(SCORES, np.broadcast_to(np.int64(0), MAX_LOSSES))
     assert max_response_bytes(len(SCORES)) == len(encode_run(longest))
 
 
-def test_parse_run__losses__come_back() -> None:
+def test_run_with_losses_round_trips() -> None:
     run = parse_run(encode_run(ModelRun(SCORES, np.array([5, 0, 7, 10**9]), Micro(0), 10**9, 10**8)))
     assert (run.scores, run.quantum, run.largest_loss, run.largest_difference) == (SCORES, 0, 10**9, 10**8)
     assert run.losses.tolist() == [5, 0, 7, 10**9]
 
 
-def test_parse_run__no_losses__come_back_as_none() -> None:
+def test_run_without_losses_round_trips() -> None:
     run = parse_run(encode_run(ModelRun(SCORES, None, Micro(976))))
     assert (run.scores, run.losses, run.quantum) == (SCORES, None, 976)
 
@@ -71,24 +71,24 @@ def frame(*integers: int, quantum: int = 0, largest_loss: int = 10**12) -> bytes
         b"\x00timeout", b"\x00unavailable", b"\x00no such", b"\x00crash ", b"\x00\xff",
     ],
 )  # fmt: skip
-def test_parse_run__anything_else__is_a_crash(body: bytes) -> None:
+def test_malformed_run_counts_as_a_crash(body: bytes) -> None:
     with pytest.raises(Invalid, match=r"^crash:"):
         parse_run(body)
 
 
 @pytest.mark.parametrize("sizes", [[(3, 6)], [(2, 4), (2, 6)], [(2, 4), (2, 0)]])
-def test_parse_slices__rounds_or_losses_do_not_fit__is_a_crash(sizes: list[tuple[int, int]]) -> None:
+def test_slices_with_mismatched_rounds_or_losses_count_as_a_crash(sizes: list[tuple[int, int]]) -> None:
     runs = [ModelRun((Micro(1),) * rounds, np.zeros(losses, np.int64) if losses else None) for rounds, losses in sizes]
     with pytest.raises(Invalid, match=r"^crash:"):
         parse_slices([encode_run(run) for run in runs], 4)
 
 
-def test_parse_run__workers_reason__is_raised() -> None:
+def test_worker_error_is_raised_with_its_reason() -> None:
     with pytest.raises(Invalid, match=r"^not_finite:"):
         parse_run(encode_error_response(Reason.NOT_FINITE))
 
 
-def test_parse_engine__greeting__names_the_engine() -> None:
+def test_engine_name_is_parsed_from_the_handshake() -> None:
     name = "t" * MAX_ENGINE_LENGTH
     assert parse_engine(json.dumps({"engine": name}).encode()) == name
 
@@ -104,17 +104,17 @@ def test_parse_engine__greeting__names_the_engine() -> None:
     ],
     ids=["message", "empty", "no object", "number", "too long"],
 )
-def test_parse_engine__no_engine__is_no_sandbox(greeting: object, cause: str) -> None:
+def test_handshake_without_a_valid_engine_means_sandbox_unavailable(greeting: object, cause: str) -> None:
     with pytest.raises(Retry, match=cause) as caught:
         parse_engine(json.dumps(greeting).encode())
     assert caught.value.reason is Reason.SANDBOX_UNAVAILABLE
 
 
 @pytest.mark.parametrize("declared", [PythonEvaluator(256, 0.5), PythonEvaluator(65_536, None, has_data=True)])
-def test_parse_declared__python_evaluator__comes_back(declared: PythonEvaluator) -> None:
+def test_python_evaluator_declaration_round_trips(declared: PythonEvaluator) -> None:
     assert parse_evaluator_settings(encode_evaluator_settings(declared)) == declared
 
 
 @pytest.mark.parametrize("body", [b"", frame(1, 2), encode_error_response(Reason.CRASH), b"\x02", b"\x01" + bytes(13)])
-def test_parse_declared__other_answer__is_none(body: bytes) -> None:
+def test_other_responses_are_not_parsed_as_a_declaration(body: bytes) -> None:
     assert parse_evaluator_settings(body) is None

@@ -47,7 +47,7 @@ def run_with(environment: dict[str, str]) -> list[float | None]:
     return scores
 
 
-def test_score_job__kernels_of_two_processors__never_part_what_the_guard_passes() -> None:
+def test_models_that_pass_the_stability_guard_agree_across_cpu_kernels() -> None:
     pinned, free = run_with(dict(PINS)), run_with({"OMP_NUM_THREADS": "1"})
     pairs = [(one, other) for one, other in zip(pinned, free, strict=True) if one is not None and other is not None]
     assert 3 <= len(pairs) <= CANDIDATES - 10  # some effects are negligible, and many are rejected

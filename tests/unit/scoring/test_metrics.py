@@ -28,7 +28,7 @@ def score(name: str, outputs: Columns, targets: Columns, loss_range: float = NO_
     return score_round(name, outputs, targets, loss_range=loss_range)
 
 
-def test_score_rounds__several_outputs__adds_up_what_each_loses() -> None:
+def test_losses_of_several_outputs_are_summed() -> None:
     first = Goal(X, "mae", loss_range=2.0, weight=0.5, output="first")
     second = Goal(X, "accuracy", loss_range=1.0, weight=3.0, output="second")
     outputs = {"second": np.array([[1.0], [1.0], [-1.0]]), "first": np.array([[0.0], [1.0], [9.0]])}
@@ -39,7 +39,7 @@ def test_score_rounds__several_outputs__adds_up_what_each_loses() -> None:
 
 
 @pytest.mark.parametrize("metric", ["r2", "mse", "accuracy", "f1"])
-def test_score_rounds__several_rounds__equal_each_round_alone(metric: str) -> None:
+def test_rounds_score_the_same_together_as_separately(metric: str) -> None:
     targets = TARGETS if metric in ("r2", "mse") else LABELS
     goals = (Goal(X, metric, loss_range=5.0, weight=1.0, output="y"),)
     together = score_rounds(goals, {"y": OUTPUTS}, (targets,), rounds=4)
@@ -50,7 +50,7 @@ def test_score_rounds__several_rounds__equal_each_round_alone(metric: str) -> No
         np.testing.assert_equal(one.losses, alone.losses)
 
 
-def test_score_rounds__one_constant_target__is_refused() -> None:
+def test_constant_target_in_one_round_is_rejected() -> None:
     targets = np.concatenate([TARGETS[:250], np.ones((250, 3))])
     goals = (Goal(X, "r2", loss_range=5.0, weight=1.0, output="y"),)
     with pytest.raises(Invalid, match=r"^bad_score:"):
@@ -80,20 +80,18 @@ def softmax(logits: Columns) -> Columns:
         ("cross_entropy", OUTPUTS[:, :1], BINARY, -oracle.log_loss(BINARY[:, 0], 1 / (1 + np.exp(-OUTPUTS[:, 0])))),
     ],
 )
-def test_score_round__random_data__equals_scikit_learn(
-    name: str, outputs: Columns, targets: Columns, expected: float
-) -> None:
+def test_scores_match_sklearn_on_random_data(name: str, outputs: Columns, targets: Columns, expected: float) -> None:
     assert score(name, outputs, targets).score == pytest.approx(expected * 1e6, abs=0.51)
 
 
-def test_score_round__missing_class__f1_averages_the_present_classes() -> None:
+def test_f1_averages_only_the_classes_that_are_present() -> None:
     outputs, labels = np.eye(4)[[0, 0, 1]], np.array([[0.0], [1.0], [1.0]])
     expected = oracle.f1_score([0, 1, 1], [0, 0, 1], average="macro")
     assert score("f1", outputs, labels).score == round(expected * 1e6)
 
 
 @pytest.mark.parametrize("name", ["r2", "mse", "mae"])
-def test_score_round__worse_output__scores_lower(name: str) -> None:
+def test_worse_output_scores_lower(name: str) -> None:
     near, far = TARGETS + 0.01, TARGETS + 1.0
     assert score(name, far, TARGETS).score < score(name, near, TARGETS).score
 
@@ -113,30 +111,30 @@ def test_score_round__worse_output__scores_lower(name: str) -> None:
         ("cross_entropy", np.ones((4, 2)), np.ones((4, 2)), Reason.BAD_SHAPE),
     ],
 )
-def test_score_round__undefined__is_refused(name: str, outputs: Columns, targets: Columns, reason: Reason) -> None:
+def test_undefined_score_is_rejected(name: str, outputs: Columns, targets: Columns, reason: Reason) -> None:
     with pytest.raises(Invalid, match=f"^{reason.code}:"):
         score(name, outputs, targets)
 
 
-def test_score_round__disaster__costs_the_loss_range() -> None:
+def test_huge_loss_is_clipped_to_the_loss_range() -> None:
     outputs, targets = np.array([[0.5], [1e200], [3.0]]), np.zeros((3, 1))
     result = score("mse", outputs, targets, loss_range=4.0)
     assert result.losses.tolist() == [250_000_000, 4 * 10**9, 4 * 10**9]
     assert result.score == -2_750_000
 
 
-def test_score_round__huge_logits__stay_finite() -> None:
+def test_score_stays_finite_for_huge_logits() -> None:
     assert score("cross_entropy", np.array([[400.0, -400.0]]), np.array([[1.0]])).score == -800 * 10**6
 
 
 @pytest.mark.parametrize("name", METRIC_NAMES)
-def test_score_round__order_of_samples__does_not_change_the_score(name: str) -> None:
+def test_sample_order_does_not_change_the_score(name: str) -> None:
     shuffled = np.random.default_rng(1).permutation(500)
     outputs, targets = (OUTPUTS, TARGETS) if name in ("r2", "mse", "mae") else (OUTPUTS[:, :2], BINARY)
     assert score(name, outputs, targets).score == score(name, outputs[shuffled], targets[shuffled]).score
 
 
-def test_score_round__losses__are_there_for_robust_metrics_only() -> None:
+def test_only_robust_metrics_return_per_sample_losses() -> None:
     columns = dict.fromkeys(METRIC_NAMES, 1) | {"next_token": 2}  # a vocabulary has at least two tokens
     without = {name for name, count in columns.items() if score(name, OUTPUTS[:, :count], BINARY).losses is None}
     assert without == set(APPROXIMATE_METRICS)
@@ -146,22 +144,22 @@ def test_score_round__losses__are_there_for_robust_metrics_only() -> None:
     ("value", "expected"),
     [(0.5e-6, 0), (1.5e-6, 2), (-0.5e-6, 0), (0.1234565, 123456), (0.9999995, 1_000_000), (-1e9, -(10**9))],
 )
-def test_to_micro__half__rounds_by_its_exact_value(value: float, expected: int) -> None:
+def test_to_micro_rounds_halves_by_their_exact_value(value: float, expected: int) -> None:
     assert abs(to_micro(Fraction(value)) - expected) <= 1
     assert to_micro(Fraction(value)) == max(round(Fraction(value) * 10**6), -(10**9))
 
 
-def test_join_rounds__losses__follow_each_other() -> None:
+def test_joined_rounds_concatenate_their_losses() -> None:
     run = join_rounds([Round(Micro(1), np.array([1, 2])), Round(Micro(3), np.array([4, 5]))], samples=2)
     assert (run.scores, run.losses.tolist(), run.quantum) == ((1, 3), [1, 2, 4, 5], 0)
 
 
-def test_join_rounds__no_losses__one_sample_of_a_round_is_the_quantum() -> None:
+def test_score_quantum_without_losses_is_one_sample_of_a_round() -> None:
     run = join_rounds([Round(Micro(1), None)] * 2, samples=1024)
     assert (run.scores, run.losses, run.quantum) == ((1, 1), None, 976)
 
 
-def test_validate_stability__mean_shift_over_one_micro__is_refused() -> None:
+def test_mean_shift_over_one_micro_is_rejected_as_unstable() -> None:
     validate_stability(16, rounds=16)
     with pytest.raises(Invalid, match=r"^unstable:"):
         validate_stability(17, rounds=16)

@@ -108,14 +108,16 @@ def draw_inputs(shapes: list[list[int]], *, integers: bool, samples: int = 3) ->
     return [torch.randn(samples, *shape, generator=generator) for shape in shapes]
 
 
-def test_cases__table__covers_every_op() -> None:
+def test_every_op_has_a_test_case() -> None:
     pinned = {name for name, operation in OPERATIONS.items() if not operation.is_exact}
     assert {op for op, _, _ in CASES} == pinned
     assert {item.op for item in parse_architecture(build_every_op()).nodes} == pinned
 
 
 @pytest.mark.parametrize(("op", "arguments", "shapes"), CASES)
-def test_closed_form__op__equals_torch(op: str, arguments: dict[str, Any], shapes: list[list[int]]) -> None:
+def test_computed_shapes_and_parameter_count_of_each_op_match_torch(
+    op: str, arguments: dict[str, Any], shapes: list[list[int]]
+) -> None:
     parsed = validate_count(parse_architecture(build_case(op, arguments, shapes)))
     module = build_module(build_case(op, arguments, shapes))
     output = module(*draw_inputs(shapes, integers=op == "Embedding"))
@@ -126,7 +128,7 @@ def test_closed_form__op__equals_torch(op: str, arguments: dict[str, Any], shape
 
 
 @pytest.mark.parametrize(("op", "arguments", "shapes"), CASES)
-def test_forward__op__does_not_mix_samples(op: str, arguments: dict[str, Any], shapes: list[list[int]]) -> None:
+def test_ops_do_not_mix_samples_in_a_batch(op: str, arguments: dict[str, Any], shapes: list[list[int]]) -> None:
     module = build_module(build_case(op, arguments, shapes)).eval()
     inputs = draw_inputs(shapes, integers=op == "Embedding")
     together = module(*inputs)
@@ -142,7 +144,7 @@ def test_forward__op__does_not_mix_samples(op: str, arguments: dict[str, Any], s
         ("Conv1d", {"in_channels": 4, "out_channels": 8, "kernel_size": 5}, [4, 20], nn.Conv1d(4, 8, 5)),
     ],
 )
-def test_flops__matrix_op__equals_the_count_of_torch(
+def test_flop_count_of_matrix_ops_matches_torch(
     op: str, arguments: dict[str, Any], shape: list[int], layer: nn.Module
 ) -> None:
     from torch.utils.flop_counter import FlopCounterMode
@@ -156,7 +158,7 @@ def test_flops__matrix_op__equals_the_count_of_torch(
 
 
 @pytest.mark.parametrize("causal", [True, False])
-def test_self_attention__weights__equals_multi_head_attention_of_torch(causal: bool) -> None:
+def test_self_attention_matches_torch_multi_head_attention(causal: bool) -> None:
     torch.manual_seed(1)
     module = build_module(build_case("SelfAttention", {"embed_dim": 8, "num_heads": 2, "causal": causal}, [[5, 8]]))
     tensors = name_tensors(module)
@@ -172,14 +174,14 @@ def test_self_attention__weights__equals_multi_head_attention_of_torch(causal: b
     torch.testing.assert_close(module(x), expected)
 
 
-def test_build_module__node_named_like_an_attribute__works() -> None:
+def test_node_may_be_named_like_a_module_attribute() -> None:
     raw = architecture(
         [node("forward", "ReLU", "keys"), node("y", "ReLU", "forward")], inputs=[{"id": "keys", "shape": [2]}]
     )
     assert build_module(raw)(torch.tensor([[-1.0, 1.0]])).tolist() == [[0.0, 1.0]]
 
 
-def test_forward__value_after_its_last_use__is_dropped() -> None:
+def test_intermediate_value_is_freed_after_its_last_use() -> None:
     """Memory limits count only live values, so a value must be freed after its last use."""
     module = build_module(architecture([node("a", "Tanh", "x"), node("b", "Tanh", "a"), node("y", "Tanh", "b")]))
     first: list[weakref.ref[torch.Tensor]] = []
@@ -191,13 +193,13 @@ def test_forward__value_after_its_last_use__is_dropped() -> None:
     assert is_dropped == [True]
 
 
-def test_build_module__several_outputs__gives_a_tuple() -> None:
+def test_module_with_several_outputs_returns_a_tuple() -> None:
     raw = architecture([node("y", "ReLU", "x"), node("z", "Tanh", "x")], outputs=["z", "y"])
     tanh, relu = build_module(raw)(torch.tensor([[0.5]]))
     assert (tanh.item(), relu.item()) == (pytest.approx(math.tanh(0.5)), 0.5)
 
 
-def test_save_parameters__trained_module__loads_again_bit_for_bit() -> None:
+def test_trained_parameters_round_trip_bit_for_bit() -> None:
     module = build_module(build_every_op())
     saved = save_parameters(module)
     assert load(saved).keys() == name_tensors(module).keys()
@@ -208,7 +210,7 @@ def test_save_parameters__trained_module__loads_again_bit_for_bit() -> None:
     assert save_parameters(again) == saved
 
 
-def test_build_module__trained_on_the_square__learns_it() -> None:
+def test_module_learns_the_square_function() -> None:
     module = build_module(SQUARE)
     optimizer = torch.optim.Adam(module.parameters(), 0.02)
     x = torch.linspace(-2, 2, 256).reshape(-1, 1)
@@ -222,12 +224,12 @@ def test_build_module__trained_on_the_square__learns_it() -> None:
     assert min(score_model(parsed, parse_evaluator(evaluator()), tensors, seed=SEED, rounds=4).scores) > 900_000
 
 
-def test_build_module__with_a_base__its_tensors_alone_are_frozen() -> None:
+def test_only_base_tensors_are_frozen() -> None:
     tensors = name_tensors(build_module(ADAPTED, BASE))
     assert {name for name, tensor in tensors.items() if not tensor.requires_grad} == load(BASE).keys()
 
 
-def test_build_module__with_a_base__trains_and_saves_the_adapter_only() -> None:
+def test_module_with_a_base_trains_and_saves_only_the_adapter() -> None:
     module = build_module(ADAPTED, BASE)
     optimizer = torch.optim.Adam(module.parameters(), 0.05)
     x = torch.linspace(-2, 2, 256).reshape(-1, 1)
@@ -240,7 +242,7 @@ def test_build_module__with_a_base__trains_and_saves_the_adapter_only() -> None:
     assert all(torch.equal(named[name], tensor) for name, tensor in load(BASE).items())
 
 
-def test_build_module__frozen_norm__learns_nothing_in_training() -> None:
+def test_frozen_norm_layer_does_not_change_in_training() -> None:
     norm = node("n", "BatchNorm1d", "x", num_features=1)
     raw = architecture([norm, node("y", "Linear", "n", in_features=1, out_features=1)])
     base = constant_parameters(architecture([norm], outputs=["n"]), 1.0)
@@ -250,7 +252,7 @@ def test_build_module__frozen_norm__learns_nothing_in_training() -> None:
     assert name_tensors(module)["n.running_mean"].tolist() == [1.0]
 
 
-def test_validate_count__closed_form_differs__is_refused() -> None:
+def test_parameter_count_or_shape_mismatch_is_rejected() -> None:
     parsed = parse_pinned(SQUARE)
     with pytest.raises(Invalid):
         validate_count(replace(parsed, parameters=parsed.parameters + 1))
@@ -278,12 +280,12 @@ def score_reason(raw: bytes, parameters: bytes, raw_evaluator: bytes, rounds: in
     return caught.value.reason
 
 
-def test_score_model__better_model__scores_higher_every_round() -> None:
+def test_better_model_scores_higher_in_every_round() -> None:
     good, bad = (score(SQUARE, square_parameters(noise=noise), evaluator(), 8) for noise in (0.0, 0.5))
     assert all(ours > theirs for ours, theirs in zip(good, bad, strict=True))
 
 
-def test_score_model__any_number_of_threads__same_integers() -> None:
+def test_scores_do_not_depend_on_the_thread_count() -> None:
     before, parsed = torch.get_num_threads(), parse_architecture(build_every_op())
     declared, scores = parse_evaluator(build_every_op_evaluator()), set()
     try:
@@ -296,9 +298,7 @@ def test_score_model__any_number_of_threads__same_integers() -> None:
 
 
 @pytest.mark.parametrize(("effect", "is_refused"), [(1e-7, False), (1e-4, True), (0.1, True)])
-def test_score_model__rounding_decides_the_output__is_unstable_if_the_score_feels_it(
-    effect: float, is_refused: bool
-) -> None:
+def test_rounding_sensitive_model_is_unstable_only_if_the_score_is_affected(effect: float, is_refused: bool) -> None:
     if is_refused:
         assert score_reason(*coin_model(effect), evaluator(metric="mse")) is Reason.UNSTABLE
     else:
@@ -306,11 +306,11 @@ def test_score_model__rounding_decides_the_output__is_unstable_if_the_score_feel
 
 
 @pytest.mark.parametrize("source", SOURCES)
-def test_score_model__noise_of_any_source_is_amplified__is_unstable(source: str) -> None:
+def test_model_that_amplifies_any_noise_source_is_unstable(source: str) -> None:
     assert score_reason(*coin_model(0.1, source=source), evaluator(metric="mse"), rounds=16) is Reason.UNSTABLE
 
 
-def test_score_model__output_is_infinite_under_noise_only__is_unstable() -> None:
+def test_model_with_infinite_output_only_under_noise_is_unstable() -> None:
     """The largest float64 is 2¹⁰²⁴ × (1 − 2⁻⁵³). The output is 2¹⁰²⁴ × (1 − 2⁻⁴⁶)."""
     factors = [1 - 2.0**-23, 1 + 2.0**-23, 2.0**7, *[2.0**9] * 113]
     names = ["x", *(f"l{number}" for number in range(1, len(factors))), "y"]
@@ -322,7 +322,7 @@ def test_score_model__output_is_infinite_under_noise_only__is_unstable() -> None
     assert score_reason(architecture(nodes), encode_tensors(parameters), ones) is Reason.UNSTABLE
 
 
-def test_score_model__large_rounds__are_held_one_after_the_other() -> None:
+def test_large_rounds_are_not_all_held_in_memory_at_once() -> None:
     drawn: list[weakref.ref[np.ndarray[Any, Any]]] = []
     held: list[int] = []
 
@@ -338,7 +338,7 @@ def test_score_model__large_rounds__are_held_one_after_the_other() -> None:
     assert (len(held), max(held)) == (4, 2)
 
 
-def test_guard__model__shares_its_memory_with_the_original_tensors() -> None:
+def test_stability_guard_shares_memory_with_the_original_tensors() -> None:
     """A large model has no memory for two copies in addition to the perturbed one."""
     parsed = parse_pinned(SQUARE)
     official = build_official(parsed, parse_parameters(square_parameters(), parsed.tensors))
@@ -346,7 +346,7 @@ def test_guard__model__shares_its_memory_with_the_original_tensors() -> None:
     assert len({tensor.untyped_storage().data_ptr() for tensor in name_tensors(official).values()}) == 1
 
 
-def test_guard__any_weight__is_changed_up_or_down() -> None:
+def test_stability_guard_perturbs_every_weight_up_or_down() -> None:
     """The layer has more weights than the guard perturbs in one chunk."""
     parsed = parse_pinned(
         architecture(
@@ -362,13 +362,13 @@ CONFIDENT = architecture([node("l", "Linear", "x", in_features=1, out_features=1
 
 
 @pytest.mark.parametrize("scale", [1.0, 10.0, 40.0, 1000.0])
-def test_score_model__saturated_outputs__are_ties_and_no_noise(scale: float) -> None:
+def test_saturated_outputs_count_as_ties_not_as_noise(scale: float) -> None:
     """Most of a confident classifier's outputs are exactly 0 or 1."""
     parameters = encode_tensors({"l.weight": np.array([[scale]]), "l.bias": np.array([0.1 * scale])})
     assert min(score(CONFIDENT, parameters, evaluator(target="x > 0", metric="auroc"))) > 900_000
 
 
-def test_score_model__ties_in_several_batches__stay_ties() -> None:
+def test_ties_across_batches_stay_ties() -> None:
     """Integer inputs saturate all four sigmoids, so their mean takes only five values."""
     voters = [
         node("l", "Linear", "x", in_features=1, out_features=4),
@@ -382,7 +382,7 @@ def test_score_model__ties_in_several_batches__stay_ties() -> None:
     assert min(score(architecture(voters), parameters, raw_evaluator)) > 900_000
 
 
-def test_score_model__saturated_voters_disagree__is_a_tie_and_no_noise() -> None:
+def test_disagreeing_saturated_ensemble_counts_as_a_tie_not_as_noise() -> None:
     voters = [
         node("u", "Linear", "x", in_features=1, out_features=2),
         node("v", "Linear", "x", in_features=1, out_features=2),
@@ -397,7 +397,7 @@ def test_score_model__saturated_voters_disagree__is_a_tie_and_no_noise() -> None
     assert set(score(architecture(voters), parameters, raw_evaluator, rounds=16)) == {10**6}
 
 
-def test_score_model__output_that_subtracts_saturated_values__stays_a_tie() -> None:
+def test_difference_of_saturated_values_stays_a_tie() -> None:
     """GELU outputs 0 for every sample here. Adding noise to that would make the predicted class random."""
     nodes = [node("l", "Linear", "x", in_features=1, out_features=1), node("g", "GELU", "l")]
     parameters = encode_tensors({"l.weight": np.zeros((1, 1)), "l.bias": np.array([-100])})
@@ -408,7 +408,7 @@ def test_score_model__output_that_subtracts_saturated_values__stays_a_tie() -> N
 
 
 @pytest.mark.parametrize("op", LEFTOVERS)
-def test_score_model__leftover_of_saturated_values_is_amplified__is_unstable(op: str) -> None:
+def test_model_that_amplifies_saturation_residue_is_unstable(op: str) -> None:
     assert score_reason(*leftover_model(op)) is Reason.UNSTABLE
 
 
@@ -428,13 +428,13 @@ OVERFLOWING = architecture([node("h", "Mul", *["x"] * 8), node("y", "Mul", *["h"
         ),
     ],
 )
-def test_score_model__unusable_score__has_a_reason(
+def test_unusable_score_is_rejected_with_a_reason(
     raw: bytes, parameters: bytes, raw_evaluator: bytes, reason: Reason
 ) -> None:
     assert score_reason(raw, parameters, raw_evaluator) is reason
 
 
-def test_score_model__one_of_two_outputs_is_infinite__is_refused() -> None:
+def test_model_is_rejected_if_one_of_two_outputs_is_infinite() -> None:
     nodes = [node("h", "Mul", *["x"] * 8), node("y", "Mul", *["h"] * 8), node("z", "ReLU", "x")]
     goal = {"target": "x", "metric": "mse", "loss_range": 4}
     document = json.loads(evaluator(inputs={"x": {"generator": "integers", "low": 10**6, "high": 10**6}}))
@@ -443,16 +443,16 @@ def test_score_model__one_of_two_outputs_is_infinite__is_refused() -> None:
     assert score_reason(architecture(nodes, outputs=["y", "z"]), encode_tensors({}), declared) is Reason.NOT_FINITE
 
 
-def test_score_model__model_without_parameters__has_a_score() -> None:
+def test_model_without_parameters_can_be_scored() -> None:
     assert score(architecture([node("y", "Mul", "x", "x")]), encode_tensors({}), evaluator()) == [10**6] * 2
 
 
-def test_score_model__terrible_model__has_the_worst_score() -> None:
+def test_terrible_model_gets_the_worst_score() -> None:
     """Huge losses are capped and not rejected, because crossing a limit could depend on the machine."""
     assert score(SQUARE, constant_parameters(SQUARE, 1000.0), evaluator(metric="mse")) == [-(10**9)] * 2
 
 
-def test_state__names__are_those_of_a_parameters_file_and_the_first_releases_are_read() -> None:
+def test_state_dict_uses_parameter_file_names_and_loads_legacy_names() -> None:
     nodes = [
         node("train", "Linear", "x", in_features=1, out_features=2),
         node("layers", "Linear", "train", in_features=2, out_features=1),

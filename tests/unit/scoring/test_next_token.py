@@ -24,7 +24,7 @@ def lose(logits: np.ndarray, tokens: np.ndarray) -> np.ndarray:
     return compute_sequence_losses(logits.reshape(len(logits), -1), tokens)
 
 
-def test_losses__some_positions_do_not_count__are_the_mean_of_the_others() -> None:
+def test_loss_is_averaged_over_unmasked_positions_only() -> None:
     tokens = TOKENS.copy()
     tokens[1, :3] = -1
 
@@ -33,14 +33,14 @@ def test_losses__some_positions_do_not_count__are_the_mean_of_the_others() -> No
     assert lose(LOGITS, tokens) == pytest.approx([each[0].mean(), each[1, 3:].mean(), each[2].mean()], abs=1e-8)
 
 
-def test_losses__other_blocks_of_positions__have_the_same_bits(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_losses_are_bit_identical_for_other_block_sizes(monkeypatch: pytest.MonkeyPatch) -> None:
     expected = lose(LOGITS, TOKENS)
     monkeypatch.setattr(next_token, "BLOCK", 1)
     monkeypatch.setattr(next_token, "POSITIONS", 2)
     assert (lose(LOGITS, TOKENS) == expected).all()
 
 
-def test_losses__a_token_that_the_model_excludes__costs_no_more_than_the_most() -> None:
+def test_loss_of_a_zero_probability_token_is_capped() -> None:
     logits = np.zeros((1, 1, 2))
     logits[..., 0] = 1e9
     assert lose(logits, np.array([[1.0]])).tolist() == [MAX_LOSS]
@@ -56,12 +56,12 @@ def test_losses__a_token_that_the_model_excludes__costs_no_more_than_the_most() 
     ],
     ids=["not a token", "no integer", "every position", "other length"],
 )
-def test_losses__targets_that_do_not_fit__are_refused(tokens: np.ndarray, reason: Reason) -> None:
+def test_mismatched_targets_are_rejected(tokens: np.ndarray, reason: Reason) -> None:
     with pytest.raises(Invalid, match=f"^{reason.code}:"):
         lose(LOGITS, tokens)
 
 
-def test_losses__logits_are_computed_when_they_are_read__have_the_same_bits(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_lazily_computed_logits_give_bit_identical_losses(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(next_token, "BLOCK", 700)
     monkeypatch.setattr(next_token, "POSITIONS", 1)
     job = language_job()

@@ -29,7 +29,7 @@ score = Dispatcher(worker.ENGINE).score
 
 
 @pytest.mark.parametrize("metric", ["rmse", "mse", "mae", "r2"])
-def test_score__raw_prices__errors_are_in_units_of_the_scale_and_nan_counts_as_zero(metric: str) -> None:
+def test_raw_price_errors_are_scaled_and_nan_counts_as_zero(metric: str) -> None:
     rows = build_prices()
     target = rows["y"].astype(float) / PRICE
     errors = np.nan_to_num(rows["x"][:, 0].astype(float) ** 2) - target
@@ -40,27 +40,27 @@ def test_score__raw_prices__errors_are_in_units_of_the_scale_and_nan_counts_as_z
 
 
 @pytest.mark.parametrize("metric", ["mse", "mae", "r2"])
-def test_score__generated_data__is_the_same_in_any_unit(metric: str) -> None:
+def test_score_on_generated_data_does_not_depend_on_the_unit(metric: str) -> None:
     plain = ScoringJob(open_architecture(scale=1), evaluator(metric=metric), build_stump(1), 16, SEED)
     raw = replace(plain, architecture=open_architecture(), parameters=build_stump())
     assert score(replace(raw, evaluator=evaluator(metric=metric, target="x*x*4096*2048"))).scores == score(plain).scores
 
 
-def test_run__outputs_not_finite_or_huge__are_zero_or_clipped() -> None:
+def test_non_finite_or_huge_outputs_are_zeroed_or_clipped() -> None:
     project, x = parse_any_architecture(open_architecture(scale=2)), np.array([[-1.0], [0], [1], [3e38]])
     log = encode_model([node("y", "Log", "x")], ["y"], {})
     assert build_graph(*read_model(project, log)).run({"x": x[:3]})["y"].tolist() == [[0], [-2e6], [0]]
     assert build_graph(*read_model(project, build_parabola())).run({"x": x[2:]})["y"].tolist() == [[2e6], [2e6]]
 
 
-async def test_evaluate__champion_out_of_range_on_a_new_test_set__fails_the_project_only_before_any_win() -> None:
+async def test_out_of_range_champion_fails_the_project_only_before_the_first_win() -> None:
     wild = request(champion=build_parabola(1e6 * PRICE))
     assert (await evaluate(score_in_process, wild, "")).code is Code.EVALUATOR_FAILED
     with pytest.raises(Retry, match="the champion has no score"):
         await evaluate(score_in_process, replace(wild, k=1), "")
 
 
-def test_answer__integer_beyond_the_projects_range__is_refused_whatever_the_graph() -> None:
+def test_integer_outside_the_project_range_is_rejected_for_any_graph() -> None:
     project = parse_any_architecture(open_architecture(Input("word", (1,), True, num_values=5)))
     graph, tensors = read_model(project, build_parabola())
     model = ModelCallHandler(graph, load_model(graph, tensors, SEED), samples=2)

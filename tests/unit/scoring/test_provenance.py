@@ -45,9 +45,7 @@ async def score(job: ScoringJob) -> ModelRun:
     ],
     ids=["losses", "no losses", "hidden test set", "hidden test set without losses"],
 )
-async def test_evaluate__any_metric__digest_is_fixed_depends_on_the_model_and_is_not_published(
-    asked: EvaluateRequest, expected: str
-) -> None:
+async def test_losses_digest_is_stable_model_specific_and_unpublished(asked: EvaluateRequest, expected: str) -> None:
     result = await evaluate(score, asked, "")
     other = await evaluate(score, replace(asked, challenger=square_parameters(noise=1e-3)), "")
     assert result.losses_digest.hex()[:16] == expected  # all releases must agree on it
@@ -55,15 +53,15 @@ async def test_evaluate__any_metric__digest_is_fixed_depends_on_the_model_and_is
     assert expected.encode() not in conclude(result, task_id=TaskId(bytes(32)), input_hash=bytes(32)).report
 
 
-def test_checksum__rounds_are_split_between_workers__is_the_same() -> None:
+def test_checksum_does_not_depend_on_how_workers_split_the_rounds() -> None:
     model = load(ScoringJob(SQUARE, AUROC, square_parameters(), 16, SEED))
     slices = [encode_run(model.score(rounds)) for rounds in (range(5), range(5, 16))]
     assert parse_slices(slices, 16).checksum == model.score(range(16)).checksum != 0
 
 
-def test_compute_checksum__sign_of_zero_or_nan__does_not_count() -> None:
+def test_checksum_ignores_the_sign_of_zero_and_nan() -> None:
     assert compute_checksum(np.array([0.0, np.nan])) == compute_checksum(np.array([-0.0, -np.nan], np.float32))
 
 
-def test_describe_platform__this_machine__names_it_and_numpy() -> None:
+def test_platform_description_names_the_machine_and_numpy() -> None:
     assert all(word in describe_platform() for word in (platform.machine(), f"numpy {np.__version__}"))

@@ -63,7 +63,7 @@ def simulate(tasks: Sequence[Task], *, workers: int, loss_rate: float = 0.0, see
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_choose__random_tasks_and_lost_slices__scores_every_round_once(seed: int) -> None:
+def test_every_round_is_scored_once_despite_lost_slices(seed: int) -> None:
     draw = random.Random(seed)
     tasks = [Task(draw.uniform(0, 99), 10 ** draw.uniform(-4, 1), draw.randrange(4), draw.random()) for _ in range(6)]
     simulate(tasks, workers=draw.randint(1, 8), loss_rate=0.2, seed=seed)
@@ -71,7 +71,7 @@ def test_choose__random_tasks_and_lost_slices__scores_every_round_once(seed: int
 
 
 @pytest.mark.parametrize("workers", [1, 2, 3, 8])
-def test_choose__one_long_evaluation__uses_all_workers_and_rarely_loads(workers: int) -> None:
+def test_single_long_evaluation_uses_all_workers_and_rarely_reloads(workers: int) -> None:
     task = Task(0, 5.0, load_seconds=2.0)
     simulate([task], workers=workers)
     assert task.finished <= task.work / workers + task.round_seconds + 2 * task.load_seconds
@@ -80,13 +80,13 @@ def test_choose__one_long_evaluation__uses_all_workers_and_rarely_loads(workers:
 
 @pytest.mark.parametrize("workers", [1, 4])
 @pytest.mark.parametrize("priority", [0, 1, 3])
-def test_choose__short_behind_long_ones__waits_for_one_slice(workers: int, priority: int) -> None:
+def test_short_evaluation_behind_long_ones_waits_only_one_slice(workers: int, priority: int) -> None:
     short = Task(10, 0.001, priority)
     simulate([Task(0, 1.0 * workers), Task(1, 1.0 * workers), short], workers=workers)
     assert short.finished <= short.arrives + 1.0 * workers + short.work
 
 
-def test_choose__equally_long_ones__finish_by_priority_then_arrival_without_swapping_models() -> None:
+def test_equal_evaluations_finish_by_priority_then_arrival_without_model_swaps() -> None:
     first, second, low, urgent = tasks = [Task(0, 5.0), Task(1, 5.0), Task(2, 5.0, 3), Task(100, 5.0, 0)]
     simulate(tasks, workers=1)
     assert sorted(tasks, key=lambda task: task.finished) == [urgent, first, second, low]
@@ -94,7 +94,7 @@ def test_choose__equally_long_ones__finish_by_priority_then_arrival_without_swap
     assert max(task.loads for task in tasks) <= 4
 
 
-def test_choose__short_ones_would_fill_the_worker__a_long_one_is_not_starved() -> None:
+def test_short_evaluations_do_not_starve_a_long_one() -> None:
     long, shorts = Task(0, 1.0), [Task(16.0 * number, SLICE_SECONDS) for number in range(40)]
     simulate([long, *shorts], workers=1)
     assert long.finished < shorts[-1].finished / 2

@@ -52,13 +52,13 @@ def ask(dispatcher: Dispatcher, question: Question) -> bytes:
     return dispatcher.answer(BytesIO(b"".join(encode_worker_request(question))).read)
 
 
-def test_answer__declared_evaluator__is_the_models_run() -> None:
+def test_job_with_a_declarative_evaluator_returns_the_scored_run() -> None:
     job = square_job()
     assert ask(Dispatcher(ENGINE), job) == encode_run(score_job(job))
     assert ask(Dispatcher(ENGINE), replace(job, parameters=b"")) == encode_error_response(Reason.BAD_HEADER)
 
 
-def test_answer__python_evaluator__may_ask_that_model_until_the_next_job() -> None:
+def test_python_evaluator_can_call_the_model_until_the_next_job() -> None:
     dispatcher, job = Dispatcher(ENGINE), replace(square_job(), evaluator=PYTHON_EVALUATOR)
     call = Call(encode_arrays(bytes([Kind.CALL, 0]), [np.full((256 * 16, 1), 2.0)]))
     assert ask(dispatcher, call) == encode_error_response(Reason.CRASH)  # there is no model yet
@@ -70,7 +70,7 @@ def test_answer__python_evaluator__may_ask_that_model_until_the_next_job() -> No
     assert ask(dispatcher, call) == encode_error_response(Reason.CRASH)
 
 
-def test_answer__index_that_names_no_row__is_out_of_range() -> None:
+def test_index_of_a_nonexistent_row_is_out_of_range() -> None:
     dispatcher = Dispatcher(ENGINE)
     parameters = constant_parameters(TOKENS, 1.0)
     assert ask(dispatcher, ScoringJob(TOKENS, PYTHON_EVALUATOR, parameters, 16, SEED)) == encode_evaluator_settings(
@@ -89,27 +89,27 @@ def test_answer__index_that_names_no_row__is_out_of_range() -> None:
         (RuntimeError("shapes differ"), Reason.CRASH),
     ],
 )
-def test_explain__library_fails__is_the_machines_memory_or_a_crash(error: Exception, reason: Reason) -> None:
+def test_library_error_is_classified_as_out_of_memory_or_crash(error: Exception, reason: Reason) -> None:
     assert explain(error) is reason
 
 
-def test_score_job__model_for_a_gpu__needs_one() -> None:
+def test_gpu_model_requires_a_gpu() -> None:
     document = json.loads(SQUARE) | {"engine": "cuda"}
     with pytest.raises(Invalid, match=r"^no_gpu:"):
         score_job(replace(square_job(), architecture=json.dumps(document).encode()))
 
 
-def test_build_every_op__for_a_gpu__names_it() -> None:
+def test_all_ops_architecture_declares_the_requested_engine() -> None:
     assert [parse_architecture(build_every_op(engine)).engine for engine in ENGINES] == [*ENGINES]
 
 
-def test_score_job__adapter_that_adds_more__scores_higher_every_round() -> None:
+def test_more_complete_adapter_scores_higher_in_every_round() -> None:
     none, half, all_of_it = (score_job(adapter_job(share)).scores for share in (0.0, 0.5, 1.0))
     assert all(low < middle < high for low, middle, high in zip(none, half, all_of_it, strict=True))
     assert min(all_of_it) > 990_000
 
 
-def test_score_job__any_op_from_a_base__scores_as_if_it_were_submitted() -> None:
+def test_op_scores_the_same_with_base_weights_as_with_submitted_weights() -> None:
     raw = build_every_op()
     whole = parse_architecture(raw)
     tensors = build_tensors(whole)
@@ -135,6 +135,6 @@ def test_score_job__any_op_from_a_base__scores_as_if_it_were_submitted() -> None
     ],
     ids=["missing", "other tensors", "largest", "too large"],
 )
-def test_score_job__base_does_not_fit__is_refused(base: bytes, reason: Reason) -> None:
+def test_mismatched_base_is_rejected(base: bytes, reason: Reason) -> None:
     with pytest.raises(Invalid, match=f"^{reason.code}:"):
         score_job(replace(adapter_job(1.0), base=base))

@@ -15,12 +15,12 @@ from zarathustra.signing.address import SignerAddress, parse_address
         ("tcp:localhost:9600", SignerAddress(host="localhost", port=9600)),
     ],
 )
-def test_parse_address__on_this_machine__needs_no_certificates(text: str, expected: SignerAddress) -> None:
+def test_local_address_needs_no_certificates(text: str, expected: SignerAddress) -> None:
     assert parse_address(text, has_certificates=False) == expected
 
 
 @pytest.mark.parametrize("host", ["signer.example.org", "10.0.0.1", "[::]", "127.0.0.1.example.org"])
-def test_parse_address__beyond_this_machine__needs_certificates(host: str) -> None:
+def test_remote_address_requires_certificates(host: str) -> None:
     with pytest.raises(Invalid, match="certificates"):
         parse_address(f"tcp:{host}:9600", has_certificates=False)
     assert parse_address(f"tcp:{host}:9600", has_certificates=True).host == host.strip("[]")
@@ -30,6 +30,6 @@ def test_parse_address__beyond_this_machine__needs_certificates(host: str) -> No
     "text",
     ["", "signer:9600", "unix:run/signer", "tcp:localhost", "tcp:localhost:many", "tcp::9600", "http://localhost:1"],
 )
-def test_parse_address__malformed__is_refused(text: str) -> None:
+def test_malformed_address_is_rejected(text: str) -> None:
     with pytest.raises(Invalid, match=r"^bad_setting:"):
         parse_address(text, has_certificates=True)

@@ -45,12 +45,12 @@ def make_batch(size: int, bad: set[int]) -> list[Signed]:
     return [Signed(BlsPublicKey(b""), BlsSignature(b"x" if place in bad else b"")) for place in range(size)]
 
 
-def test_load_backend__unknown_name__is_refused() -> None:
+def test_unknown_backend_name_is_rejected() -> None:
     with pytest.raises(Invalid, match=r"^bad_setting:"):
         load_backend("milagro")
 
 
-def test_draw_weights__many__are_large_and_never_zero() -> None:
+def test_random_weights_are_large_and_never_zero() -> None:
     weights = draw_weights(200)
     assert all(0 < weight < 2**64 for weight in weights)
     assert len(set(weights)) == 200
@@ -58,12 +58,12 @@ def test_draw_weights__many__are_large_and_never_zero() -> None:
 
 
 @pytest.mark.parametrize("weights", [[], [1], [1, 0], [1, -1], [1, 2**64], [1, 2, 3]])
-def test_find_invalid__weights_that_skip_a_member__raise(weights: list[int]) -> None:
+def test_batch_verification_rejects_weights_that_could_skip_a_signature(weights: list[int]) -> None:
     with pytest.raises(ValueError, match="weights"):
         find_invalid(CountingBls(), DIGEST, make_batch(2, set()), weights=lambda _: weights)
 
 
-def test_find_invalid__weights_injected__are_used() -> None:
+def test_batch_verification_uses_injected_weights() -> None:
     """With equal weights the batch is a plain aggregate, which accepts two bad signatures that cancel out."""
     backend = FastBls()
     first, second = BlsSecretKey.from_int(11), BlsSecretKey.from_int(12)
@@ -87,14 +87,16 @@ def test_find_invalid__weights_injected__are_used() -> None:
     ],
     ids=["empty", "all valid", "first", "last", "one between", "all bad"],
 )
-def test_find_invalid__some_are_bad__names_them_in_order_with_few_checks(size: int, bad: set[int], checks: int) -> None:
+def test_batch_verification_lists_invalid_signatures_in_order_with_few_checks(
+    size: int, bad: set[int], checks: int
+) -> None:
     """Bisection needs one or two checks per level, since a valid first half makes the second check unnecessary."""
     backend = CountingBls()
     assert find_invalid(backend, DIGEST, make_batch(size, bad)) == tuple(sorted(bad))
     assert backend.checks == checks
 
 
-def test_find_invalid__one_bad_of_128__adds_up_first_halves_only() -> None:
+def test_bisection_for_one_bad_signature_in_128_sums_only_the_first_halves() -> None:
     """The second half's sum is computed by subtracting the first half from the total."""
     backend = CountingBls()
     find_invalid(backend, DIGEST, make_batch(128, {77}))

@@ -19,28 +19,28 @@ def _signature(r: int, s: int, v: int) -> EcdsaSignature:
 R, S, V = int.from_bytes(SIGNATURE[:32], "big"), int.from_bytes(SIGNATURE[32:64], "big"), SIGNATURE[64]
 
 
-def test_compute_address__well_known_development_key__is_its_address() -> None:
+def test_well_known_development_key_has_the_expected_address() -> None:
     key = EcdsaSecretKey(bytes.fromhex("ac0974bec39a17e36ba4a6b4d238ff944bacb478cbed5efcae784d7bf4f2ff80"))
     assert compute_address(key).hex() == "f39fd6e51aad88f6f4ce6ab8827279cfffb92266"
 
 
-def test_sign_digest__pure_python_library__gives_the_same_signature() -> None:
+def test_signature_matches_the_pure_python_library() -> None:
     reference = PrivateKey(KEYS.ecdsa.reveal()).sign_msg_hash(DIGEST)
     assert (reference.r, reference.s, reference.v + 27) == (R, S, V)
 
 
-def test_recover_address__own_signature__is_the_signer_for_this_digest_only() -> None:
+def test_signature_recovers_the_signer_only_for_the_signed_digest() -> None:
     assert recover_address(DIGEST, SIGNATURE) == compute_address(KEYS.ecdsa)
     assert recover_address(Digest(b"\x01" * 32), SIGNATURE) != compute_address(KEYS.ecdsa)
 
 
-def test_sign_digest__many_digests__s_is_always_low() -> None:
+def test_signatures_always_have_a_low_s() -> None:
     for number in range(64):
         signature = sign_digest(KEYS.ecdsa, Digest(bytes([number]) * 32))
         assert int.from_bytes(signature[32:64], "big") <= SECP256K1_ORDER // 2
 
 
-def test_recover_address__highest_s_that_is_low__is_accepted() -> None:
+def test_largest_low_s_value_is_accepted() -> None:
     assert len(recover_address(DIGEST, _signature(R, HALF_ORDER, V))) == 20
     _assert_refused(_signature(R, HALF_ORDER + 1, V))
 
@@ -63,12 +63,12 @@ def test_recover_address__highest_s_that_is_low__is_accepted() -> None:
         _signature(R, SECP256K1_ORDER - S, 55 - V),
     ],
 )
-def test_recover_address__malformed__is_refused(signature: EcdsaSignature) -> None:
+def test_malformed_signature_is_rejected(signature: EcdsaSignature) -> None:
     _assert_refused(signature)
 
 
 @pytest.mark.parametrize("length", [0, 31, 33])
-def test_digest__wrong_length__is_refused(length: int) -> None:
+def test_digest_of_the_wrong_length_is_rejected(length: int) -> None:
     with pytest.raises(Invalid, match="digest"):
         sign_digest(KEYS.ecdsa, Digest(bytes(length)))
     with pytest.raises(Invalid, match="digest"):

@@ -9,7 +9,7 @@ KEY_TYPES: list[type[SecretKey]] = [BlsSecretKey, EcdsaSecretKey]
 
 
 @pytest.mark.parametrize("key_type", KEY_TYPES)
-def test_secret_key__out_of_the_group__is_refused(key_type: type[SecretKey]) -> None:
+def test_secret_key_outside_the_group_range_is_rejected(key_type: type[SecretKey]) -> None:
     for value in (-1, 0, key_type.ORDER, key_type.ORDER + 1):
         with pytest.raises(Invalid, match=r"^bad_key:"):
             key_type.from_int(value)
@@ -19,13 +19,13 @@ def test_secret_key__out_of_the_group__is_refused(key_type: type[SecretKey]) -> 
 
 
 @pytest.mark.parametrize("key_type", KEY_TYPES)
-def test_secret_key__ends_of_the_group__are_accepted(key_type: type[SecretKey]) -> None:
+def test_smallest_and_largest_valid_secret_keys_are_accepted(key_type: type[SecretKey]) -> None:
     for value in (1, key_type.ORDER - 1):
         assert key_type.from_int(value).reveal() == value.to_bytes(32, "big")
 
 
 @pytest.mark.parametrize("key_type", KEY_TYPES)
-def test_secret_key__printed_any_way__shows_nothing(key_type: type[SecretKey]) -> None:
+def test_secret_key_is_hidden_in_every_string_representation(key_type: type[SecretKey]) -> None:
     key = key_type(b"\x42" * 32)
     for text in (repr(key), str(key), f"{key}", f"{key!r}", str([key]), str({"key": key})):
         assert "***" in text
@@ -34,7 +34,7 @@ def test_secret_key__printed_any_way__shows_nothing(key_type: type[SecretKey]) -
 
 
 @pytest.mark.parametrize("key_type", KEY_TYPES)
-def test_secret_key__refused__error_does_not_quote_it(key_type: type[SecretKey]) -> None:
+def test_error_for_an_invalid_secret_key_does_not_contain_it(key_type: type[SecretKey]) -> None:
     with pytest.raises(Invalid) as caught:
         key_type(b"\xff" * 32)
     assert "ff" not in str(caught.value).replace("off", "")
@@ -42,5 +42,5 @@ def test_secret_key__refused__error_does_not_quote_it(key_type: type[SecretKey])
 
 
 @pytest.mark.parametrize("key_type", KEY_TYPES)
-def test_generate__twice__gives_two_keys(key_type: type[SecretKey]) -> None:
+def test_generated_keys_differ(key_type: type[SecretKey]) -> None:
     assert key_type.generate() != key_type.generate()

@@ -57,14 +57,14 @@ def rewrite(path: Path, change: Callable[[dict[str, Any]], None]) -> None:
     path.write_text(json.dumps(content))
 
 
-def test_keystore__saved__is_the_same_key_for_its_owner_only(bls_path: Path, ecdsa_path: Path) -> None:
+def test_saved_keystore_round_trips_and_is_private_to_its_owner(bls_path: Path, ecdsa_path: Path) -> None:
     assert (load_bls(bls_path), load_ecdsa(ecdsa_path)) == (KEYS.bls, KEYS.ecdsa)
     assert json.loads(bls_path.read_text())["pubkey"] == FAST.public_key(KEYS.bls).hex()
     assert json.loads(ecdsa_path.read_text())["address"].lower() == compute_address(KEYS.ecdsa).hex()
     assert {path.stat().st_mode & 0o777 for path in (bls_path, ecdsa_path)} == {0o600}
 
 
-def test_bls_keystore__vector_of_the_standard__decrypts(tmp_path: Path) -> None:
+def test_bls_keystore_decrypts_the_standard_test_vector(tmp_path: Path) -> None:
     """Uses the scrypt test vector of EIP-2335, whose password becomes ASCII only after NFKD normalization."""
     path = tmp_path / "vector.json"
     path.write_text(json.dumps(EIP_2335_VECTOR))
@@ -75,7 +75,7 @@ def test_bls_keystore__vector_of_the_standard__decrypts(tmp_path: Path) -> None:
     assert load_bls_keystore(path, "test\tpassword\x7f🔑", FAST) == secret  # control characters are ignored
 
 
-def test_ecdsa_keystore__vector_of_the_standard__decrypts(tmp_path: Path) -> None:
+def test_ecdsa_keystore_decrypts_the_standard_test_vector(tmp_path: Path) -> None:
     path = tmp_path / "vector.json"
     path.write_text(json.dumps(WEB3_V3_VECTOR))
     path.chmod(0o600)
@@ -85,21 +85,23 @@ def test_ecdsa_keystore__vector_of_the_standard__decrypts(tmp_path: Path) -> Non
 
 @pytest.mark.parametrize("version", [3, 4])
 @pytest.mark.parametrize("kdf", ["scrypt", "pbkdf2"])
-def test_load__either_key_derivation__opens(ecdsa_path: Path, version: int, kdf: Literal["scrypt", "pbkdf2"]) -> None:
+def test_keystore_loads_with_either_key_derivation_function(
+    ecdsa_path: Path, version: int, kdf: Literal["scrypt", "pbkdf2"]
+) -> None:
     key, load = (KEYS.ecdsa, load_ecdsa) if version == 3 else (KEYS.bls, load_bls)
     content = create_keyfile_json(key.reveal(), "clé".encode(), version=version, kdf=kdf, iterations=16)
     ecdsa_path.write_text(json.dumps(content))
     assert load(ecdsa_path, "clé") == key
 
 
-def test_load__checksum_in_upper_case__opens(bls_path: Path) -> None:
+def test_keystore_with_an_uppercase_checksum_loads(bls_path: Path) -> None:
     checksum = json.loads(bls_path.read_text())["crypto"]["checksum"]["message"]
     bls_path.write_text(bls_path.read_text().replace(checksum, "0x" + checksum.upper()))
     assert load_bls(bls_path) == KEYS.bls
 
 
 @pytest.mark.parametrize("damage", [{"ciphertext": "xyz"}, {"kdf": "argon2"}])
-def test_load__damaged_file__does_not_blame_the_password(ecdsa_path: Path, damage: dict[str, str]) -> None:
+def test_corrupt_keystore_is_not_reported_as_a_wrong_password(ecdsa_path: Path, damage: dict[str, str]) -> None:
     with pytest.raises(Invalid, match="is the password right"):
         load_ecdsa(ecdsa_path, "wrong")
     rewrite(ecdsa_path, lambda content: content["crypto"].update(damage))
@@ -107,33 +109,33 @@ def test_load__damaged_file__does_not_blame_the_password(ecdsa_path: Path, damag
         load_ecdsa(ecdsa_path)
 
 
-def test_address__without_the_password__is_the_one_that_the_file_names(ecdsa_path: Path, bls_path: Path) -> None:
+def test_address_is_read_from_the_keystore_without_the_password(ecdsa_path: Path, bls_path: Path) -> None:
     assert read_address(ecdsa_path) == compute_address(KEYS.ecdsa)
     with pytest.raises(Invalid, match=r"^bad_setting:"):
         read_address(bls_path)
 
 
 @pytest.mark.parametrize("password", ["", "wrong", PASSWORD + " "])
-def test_load__another_password__is_refused(bls_path: Path, ecdsa_path: Path, password: str) -> None:
+def test_wrong_password_is_rejected(bls_path: Path, ecdsa_path: Path, password: str) -> None:
     _assert_refused(Reason.BAD_SETTING, lambda: load_bls(bls_path, password))
     _assert_refused(Reason.BAD_SETTING, lambda: load_ecdsa(ecdsa_path, password))
 
 
-def test_load__refused__message_shows_neither_key_nor_password(bls_path: Path) -> None:
+def test_load_error_leaks_neither_key_nor_password(bls_path: Path) -> None:
     with pytest.raises(Invalid) as caught:
         load_bls(bls_path, "my secret password")
     assert "my secret password" not in repr(caught.value) + str(caught.value)
 
 
 @pytest.mark.parametrize("mode", [0o640, 0o604, 0o620, 0o602, 0o610, 0o601])
-def test_load__other_users_have_any_right_to_the_file__is_refused(bls_path: Path, ecdsa_path: Path, mode: int) -> None:
+def test_keystore_accessible_to_other_users_is_rejected(bls_path: Path, ecdsa_path: Path, mode: int) -> None:
     bls_path.chmod(mode)
     ecdsa_path.chmod(mode)
     _assert_refused(Reason.BAD_SETTING, lambda: load_bls(bls_path))
     _assert_refused(Reason.BAD_SETTING, lambda: load_ecdsa(ecdsa_path))
 
 
-def test_save__over_an_existing_key__is_refused(bls_path: Path, ecdsa_path: Path) -> None:
+def test_saving_over_an_existing_key_is_rejected(bls_path: Path, ecdsa_path: Path) -> None:
     before = bls_path.read_bytes(), ecdsa_path.read_bytes()
     with pytest.raises(FileExistsError):
         save_bls_keystore(bls_path, KEYS.bls, PASSWORD, cost=CHEAP)
@@ -142,31 +144,31 @@ def test_save__over_an_existing_key__is_refused(bls_path: Path, ecdsa_path: Path
     assert (bls_path.read_bytes(), ecdsa_path.read_bytes()) == before
 
 
-def test_load__file_missing__is_refused(tmp_path: Path) -> None:
+def test_missing_keystore_file_is_rejected(tmp_path: Path) -> None:
     _assert_refused(Reason.BAD_SETTING, lambda: load_bls(tmp_path / "nowhere.json"))
 
 
 @pytest.mark.parametrize("text", [b"", b"{", b"[]", b"null", b"\xff\xfe", b"{}", b" " * 70_000 + b"{}", b"[" * 60_000])
-def test_load__file_is_not_a_keystore__is_refused(bls_path: Path, text: bytes) -> None:
+def test_file_that_is_not_a_keystore_is_rejected(bls_path: Path, text: bytes) -> None:
     bls_path.write_bytes(text)
     _assert_refused(Reason.BAD_SETTING, lambda: load_bls(bls_path))
     _assert_refused(Reason.BAD_SETTING, lambda: load_ecdsa(bls_path))
 
 
-def test_load__the_other_kind_of_keystore__is_refused(bls_path: Path, ecdsa_path: Path) -> None:
+def test_keystore_of_the_other_key_type_is_rejected(bls_path: Path, ecdsa_path: Path) -> None:
     _assert_refused(Reason.BAD_SETTING, lambda: load_ecdsa(bls_path))
     _assert_refused(Reason.BAD_SETTING, lambda: load_bls(ecdsa_path))
 
 
 @pytest.mark.parametrize("field", ["kdf", "cipher", "checksum"])
-def test_load__part_missing_or_of_wrong_type__is_refused(bls_path: Path, field: str) -> None:
+def test_keystore_with_a_missing_or_mistyped_field_is_rejected(bls_path: Path, field: str) -> None:
     rewrite(bls_path, lambda content: content["crypto"].pop(field))
     _assert_refused(Reason.BAD_SETTING, lambda: load_bls(bls_path))
     rewrite(bls_path, lambda content: content["crypto"].update({field: 5}))
     _assert_refused(Reason.BAD_SETTING, lambda: load_bls(bls_path))
 
 
-def test_load__costs_more_than_can_be_counted__is_refused(ecdsa_path: Path) -> None:
+def test_keystore_with_an_overflowing_iteration_count_is_rejected(ecdsa_path: Path) -> None:
     endless = {"kdf": "pbkdf2", "kdfparams": {"prf": "hmac-sha256", "c": 2**80, "salt": "00", "dklen": 32}}
     rewrite(ecdsa_path, lambda content: content["crypto"].update(endless))
     _assert_refused(Reason.BAD_SETTING, lambda: load_ecdsa(ecdsa_path))
@@ -175,7 +177,7 @@ def test_load__costs_more_than_can_be_counted__is_refused(ecdsa_path: Path) -> N
 @pytest.mark.parametrize(
     "costs", [{"dklen": float("inf")}, {"dklen": 2**40}, {"dklen": 32.0}, {"n": 2**40}, {"p": 2**30}, {"r": True}]
 )
-def test_load__key_derivation_would_not_end__is_refused_at_once(
+def test_keystore_with_an_excessive_key_derivation_cost_is_rejected_at_once(
     bls_path: Path, ecdsa_path: Path, costs: dict[str, Any]
 ) -> None:
     rewrite(bls_path, lambda content: content["crypto"]["kdf"]["params"].update(costs))
@@ -186,7 +188,7 @@ def test_load__key_derivation_would_not_end__is_refused_at_once(
     _assert_refused(Reason.BAD_SETTING, lambda: load_ecdsa(ecdsa_path))
 
 
-def test_load__names_in_another_case_and_version_as_text__is_the_same_key(ecdsa_path: Path) -> None:
+def test_keystore_with_differently_cased_names_and_a_string_version_loads(ecdsa_path: Path) -> None:
     """ethers and some older tools write keystores this way."""
     content = json.loads(ecdsa_path.read_text())
     renamed = {name.capitalize(): value for name, value in content.items()} | {"Version": "3"}
@@ -196,35 +198,35 @@ def test_load__names_in_another_case_and_version_as_text__is_the_same_key(ecdsa_
 
 
 @pytest.mark.parametrize("saved", ["caf\u00e9", "cafe\u0301"])
-def test_ecdsa_keystore__accent_typed_in_two_strokes__opens(tmp_path: Path, saved: str) -> None:
+def test_ecdsa_keystore_accepts_a_password_with_a_combining_accent(tmp_path: Path, saved: str) -> None:
     """Some tools encrypt with the password as typed, and others with its Unicode normal form."""
     path = tmp_path / "key"
     save_ecdsa_keystore(path, KEYS.ecdsa, saved, cost=CHEAP)
     assert load_ecdsa(path, "cafe\u0301") == KEYS.ecdsa
 
 
-def test_find_address__keystore_of_foundry__names_none_and_holds_its_key(ecdsa_path: Path) -> None:
+def test_foundry_keystore_has_no_address_but_still_loads(ecdsa_path: Path) -> None:
     rewrite(ecdsa_path, lambda content: content.pop("address"))
     assert find_address(ecdsa_path) is None
     _assert_refused(Reason.BAD_SETTING, lambda: read_address(ecdsa_path))
     assert load_ecdsa(ecdsa_path) == KEYS.ecdsa
 
 
-def test_load__names_a_key_it_does_not_hold__is_refused(bls_path: Path, ecdsa_path: Path) -> None:
+def test_keystore_with_a_mismatched_public_key_or_address_is_rejected(bls_path: Path, ecdsa_path: Path) -> None:
     rewrite(bls_path, lambda content: content.update(pubkey="97" + "00" * 47))
     rewrite(ecdsa_path, lambda content: content.update(address="00" * 20))
     _assert_refused(Reason.BAD_KEY, lambda: load_bls(bls_path))
     _assert_refused(Reason.BAD_KEY, lambda: load_ecdsa(ecdsa_path))
 
 
-def test_cost__default__is_the_strong_one() -> None:
+def test_default_key_derivation_cost_is_strong() -> None:
     """Checks only the default argument, because creating a keystore at that cost takes a second."""
     for save in (save_bls_keystore, save_ecdsa_keystore):
         assert signature(save).parameters["cost"].default is KeystoreCost.STRONG
     assert KeystoreCost.STRONG.value >= 2**18
 
 
-def test_cost__development__is_written_into_the_file(bls_path: Path, ecdsa_path: Path) -> None:
+def test_development_key_derivation_cost_is_stored_in_the_file(bls_path: Path, ecdsa_path: Path) -> None:
     assert json.loads(bls_path.read_text())["crypto"]["kdf"]["params"]["n"] == CHEAP.value
     assert json.loads(ecdsa_path.read_text())["crypto"]["kdfparams"]["n"] == CHEAP.value
 

@@ -54,7 +54,7 @@ def running_signer(mode: str, path: Path) -> Iterator[subprocess.Popen[str]]:
         process.stdout.close()
 
 
-def test_record__disk_is_full__time_heals_it_and_no_vote_is_lost(path: Path) -> None:
+def test_full_disk_is_a_retryable_error_and_loses_no_vote(path: Path) -> None:
     with open_log(path) as log:
         log.record(make_vote(), INPUT_HASH)
         with limit_files(100):
@@ -66,7 +66,7 @@ def test_record__disk_is_full__time_heals_it_and_no_vote_is_lost(path: Path) -> 
         assert len(log.list_votes()) == 2
 
 
-def test_open__disk_is_full__says_so(path: Path) -> None:
+def test_opening_the_log_reports_a_full_disk(path: Path) -> None:
     with limit_files(100), pytest.raises(Invalid, match="is its disk full"):
         open_log(path)
 
@@ -74,7 +74,7 @@ def test_open__disk_is_full__says_so(path: Path) -> None:
 @pytest.mark.parametrize(
     "other", [make_vote(approved=False), make_vote(evaluation=2), make_vote(evaluation=2, approved=False)]
 )
-def test_record__another_vote_on_the_attempt__is_refused(path: Path, other: Vote) -> None:
+def test_conflicting_vote_for_the_same_attempt_is_rejected(path: Path, other: Vote) -> None:
     with open_log(path) as log:
         log.record(make_vote(), INPUT_HASH)
         with pytest.raises(Invalid, match=r"^already_voted:"):
@@ -82,7 +82,7 @@ def test_record__another_vote_on_the_attempt__is_refused(path: Path, other: Vote
         log.record(make_vote(), INPUT_HASH)  # the rejected vote changed nothing
 
 
-def test_record__other_task_attempt_or_input__is_another_vote(path: Path) -> None:
+def test_vote_for_another_task_attempt_or_input_does_not_conflict(path: Path) -> None:
     with open_log(path) as log:
         log.record(make_vote(), INPUT_HASH)
         log.record(make_vote(task=2, approved=False), INPUT_HASH)
@@ -90,7 +90,7 @@ def test_record__other_task_attempt_or_input__is_another_vote(path: Path) -> Non
         log.record(make_vote(approved=False), b"\x20" * 32)  # a reorg changed the seed, so the old vote does not apply
 
 
-def test_record__input_hash_of_wrong_length__is_refused(path: Path) -> None:
+def test_input_hash_of_the_wrong_length_is_rejected(path: Path) -> None:
     with open_log(path) as log, pytest.raises(Invalid):
         log.record(make_vote(), INPUT_HASH[:-1])
 
@@ -104,7 +104,7 @@ CREATE TABLE votes (
 """
 
 
-def test_open__log_from_before_there_were_versions__has_its_votes(path: Path) -> None:
+def test_unversioned_log_keeps_its_votes(path: Path) -> None:
     vote = make_vote()
     with closing(sqlite3.connect(path)) as connection, connection:
         connection.executescript(FIRST_FORMAT)
@@ -117,7 +117,7 @@ def test_open__log_from_before_there_were_versions__has_its_votes(path: Path) ->
                 log.record(make_vote(approved=False), INPUT_HASH)
 
 
-def test_record__a_later_release_added_columns__goes_on(path: Path) -> None:
+def test_columns_added_by_a_newer_release_are_tolerated(path: Path) -> None:
     open_log(path).close()
     with closing(sqlite3.connect(path)) as connection:
         connection.execute("ALTER TABLE votes ADD COLUMN signed_ms INTEGER")
@@ -128,7 +128,7 @@ def test_record__a_later_release_added_columns__goes_on(path: Path) -> None:
         assert len(log.list_votes()) == 2
 
 
-def test_open__format_of_a_later_release__is_refused_unchanged_with_the_way_back(path: Path) -> None:
+def test_log_from_a_newer_release_is_left_unchanged_and_rejected_with_recovery_steps(path: Path) -> None:
     with open_log(path) as log:
         log.record(make_vote(), INPUT_HASH)
     with closing(sqlite3.connect(path)) as connection:
@@ -140,37 +140,37 @@ def test_open__format_of_a_later_release__is_refused_unchanged_with_the_way_back
     assert path.read_bytes() == before
 
 
-def test_open__log_of_another_key__is_refused(path: Path) -> None:
+def test_log_of_another_key_is_rejected(path: Path) -> None:
     open_log(path).close()
     with pytest.raises(Invalid, match=r"^bad_setting:"):
         VoteLog(path, BlsPublicKey(b"\x99" * 48))
 
 
-def test_open__file_is_not_a_database__is_refused(path: Path) -> None:
+def test_file_that_is_not_a_database_is_rejected(path: Path) -> None:
     path.write_bytes(b"not a database " * 100)
     with pytest.raises(Invalid, match=r"^bad_setting:"):
         open_log(path)
 
 
-def test_open__new_file__only_its_owner_reads_it(path: Path) -> None:
+def test_new_log_is_readable_only_by_its_owner(path: Path) -> None:
     open_log(path).close()
     assert path.stat().st_mode & 0o077 == 0
 
 
-def test_open__second_time_in_one_process__is_refused(path: Path) -> None:
+def test_log_cannot_be_opened_twice_in_one_process(path: Path) -> None:
     with open_log(path):
         with pytest.raises(Invalid) as caught:
             open_log(path)
         assert "Run one signer per operator" in str(caught.value)
 
 
-def test_open__another_process_holds_it__is_refused_until_that_process_ends(path: Path) -> None:
+def test_log_is_locked_until_the_process_that_holds_it_exits(path: Path) -> None:
     with running_signer("hold", path), pytest.raises(Invalid, match=r"^bad_setting:"):
         open_log(path)
     open_log(path).close()  # kill −9 left no lock behind
 
 
-async def test_kill_9__between_record_and_signature__binds_the_operator(path: Path) -> None:
+async def test_vote_recorded_just_before_sigkill_still_blocks_a_conflicting_vote(path: Path) -> None:
     with running_signer("stuck", path):
         pass
     with open_log(path) as log:
@@ -181,7 +181,7 @@ async def test_kill_9__between_record_and_signature__binds_the_operator(path: Pa
     assert len(signature) == 96
 
 
-def test_record__threads_race_with_different_votes__one_wins(path: Path) -> None:
+def test_only_one_of_concurrent_conflicting_votes_is_recorded(path: Path) -> None:
     votes = [make_vote(evaluation=number, approved=bool(number % 2)) for number in range(1, 9)]
     barrier = threading.Barrier(len(votes))
 
@@ -198,7 +198,7 @@ def test_record__threads_race_with_different_votes__one_wins(path: Path) -> None
 
 
 @pytest.mark.parametrize("statement", ["DELETE FROM votes", "UPDATE votes SET approved = 0"])
-def test_file__changed_by_another_program__is_refused_by_its_triggers(path: Path, statement: str) -> None:
+def test_database_triggers_reject_changes_by_other_programs(path: Path, statement: str) -> None:
     with open_log(path) as log:
         log.record(make_vote(), INPUT_HASH)
     connection = sqlite3.connect(path)
@@ -209,7 +209,7 @@ def test_file__changed_by_another_program__is_refused_by_its_triggers(path: Path
         connection.close()
 
 
-def test_file__settings__sync_every_vote_to_disk(path: Path) -> None:
+def test_database_is_configured_to_sync_every_vote_to_disk(path: Path) -> None:
     """WAL with synchronous=NORMAL would lose the last votes in a power cut."""
     with open_log(path) as log:
         connection = log._connection

@@ -24,9 +24,7 @@ VALIDATION_ROWS = TRAINING_ROWS // 5
 
 
 @pytest.mark.parametrize("metric", [one for one in HOLDOUT_METRICS if one != NEXT_TOKEN])
-async def test_script__each_metric__reports_the_score_that_operators_find_on_its_validation_rows(
-    metric: str, tmp_path: Path
-) -> None:
+async def test_script_validation_score_matches_the_operator_score_for_each_metric(metric: str, tmp_path: Path) -> None:
     folder = write_competition(tmp_path / "squares", metric=metric)
     (folder / "initial.safetensors").rename(folder / "champion.safetensors")
     kit = write_training(ProjectId(1), SQUARE, holdout_evaluator(metric))

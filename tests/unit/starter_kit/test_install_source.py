@@ -13,7 +13,7 @@ def describe(url: str) -> str:
     return json.dumps({"url": url, "vcs_info": {"vcs": "git", "commit_id": COMMIT}})
 
 
-def test_parse__public_repository__is_pinned_to_the_commit() -> None:
+def test_public_repository_is_pinned_to_the_commit() -> None:
     assert parse_install_source(describe("https://github.com/a/b.git")) == f"git+https://github.com/a/b.git@{COMMIT}"
 
 
@@ -28,9 +28,9 @@ def test_parse__public_repository__is_pinned_to_the_commit() -> None:
         'https://github.com/a/b"; id',
     ],
 )
-def test_parse__credentials_or_private_place__is_not_shown(url: str) -> None:
+def test_url_with_credentials_or_a_private_location_is_hidden(url: str) -> None:
     assert parse_install_source(describe(url)) is None
 
 
-def test_parse__installed_from_a_folder__has_no_source() -> None:
+def test_install_from_a_local_folder_has_no_source() -> None:
     assert parse_install_source('{"url": "file:///home/a/b", "dir_info": {}}') is None

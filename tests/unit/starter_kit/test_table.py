@@ -50,7 +50,7 @@ def read_back(table: TablePreprocessing, data: bytes) -> list[list[str]]:
     return list(csv.reader(write_table(data, encode_preprocessing(table))["train.csv"].decode().splitlines()))
 
 
-def test_table__every_kind_of_column__comes_back_in_its_own_unit() -> None:
+def test_every_column_type_is_restored_to_its_original_unit() -> None:
     assert read_back(HOUSES, build_data(HOUSES, PRICES)) == [
         ["size, m²", "area", "garden", "sold", "price"],
         ["31.25", '"north"', "no", "2024-01-01", "99999"],
@@ -59,13 +59,13 @@ def test_table__every_kind_of_column__comes_back_in_its_own_unit() -> None:
     ]
 
 
-def test_table__classes__come_back_by_name() -> None:
+def test_classes_are_restored_by_name() -> None:
     table = replace(HOUSES, target=Target("status", ("bad", "good")))
     rows = read_back(table, build_data(table, np.array(["good", "bad", "good"], object)))
     assert [row[-1] for row in rows] == ["status", "good", "bad", "good"]
 
 
-def test_table__raw_columns__reach_pandas_as_the_model_sees_them() -> None:
+def test_raw_columns_load_in_pandas_as_the_model_sees_them() -> None:
     columns = (
         RawColumn("size, m²"),
         RawColumn("area", ("west", "east", '"north"')),
@@ -85,6 +85,6 @@ def test_table__raw_columns__reach_pandas_as_the_model_sees_them() -> None:
 @pytest.mark.parametrize(
     "other", [replace(HOUSES, columns=HOUSES.columns[1:]), replace(HOUSES, target=Target("status", ("bad", "good")))]
 )
-def test_table__preprocessing_of_another_data_set__is_refused(other: TablePreprocessing) -> None:
+def test_preprocessing_of_another_data_set_is_rejected(other: TablePreprocessing) -> None:
     with pytest.raises(Invalid, match=r"^bad_data:"):
         read_back(other, build_data(HOUSES, PRICES))

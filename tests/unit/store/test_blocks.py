@@ -19,7 +19,7 @@ def path_of(root: Path, block_id: BlockId) -> Path:
     return path
 
 
-def test_put__block__remains_after_a_restart(tmp_path: Path) -> None:
+def test_stored_block_survives_a_restart(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         blocks.put(BLOCK_ID, BLOCK)
         blocks.pin(BLOCK_ID)
@@ -28,7 +28,7 @@ def test_put__block__remains_after_a_restart(tmp_path: Path) -> None:
         assert blocks.pins() == [BLOCK_ID]
 
 
-def test_pin__name__is_in_the_file_whose_existence_is_all_that_earlier_releases_read(tmp_path: Path) -> None:
+def test_pin_name_is_stored_in_a_pin_file_compatible_with_older_releases(tmp_path: Path) -> None:
     earlier = compute_block_id(Codec.RAW, b"pinned by an earlier release")
     with DirectoryBlocks(tmp_path) as blocks:
         blocks.pin(BLOCK_ID, "a name")
@@ -37,7 +37,7 @@ def test_pin__name__is_in_the_file_whose_existence_is_all_that_earlier_releases_
     assert {path.name for path in Path(tmp_path, "pins").iterdir()} == {BLOCK_ID.cid, earlier.cid}
 
 
-def test_put__disk_takes_no_more__is_store_full_and_later_goes_on(tmp_path: Path) -> None:
+def test_put_raises_store_full_on_a_full_disk_and_recovers_later(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         with limit_files(1), pytest.raises(Retry, match=r"^store_full:"):
             blocks.put(BLOCK_ID, BLOCK)
@@ -45,15 +45,13 @@ def test_put__disk_takes_no_more__is_store_full_and_later_goes_on(tmp_path: Path
         assert blocks.get(BLOCK_ID) == BLOCK
 
 
-def test_get__unknown_block__is_unavailable(tmp_path: Path) -> None:
+def test_unknown_block_is_unavailable(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks, pytest.raises(Retry, match=r"^unavailable:"):
         blocks.get(BLOCK_ID)
 
 
 @pytest.mark.parametrize("damage", [b"", b"a bloc", b"b block"])
-def test_get__block_changed_on_disk__is_detected_and_repaired_by_storing_it_again(
-    tmp_path: Path, damage: bytes
-) -> None:
+def test_corrupt_block_is_detected_and_repaired_by_storing_it_again(tmp_path: Path, damage: bytes) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         blocks.put(BLOCK_ID, BLOCK)
         path_of(tmp_path, BLOCK_ID).write_bytes(damage)
@@ -64,7 +62,7 @@ def test_get__block_changed_on_disk__is_detected_and_repaired_by_storing_it_agai
         assert blocks.get(BLOCK_ID) == BLOCK
 
 
-def test_put__over_the_exchange_limit__is_refused(tmp_path: Path) -> None:
+def test_block_over_the_exchange_size_limit_is_rejected(tmp_path: Path) -> None:
     largest, larger = bytes(MAX_BLOCK_BYTES), bytes(MAX_BLOCK_BYTES + 1)
     with DirectoryBlocks(tmp_path) as blocks:
         blocks.put(compute_block_id(Codec.RAW, largest), largest)
@@ -72,13 +70,13 @@ def test_put__over_the_exchange_limit__is_refused(tmp_path: Path) -> None:
             blocks.put(compute_block_id(Codec.RAW, larger), larger)
 
 
-def test_put__both_codecs_of_the_same_bytes__share_one_file(tmp_path: Path) -> None:
+def test_same_bytes_under_both_codecs_share_one_file(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         blocks.put(BLOCK_ID, BLOCK)
         assert blocks.get(compute_block_id(Codec.DAG_PB, BLOCK)) == BLOCK
 
 
-def test_open__partial_file_after_a_crash__is_removed(tmp_path: Path) -> None:
+def test_partial_file_from_a_crash_is_removed_on_open(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path):
         pass
     leftover = tmp_path / "incoming" / "0123"
@@ -87,7 +85,7 @@ def test_open__partial_file_after_a_crash__is_removed(tmp_path: Path) -> None:
         assert not leftover.exists()
 
 
-def test_open__directory_in_use__is_refused_and_no_file_stays_open(tmp_path: Path) -> None:
+def test_directory_in_use_is_rejected_without_leaking_an_open_file(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path):
         opened = len(os.listdir("/proc/self/fd"))
         with pytest.raises(Invalid, match=r"^bad_setting:"), DirectoryBlocks(tmp_path):
@@ -95,7 +93,7 @@ def test_open__directory_in_use__is_refused_and_no_file_stays_open(tmp_path: Pat
         assert len(os.listdir("/proc/self/fd")) == opened
 
 
-def test_unpin__called_twice__removes_the_pin_then_raises_retry(tmp_path: Path) -> None:
+def test_unpin_removes_the_pin_and_a_second_call_raises_retry(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         blocks.pin(BLOCK_ID)
         blocks.unpin(BLOCK_ID)
@@ -104,7 +102,7 @@ def test_unpin__called_twice__removes_the_pin_then_raises_retry(tmp_path: Path) 
             blocks.unpin(BLOCK_ID)
 
 
-def test_stored__block_is_removed_meanwhile__is_skipped(tmp_path: Path) -> None:
+def test_listing_skips_a_block_that_is_removed_concurrently(tmp_path: Path) -> None:
     """Garbage collection runs concurrently with all other calls."""
     named = [(compute_block_id(Codec.RAW, b"%d" % number), b"%d" % number) for number in range(2_000)]
     shard = [one for one in named if one[0].digest[-1] == 0]  # one folder, which is listed in a single call

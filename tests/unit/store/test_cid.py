@@ -57,31 +57,31 @@ def base32(raw: bytes) -> str:
         pytest.param("z" + "2" * 73, id="long"),
     ],
 )
-def test_parse_cid__anything_else__is_refused(text: str) -> None:
+def test_unsupported_or_malformed_cid_is_rejected(text: str) -> None:
     with pytest.raises(Invalid) as caught:
         parse_cid(text)
     assert caught.value.reason is Reason.BAD_CID
     assert len(str(caught.value)) < 300  # untrusted text must not flood the log
 
 
-def test_parse_cid__longer_than_any_cid__is_refused_by_its_length() -> None:
+def test_overlong_cid_is_rejected_by_its_length() -> None:
     with pytest.raises(Invalid) as caught:
         parse_cid("z" + "2" * 200_000)
     assert caught.value.details == {"length": 200_001}
 
 
 @pytest.mark.parametrize("raw", [b"", b"\x12\x20", b"\x12\x20" + DIGEST + b"\0", RAW_V1[:-1]])
-def test_parse_cid_bytes__wrong_length__is_refused(raw: bytes) -> None:
+def test_binary_cid_of_the_wrong_length_is_rejected(raw: bytes) -> None:
     with pytest.raises(Invalid, match=r"^bad_cid:"):
         parse_cid_bytes(raw)
 
 
-def test_block_id__digest_of_wrong_length__cannot_exist() -> None:
+def test_block_id_rejects_a_digest_of_the_wrong_length() -> None:
     with pytest.raises(Invalid):
         BlockId(Codec.RAW, b"short")
 
 
-def test_validate_block__one_bit_flipped__is_a_mismatch() -> None:
+def test_block_with_one_flipped_bit_fails_validation() -> None:
     block_id = compute_block_id(Codec.RAW, b"\x00block")
     validate_block(block_id, b"\x00block")
     with pytest.raises(Invalid, match=r"^cid_mismatch:"):

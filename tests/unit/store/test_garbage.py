@@ -30,7 +30,7 @@ def is_whole(blocks: DirectoryBlocks, root: BlockId) -> bool:
         return False
 
 
-def test_collect_garbage__old_files__keeps_the_pinned_one_whole(tmp_path: Path) -> None:
+def test_garbage_collection_of_old_files_keeps_the_pinned_one_intact(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         pinned, unpinned = (build_file(data, blocks.put).block_id for data in (PINNED, UNPINNED))
         blocks.pin(pinned)
@@ -41,7 +41,7 @@ def test_collect_garbage__old_files__keeps_the_pinned_one_whole(tmp_path: Path) 
         assert blocks.space.used_bytes == sum(stored.size for stored in blocks.stored())
 
 
-def test_collect_garbage__old_file_given_again__stays(tmp_path: Path) -> None:
+def test_old_file_that_is_added_again_is_kept(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         build_file(UNPINNED, blocks.put)
         age_all(tmp_path)
@@ -50,7 +50,7 @@ def test_collect_garbage__old_file_given_again__stays(tmp_path: Path) -> None:
         assert is_whole(blocks, again)
 
 
-def test_collect_garbage__file_whose_upload_took_long__stays(tmp_path: Path) -> None:
+def test_file_from_a_slow_upload_is_kept(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         upload = blocks.begin_upload()
         root = build_file(UNPINNED, upload.put).block_id
@@ -61,7 +61,7 @@ def test_collect_garbage__file_whose_upload_took_long__stays(tmp_path: Path) -> 
         assert is_whole(blocks, root)
 
 
-def test_collect_garbage__unpinned__removes_it_the_next_time(tmp_path: Path) -> None:
+def test_unpinned_file_is_removed_by_the_next_collection(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         root = build_file(PINNED, blocks.put).block_id
         blocks.pin(root)
@@ -72,7 +72,7 @@ def test_collect_garbage__unpinned__removes_it_the_next_time(tmp_path: Path) -> 
         assert (list(blocks.stored()), blocks.space.used_bytes) == ([], 0)
 
 
-def test_collect_garbage__damaged_block_below_a_pin__removes_nothing(tmp_path: Path) -> None:
+def test_nothing_is_collected_if_a_pinned_file_has_a_corrupt_block(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         root = build_file(PINNED, blocks.put).block_id
         blocks.pin(root)
@@ -84,7 +84,7 @@ def test_collect_garbage__damaged_block_below_a_pin__removes_nothing(tmp_path: P
         assert len(list(blocks.stored())) == 4
 
 
-def test_collect_garbage__root_of_a_pin_is_gone__removes_what_is_left(tmp_path: Path) -> None:
+def test_remaining_blocks_are_collected_when_a_pinned_root_is_missing(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         root = build_file(PINNED, blocks.put).block_id
         blocks.pin(root)
@@ -93,7 +93,7 @@ def test_collect_garbage__root_of_a_pin_is_gone__removes_what_is_left(tmp_path: 
         assert len(collect_garbage(blocks, before=MOMENT)) == 3
 
 
-def test_collect_garbage__another_pin_holds_a_root_as_raw_bytes__both_files_stay(tmp_path: Path) -> None:
+def test_both_files_are_kept_when_a_root_is_also_pinned_as_raw_bytes(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         root = build_file(PINNED, blocks.put).block_id
         raw = BlockId(Codec.RAW, root.digest)

@@ -34,7 +34,7 @@ LARGE, ROOM = 1 << 40, MAX_BLOCK_BYTES + 100
     ],
     ids=["disk has room", "disk has a byte less", "quota has room", "quota has a byte less"],
 )
-def test_is_full__largest_block__fits_or_not(space: SpaceOn, is_full: bool) -> None:
+def test_store_is_full_when_the_largest_block_no_longer_fits(space: SpaceOn, is_full: bool) -> None:
     assert space.is_full == is_full
     if is_full:
         with pytest.raises(Retry, match=r"^store_full:"):
@@ -43,7 +43,7 @@ def test_is_full__largest_block__fits_or_not(space: SpaceOn, is_full: bool) -> N
         space.reserve(MAX_BLOCK_BYTES)
 
 
-def test_free_bytes__real_disk__are_those_of_its_file_system(tmp_path: Path) -> None:
+def test_free_bytes_match_the_real_file_system(tmp_path: Path) -> None:
     """Free space is the number of free disk blocks times the block size."""
     free = Space(tmp_path, SpaceLimits(), used_bytes=0).free_bytes()
     assert free == pytest.approx(shutil.disk_usage(tmp_path).free, abs=1 << 30)

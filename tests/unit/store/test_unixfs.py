@@ -69,21 +69,21 @@ def refusal(dag: Dag, root: BlockId, *, max_bytes: int = 1 << 20) -> Reason:
     return caught.value.reason
 
 
-def test_read__two_leaves__gives_their_bytes_in_order(dag: Dag) -> None:
+def test_two_leaves_are_read_in_order(dag: Dag) -> None:
     assert read(dag, dag.branch([dag.leaf(b"ab"), dag.leaf(b"c")], [2, 1])) == b"abc"
 
 
-def test_read__node_with_data_and_children__puts_its_data_first(dag: Dag) -> None:
+def test_nodes_own_data_is_read_before_its_children(dag: Dag) -> None:
     inner = encode_unixfs(data=b"ab", size=3, child_sizes=[1])
     assert read(dag, dag.put(encode_node(inner, [dag.leaf(b"c")]))) == b"abc"
 
 
-def test_read__same_leaf_many_times__is_read_each_time(dag: Dag) -> None:
+def test_repeated_leaf_is_read_each_time(dag: Dag) -> None:
     leaf = dag.leaf(b"ab")
     assert read(dag, dag.branch([leaf] * 5, [2] * 5)) == b"ab" * 5
 
 
-def test_read__same_branch_at_two_depths__is_read_each_time(dag: Dag) -> None:
+def test_branch_shared_at_two_depths_is_read_each_time(dag: Dag) -> None:
     leaf = dag.leaf(b"ab")
     inner = dag.branch([leaf, leaf], [2, 2])
     outer = dag.branch([inner, leaf], [4, 2])
@@ -91,26 +91,26 @@ def test_read__same_branch_at_two_depths__is_read_each_time(dag: Dag) -> None:
 
 
 @pytest.mark.parametrize("kind", [0, 2])
-def test_read__leaf_types_raw_and_file__are_both_files(kind: int, dag: Dag) -> None:
+def test_raw_and_file_leaf_types_are_both_read_as_files(kind: int, dag: Dag) -> None:
     assert read(dag, dag.put(encode_node(encode_unixfs(kind=kind, data=b"ab", size=2)))) == b"ab"
 
 
-def test_read__mode_and_mtime__are_skipped(dag: Dag) -> None:
+def test_mode_and_mtime_are_ignored(dag: Dag) -> None:
     inner = encode_unixfs(data=b"ab", size=2) + number(7, 0o644) + text(8, number(1, 1_700_000_000))
     assert read(dag, dag.put(encode_node(inner))) == b"ab"
 
 
 @pytest.mark.parametrize("kind", [DIRECTORY, SYMLINK, HAMT, 3, 9])
-def test_read__other_unixfs_types__are_not_files(kind: int, dag: Dag) -> None:
+def test_other_unixfs_types_are_not_read_as_files(kind: int, dag: Dag) -> None:
     assert refusal(dag, dag.put(encode_node(encode_unixfs(kind=kind, data=b"ab", size=2)))) is Reason.BAD_DAG
 
 
-def test_read__directory_below_a_file__is_refused(dag: Dag) -> None:
+def test_directory_inside_a_file_is_rejected(dag: Dag) -> None:
     child = dag.put(encode_directory("name", dag.leaf(b"ab")))
     assert refusal(dag, dag.branch([child], [2])) is Reason.BAD_DAG
 
 
-def test_read__terabytes_declared_in_a_small_block__are_refused_before_any_child_is_wanted(dag: Dag) -> None:
+def test_huge_declared_size_is_rejected_before_any_child_is_fetched(dag: Dag) -> None:
     root = dag.branch([dag.leaf(b"ab")] * 100, [240 << 32] * 100)
     reader = FileReader(root, max_bytes=1 << 20)
     with pytest.raises(Invalid, match=r"^oversize:"):
@@ -119,7 +119,9 @@ def test_read__terabytes_declared_in_a_small_block__are_refused_before_any_child
 
 @pytest.mark.parametrize(("size", "accepted"), [(KIB, True), (KIB + 1, False)])
 @pytest.mark.parametrize("shape", ["raw", "leaf", "branch"])
-def test_read__at_and_over_the_limit__is_read_and_refused(size: int, accepted: bool, shape: str, dag: Dag) -> None:
+def test_file_at_the_size_limit_is_read_and_a_larger_one_is_rejected(
+    size: int, accepted: bool, shape: str, dag: Dag
+) -> None:
     data = make_content(size)
     roots = {
         "raw": lambda: dag.leaf(data),
@@ -134,7 +136,7 @@ def test_read__at_and_over_the_limit__is_read_and_refused(size: int, accepted: b
 
 
 @pytest.mark.parametrize("declared", [0, 1, 3, 2**64 - 1])
-def test_read__size_that_is_not_the_sum__is_refused(declared: int, dag: Dag) -> None:
+def test_file_size_that_differs_from_the_sum_of_its_parts_is_rejected(declared: int, dag: Dag) -> None:
     leaf = dag.put(encode_node(encode_unixfs(data=b"ab", size=declared)))
     branch = dag.branch([dag.leaf(b"ab")], [2], size=declared)
     for root in (leaf, branch):
@@ -142,20 +144,20 @@ def test_read__size_that_is_not_the_sum__is_refused(declared: int, dag: Dag) -> 
 
 
 @pytest.mark.parametrize("declared", [1, 3])
-def test_read__child_of_another_size_than_declared__is_refused(declared: int, dag: Dag) -> None:
+def test_child_whose_size_differs_from_the_declared_one_is_rejected(declared: int, dag: Dag) -> None:
     assert refusal(dag, dag.branch([dag.leaf(b"ab")], [declared])) is Reason.BAD_DAG
     nested = dag.branch([dag.branch([dag.leaf(b"ab")], [2])], [declared])
     assert refusal(dag, nested) is Reason.BAD_DAG
 
 
 @pytest.mark.parametrize("sizes", [[], [2], [2, 2, 2]])
-def test_read__other_number_of_sizes_than_links__is_refused(sizes: list[int], dag: Dag) -> None:
+def test_node_with_unequal_numbers_of_sizes_and_links_is_rejected(sizes: list[int], dag: Dag) -> None:
     leaf = dag.leaf(b"ab")
     assert refusal(dag, dag.branch([leaf, leaf], sizes)) is Reason.BAD_DAG
 
 
 @pytest.mark.parametrize(("depth", "accepted"), [(MAX_DEPTH, True), (MAX_DEPTH + 1, False)])
-def test_read__chain_of_nodes__is_followed_to_the_limit(depth: int, accepted: bool, dag: Dag) -> None:
+def test_chain_of_nodes_is_followed_up_to_the_depth_limit(depth: int, accepted: bool, dag: Dag) -> None:
     root = dag.leaf(b"ab")
     for _ in range(depth):
         root = dag.branch([root], [2])
@@ -165,7 +167,7 @@ def test_read__chain_of_nodes__is_followed_to_the_limit(depth: int, accepted: bo
         assert refusal(dag, root) is Reason.BAD_DAG
 
 
-def test_read__few_blocks_that_link_to_each_other_millions_of_times__are_refused(dag: Dag) -> None:
+def test_few_blocks_that_expand_to_millions_of_links_are_rejected(dag: Dag) -> None:
     root = dag.put(encode_node(encode_unixfs(size=0)))
     for _ in range(4):
         root = dag.branch([root] * 60, [0] * 60)
@@ -174,7 +176,7 @@ def test_read__few_blocks_that_link_to_each_other_millions_of_times__are_refused
 
 
 @pytest.mark.parametrize(("leaves", "accepted"), [(MAX_BLOCKS - 1, True), (MAX_BLOCKS, False)])
-def test_read__number_of_blocks__is_limited(leaves: int, accepted: bool, dag: Dag) -> None:
+def test_number_of_blocks_is_limited(leaves: int, accepted: bool, dag: Dag) -> None:
     root = dag.branch([dag.leaf(b"a")] * leaves, [1] * leaves)
     if accepted:
         assert read(dag, root) == b"a" * leaves
@@ -182,26 +184,26 @@ def test_read__number_of_blocks__is_limited(leaves: int, accepted: bool, dag: Da
         assert refusal(dag, root) is Reason.BAD_DAG
 
 
-def test_read__blocks_of_padding__are_refused_over_the_limit(dag: Dag) -> None:
+def test_padding_blocks_over_the_limit_are_rejected(dag: Dag) -> None:
     small = dag.put(encode_node(encode_unixfs(size=0) + text(8, bytes(500 * KIB))))
     root = dag.branch([small] * 8, [0] * 8)
     assert refusal(dag, root, max_bytes=KIB) is Reason.BAD_DAG
     assert read(dag, dag.branch([small] * 4, [0] * 4), max_bytes=KIB) == b""
 
 
-def test_read__block_over_the_exchange_limit__is_refused(dag: Dag) -> None:
+def test_block_over_the_exchange_size_limit_is_rejected(dag: Dag) -> None:
     assert refusal(dag, dag.leaf(bytes(MAX_BLOCK_BYTES + 1)), max_bytes=1 << 30) is Reason.OVERSIZE
     assert len(read(dag, dag.leaf(bytes(MAX_BLOCK_BYTES)), max_bytes=1 << 30)) == MAX_BLOCK_BYTES
 
 
-def test_read__wrong_bytes_for_a_child__are_a_mismatch(dag: Dag) -> None:
+def test_child_with_the_wrong_bytes_is_a_hash_mismatch(dag: Dag) -> None:
     leaf = dag.leaf(b"ab")
     root = dag.branch([leaf], [2])
     dag.blocks[leaf] = b"ax"
     assert refusal(dag, root) is Reason.CID_MISMATCH
 
 
-def test_read__link_with_an_unsupported_hash__is_refused(dag: Dag) -> None:
+def test_link_with_an_unsupported_hash_is_rejected(dag: Dag) -> None:
     identity = b"\x01\x55\x00\x02ab"
     root = dag.put(encode_link(identity) + text(1, encode_unixfs(size=2, child_sizes=[2])))
     assert refusal(dag, root) is Reason.BAD_CID
@@ -242,19 +244,19 @@ MALFORMED = {
 
 
 @pytest.mark.parametrize("block", MALFORMED.values(), ids=MALFORMED.keys())
-def test_read__malformed_node__is_refused(block: bytes, dag: Dag) -> None:
+def test_malformed_node_is_rejected(block: bytes, dag: Dag) -> None:
     dag.leaf(b"ab")
     assert refusal(dag, dag.put(block)) is Reason.BAD_DAG
 
 
-def test_read__node_of_a_million_fields__is_not_read_to_its_end(dag: Dag) -> None:
+def test_parsing_stops_early_on_a_node_with_a_million_fields(dag: Dag) -> None:
     root = dag.put(encode_node(INNER + number(4, 0) * 500_000))
     with pytest.raises(Invalid) as caught:
         read(dag, root)
     assert caught.value.details == {"limit": MAX_FIELDS}
 
 
-def test_file_reader__content_before_the_end__raises_runtime_error(dag: Dag) -> None:
+def test_accessing_content_before_the_read_finishes_raises_runtime_error(dag: Dag) -> None:
     with pytest.raises(RuntimeError):
         FileReader(dag.leaf(b"ab"), max_bytes=10).content()
 
@@ -264,7 +266,7 @@ def cut(data: bytes, piece: int) -> Iterable[bytes]:
 
 
 @pytest.mark.parametrize("piece", [1000, CHUNK_BYTES - 1, CHUNK_BYTES + 1, 3 * CHUNK_BYTES])
-def test_file_builder__pieces_of_any_size__build_the_same_dag(piece: int) -> None:
+def test_file_builder_produces_the_same_dag_for_any_write_size(piece: int) -> None:
     data = make_content(3 * CHUNK_BYTES + 5)
     whole, pieces = Dag(), Dag()
     expected = build_file(data, whole.blocks.__setitem__)

@@ -23,7 +23,7 @@ def files_in(root: Path) -> list[str]:
     return [path.name for path in root.rglob("*") if path.is_file() and path.name != "lock"]
 
 
-def test_upload__committed__stores_every_block(tmp_path: Path) -> None:
+def test_committed_upload_stores_every_block(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         upload = blocks.begin_upload()
         for block in (FIRST, SECOND, FIRST):
@@ -36,7 +36,7 @@ def test_upload__committed__stores_every_block(tmp_path: Path) -> None:
         assert blocks.space.used_bytes == len(FIRST) + len(SECOND)
 
 
-def test_upload__closed_without_a_commit__leaves_nothing(tmp_path: Path) -> None:
+def test_upload_closed_without_a_commit_leaves_nothing_behind(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         upload = blocks.begin_upload()
         upload.put(id_of(FIRST), FIRST)
@@ -46,7 +46,7 @@ def test_upload__closed_without_a_commit__leaves_nothing(tmp_path: Path) -> None
         assert blocks.space.used_bytes == 0
 
 
-def test_upload__name_cannot_be_given__takes_no_room(tmp_path: Path) -> None:
+def test_upload_whose_commit_fails_uses_no_space(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         upload = blocks.begin_upload()
         upload.put(id_of(FIRST), FIRST)
@@ -57,7 +57,7 @@ def test_upload__name_cannot_be_given__takes_no_room(tmp_path: Path) -> None:
         assert blocks.space.used_bytes == 0
 
 
-def test_upload__thread_writes_after_the_close__is_refused(tmp_path: Path) -> None:
+def test_write_from_a_thread_after_close_is_rejected(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         upload = blocks.begin_upload()
         upload.close()
@@ -68,7 +68,7 @@ def test_upload__thread_writes_after_the_close__is_refused(tmp_path: Path) -> No
         assert files_in(tmp_path) == []
 
 
-def test_upload__refused_block__keeps_those_that_others_stored(tmp_path: Path) -> None:
+def test_failed_upload_keeps_blocks_that_were_already_stored(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         blocks.put(id_of(FIRST), FIRST)
         upload = blocks.begin_upload()
@@ -80,7 +80,7 @@ def test_upload__refused_block__keeps_those_that_others_stored(tmp_path: Path) -
         assert blocks.space.used_bytes == len(FIRST)
 
 
-def test_open__upload_ended_by_a_crash__is_removed_and_not_counted(tmp_path: Path) -> None:
+def test_upload_interrupted_by_a_crash_is_removed_and_not_counted(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         blocks.put(id_of(FIRST), FIRST)
         blocks.begin_upload().put(id_of(SECOND), SECOND)
@@ -90,7 +90,7 @@ def test_open__upload_ended_by_a_crash__is_removed_and_not_counted(tmp_path: Pat
 
 
 @pytest.mark.parametrize(("quota", "is_stored"), [(len(FIRST), True), (len(FIRST) - 1, False)])
-def test_put__quota__is_the_last_byte_that_fits(tmp_path: Path, quota: int, is_stored: bool) -> None:
+def test_quota_can_be_filled_to_the_last_byte(tmp_path: Path, quota: int, is_stored: bool) -> None:
     with DirectoryBlocks(tmp_path, SpaceLimits(quota_bytes=quota, min_free_bytes=0)) as blocks:
         if is_stored:
             blocks.put(id_of(FIRST), FIRST)
@@ -100,21 +100,21 @@ def test_put__quota__is_the_last_byte_that_fits(tmp_path: Path, quota: int, is_s
         assert blocks.space.used_bytes == (len(FIRST) if is_stored else 0)
 
 
-def test_put__less_than_the_free_space_would_be_left__is_refused(tmp_path: Path) -> None:
+def test_put_that_would_leave_too_little_free_space_is_rejected(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path, SpaceLimits(min_free_bytes=1 << 60)) as blocks:
         with pytest.raises(Retry, match=r"^store_full:"):
             blocks.put(id_of(FIRST), FIRST)
         assert blocks.space.is_full
 
 
-def test_put__quota_used_up__still_accepts_a_block_that_is_here(tmp_path: Path) -> None:
+def test_existing_block_is_accepted_when_the_quota_is_full(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path, SpaceLimits(quota_bytes=len(FIRST), min_free_bytes=0)) as blocks:
         blocks.put(id_of(FIRST), FIRST)
         blocks.put(id_of(FIRST), FIRST)
         assert blocks.space.used_bytes == len(FIRST)
 
 
-def test_put__damaged_block_is_repaired__counts_its_bytes_once(tmp_path: Path) -> None:
+def test_repaired_block_is_counted_once(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         blocks.put(id_of(FIRST), FIRST)
         [path] = tmp_path.glob("blocks/*/*")
@@ -124,7 +124,7 @@ def test_put__damaged_block_is_repaired__counts_its_bytes_once(tmp_path: Path) -
         assert blocks.space.used_bytes == len(FIRST)
 
 
-def test_upload__one_of_two_found_blocks_is_removed_meanwhile__fails(tmp_path: Path) -> None:
+def test_upload_fails_if_a_reused_block_is_removed_concurrently(tmp_path: Path) -> None:
     """Otherwise the client would be told that its file is stored, and would pin a file with a missing block."""
     with DirectoryBlocks(tmp_path) as blocks:
         upload = blocks.begin_upload()
@@ -136,7 +136,7 @@ def test_upload__one_of_two_found_blocks_is_removed_meanwhile__fails(tmp_path: P
             upload.commit()
 
 
-def test_remove_given_before__given_at_that_moment__stays(tmp_path: Path) -> None:
+def test_block_stored_exactly_at_the_cutoff_is_kept(tmp_path: Path) -> None:
     with DirectoryBlocks(tmp_path) as blocks:
         blocks.put(id_of(FIRST), FIRST)
         [path] = tmp_path.glob("blocks/*/*")

@@ -16,7 +16,7 @@ from zarathustra.system.atomic_files import PRIVATE, SHARED, create_file, replac
 WriteFile = Callable[..., None]
 
 
-def test_write_new__file_exists__is_left_as_it_is(tmp_path: Path) -> None:
+def test_write_new_does_not_overwrite_an_existing_file(tmp_path: Path) -> None:
     path = tmp_path / "key"
     write_new(path, b"first", mode=PRIVATE)
     with pytest.raises(FileExistsError):
@@ -24,20 +24,20 @@ def test_write_new__file_exists__is_left_as_it_is(tmp_path: Path) -> None:
     assert (path.read_bytes(), path.stat().st_mode & 0o777) == (b"first", PRIVATE)
 
 
-def test_write_new__disk_takes_no_more__leaves_nothing(tmp_path: Path) -> None:
+def test_write_new_leaves_nothing_behind_on_a_full_disk(tmp_path: Path) -> None:
     with limit_files(1), pytest.raises(OSError, match="large"):
         write_new(tmp_path / "block", b"content", mode=PRIVATE)
     assert list(tmp_path.iterdir()) == []
 
 
-def test_sync_folder__afterwards__is_closed(tmp_path: Path) -> None:
+def test_sync_folder_closes_its_file_descriptor(tmp_path: Path) -> None:
     opened = len(os.listdir("/proc/self/fd"))
     sync_folder(tmp_path)
     assert len(os.listdir("/proc/self/fd")) == opened
 
 
 @pytest.mark.parametrize("write", [create_file, replace_file])
-def test_write__killed_at_any_effect__file_is_the_old_one_or_the_new_one(tmp_path: Path, write: WriteFile) -> None:
+def test_write_killed_at_any_step_leaves_the_old_or_the_new_file(tmp_path: Path, write: WriteFile) -> None:
     path = tmp_path / "file"
     old = None if write is create_file else b"old"
     found = set()
@@ -51,14 +51,14 @@ def test_write__killed_at_any_effect__file_is_the_old_one_or_the_new_one(tmp_pat
     assert found == {old, b"new"}
 
 
-def test_create_file__file_exists__is_left_as_it_is(tmp_path: Path) -> None:
+def test_create_file_does_not_overwrite_an_existing_file(tmp_path: Path) -> None:
     create_file(tmp_path / "key", b"first", mode=PRIVATE)
     with pytest.raises(FileExistsError):
         create_file(tmp_path / "key", b"other", mode=PRIVATE)
     assert [path.read_bytes() for path in tmp_path.iterdir()] == [b"first"]
 
 
-def test_create_file__drive_has_no_hard_links_and_syncs_no_folder__is_written_all_the_same(
+def test_create_file_works_without_hard_links_or_directory_fsync(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def refuse(*_: object) -> None:
@@ -67,10 +67,10 @@ def test_create_file__drive_has_no_hard_links_and_syncs_no_folder__is_written_al
     monkeypatch.setattr(os, "link", refuse)
     real_sync = os.fsync
     monkeypatch.setattr(os, "fsync", lambda one: refuse() if stat.S_ISDIR(os.fstat(one).st_mode) else real_sync(one))
-    test_create_file__file_exists__is_left_as_it_is(tmp_path)
+    test_create_file_does_not_overwrite_an_existing_file(tmp_path)
 
 
-def test_replace_file__link_to_a_private_file__keeps_link_and_mode(tmp_path: Path) -> None:
+def test_replace_file_preserves_a_symlink_and_the_targets_mode(tmp_path: Path) -> None:
     create_file(tmp_path / "file", b"old", mode=PRIVATE)
     (tmp_path / "link").symlink_to("file")
     replace_file(tmp_path / "link", b"new", mode=SHARED)

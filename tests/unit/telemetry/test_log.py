@@ -38,7 +38,7 @@ def lines() -> Iterator[Lines]:
     root.handlers, root.level = handlers, level
 
 
-def test_log__line__has_service_level_time_and_fields(lines: Lines) -> None:
+def test_log_line_has_service_level_time_and_fields(lines: Lines) -> None:
     get_logger(component="part").info("Task looked at", attempt=2)
     (line,) = lines.parse()
     assert line.pop("timestamp").endswith("Z")
@@ -60,7 +60,7 @@ class Collector(HTTPAdapter):
         return response
 
 
-def test_exporter__collector_refuses_for_a_while__is_said_at_both_ends(lines: Lines) -> None:
+def test_exporter_logs_only_the_start_and_end_of_a_collector_outage(lines: Lines) -> None:
     session, statuses = Session(), (200, 401, 401, 200, 200, 401)
     session.mount("http://", Collector(*statuses))
     exporter = QuietSpanExporter("http://collector", session)
@@ -70,24 +70,24 @@ def test_exporter__collector_refuses_for_a_while__is_said_at_both_ends(lines: Li
     assert "401" in lines.parse()[0]["event"]
 
 
-def test_log__bytes__are_hex(lines: Lines) -> None:
+def test_bytes_are_logged_as_hex(lines: Lines) -> None:
     get_logger().info("x", task_id=TASK)
     assert lines.parse()[0]["task_id"] == "0x" + TASK.hex()
 
 
-def test_log__secret__shows_stars(lines: Lines) -> None:
+def test_secret_is_masked_with_asterisks(lines: Lines) -> None:
     get_logger().info("x", password=Secret("hunter2"), nested={"password": Secret("hunter2")})
     assert "hunter2" not in lines.getvalue()
 
 
-def test_log__below_the_level__is_left_out(lines: Lines) -> None:
+def test_message_below_the_log_level_is_dropped(lines: Lines) -> None:
     configure_logging("test", level="warning", stream=lines)
     get_logger().info("x")
     get_logger().warning("y")
     assert [line["event"] for line in lines.parse()] == ["y"]
 
 
-def test_log__exception__is_one_line(lines: Lines) -> None:
+def test_exception_is_logged_on_one_line(lines: Lines) -> None:
     try:
         raise ValueError("a bug")
     except ValueError:
@@ -96,19 +96,19 @@ def test_log__exception__is_one_line(lines: Lines) -> None:
     assert "ValueError: a bug" in line["exception"]
 
 
-def test_log__library_warns__has_the_same_form(lines: Lines) -> None:
+def test_library_warning_uses_the_same_log_format(lines: Lines) -> None:
     logging.getLogger("aiohttp").warning("peer %s is away", "p1")
     logging.getLogger("aiohttp").info("chatter")
     (line,) = lines.parse()
     assert (line["event"], line["logger"], line["level"]) == ("peer p1 is away", "aiohttp", "warning")
 
 
-def test_log__kafka_client_repeats_that_a_broker_is_away__is_silent(lines: Lines) -> None:
+def test_repeated_kafka_broker_down_messages_are_suppressed(lines: Lines) -> None:
     logging.getLogger("aiokafka.conn").error("broker b1 is away")
     assert not lines.parse()
 
 
-def test_configure__level_does_not_exist__is_refused() -> None:
+def test_unknown_log_level_is_rejected() -> None:
     with pytest.raises(Invalid, match=r"^bad_setting:"):
         configure_logging("test", level="loud")
 
@@ -116,7 +116,7 @@ def test_configure__level_does_not_exist__is_refused() -> None:
 # ---- metrics
 
 
-def test_metrics__two_services_in_one_process__are_separate() -> None:
+def test_two_services_in_one_process_have_separate_metrics() -> None:
     first, second = Metrics("first"), Metrics("second")
     first.counter("records", "Records").inc()
     second.counter("records", "Records").inc(2)

@@ -6,7 +6,7 @@ import sys
 from tools.paths import ROOT
 
 
-def test_checks__nightly_with_an_unknown_tier__names_the_tiers() -> None:
+def test_nightly_run_with_an_unknown_tier_lists_the_valid_tiers() -> None:
     command = (sys.executable, "-m", "tools.checks", "--nightly", "--only", "nothing")
     done = subprocess.run(command, check=False, cwd=ROOT, capture_output=True, text=True)  # noqa: S603  our own program
 

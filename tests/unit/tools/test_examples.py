@@ -13,7 +13,7 @@ MODULES = (
 
 
 @pytest.mark.parametrize("name", MODULES)
-def test_docstrings__each_example__gives_what_it_says(name: str) -> None:
+def test_docstring_examples_produce_their_documented_output(name: str) -> None:
     results = doctest.testmod(importlib.import_module(name))
     assert results.attempted > 0
     assert results.failed == 0

@@ -25,13 +25,13 @@ def build(checkout: Path, kernel: str = KERNEL, factor: int = 2) -> dict[str, Pa
     return {target: checkout / LIBRARIES.relative_to(ROOT) / f"kernels-{target}.so" for target in TARGETS}
 
 
-def test_build__in_another_folder__gives_the_same_bytes(tmp_path: Path) -> None:
+def test_build_is_reproducible_in_another_folder(tmp_path: Path) -> None:
     first, second = ([path.read_bytes() for path in build(tmp_path / name).values()] for name in ("a", "b"))
 
     assert first == second
 
 
-def test_build__again__replaces_a_library_only_after_a_change_and_never_in_place(tmp_path: Path) -> None:
+def test_rebuild_replaces_a_library_only_after_a_change_and_never_in_place(tmp_path: Path) -> None:
     library = build(tmp_path)["avx2"]
     before, inode = library.read_bytes(), library.stat().st_ino
 
@@ -49,7 +49,7 @@ def test_build__again__replaces_a_library_only_after_a_change_and_never_in_place
     ],
     ids=["warning", "libc"],
 )
-def test_build__faulty_kernel__fails(
+def test_faulty_kernel_fails_the_build(
     tmp_path: Path, capfd: pytest.CaptureFixture[str], kernel: str, message: str
 ) -> None:
     with pytest.raises(subprocess.CalledProcessError):

@@ -7,7 +7,7 @@ import pytest
 from tools.kubo import BINARY_VARIABLE, NoKuboError, find_kubo
 
 
-def test_find_kubo__program_is_named__is_taken(tmp_path: Path) -> None:
+def test_explicitly_configured_kubo_binary_is_used(tmp_path: Path) -> None:
     program = tmp_path / "ipfs"
     program.touch(mode=0o755)
     assert find_kubo({BINARY_VARIABLE: str(program)}, tmp_path / "built") == program
@@ -16,14 +16,12 @@ def test_find_kubo__program_is_named__is_taken(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("environment", "cause"), [({BINARY_VARIABLE: "nowhere"}, "names no program: nowhere"), ({}, "there is no Go")]
 )
-def test_find_kubo__neither_program_nor_compiler__says_so(
-    tmp_path: Path, environment: dict[str, str], cause: str
-) -> None:
+def test_missing_kubo_binary_and_compiler_are_reported(tmp_path: Path, environment: dict[str, str], cause: str) -> None:
     with pytest.raises(NoKuboError, match=cause):
         find_kubo({"PATH": str(tmp_path), **environment}, tmp_path / "built")
 
 
-def test_find_kubo__built_before__is_not_built_again(tmp_path: Path) -> None:
+def test_previously_built_kubo_is_not_rebuilt(tmp_path: Path) -> None:
     built = tmp_path / "built"
     built.touch()
     assert find_kubo({"PATH": ""}, built) == built

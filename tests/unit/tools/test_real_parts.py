@@ -7,11 +7,11 @@ import pytest
 from tools.real_parts import PARTS, install_parts
 
 
-def test_install_parts__all_are_named__installs_none(tmp_path: Path) -> None:
+def test_nothing_is_installed_when_all_programs_are_configured(tmp_path: Path) -> None:
     assert install_parts(dict.fromkeys(PARTS, "here"), tmp_path) == {}
 
 
-def test_install_parts__no_installer__says_what_is_skipped(
+def test_skipped_programs_are_reported_when_there_is_no_installer(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
@@ -20,7 +20,7 @@ def test_install_parts__no_installer__says_what_is_skipped(
     assert all(f"no {name}, so its tests are skipped" in said for name in PARTS)
 
 
-def test_install_parts__installed_before__are_named_at_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_previously_installed_programs_are_reused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     for program in ("geth", "debian/usr/bin/promtool", "conda/bin/kube-apiserver"):
         (tmp_path / program).parent.mkdir(parents=True, exist_ok=True)

@@ -39,22 +39,22 @@ async def run(*checks: Check, cores: int = 2) -> list[Result]:
     return await run_checks(checks, cores=cores, environment=dict(os.environ))
 
 
-async def test_run__two_cores__two_at_a_time(tmp_path: Path) -> None:
+async def test_two_cores_run_two_checks_at_a_time(tmp_path: Path) -> None:
     """Each check waits for the other to start, so both pass only if they run concurrently."""
     results = await run(make_check(tmp_path, "a", companions=1), make_check(tmp_path, "b", companions=1))
     assert all(result.is_passed for result in results)
 
 
-async def test_run__needs_all_cores__one_after_the_other(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+async def test_checks_that_need_all_cores_run_sequentially(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     await run(*(make_check(tmp_path, name, cores=2) for name in "abc"))
     assert capsys.readouterr().out.count("alone") == 3
 
 
-async def test_run__needs_more_cores_than_there_are__still_runs(tmp_path: Path) -> None:
+async def test_check_that_needs_more_cores_than_exist_still_runs(tmp_path: Path) -> None:
     assert (await run(make_check(tmp_path, "a", cores=64), cores=1))[0].is_passed
 
 
-async def test_run__one_fails__the_others_run_and_its_output_is_shown(
+async def test_failed_check_shows_its_output_and_the_others_still_run(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     results = await run(fail_with(3, tmp_path), make_check(tmp_path, "after"))
@@ -74,7 +74,7 @@ async def test_run__one_fails__the_others_run_and_its_output_is_shown(
         ("Success: no issues found in 400 source files", 0),
     ],
 )
-async def test_run__tests_are_skipped__counted_in_the_report(
+async def test_skipped_tests_are_counted_in_the_report(
     output: str, skipped: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     check = Check("chain tests", "chain", (sys.executable, "-c", f"print({output!r})"), tmp_path)
@@ -84,7 +84,7 @@ async def test_run__tests_are_skipped__counted_in_the_report(
     assert (f"{skipped} of chain tests" in capsys.readouterr().out) is (skipped > 0)
 
 
-async def test_run__over_its_deadline__is_ended_with_its_child_processes(
+async def test_check_past_its_deadline_is_killed_with_its_child_processes(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     nested = "import subprocess; p = subprocess.Popen(['sleep', '600']); print('child', p.pid, flush=True); p.wait()"
@@ -97,7 +97,7 @@ async def test_run__over_its_deadline__is_ended_with_its_child_processes(
             await asyncio.sleep(0.01)
 
 
-async def test_run__cancelled__leaves_nothing_running(tmp_path: Path) -> None:
+async def test_cancelled_run_leaves_no_process_running(tmp_path: Path) -> None:
     running = asyncio.ensure_future(run(make_check(tmp_path, "endless", companions=1)))
     async with asyncio.timeout(20):
         while not (tmp_path / "endless.started").exists():
@@ -108,12 +108,12 @@ async def test_run__cancelled__leaves_nothing_running(tmp_path: Path) -> None:
     assert not (tmp_path / "endless.ended").exists()
 
 
-def test_checks__every_tier_folder__is_run() -> None:
+def test_every_test_tier_folder_is_run() -> None:
     tiers = {path.name for path in Path("tests").iterdir() if any(path.rglob("test_*.py"))}
     assert tiers - {check.tier for check in build_checks()} == {"containers"}
     assert "containers" in {check.tier for check in build_nightly_checks()}
 
 
-def test_checks__names__are_distinct() -> None:
+def test_check_names_are_unique() -> None:
     names = [check.name for check in build_checks() + build_nightly_checks()]
     assert len(names) == len(set(names))

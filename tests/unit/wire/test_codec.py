@@ -39,26 +39,26 @@ CHECKPOINT = Checkpoint(1, ZERO_ADDRESS, jump(None, make_header(7)))
 KEY, CHOICE = VOTE.task_id + b"\x02" + INPUT_HASH, VOTE.evaluation_hash + b"\x01"
 
 
-def test_decode__widest_integer_of_the_contracts__comes_back_equal() -> None:
+def test_largest_contract_integer_round_trips() -> None:
     credited = Credited(ZERO_ADDRESS, ZERO_ADDRESS, Wei(2**256 - 1))
     event = ChainEvent(1, BlockNumber(7), BlockHash(ZERO32), ZERO32, 0, ProjectId(9), credited)
     assert decode("ChainEvent", encode(event)) == event
 
 
-def test_decode__fact_that_is_all_zeros__comes_back_equal() -> None:
+def test_all_zero_event_round_trips() -> None:
     """The event encodes to an empty protobuf message, but its type must still be preserved."""
     reopened = SubmissionReopened(ProjectId(0), SubmissionIndex(0))
     event = ChainEvent(1, BlockNumber(7), BlockHash(ZERO32), ZERO32, 0, ProjectId(9), reopened)
     assert decode("ChainEvent", encode(event)) == event
 
 
-def test_decode__code_of_an_evaluation__is_the_member_itself() -> None:
+def test_evaluation_code_decodes_to_the_enum_member() -> None:
     """Other code compares these enum members with `is`."""
     decoded = decode("EvaluationProposed", encode(build_proposal(build_task())))
     assert decoded.evaluation.code is Code.VALID
 
 
-def test_encode__value_without_a_message__is_a_bug() -> None:
+def test_encoding_a_value_without_a_message_type_is_a_programming_error() -> None:
     with pytest.raises(KeyError, match="no message named"):
         encode(object())
 
@@ -67,11 +67,11 @@ def test_encode__value_without_a_message__is_a_bug() -> None:
     ("number", "encoded"),
     [(0, b"\x00"), (127, b"\x7f"), (128, b"\x80\x01"), (300, b"\xac\x02"), (2**14, b"\x80\x80\x01")],
 )
-def test_encode_varint__each_length__has_protobufs_bytes(number: int, encoded: bytes) -> None:
+def test_varint_of_each_length_matches_protobuf(number: int, encoded: bytes) -> None:
     assert encode_varint(number) == encoded
 
 
-def test_json_value__each_kind__is_what_javascript_reads() -> None:
+def test_every_value_type_converts_to_javascript_compatible_json() -> None:
     value = {
         "vote": VOTE,
         "several": (Code.VALID, [None, "text", 0.5]),
@@ -90,7 +90,7 @@ def test_json_value__each_kind__is_what_javascript_reads() -> None:
 # ---- votes
 
 
-def test_vote__comes_back_equal() -> None:
+def test_vote_round_trips() -> None:
     key, choice = encode_key(VOTE.task_id, VOTE.attempt, INPUT_HASH), encode_choice(VOTE)
     assert (key, choice) == (KEY, CHOICE)
     assert decode_vote(key, choice) == decode_vote(key, choice + b"of a later release") == (VOTE, INPUT_HASH)
@@ -106,12 +106,12 @@ def test_vote__comes_back_equal() -> None:
     ],
     ids=["long key", "short key", "short choice", "neither yes nor no"],
 )
-def test_vote__malformed__is_refused(key: bytes, choice: bytes) -> None:
+def test_malformed_vote_is_rejected(key: bytes, choice: bytes) -> None:
     with pytest.raises(Invalid, match="unparsable"):
         decode_vote(key, choice)
 
 
-def test_encode_key__part_of_another_length__is_refused() -> None:
+def test_key_part_of_the_wrong_length_is_rejected() -> None:
     """Otherwise the concatenated key could collide with that of another vote."""
     with pytest.raises(Invalid, match="task_id"):
         encode_key(TaskId(bytes(31)), Attempt(0), INPUT_HASH + b"\x00")
@@ -122,12 +122,12 @@ def test_encode_key__part_of_another_length__is_refused() -> None:
 # ---- the aggregator's state
 
 
-def test_decode_state__malformed__is_refused() -> None:
+def test_malformed_state_is_rejected() -> None:
     with pytest.raises(Invalid, match="read aggregation state"):
         decode_state(b"\xff\xff")
 
 
-def test_decode_state__task_is_open__comes_back_open() -> None:
+def test_open_task_is_still_open_after_decoding() -> None:
     state = fold(None, TaskRead(build_task(), build_operators(1), BlockNumber(1)), RULES).state
     assert decode_state(encode_state(state)).final_since is None
 
@@ -144,24 +144,24 @@ def test_decode_state__task_is_open__comes_back_open() -> None:
     ],
     ids=["empty", "no protobuf", "block without a hash"],
 )
-def test_decode_checkpoint__malformed__is_refused(value: bytes, error: str) -> None:
+def test_malformed_checkpoint_is_rejected(value: bytes, error: str) -> None:
     with pytest.raises(Invalid, match=error):
         decode_checkpoint(value)
 
 
-def test_checkpoint__blocks_were_forgotten_between_two__comes_back_equal() -> None:
+def test_checkpoint_with_a_gap_between_blocks_round_trips() -> None:
     view = View((make_block(make_header(7)), make_block(make_header(9), (1,)), make_block(make_header(10))))
     checkpoint = replace(CHECKPOINT, view=view)
     assert decode_checkpoint(encode_checkpoint(checkpoint)) == checkpoint
 
 
-def test_decode_checkpoint__pending_record_of_a_later_kind__is_left_out() -> None:
+def test_pending_record_of_a_newer_type_is_dropped_from_the_checkpoint() -> None:
     message = checkpoint_pb2.Checkpoint.FromString(encode_checkpoint(CHECKPOINT))
     message.pending.append(checkpoint_pb2.PendingRecord())
     assert decode_checkpoint(message.SerializeToString()) == CHECKPOINT
 
 
-def test_decode_checkpoint__blocks_do_not_follow_each_other__is_refused() -> None:
+def test_checkpoint_whose_blocks_do_not_form_a_chain_is_rejected() -> None:
     message = checkpoint_pb2.Checkpoint.FromString(encode_checkpoint(CHECKPOINT))
     message.blocks.append(checkpoint_pb2.CheckpointBlock(block_hash=ZERO32, number=1, parent_hash=ZERO32))
     with pytest.raises(Invalid, match="read checkpoint"):
@@ -180,7 +180,7 @@ def build_later_event() -> chain_events_pb2.ChainEvent:
     return message
 
 
-def test_decode__fact_or_member_of_a_later_release__is_unknown_and_not_malformed() -> None:
+def test_event_or_enum_value_from_a_newer_release_is_unknown_not_malformed() -> None:
     later, settled = build_later_event(), build_later_event()
     settled.submission_settled.outcome = 99
     for name, message in (("ChainEvent", settled), ("Retracted", chain_events_pb2.Retracted(event=later))):
@@ -188,7 +188,7 @@ def test_decode__fact_or_member_of_a_later_release__is_unknown_and_not_malformed
             decode(name, message.SerializeToString())
 
 
-def test_decode_checkpoint__of_a_later_release__keeps_its_events() -> None:
+def test_checkpoint_from_a_newer_release_keeps_its_events() -> None:
     message, later = checkpoint_pb2.Checkpoint.FromString(encode_checkpoint(CHECKPOINT)), build_later_event()
     message.blocks[0].events.append(later)
     found = decode_checkpoint(message.SerializeToString())
@@ -197,7 +197,7 @@ def test_decode_checkpoint__of_a_later_release__keeps_its_events() -> None:
     assert retracted.event == later
 
 
-def test_decode_state__of_a_later_release__is_read_and_verified_again() -> None:
+def test_state_from_a_newer_release_is_decoded_with_its_signatures_unverified() -> None:
     state = fold(None, TaskRead(build_task(), build_operators(), BlockNumber(1)), RULES).state
     message = aggregation_pb2.AggregationState.FromString(encode_state(state))
     signature = aggregation_pb2.AggregationSignature(operator=bytes(20), signature=bytes(96), standing=9)

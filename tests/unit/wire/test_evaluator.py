@@ -38,12 +38,12 @@ VALID = EvaluateResult(Code.VALID, None, (WORST, Micro(0)), (BEST, Micro(1)), GA
 FAILED = EvaluateResult(Code.INVALID, Reason.BAD_HEADER, (Micro(1),), (), detail="x" * MAX_DETAIL_LENGTH)
 
 
-def test_request__comes_back_equal() -> None:
+def test_request_round_trips() -> None:
     assert decode_request(b"".join(encode_request_pieces(REQUEST))) == REQUEST
 
 
 @pytest.mark.parametrize("result", [VALID, FAILED], ids=["valid", "failed"])
-def test_result__comes_back_equal(result: EvaluateResult) -> None:
+def test_result_round_trips(result: EvaluateResult) -> None:
     assert decode_result(encode_result(result)) == result
 
 
@@ -58,7 +58,7 @@ def test_result__comes_back_equal(result: EvaluateResult) -> None:
     ],
     ids="".join,
 )
-def test_request__field_is_out_of_range__is_refused(change: dict[str, Any]) -> None:
+def test_request_with_an_out_of_range_field_is_rejected(change: dict[str, Any]) -> None:
     with pytest.raises(Invalid, match="unparsable"):
         replace(REQUEST, **change)
 
@@ -77,21 +77,19 @@ def test_request__field_is_out_of_range__is_refused(change: dict[str, Any]) -> N
         (FAILED, {"detail": "x" * (MAX_DETAIL_LENGTH + 1)}),
     ],
 )
-def test_result__contradicts_itself_or_is_out_of_range__is_refused(
-    result: EvaluateResult, change: dict[str, Any]
-) -> None:
+def test_inconsistent_or_out_of_range_result_is_rejected(result: EvaluateResult, change: dict[str, Any]) -> None:
     with pytest.raises(Invalid, match="unparsable"):
         replace(result, **change)
 
 
 @pytest.mark.parametrize("data", [b"\xff\xff", b"", b"\x08\x63", b"\x08\x01\x12\x05crash", b"\x08\x02"])
-def test_decode__no_protobuf_or_no_result__is_refused(data: bytes) -> None:
+def test_invalid_protobuf_or_missing_result_is_rejected(data: bytes) -> None:
     for decode in (decode_request, decode_result):
         with pytest.raises(Invalid, match=r"^unparsable:"):
             decode(data)
 
 
-def test_result__reason_of_a_later_release__is_text_and_comes_back() -> None:
+def test_reason_from_a_newer_release_round_trips_as_text() -> None:
     message = evaluator_pb2.EvaluateResult(code=Code.INVALID, reason="a_reason_of_the_next_release")
     result = decode_result(message.SerializeToString())
     assert result.reason == LaterReason("a_reason_of_the_next_release")
@@ -99,6 +97,6 @@ def test_result__reason_of_a_later_release__is_text_and_comes_back() -> None:
 
 
 @pytest.mark.parametrize("text", ["Two words", "\x1b[31mred", "x" * 65])
-def test_result__reason_is_no_code__is_refused(text: str) -> None:
+def test_result_with_a_malformed_reason_code_is_rejected(text: str) -> None:
     with pytest.raises(Invalid):
         decode_result(evaluator_pb2.EvaluateResult(code=Code.INVALID, reason=text).SerializeToString())

@@ -1,7 +1,7 @@
 """The commit-reveal flow of a submission, shared by the command line and the Python API.
 
     check ─ save ticket and model ─ commit and pay the bond ─ wait for the turn ─ upload the model ─ reveal it
-└─ from here on, `resume_submission` resumes an interrupted submission, in this process or in another one
+                  └─ from here on, `resume_submission` continues after an interruption, in any process
 
 The ticket is on disk before anything is paid, and progress is read from the chain, so nothing is paid twice.
 """

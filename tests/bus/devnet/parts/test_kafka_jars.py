@@ -45,9 +45,7 @@ def lock_file(tmp_path: Path) -> Path:
     return path
 
 
-def test_fetch__jar_is_missing__is_downloaded_once(
-    repository: tuple[Path, str], lock_file: Path, tmp_path: Path
-) -> None:
+def test_missing_jar_is_downloaded_once(repository: tuple[Path, str], lock_file: Path, tmp_path: Path) -> None:
     folder, address = repository
     fetch = partial(fetch_jars, tmp_path / "cache", lock_file=lock_file, repositories={"local": address})
 
@@ -58,9 +56,7 @@ def test_fetch__jar_is_missing__is_downloaded_once(
     assert jar.read_bytes() == JAR
 
 
-def test_fetch__jar_was_cut_off__is_downloaded_again(
-    repository: tuple[Path, str], lock_file: Path, tmp_path: Path
-) -> None:
+def test_truncated_jar_is_downloaded_again(repository: tuple[Path, str], lock_file: Path, tmp_path: Path) -> None:
     _, address = repository
     cut = tmp_path / "cache" / "m2" / PATH
     cut.parent.mkdir(parents=True)
@@ -71,7 +67,7 @@ def test_fetch__jar_was_cut_off__is_downloaded_again(
     assert cut.read_bytes() == JAR
 
 
-def test_fetch__repository_serves_another_jar__is_refused_and_not_kept(
+def test_jar_with_the_wrong_hash_is_rejected_and_not_kept(
     repository: tuple[Path, str], lock_file: Path, tmp_path: Path
 ) -> None:
     folder, address = repository
@@ -83,7 +79,7 @@ def test_fetch__repository_serves_another_jar__is_refused_and_not_kept(
     assert not list((tmp_path / "cache").rglob("*.jar"))
 
 
-def test_lock__our_file__names_kafka_and_a_hash_for_every_jar() -> None:
+def test_lock_file_lists_kafka_and_a_hash_for_every_jar() -> None:
     jars = read_lock()
 
     kafka = {jar.version for jar in jars if jar.group == "org.apache.kafka"}
@@ -91,6 +87,6 @@ def test_lock__our_file__names_kafka_and_a_hash_for_every_jar() -> None:
     assert all(len(bytes.fromhex(jar.sha256)) == 32 for jar in jars)
 
 
-def test_main__unknown_command__says_how_to_call_it(capsys: pytest.CaptureFixture[str]) -> None:
+def test_unknown_command_prints_usage(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["explode"]) == 2
     assert "usage" in capsys.readouterr().err

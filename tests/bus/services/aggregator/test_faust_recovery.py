@@ -113,17 +113,17 @@ async def recover(site: Site, *, is_guarded: bool) -> set[bytes]:
     return set(after.seen)
 
 
-async def test_recovery__records_arrive_between_resume_and_seek__none_is_skipped(site: Site) -> None:
+async def test_recovery_keeps_records_that_arrive_between_resume_and_seek(site: Site) -> None:
     assert await recover(site, is_guarded=True) >= {b"%d" % number for number in range(RECORDS)}
 
 
-async def test_recovery__without_the_guard__faust_still_skips_records(site: Site) -> None:
+async def test_faust_still_skips_records_without_our_workaround(site: Site) -> None:
     """If this test fails, Faust has fixed the bug and our workaround can be removed."""
     missing = {b"%d" % number for number in range(RECORDS)} - await recover(site, is_guarded=False)
     assert missing
 
 
-async def test_recovery__changelog_ends_without_a_record__is_complete(site: Site) -> None:
+async def test_recovery_completes_when_the_changelog_ends_with_a_transaction_marker(site: Site) -> None:
     """A changelog can end without a record once a tombstone is removed. Here it ends with a transaction marker."""
     folds: list[FaustFold] = []
 
@@ -143,7 +143,7 @@ async def live_until_failure(site: Site, run: RunFold, message: Message) -> None
         await asyncio.get_running_loop().create_future()
 
 
-async def test_fold__fails_on_a_record__record_comes_again_after_the_restart(site: Site) -> None:
+async def test_record_that_crashes_the_fold_is_redelivered_after_restart(site: Site) -> None:
     """Faust acknowledges a record even if its agent fails on it. Our reducer must not."""
     proposal = build_proposal(site.open_task("a"))
     witness = Witness(site)

@@ -123,7 +123,7 @@ async def check_no_vote_is_skipped(scene: Scene, cause: Callable[[], Awaitable[N
         await until(lambda: scene.has_lag(0))
 
 
-async def test_fold__rebalance_on_an_unused_partition__skips_no_vote(kafka_bootstrap: str, tmp_path: Path) -> None:
+async def test_rebalance_of_an_unused_partition_skips_no_vote(kafka_bootstrap: str, tmp_path: Path) -> None:
     scene = Scene(await open_site(kafka_bootstrap, tmp_path))
 
     async def rejoin() -> None:
@@ -134,7 +134,7 @@ async def test_fold__rebalance_on_an_unused_partition__skips_no_vote(kafka_boots
 
 
 @pytest.mark.skipif(os.environ.get("OUTAGES") != "all", reason="slow: set OUTAGES=all")
-async def test_fold__broker_and_node_are_replaced__skips_no_vote(tmp_path: Path) -> None:
+async def test_replacing_the_broker_and_the_node_skips_no_vote(tmp_path: Path) -> None:
     broker = KafkaBroker(tmp_path / "kafka")
 
     async def replace_broker() -> None:
@@ -157,9 +157,7 @@ async def test_fold__broker_and_node_are_replaced__skips_no_vote(tmp_path: Path)
         await broker.stop()
 
 
-async def test_fold__partition_has_no_position__survives_the_livelock_check(
-    kafka_bootstrap: str, tmp_path: Path
-) -> None:
+async def test_fold_survives_the_livelock_check_during_an_offset_reset(kafka_bootstrap: str, tmp_path: Path) -> None:
     scene = Scene(await open_site(kafka_bootstrap, tmp_path))
     place = TopicPartition(scene.site.attestations, scene.partition)
     async with scene.folding():
@@ -181,7 +179,7 @@ async def is_empty(admin: Any, group: str) -> bool:
     return answer.groups[0][2] == "Empty"
 
 
-async def test_fold__log_ends_before_the_committed_offset__reads_it_again(kafka_bootstrap: str, tmp_path: Path) -> None:
+async def test_fold_rereads_a_log_that_ends_before_the_committed_offset(kafka_bootstrap: str, tmp_path: Path) -> None:
     scene = Scene(await open_site(kafka_bootstrap, tmp_path))
     place = TopicPartition(scene.site.attestations, scene.partition)
     async with AIOKafkaConsumer(bootstrap_servers=kafka_bootstrap, group_id=scene.site.group) as consumer:

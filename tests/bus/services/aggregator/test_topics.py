@@ -15,7 +15,7 @@ from zarathustra.core.types import OperatorId
 pytest_plugins = ["tests.kit.bus.kafka_fixture"]
 
 
-async def test_prepare_topics__dead_letters_have_no_topic__is_refused_until_they_have(kafka_bootstrap: str) -> None:
+async def test_prepare_topics_fails_until_the_dead_letter_topic_exists(kafka_bootstrap: str) -> None:
     """Without a dead-letter topic, the first invalid record would block all later records."""
     access, operator = BusAccess(kafka_bootstrap), OperatorId(os.urandom(20))
     await create_topics(access, profile=Profile.TEST)

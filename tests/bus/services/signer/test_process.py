@@ -77,7 +77,7 @@ async def running_signer(settings: Mapping[str, str], vote_log: Path) -> AsyncIt
         await process.wait()
 
 
-async def test_signer__killed_and_its_vote_log_lost__gives_the_same_vote_and_no_other(
+async def test_killed_signer_that_lost_its_database_signs_only_the_same_vote(
     settings: Mapping[str, str], tmp_path: Path
 ) -> None:
     async with running_signer(settings, tmp_path / "first.sqlite") as signer:

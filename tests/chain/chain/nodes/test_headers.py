@@ -20,7 +20,7 @@ def open_center(market: TestMarket) -> SendingContract:
     return SendingContract(market.owner, market.deployment.get_contract(ATTESTATION_CENTER))
 
 
-async def test_fetch_seed_header__blocks_with_and_without_transactions__contract_reads_the_same(rpc: HttpRpc) -> None:
+async def test_seed_header_matches_the_contract_with_and_without_transactions(rpc: HttpRpc) -> None:
     market = await deploy_market(rpc)
     await mine(rpc, 2)
     center = open_center(market)
@@ -29,7 +29,7 @@ async def test_fetch_seed_header__blocks_with_and_without_transactions__contract
         assert await center.simulate("randomnessOf", number, header.encoded) == (header.prev_randao,)
 
 
-async def test_fetch_seed_header__first_block__refused_here_and_by_the_contract(rpc: HttpRpc) -> None:
+async def test_seed_header_of_the_first_block_is_rejected_locally_and_on_chain(rpc: HttpRpc) -> None:
     with pytest.raises(Invalid) as ours:
         await fetch_seed_header(rpc, BlockNumber(0))
     assert ours.value.reason is Reason.NO_RANDOMNESS
@@ -41,7 +41,7 @@ async def test_fetch_seed_header__first_block__refused_here_and_by_the_contract(
     assert contracts.value.details["error"] == "NoRandomness"
 
 
-async def test_fetch_seed_header__header_of_another_block__contract_refuses_it(rpc: HttpRpc) -> None:
+async def test_contract_rejects_the_seed_header_of_another_block(rpc: HttpRpc) -> None:
     market = await deploy_market(rpc)
     center = open_center(market)
     header = await fetch_seed_header(rpc, BlockNumber(1))

@@ -40,7 +40,7 @@ BROKEN: dict[str, Respond] = {
 
 
 @pytest.mark.parametrize("kind", BROKEN)
-async def test_call__first_node_broken__second_answers(kind: str) -> None:
+async def test_call_fails_over_to_the_second_node(kind: str) -> None:
     async with (
         serve(BROKEN[kind]) as broken,
         serve(answer_with("0x5")) as healthy,
@@ -55,7 +55,7 @@ async def test_call__first_node_broken__second_answers(kind: str) -> None:
     [(hang, Reason.RPC_TIMEOUT), (BROKEN["rate-limited"], Reason.RATE_LIMITED), (BROKEN["html"], Reason.RPC_ERROR)],
     ids=["hangs", "rate-limited", "html"],
 )
-async def test_call__only_node_fails__reason_says_how(respond: Respond, reason: Reason) -> None:
+async def test_failure_of_the_only_node_is_reported_with_its_reason(respond: Respond, reason: Reason) -> None:
     """The reason matters: a transaction whose response was lost may be pending, but a rejected one is not."""
     async with serve(respond) as node, HttpRpc([node.url], timeout_s=SOON_S) as rpc:
         with pytest.raises(Retry) as caught:
@@ -63,7 +63,7 @@ async def test_call__only_node_fails__reason_says_how(respond: Respond, reason: 
     assert caught.value.reason is reason
 
 
-async def test_call__current_node_fails_later__first_is_asked_again() -> None:
+async def test_call_returns_to_the_first_node_when_the_current_one_fails() -> None:
     async with (
         serve(answer_with(1)) as first,
         serve(answer_with(2)) as second,
@@ -75,14 +75,14 @@ async def test_call__current_node_fails_later__first_is_asked_again() -> None:
         assert await rpc.call("b") == 1
 
 
-async def test_call__no_node_answers__unreachable() -> None:
+async def test_call_reports_unreachable_when_no_node_responds() -> None:
     async with HttpRpc([unreachable_url(), unreachable_url()]) as rpc:
         with pytest.raises(Retry) as caught:
             await rpc.call("a")
     assert caught.value.reason is Reason.RPC_UNREACHABLE
 
 
-async def test_call__refused_by_all__says_what_a_node_said() -> None:
+async def test_call_rejected_by_all_nodes_reports_a_nodes_error() -> None:
     async with (
         serve(refuse_with({"code": -32000, "message": "unknown block"})) as node,
         HttpRpc([node.url, unreachable_url()]) as rpc,
@@ -101,7 +101,7 @@ async def test_call__refused_by_all__says_what_a_node_said() -> None:
         ({"code": 3, "message": "reverted", "data": "not hex"}, b""),
     ],
 )
-async def test_call__revert__is_raised_and_no_other_node_is_asked(error: Any, data: bytes) -> None:
+async def test_revert_is_raised_without_trying_another_node(error: Any, data: bytes) -> None:
     async with (
         serve(refuse_with(error)) as first,
         serve(answer_with("0x")) as second,
@@ -121,14 +121,14 @@ class HungUp(web.StreamResponse):
         request.transport.close()
 
 
-async def test_call__kept_connection_was_closed__is_asked_on_a_new_one() -> None:
+async def test_call_reconnects_when_a_keep_alive_connection_was_closed() -> None:
     answers = iter([{"id": 0, "result": "0x5"}, HungUp(), {"id": 0, "result": "0x6"}])
     async with serve(lambda _body: next(answers)) as node, HttpRpc([node.url]) as rpc:
         assert [await rpc.call("a"), await rpc.call("a")] == ["0x5", "0x6"]
 
 
 @pytest.mark.parametrize("status", [301, 308])
-async def test_call__node_has_moved__is_asked_at_its_new_address(status: int) -> None:
+async def test_call_follows_a_redirect(status: int) -> None:
     async with serve(answer_with("0x5")) as node:
         moved = respond_with_status(status, "moved", {"Location": node.url})
         async with serve(moved) as before, HttpRpc([before.url]) as rpc:
@@ -136,13 +136,13 @@ async def test_call__node_has_moved__is_asked_at_its_new_address(status: int) ->
 
 
 @pytest.mark.parametrize("place", [SECRET_PATH, "http://[", "mailto:a@example.org"])
-async def test_call__sent_in_circles_or_nowhere__is_given_up(place: str) -> None:
+async def test_call_gives_up_on_a_redirect_loop_or_an_invalid_redirect(place: str) -> None:
     async with serve(respond_with_status(302, "", {"Location": place})) as node, HttpRpc([node.url]) as rpc:
         with pytest.raises(Retry):
             await rpc.call("a")
 
 
-async def test_call__endless_answer__is_given_up() -> None:
+async def test_call_gives_up_on_an_endless_response() -> None:
     async def stream(_body: Any) -> web.StreamResponse:
         def chunks() -> AsyncIterator[bytes]:
             async def generate() -> AsyncIterator[bytes]:
@@ -167,20 +167,20 @@ def answer_batch(body: Any) -> Any:
     return [{"jsonrpc": "2.0", "id": item["id"], "result": item["method"]} for item in reversed(body)]
 
 
-async def test_call_many__answers_in_any_order__results_in_the_order_of_calls() -> None:
+async def test_call_many_returns_results_in_call_order() -> None:
     async with serve(answer_batch) as node, HttpRpc([node.url]) as rpc:
         assert await rpc.call_many([Call(name, ()) for name in ("a", "b", "c")]) == ["a", "b", "c"]
         assert len(node.bodies) == 1
 
 
-async def test_call_many__more_than_a_batch__split() -> None:
+async def test_call_many_splits_calls_that_exceed_one_batch() -> None:
     names = [str(number) for number in range(2 * MAX_BATCH + 2)]
     async with serve(answer_batch) as node, HttpRpc([node.url]) as rpc:
         assert await rpc.call_many([Call(name, ()) for name in names]) == names
         assert [len(body) for body in node.bodies] == [MAX_BATCH, MAX_BATCH, 2]
 
 
-async def test_call_many__provider_counts_each_call__comes_in_parts() -> None:
+async def test_call_many_splits_the_batch_under_a_per_call_rate_limit() -> None:
     limit = left = MAX_BATCH // 2
 
     def respond(body: Any) -> Any:
@@ -196,7 +196,7 @@ async def test_call_many__provider_counts_each_call__comes_in_parts() -> None:
         assert await rpc.call_many([Call(name, ()) for name in names]) == names
 
 
-async def test_call_many__nothing_to_ask__asks_nothing() -> None:
+async def test_call_many_without_calls_sends_no_request() -> None:
     async with HttpRpc([unreachable_url()]) as rpc:
         assert await rpc.call_many([]) == []
 
@@ -211,7 +211,7 @@ async def test_call_many__nothing_to_ask__asks_nothing() -> None:
     ],
     ids=["one-missing", "one-twice", "one-id", "refused-whole"],
 )
-async def test_call_many__incomplete__next_node(respond: Respond) -> None:
+async def test_call_many_fails_over_after_an_incomplete_response(respond: Respond) -> None:
     async with (
         serve(respond) as broken,
         serve(answer_batch) as healthy,
@@ -220,7 +220,7 @@ async def test_call_many__incomplete__next_node(respond: Respond) -> None:
         assert await rpc.call_many([Call("a", ()), Call("b", ())]) == ["a", "b"]
 
 
-async def test_call_many__one_reverts__reverts() -> None:
+async def test_call_many_raises_if_one_call_reverts() -> None:
     def respond(body: Any) -> Any:
         return [{"id": 0, "result": "0x"}, {"id": 1, "error": {"code": 3, "message": "execution reverted"}}]
 
@@ -232,7 +232,7 @@ async def test_call_many__one_reverts__reverts() -> None:
 # ---- observability
 
 
-async def test_call__observed__method_host_time_and_success() -> None:
+async def test_observer_receives_method_host_duration_and_success() -> None:
     seen: list[tuple[str, str, bool]] = []
 
     def observe(method: str, host: str, duration_s: float, is_success: bool) -> None:
@@ -248,7 +248,7 @@ async def test_call__observed__method_host_time_and_success() -> None:
 
 
 @pytest.mark.parametrize("kind", BROKEN)
-async def test_call__failed__error_does_not_show_the_api_key(kind: str) -> None:
+async def test_call_error_does_not_leak_the_api_key(kind: str) -> None:
     async with serve(BROKEN[kind]) as node, HttpRpc([node.url], timeout_s=SOON_S) as rpc:
         with pytest.raises(Retry) as caught:
             await rpc.call("a")
@@ -256,13 +256,13 @@ async def test_call__failed__error_does_not_show_the_api_key(kind: str) -> None:
 
 
 @pytest.mark.parametrize("urls", [[], ["http://node", "ws://node"]])
-def test_rpc__no_endpoint_or_none_that_it_can_ask__bad_setting(urls: list[str]) -> None:
+def test_rpc_without_a_usable_endpoint_is_a_configuration_error(urls: list[str]) -> None:
     with pytest.raises(Invalid) as caught:
         HttpRpc(urls)
     assert caught.value.reason is Reason.BAD_SETTING
 
 
-async def test_rpc__context_is_left__nothing_of_it_goes_on() -> None:
+async def test_closed_rpc_client_leaves_no_tasks_and_rejects_calls() -> None:
     async with HttpRpc([unreachable_url(), unreachable_url()]) as rpc:
         pass
     assert asyncio.all_tasks() == {asyncio.current_task()}

@@ -38,7 +38,7 @@ def task_of(certificate: CertificateIssued) -> TaskId:
     return certificate.proposal.evaluation.task_id
 
 
-async def test_submit_certificate__four_tasks_in_one_moment__settle_in_one_transaction(market: TestMarket) -> None:
+async def test_four_simultaneous_certificates_settle_in_one_transaction(market: TestMarket) -> None:
     *certificates, last = await certify_baselines(market, 5)
     alone = await market.post(last)
     receipts = await post_together(market, certificates)
@@ -61,7 +61,7 @@ async def test_submit_certificate__four_tasks_in_one_moment__settle_in_one_trans
         backend.verify(key, vote_digest(market.domain, vote), backend.g2_from_eip2537(posted.signature))
 
 
-async def test_submit_certificate__one_task_was_settled_meanwhile__the_others_settle(market: TestMarket) -> None:
+async def test_other_tasks_settle_when_one_in_the_batch_is_already_settled(market: TestMarket) -> None:
     certificates = await certify_baselines(market, 3)
     await market.post(certificates[1], operator=1)
     first, refused, last = await post_together(market, certificates)

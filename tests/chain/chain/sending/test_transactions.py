@@ -54,7 +54,7 @@ async def fetch_pending(rpc: Rpc) -> list[Any]:
     return [item for pool in content.values() for nonces in pool.values() for item in nonces.values()]
 
 
-async def test_send__automine__mined_once_with_its_intent_recorded_before(
+async def test_transaction_is_recorded_before_sending_and_mined_once(
     sender: Sender, rpc: HttpRpc, intents: list[Intent]
 ) -> None:
     mined = await sender.send(COIN)
@@ -63,7 +63,7 @@ async def test_send__automine__mined_once_with_its_intent_recorded_before(
     assert (intents[0].nonce, intents[0].sender, mined.receipt.gas_used) == (0, sender.address, 21_000)
 
 
-async def test_send__receipt_served_late__never_sent_again(rpc: HttpRpc, intents: list[Intent]) -> None:
+async def test_transaction_is_not_resent_when_its_receipt_is_late(rpc: HttpRpc, intents: list[Intent]) -> None:
     """A node can increment the nonce before it serves the receipt, so the sender must wait instead of resending."""
     slow = SlowReceipts(rpc, hidden_for=20)
     await make_sender(slow, DEV_KEYS[0], intents).send(COIN)
@@ -72,7 +72,9 @@ async def test_send__receipt_served_late__never_sent_again(rpc: HttpRpc, intents
     assert await fetch_balance(rpc) == 1
 
 
-async def test_send__stuck__bumped_by_an_eighth_until_mined(manual: HttpRpc, intents: list[Intent]) -> None:
+async def test_stuck_transaction_has_its_fees_raised_by_an_eighth_until_mined(
+    manual: HttpRpc, intents: list[Intent]
+) -> None:
     node = SlowReceipts(manual, hidden_for=1)
     task = asyncio.create_task(make_sender(node, DEV_KEYS[0], intents, stuck_blocks=2).send(COIN))
     # By its first receipt request, the sender has noted the broadcast block. Earlier blocks would not count.
@@ -98,9 +100,7 @@ async def _is_outbid(rpc: Rpc, intents: list[Intent]) -> bool:
     return len(intents) > 1 and hashes == [format_data(intents[-1].transaction_hash)]
 
 
-async def test_send__earlier_one_dropped_by_a_reorganisation__gap_is_filled(
-    sender: Sender, rpc: HttpRpc, intents: list[Intent]
-) -> None:
+async def test_nonce_gap_left_by_a_reorg_is_filled(sender: Sender, rpc: HttpRpc, intents: list[Intent]) -> None:
     await mine(rpc, 3)
     await sender.send(COIN)
     await reorganise(rpc, 1)
@@ -110,7 +110,7 @@ async def test_send__earlier_one_dropped_by_a_reorganisation__gap_is_filled(
     assert [(intent.nonce, intent.to) for intent in intents] == [(0, RECEIVER), (1, RECEIVER), (0, sender.address)]
 
 
-async def test_send__simulation_reverts__nothing_sent(sender: Sender, rpc: HttpRpc, intents: list[Intent]) -> None:
+async def test_nothing_is_sent_when_the_simulation_reverts(sender: Sender, rpc: HttpRpc, intents: list[Intent]) -> None:
     created = await sender.send(Transaction(None, build_init_code(bytes.fromhex("60006000fd"))))
     refuser = await fetch_created(rpc, created.receipt.transaction_hash)
     with pytest.raises(Invalid) as caught:
@@ -120,7 +120,7 @@ async def test_send__simulation_reverts__nothing_sent(sender: Sender, rpc: HttpR
     assert await sender.fetch_next_nonce() == 1
 
 
-async def test_send__mined_but_reverted__says_so_and_the_nonce_is_used(rpc: HttpRpc, intents: list[Intent]) -> None:
+async def test_reverted_transaction_is_reported_and_uses_its_nonce(rpc: HttpRpc, intents: list[Intent]) -> None:
     """Both transactions pass simulation, but the second one to be mined reverts."""
     senders = [make_sender(rpc, DEV_KEYS[number], intents) for number in range(2)]
     created = await senders[0].send(Transaction(None, build_init_code(ONCE_CODE)))
@@ -136,11 +136,11 @@ async def test_send__mined_but_reverted__says_so_and_the_nonce_is_used(rpc: Http
     assert [await sender.fetch_next_nonce() for sender in senders] == [2, 1]
 
 
-def test_fees__bumped__rounds_up() -> None:
+def test_fee_bump_rounds_up() -> None:
     assert Fees(Wei(8), Wei(1)).bumped() == Fees(Wei(9), Wei(2))
 
 
-def test_sender__shown__does_not_show_its_key(rpc: HttpRpc) -> None:
+def test_sender_repr_does_not_leak_the_key(rpc: HttpRpc) -> None:
     sender = make_sender(rpc, DEV_KEYS[0])
     assert DEV_KEYS[0].hex() not in repr(sender) + repr(vars(sender))
 

@@ -52,7 +52,7 @@ async def fetch_balance(rpc: Rpc, account: Address) -> int:
     return parse_quantity(await rpc.call("eth_getBalance", "0x" + account.hex(), "latest"))
 
 
-async def test_chain__started__answers_with_its_id_and_mines_by_itself(chain: DevelopmentChain, rpc: HttpRpc) -> None:
+async def test_started_chain_returns_its_id_and_mines_automatically(chain: DevelopmentChain, rpc: HttpRpc) -> None:
     assert parse_quantity(await rpc.call("eth_chainId")) == chain.chain_id
 
     async def has_mined() -> bool:
@@ -61,16 +61,14 @@ async def test_chain__started__answers_with_its_id_and_mines_by_itself(chain: De
     await until(has_mined)
 
 
-async def test_fund__twice__the_account_has_the_amount(chain: DevelopmentChain, rpc: HttpRpc) -> None:
+async def test_account_funded_twice_has_the_requested_amount(chain: DevelopmentChain, rpc: HttpRpc) -> None:
     await chain.fund(rpc, ACCOUNT, Wei(3 * ETHER))
     assert await fetch_balance(rpc, ACCOUNT) == 3 * ETHER
     await chain.fund(rpc, ACCOUNT, Wei(5 * ETHER))
     assert await fetch_balance(rpc, ACCOUNT) == 5 * ETHER
 
 
-async def test_mine__several_at_once__each_is_there_and_later_than_the_last(
-    chain: DevelopmentChain, rpc: HttpRpc
-) -> None:
+async def test_blocks_mined_at_once_all_exist_with_increasing_timestamps(chain: DevelopmentChain, rpc: HttpRpc) -> None:
     heads = [await fetch_head(rpc)]
     for _ in range(5):
         await chain.mine(rpc)
@@ -80,7 +78,7 @@ async def test_mine__several_at_once__each_is_there_and_later_than_the_last(
         assert later.timestamp_s > earlier.timestamp_s
 
 
-async def test_seed_header__new_and_old_blocks__contract_reads_the_same(chain: DevelopmentChain, rpc: HttpRpc) -> None:
+async def test_seed_header_matches_the_contract_for_new_and_old_blocks(chain: DevelopmentChain, rpc: HttpRpc) -> None:
     for key in DEV_KEYS:
         await chain.fund(rpc, compute_address(EcdsaSecretKey(key)), Wei(100 * ETHER))
     async with in_a_hurry(chain, rpc):
@@ -95,13 +93,13 @@ async def test_seed_header__new_and_old_blocks__contract_reads_the_same(chain: D
         assert await center.simulate("randomnessOf", number, header.encoded) == (header.prev_randao,)
 
 
-async def test_seed_header__first_block__has_no_randomness(rpc: HttpRpc) -> None:
+async def test_seed_header_of_the_first_block_has_no_randomness(rpc: HttpRpc) -> None:
     with pytest.raises(Invalid) as caught:
         await fetch_seed_header(rpc, BlockNumber(0))
     assert caught.value.reason is Reason.NO_RANDOMNESS
 
 
-async def test_offer_token__by_the_timelock__projects_may_use_it(
+async def test_projects_can_use_a_token_allowed_by_the_timelock(
     chain: DevelopmentChain, rpc: HttpRpc, tmp_path: Path
 ) -> None:
     administrator = create_administrator_key(tmp_path / "administrator")
@@ -118,14 +116,14 @@ async def test_offer_token__by_the_timelock__projects_may_use_it(
 # ---- geth
 
 
-def test_find_geth__not_installed__says_how_to_install_it(tmp_path: Path) -> None:
+def test_missing_geth_error_explains_how_to_install_it(tmp_path: Path) -> None:
     with pytest.raises(GethError, match="go install"):
         find_geth({"PATH": str(tmp_path)})
     with pytest.raises(GethError, match=f"{BINARY_VARIABLE} names no program"):
         find_geth({BINARY_VARIABLE: str(tmp_path / "geth"), "PATH": str(tmp_path)})
 
 
-def test_build_genesis__with_drafts_of_forks__leaves_them_out() -> None:
+def test_genesis_omits_draft_forks() -> None:
     dumped = {
         "config": {"osakaTime": 0, "draftTime": 0, "londonBlock": 0, "blobSchedule": {"prague": {"max": 9}}},
         "alloc": {"01": {"balance": "0x1"}},

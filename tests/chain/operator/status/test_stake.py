@@ -33,7 +33,7 @@ async def metrics(market: TestMarket) -> AsyncIterator[Metrics]:
     await within(watching)
 
 
-async def test_watch_stake__stake_grows__metric_follows(market: TestMarket, metrics: Metrics) -> None:
+async def test_stake_metric_follows_a_stake_increase(market: TestMarket, metrics: Metrics) -> None:
     def get_stake() -> float:
         return count(metrics, "eigen_registered_stakes", avs_name="zarathustra", quorum_number="0", quorum_name="stake")
 
@@ -43,9 +43,7 @@ async def test_watch_stake__stake_grows__metric_follows(market: TestMarket, metr
     await until(lambda: get_stake() == 2 * STAKE)
 
 
-async def test_watch_stake__task_settled_and_fees_claimed__both_are_counted_once(
-    market: TestMarket, metrics: Metrics
-) -> None:
+async def test_settled_task_and_claimed_fees_are_each_counted_once(market: TestMarket, metrics: Metrics) -> None:
     await market.owner_market.create_project(make_params())
     await market.certify(Verdict())
     await until(

@@ -27,7 +27,7 @@ def open_account(file: NetworkFile, number: int, *, tickets: str = "tickets") ->
     return zarathustra.Zarathustra(file.network, profile, TicketFolder(Path(tickets)), lambda _prompt: "secret")
 
 
-async def test_api__in_a_running_event_loop__publishes_commits_reveals_and_pays(
+async def test_api_publishes_commits_reveals_and_pays_inside_a_running_event_loop(
     anvil: Anvil, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)

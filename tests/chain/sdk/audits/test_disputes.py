@@ -23,7 +23,7 @@ DISPUTER = EcdsaSecretKey.from_int(0xD15)  # unrelated to any operator, because 
 DISPUTE_BLOCKS = 30
 
 
-async def test_dispute__verdict_that_promoted__only_once_and_in_time(market: TestMarket) -> None:
+async def test_promoting_verdict_can_be_disputed_only_once_and_before_the_deadline(market: TestMarket) -> None:
     client = open_account(market, DISPUTER)
     await market.rpc.call("anvil_setBalance", format_data(client.address), hex(10**18))
     project_id = await publish(market, replace(TERMS, dispute_blocks=DISPUTE_BLOCKS))

@@ -58,9 +58,7 @@ async def settle_claim(contest: Contest, *, overclaim: int) -> SubmissionIndex:
 
 
 @pytest.mark.parametrize("dispute_blocks", [0, 10], ids=["paid", "withheld"])
-async def test_verify__true_claim__holds_and_its_receipt_names_the_reward(
-    prepared: Contest, dispute_blocks: int
-) -> None:
+async def test_true_claim_verifies_and_its_receipt_states_the_reward(prepared: Contest, dispute_blocks: int) -> None:
     contest = await prepared.publish(replace(TERMS, dispute_blocks=dispute_blocks))
     index = await settle_claim(contest, overclaim=0)
     evidence = await collect_evidence(contest.reader, contest.project_id, index, evaluate=evaluate)
@@ -75,7 +73,7 @@ async def test_verify__true_claim__holds_and_its_receipt_names_the_reward(
     assert problems["receipt"].endswith("claim.reward")
 
 
-async def test_verify__claim_one_millionth_too_high__is_rightly_not_improved(prepared: Contest) -> None:
+async def test_claim_one_millionth_too_high_verifies_as_not_improved(prepared: Contest) -> None:
     contest = await prepared.publish()
     index = await settle_claim(contest, overclaim=1)
     evidence = await collect_evidence(contest.reader, contest.project_id, index, evaluate=evaluate)

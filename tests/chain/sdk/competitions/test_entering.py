@@ -88,7 +88,7 @@ async def win(contest: Contest, number: int = 0) -> None:
     assert await fetch_reward(contest, number) == TERMS.reward_rate * scores.gain_lower_bound > 0
 
 
-async def test_competition__honest_entrants_and_a_false_claim__best_is_paid_and_losers_stay_private(contest):
+async def test_best_entrant_is_paid_despite_a_false_claim_and_losers_stay_private(contest):
     for number, model in enumerate((BEST, GOOD, BAD)):
         await contest.register(number, model)
         assert (await contest.resume(number)).stage is Stage.REGISTERED
@@ -113,7 +113,7 @@ async def test_competition__honest_entrants_and_a_false_claim__best_is_paid_and_
     assert not [*contest.folder.rglob("*.safetensors")]
 
 
-async def test_claim__real_gain_overstated_by_a_millionth__fails_and_says_why(contest):
+async def test_claim_overstated_by_a_millionth_fails_with_an_explanation(contest):
     ticket = await contest.register(1, BEST)
     gain = await claim_best(contest)
     await contest.claim(1, ticket, gain + 1)
@@ -127,7 +127,7 @@ async def test_claim__real_gain_overstated_by_a_millionth__fails_and_says_why(co
     await win(contest)
 
 
-async def test_resume__several_models__claims_only_the_best(contest):
+async def test_resume_claims_only_the_best_of_several_models(contest):
     tickets = [await contest.register(0, model) for model in (GOOD, BEST, BAD, BEST)]
     assert tickets[1] == tickets[3]
     await contest.release()
@@ -136,7 +136,7 @@ async def test_resume__several_models__claims_only_the_best(contest):
 
 
 @pytest.mark.parametrize("has_entered", [False, True])
-async def test_resume__better_claim_stays_silent__next_one_wins(contest, has_entered):
+async def test_next_claim_wins_when_the_better_one_is_never_revealed(contest, has_entered):
     silent = await contest.register(1, GOOD)
     await claim_best(contest)
     await contest.claim(1, silent, LARGE_GAIN)
@@ -157,7 +157,7 @@ async def test_resume__better_claim_stays_silent__next_one_wins(contest, has_ent
 @pytest.mark.parametrize(
     "better, stage", [(MAX_BETTER_CLAIMS, Stage.CLAIMED), (MAX_BETTER_CLAIMS + 1, Stage.OUTRANKED)]
 )
-async def test_resume__many_better_claims__claims_unless_more_than_twenty(contest, better, stage):
+async def test_resume_claims_unless_more_than_twenty_claims_are_better(contest, better, stage):
     rival = contest.entrant(1)
     tickets = [await create_ticket(rival, contest.project_id, compute_cid(BAD)) for _ in range(better)]
     for ticket in tickets:
@@ -169,7 +169,7 @@ async def test_resume__many_better_claims__claims_unless_more_than_twenty(contes
     assert (await contest.resume(0)).stage is stage
 
 
-async def test_resume__task_expires_twice__claim_keeps_its_place_and_wins(contest):
+async def test_claim_keeps_its_rank_and_wins_after_its_task_expires_twice(contest):
     await claim_best(contest)
     await contest.end_claims()
     await contest.resume(0)
@@ -184,7 +184,7 @@ async def test_resume__task_expires_twice__claim_keeps_its_place_and_wins(contes
 
 
 @pytest.mark.parametrize("has_entered", [False, True])
-async def test_resume__contracts_paused_in_the_turn__model_stays_private_and_wins_afterwards(contest, has_entered):
+async def test_model_stays_private_during_a_pause_and_wins_afterwards(contest, has_entered):
     await claim_best(contest)
     await contest.end_claims()
     if has_entered:
@@ -201,14 +201,14 @@ async def test_resume__contracts_paused_in_the_turn__model_stays_private_and_win
     await win(contest)
 
 
-async def test_resume__owner_closes_after_the_claims__bond_is_refunded_and_model_private(contest):
+async def test_closing_after_the_claims_refunds_the_bond_and_keeps_the_model_private(contest):
     await claim_best(contest)
     await contest.market.owner_market.close_project(contest.project_id)
     assert (await contest.resume(0)).stage is Stage.CALLED_OFF
     assert (await fetch_bonds(contest), await is_stored(contest, BEST)) == (0, False)
 
 
-async def test_resume__test_set_never_released__called_off_and_the_owner_is_refunded(contest):
+async def test_unreleased_test_set_cancels_the_competition_and_refunds_the_owner(contest):
     await contest.register(0, BEST)
     await contest.warp((await contest.fetch()).release_from + 40 * 86_400)
     assert (await contest.resume(0)).stage is Stage.REGISTERED
@@ -221,7 +221,7 @@ async def test_resume__test_set_never_released__called_off_and_the_owner_is_refu
     assert credit == TERMS.pool + TERMS.budget - TERMS.fee
 
 
-async def test_resume__test_set_served_by_nobody__stakes_nothing_until_someone_serves_it(contest):
+async def test_resume_pays_no_bond_until_the_test_set_is_available(contest):
     await contest.register(0, BEST)
     await contest.warp((await contest.fetch()).release_from)
     await contest.owner.holdout.release(contest.project_id, compute_data_digest(TEST_SET))
@@ -232,7 +232,7 @@ async def test_resume__test_set_served_by_nobody__stakes_nothing_until_someone_s
     assert (await contest.resume(0)).stage is Stage.CLAIMED
 
 
-async def test_resume__owner_sealed_a_malformed_file__stakes_nothing(prepared):
+async def test_resume_pays_no_bond_if_the_sealed_test_set_is_malformed(prepared):
     garbage, owner = TEST_SET[:-4], prepared.owner
     template = await prepared.reader.market.fetch_project((await prepared.publish()).project_id)
     project_id = await owner.market.create_project(
@@ -250,7 +250,7 @@ async def test_resume__owner_sealed_a_malformed_file__stakes_nothing(prepared):
     assert (await contest.fetch()).phase is Phase.NO_WINNER
 
 
-async def test_resume__upload_service_unreachable__does_not_claim(contest):
+async def test_resume_does_not_claim_while_the_upload_service_is_unreachable(contest):
     await contest.register(0, BEST)
     await contest.release()
     with pytest.raises(Retry) as raised:
@@ -258,7 +258,7 @@ async def test_resume__upload_service_unreachable__does_not_claim(contest):
     assert (raised.value.reason, await fetch_bonds(contest)) == (Reason.DROP_BOX_FAILED, 0)
 
 
-async def test_resume__test_set_lost_after_the_claim__entrant_uploads_its_copy(contest):
+async def test_entrant_uploads_its_copy_of_a_test_set_lost_after_the_claim(contest):
     await claim_best(contest)
     await contest.end_claims()
     contest.market.artefacts.forget_everything()
@@ -268,7 +268,7 @@ async def test_resume__test_set_lost_after_the_claim__entrant_uploads_its_copy(c
     assert await is_stored(contest, TEST_SET)
 
 
-async def test_resume__node_fails_and_the_reveal_went_ahead_of_the_upload__retries_and_uploads(contest):
+async def test_resume_retries_a_node_failure_and_uploads_after_an_early_reveal(contest):
     await claim_best(contest)
     await contest.end_claims()
     [(_, ticket)] = contest.tickets(0).list_open(contest.market.deployment, contest.entrant(0).address).tickets
@@ -285,7 +285,7 @@ async def test_resume__node_fails_and_the_reveal_went_ahead_of_the_upload__retri
     assert (position.stage, await is_stored(contest, BEST)) == (Stage.VERIFYING, True)
 
 
-async def test_resume__by_default__waits_for_the_turn_and_reveals(contest):
+async def test_resume_waits_for_its_turn_and_reveals_by_default(contest):
     await contest.register(0, BEST)
     await contest.release()
     claimed = asyncio.Event()
@@ -300,7 +300,7 @@ async def test_resume__by_default__waits_for_the_turn_and_reveals(contest):
     assert (await within(running)).stage is Stage.VERIFYING
 
 
-async def test_competition__in_a_token__bond_and_reward_are_paid_in_it(prepared):
+async def test_token_competition_pays_bond_and_reward_in_the_token(prepared):
     token = await prepared.market.offer_token(prepared.market.owner)
     contest = await prepared.publish(replace(TERMS, token=token.address))
     entrant = contest.entrant(0)
@@ -317,7 +317,7 @@ async def test_competition__in_a_token__bond_and_reward_are_paid_in_it(prepared)
     assert await contest.reader.market.fetch_credit(entrant.address, token.address) == gain * TERMS.reward_rate
 
 
-async def test_submit__too_late_or_by_the_ordinary_way__is_refused_without_a_ticket(contest):
+async def test_late_registration_or_ordinary_submit_is_rejected_without_a_ticket(contest):
     with pytest.raises(Invalid, match="register the model"):
         await enter(contest.entrant(0), contest.tickets(0), contest.project_id, BEST)
     await contest.warp((await contest.fetch()).deadline)
@@ -326,7 +326,7 @@ async def test_submit__too_late_or_by_the_ordinary_way__is_refused_without_a_tic
     assert not [*contest.folder.rglob("*.json")]
 
 
-async def test_release__too_early_or_another_file__uploads_nothing(contest):
+async def test_release_uploads_nothing_if_too_early_or_given_the_wrong_file(contest):
     save_test_set_copy(TEST_SET)
     with pytest.raises(Invalid, match="can be released from"):
         await release_test_set(contest.owner, contest.project_id)
@@ -343,7 +343,7 @@ async def test_release__too_early_or_another_file__uploads_nothing(contest):
     assert await is_stored(contest, TEST_SET)
 
 
-async def test_publish__competition_that_cannot_run__is_refused_before_any_payment(prepared):
+async def test_unrunnable_competition_is_rejected_before_any_payment(prepared):
     terms, owner = await prepared.add_deadline(TERMS), prepared.owner
 
     def on_network(**changes) -> Client:
@@ -370,7 +370,7 @@ def open_mortal(contest: Contest, key, effects: Effects) -> Client:
     return replace(contest, market=replace(contest.market, rpc=MortalRpc(contest.market.rpc, effects))).open_client(key)
 
 
-async def test_publish__killed_at_any_effect__pays_once_and_opens(prepared):
+async def test_publish_killed_at_any_step_pays_once_and_opens_the_competition(prepared):
     terms, rpc = await prepared.add_deadline(TERMS), prepared.market.rpc
     payments = prepared.folder / "payments"
 
@@ -393,7 +393,7 @@ async def test_publish__killed_at_any_effect__pays_once_and_opens(prepared):
     assert allowed == 3  # before the payment, while it was pending, and while `open` was pending
 
 
-async def test_entrant__killed_at_every_effect__continues_and_stakes_one_bond(contest):
+async def test_entrant_killed_at_any_step_resumes_and_pays_one_bond(contest):
     """Each step is killed after 0, 1, 2, … side effects, and resumes from the state that the last attempt left."""
     rpc, tickets, kills = contest.market.rpc, contest.tickets(0), 0
 
@@ -425,7 +425,7 @@ async def test_entrant__killed_at_every_effect__continues_and_stakes_one_bond(co
     assert kills >= 6
 
 
-async def test_resume__in_two_terminals_at_once__stakes_one_bond(contest):
+async def test_concurrent_resumes_pay_one_bond(contest):
     await contest.register(0, BEST)
     await contest.release()
     positions = await asyncio.gather(contest.resume(0), contest.resume(0))

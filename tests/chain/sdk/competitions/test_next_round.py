@@ -23,7 +23,9 @@ from zarathustra.sdk.training.starter_kit import pull_project
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 
-async def test_next_round__won_competition__starts_from_the_winner(market: TestMarket, tmp_path: Path) -> None:
+async def test_next_round_of_a_won_competition_starts_from_the_winning_model(
+    market: TestMarket, tmp_path: Path
+) -> None:
     table = write_credit_table(tmp_path / "old.csv", rows=2_000)
     options = Options(deadline=1, target="status", time="day", dropped=["day"], baseline="linear")
     first = await asyncio.to_thread(build_competition, table, options)

@@ -21,7 +21,7 @@ PREPROCESSING = encode_preprocessing(
 ROWS = {"side": [10, 20]}
 
 
-async def test_fetch_predictor__before_and_after_a_win__is_the_baseline_and_then_the_winner(market: TestMarket) -> None:
+async def test_predictor_uses_the_baseline_before_a_win_and_the_winner_after(market: TestMarket) -> None:
     example = load_artefacts()
     artefacts = replace(example, architecture=ADAPTED, base=BASE, parameters=build_adapter(0.0))
     metadata = link_preprocessing(example.metadata, compute_cid(PREPROCESSING))

@@ -99,7 +99,7 @@ def use_signing_middleware(url: str) -> tuple[Any, Any]:
 
 
 @pytest.mark.parametrize("choose", [use_wallet, use_account_of_node, use_signing_middleware])
-def test_from_web3__each_kind_of_account__enters_a_model(
+def test_from_web3_submits_a_model_with_each_account_type(
     network: NetworkFile, choose: Callable[[str], tuple[Any, Any]]
 ) -> None:
     w3, signer = choose(network.rpc_urls[0])
@@ -112,7 +112,7 @@ def test_from_web3__each_kind_of_account__enters_a_model(
         assert "eth_sendRawTransaction" in Listening.methods
 
 
-def test_from_web3__no_signer__reads_and_says_what_is_missing(network: NetworkFile) -> None:
+def test_from_web3_without_a_signer_can_read_and_reports_the_missing_signer(network: NetworkFile) -> None:
     opened = Zarathustra.from_web3(Web3(HTTPProvider(network.rpc_urls[0])), network="network.json")
     assert "architecture.json" in opened.project(1).pull()
     with pytest.raises(Invalid, match="signer") as caught:
@@ -120,9 +120,7 @@ def test_from_web3__no_signer__reads_and_says_what_is_missing(network: NetworkFi
     assert caught.value.reason is Reason.BAD_SETTING
 
 
-async def test_failover_provider__first_endpoint_is_dead__web3_reads_and_its_errors_keep_their_names(
-    anvil: Anvil, rpc: HttpRpc
-) -> None:
+async def test_failover_provider_skips_a_dead_endpoint_and_preserves_web3_errors(anvil: Anvil, rpc: HttpRpc) -> None:
     market = await deploy_market(rpc)
     contract = market.deployment.get_contract(MODEL_SUBMISSION)
     async with HttpRpc([f"http://127.0.0.1:{find_free_port()}", anvil.url]) as ours:

@@ -19,7 +19,7 @@ from zarathustra.sdk.operators.joining import fetch_costs, fetch_obstacles, regi
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 
-async def test_joining__stake_is_a_token__asks_for_it_and_registers_once(
+async def test_joining_with_a_token_stake_asks_for_the_token_and_registers_once(
     anvil: Anvil, rpc: HttpRpc, tmp_path: Path
 ) -> None:
     admin, keys, stake = make_sender(rpc, DEV_KEYS[OWNER]), write_key_folder(tmp_path / "keys"), Wei(2 * ETHER)

@@ -17,7 +17,7 @@ from zarathustra.sdk.submissions.tickets import TicketFolder
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 
-async def test_quote__last_reward_is_won__refuses_the_next_entry(market: TestMarket, tmp_path: Path) -> None:
+async def test_quote_rejects_a_new_entry_after_the_last_reward_is_won(market: TestMarket, tmp_path: Path) -> None:
     params = make_params()
     project_id = await market.owner_market.create_project(replace(params, pool=params.max_reward))
     await market.certify(Verdict())

@@ -35,7 +35,7 @@ EDGES: list[dict[str, Any]] = [
 ]  # fmt: skip
 
 
-async def test_problems__at_every_limit__agree_with_the_contract(rpc: HttpRpc) -> None:
+async def test_terms_validation_agrees_with_the_contract_at_every_limit(rpc: HttpRpc) -> None:
     deployment = (await deploy_record(rpc)).deployment
     reader = MarketReader(rpc, deployment)
     limits, min_fee = await reader.fetch_limits(), await reader.fetch_min_fee(GOOD.token)

@@ -84,9 +84,7 @@ async def open_market(market: TestMarket) -> OpenMarket:
 
 
 @pytest.mark.parametrize("name", [PLAIN, RESET_FIRST])
-async def test_token_project__from_publish_to_withdrawal__every_unit_is_where_it_belongs(
-    open_market: OpenMarket, name: str
-) -> None:
+async def test_token_balances_are_exact_from_publishing_to_withdrawal(open_market: OpenMarket, name: str) -> None:
     there = await open_market(name)
     owner, contributor, escrow = there.owner, there.contributor, there.market.deployment.model_submission
     project_id = await there.publish()
@@ -114,7 +112,7 @@ async def test_token_project__from_publish_to_withdrawal__every_unit_is_where_it
     assert sum(everyone) == OWNER_HOLDS + CONTRIBUTOR_HOLDS
 
 
-async def test_commit__allowance_too_small__is_replaced(open_market: OpenMarket) -> None:
+async def test_commit_replaces_an_insufficient_allowance(open_market: OpenMarket) -> None:
     there = await open_market(RESET_FIRST)
     project_id = await there.publish()
     await there.hold(there.contributor).approve(there.market.deployment.model_submission, Wei(BOND - 1))
@@ -123,7 +121,7 @@ async def test_commit__allowance_too_small__is_replaced(open_market: OpenMarket)
     assert await there.fetch_allowance(there.contributor) == 0
 
 
-async def test_commit__allowance_large_enough__no_approval_is_sent(open_market: OpenMarket) -> None:
+async def test_commit_sends_no_approval_if_the_allowance_is_sufficient(open_market: OpenMarket) -> None:
     there = await open_market(PLAIN)
     project_id = await there.publish()
     await there.hold(there.contributor).approve(there.market.deployment.model_submission, Wei(BOND + 5))
@@ -133,7 +131,7 @@ async def test_commit__allowance_large_enough__no_approval_is_sent(open_market: 
     assert await there.fetch_allowance(there.contributor) == 5
 
 
-async def test_commit__again_without_a_second_bond__returns_the_index_and_sends_nothing(
+async def test_repeated_commit_without_funds_returns_the_index_and_sends_nothing(
     open_market: OpenMarket,
 ) -> None:
     there = await open_market(PLAIN)
@@ -146,7 +144,7 @@ async def test_commit__again_without_a_second_bond__returns_the_index_and_sends_
     assert await there.contributor.sender.fetch_next_nonce() == before
 
 
-async def test_commit__balance_too_small__says_so_and_sends_nothing(open_market: OpenMarket) -> None:
+async def test_commit_reports_an_insufficient_balance_and_sends_nothing(open_market: OpenMarket) -> None:
     there = await open_market(PLAIN)
     project_id = await there.publish()
     await there.hold(there.contributor).transfer(there.owner.address, Wei(CONTRIBUTOR_HOLDS - BOND + 1))
@@ -158,7 +156,7 @@ async def test_commit__balance_too_small__says_so_and_sends_nothing(open_market:
     assert await there.contributor.sender.fetch_next_nonce() == before
 
 
-async def test_publish_project__token_not_allowed__says_so_and_sends_nothing(open_market: OpenMarket) -> None:
+async def test_publish_reports_a_disallowed_token_and_sends_nothing(open_market: OpenMarket) -> None:
     there = await open_market(PLAIN)
     other = await deploy_token(there.market.rpc, there.market.owner)
     there.token = other.address
@@ -170,7 +168,7 @@ async def test_publish_project__token_not_allowed__says_so_and_sends_nothing(ope
     assert await there.fetch_balance(there.owner.address) == SUPPLY
 
 
-async def test_prepare_payment__token_that_gives_no_allowance__is_given_up(market: TestMarket) -> None:
+async def test_payment_gives_up_on_a_token_that_grants_no_allowance(market: TestMarket) -> None:
     rpc, client, token = market.rpc, open_account(market, ACCOUNTS[OWNER]), Address(b"\x70" * 20)
     await rpc.call("anvil_setCode", "0x" + token.hex(), ANSWERS_ONE)
     assert await prepare_payment(client, token, Wei(1)) == 0

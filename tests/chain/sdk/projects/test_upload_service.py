@@ -71,7 +71,7 @@ async def place(market: TestMarket) -> AsyncIterator[Place]:
         yield Place(contributor, project_id, market.artefacts, behind_box)
 
 
-async def test_submit__no_own_node__parameters_arrive_after_the_commit(place: Place, tmp_path: Path) -> None:
+async def test_parameters_are_uploaded_after_the_commit_without_an_own_ipfs_node(place: Place, tmp_path: Path) -> None:
     client, tickets = place.client, TicketFolder(tmp_path)
     cid = await prepare_parameters(client, place.project_id, PARAMETERS)
     ticket = await create_ticket(client, place.project_id, cid)
@@ -98,7 +98,9 @@ async def test_submit__no_own_node__parameters_arrive_after_the_commit(place: Pl
     assert tickets.find_parameters(ticket) is None
 
 
-async def test_find_drop_box__project_names_none__is_the_networks(place: Place, market: TestMarket) -> None:
+async def test_upload_service_defaults_to_the_networks_if_the_project_has_none(
+    place: Place, market: TestMarket
+) -> None:
     reader, bare = place.client.reader, await publish(market)
     with pytest.raises(Invalid, match="neither project nor network"):
         await find_project_upload_service(reader, bare)
@@ -107,7 +109,7 @@ async def test_find_drop_box__project_names_none__is_the_networks(place: Place, 
     assert (await find_project_upload_service(reader, place.project_id)).address != reader.network.upload_url
 
 
-async def test_metadata__uploaded__is_validated_and_pinned_once_the_owner_sets_it(
+async def test_uploaded_metadata_is_validated_and_pinned_once_the_owner_sets_it(
     place: Place, market: TestMarket
 ) -> None:
     url = f"{(await find_project_upload_service(place.client.reader, place.project_id)).address}/v1/projects/1/metadata"
@@ -124,14 +126,14 @@ async def test_metadata__uploaded__is_validated_and_pinned_once_the_owner_sets_i
     assert not place.shared.is_pinned(model)  # too large for metadata
 
 
-async def test_submit__drop_box_is_away__nothing_is_paid(place: Place) -> None:
+async def test_submit_pays_nothing_when_the_upload_service_is_down(place: Place) -> None:
     place.behind_box.is_reachable = False
     with pytest.raises(Retry) as caught:
         await prepare_parameters(place.client, place.project_id, PARAMETERS)
     assert caught.value.reason is Reason.DROP_BOX_FAILED
 
 
-async def test_reveal__kept_parameters_were_changed__is_refused(place: Place, tmp_path: Path) -> None:
+async def test_reveal_is_rejected_if_the_saved_parameters_were_modified(place: Place, tmp_path: Path) -> None:
     tickets = TicketFolder(tmp_path)
     ticket = await create_ticket(place.client, place.project_id, await MemoryStore().add(b"others"))
     tickets.create(ticket, PARAMETERS)

@@ -127,7 +127,7 @@ class Scene:
             await self.market.certify(VERDICTS[outcome])
 
 
-async def test_show__any_outcome__model_stays_private(market: TestMarket) -> None:
+async def test_model_of_a_finalized_submission_stays_private(market: TestMarket) -> None:
     scene = await Scene.open(market)
     for outcome in list(Outcome)[1:]:
         start = await market.rpc.call("evm_snapshot")
@@ -141,7 +141,7 @@ async def test_show__any_outcome__model_stays_private(market: TestMarket) -> Non
 
 
 @pytest.mark.parametrize("send", [Scene.show, Scene.send_signed])
-async def test_show__at_the_turn_or_with_a_task__uploads_and_pins(market: TestMarket, send) -> None:
+async def test_model_is_uploaded_and_pinned_on_its_turn_or_once_it_has_a_task(market: TestMarket, send) -> None:
     scene = await Scene.open(market)
     assert await scene.fetch_action() is Action.WAIT
     await market.certify(Verdict())
@@ -151,7 +151,7 @@ async def test_show__at_the_turn_or_with_a_task__uploads_and_pins(market: TestMa
     assert scene.outside.told == ["add", "pin"] * 2
 
 
-async def test_show__paused_or_too_few_operators__waits_and_stops_its_clock(market: TestMarket) -> None:
+async def test_reveal_waits_if_paused_and_stops_its_timer_if_operators_are_too_few(market: TestMarket) -> None:
     scene = await Scene.open(market)
     await market.certify(Verdict())
     start = await market.rpc.call("evm_snapshot")
@@ -176,7 +176,7 @@ async def test_show__paused_or_too_few_operators__waits_and_stops_its_clock(mark
 
 
 @pytest.mark.parametrize(("verdict", "told"), [(IMPROVED, []), (Verdict(), ["add", "pin"])])
-async def test_show__first_release_may_cancel_a_revealed_model__uploads_only_for_its_task(
+async def test_model_is_uploaded_only_once_its_task_opens_on_the_first_release(
     rpc: HttpRpc, verdict: Verdict, told: list[str]
 ) -> None:
     market = open_market(rpc, await deploy_first_release(rpc))

@@ -21,7 +21,7 @@ X = np.linspace(-2, 2, 64).reshape(-1, 1)
 TREE = DecisionTreeRegressor().fit(X, X[:, 0] ** 2)
 
 
-async def test_convert_model__each_kind_of_project__takes_its_own_models_only(
+async def test_convert_model_accepts_only_models_that_match_the_project_type(
     market: TestMarket, tmp_path: Path
 ) -> None:
     client, files = open_account(market, ACCOUNTS[CONTRIBUTOR]), load_artefacts()

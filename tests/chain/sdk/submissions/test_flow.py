@@ -42,7 +42,7 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 CID = compute_cid(BETTER_PARAMETERS)
 
 
-async def test_commit__whole_queue_in_one_block__all_have_enough_gas(market: TestMarket) -> None:
+async def test_commits_that_fill_the_queue_in_one_block_all_have_enough_gas(market: TestMarket) -> None:
     project_id, slots = await publish(market), (await market.reader.fetch_limits()).max_pending
     clients = [open_account(market, EcdsaSecretKey.from_int(0xF00 + number)) for number in range(slots)]
     for client in clients:
@@ -60,9 +60,7 @@ async def test_commit__whole_queue_in_one_block__all_have_enough_gas(market: Tes
     assert sorted(await within(commits)) == list(range(1, slots + 1))
 
 
-async def test_enter__commit_is_refused_after_the_checks__leaves_no_ticket_for_resume(
-    market: TestMarket, tmp_path: Path
-) -> None:
+async def test_commit_rejected_after_the_checks_leaves_no_ticket_to_resume(market: TestMarket, tmp_path: Path) -> None:
     project_id, tickets = await publish(market, artefacts=ARTEFACTS), TicketFolder(tmp_path)
     owner = open_account(market, ACCOUNTS[OWNER])
 
@@ -97,7 +95,7 @@ async def overtake(market: TestMarket, folder: Path, artefacts: Artefacts, score
         return False, notice.text
 
 
-async def test_go_on__overtaken_on_the_second_release__loses_one_fee_and_stays_private(
+async def test_overtaken_model_loses_one_fee_and_stays_private_on_the_second_release(
     rpc: HttpRpc, tmp_path: Path
 ) -> None:
     market = open_market(rpc, await deploy_release(rpc, SECOND))
@@ -113,7 +111,7 @@ async def test_go_on__overtaken_on_the_second_release__loses_one_fee_and_stays_p
     [(ARTEFACTS.evaluator, "no sandbox"), (PYTHON_EVALUATOR, "Python code")],
     ids=["engine", "python"],
 )
-async def test_go_on__overtaken_and_cannot_score_locally__reveals(
+async def test_overtaken_model_is_revealed_if_it_cannot_be_scored_locally(
     market: TestMarket, tmp_path: Path, evaluator: bytes, cause: str
 ) -> None:
     async def fail(*_: object) -> None:
@@ -123,7 +121,7 @@ async def test_go_on__overtaken_and_cannot_score_locally__reveals(
     assert (is_uploaded, cause in text) == (True, True)
 
 
-async def test_enter__python_evaluator__warns_before_the_ticket(market: TestMarket, tmp_path: Path) -> None:
+async def test_python_evaluator_warning_comes_before_the_ticket_is_created(market: TestMarket, tmp_path: Path) -> None:
     project_id = await publish(market, artefacts=replace(ARTEFACTS, evaluator=PYTHON_EVALUATOR))
     client, heard = open_account(market, ACCOUNTS[CONTRIBUTOR]), list[object]()
     await enter(

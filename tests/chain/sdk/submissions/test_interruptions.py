@@ -121,7 +121,7 @@ class Fate(StrEnum):
 
 
 @pytest.mark.parametrize("act", PRICES, ids=lambda act: act.__name__)
-async def test_payment__killed_at_any_effect__next_command_goes_on_and_pays_once(place: Place, act: Act) -> None:
+async def test_payment_killed_at_any_step_is_resumed_and_made_once(place: Place, act: Act) -> None:
     rpc, before = place.market.rpc, await place.fetch_paid()
     for allowed, fate in ((allowed, fate) for allowed in count() for fate in Fate):
         start, effects = await rpc.call("evm_snapshot"), Effects(allowed)
@@ -144,14 +144,14 @@ async def test_payment__killed_at_any_effect__next_command_goes_on_and_pays_once
 
 
 @pytest.mark.parametrize("act", PRICES, ids=lambda act: act.__name__)
-async def test_payment__in_two_terminals_at_the_same_time__is_made_once(place: Place, act: Act) -> None:
+async def test_payment_started_in_two_terminals_is_made_once(place: Place, act: Act) -> None:
     before = await place.fetch_paid()
     async with place.mining():
         await asyncio.gather(*(act(place, place.open_client()) for _ in range(2)))
     assert await place.fetch_paid() - before == PRICES[act]
 
 
-async def test_submit__wallet_approves_after_the_time_out__is_asked_and_pays_once(place: Place) -> None:
+async def test_submit_prompts_and_pays_once_if_the_wallet_approves_after_the_timeout(place: Place) -> None:
     deployment, asked = place.market.deployment, list[Any]()
 
     async def let_wait(calls: Sequence[Call]) -> None:

@@ -18,7 +18,7 @@ from zarathustra.sdk.submissions.signed_reveals import encode_reveal, load_revea
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 
-async def test_send_reveal__by_another_account__opens_the_task(market: TestMarket, tmp_path: Path) -> None:
+async def test_signed_reveal_sent_by_another_account_opens_the_task(market: TestMarket, tmp_path: Path) -> None:
     project_id, key = await publish(market), ACCOUNTS[CONTRIBUTOR]
     sender, contributor = open_account(market, ACCOUNTS[OWNER]), open_account(market, key)
     cid = await prepare_parameters(contributor, project_id, load_artefacts().parameters)

@@ -61,9 +61,7 @@ async def scene(market: TestMarket, tmp_path: Path) -> Scene:
     return Scene(market, author, payer, await publish(market), TicketFolder(tmp_path / "tickets"))
 
 
-async def test_pay_entry__author_without_coins__reward_is_the_authors_and_the_bond_the_payers(
-    scene: Scene, tmp_path: Path
-) -> None:
+async def test_author_without_eth_gets_the_reward_and_the_payer_gets_the_bond(scene: Scene, tmp_path: Path) -> None:
     path = tmp_path / "entry.json"
     ticket = await scene.prepare()
     assert await scene.prepare() == ticket  # the same weights reuse their ticket
@@ -80,7 +78,7 @@ async def test_pay_entry__author_without_coins__reward_is_the_authors_and_the_bo
     assert await reader.fetch_credit(scene.payer.address, COIN) == TERMS.bond
 
 
-async def test_pay_entry__author_is_a_contract__its_own_check_decides(scene: Scene) -> None:
+async def test_contract_author_validates_the_entry_signature_itself(scene: Scene) -> None:
     await scene.market.rpc.call("anvil_setCode", format_data(WALLET), ACCEPTS_ALL)
     ticket = replace(await scene.prepare(), contributor=WALLET)
     index = await pay_entry(scene.payer, build_entry(ticket, scene.payer.address, signature=b"whatever"))
@@ -89,21 +87,21 @@ async def test_pay_entry__author_is_a_contract__its_own_check_decides(scene: Sce
     assert await scene.payer.reader.market.fetch_credit(WALLET, COIN) == TERMS.max_reward
 
 
-async def test_pay_entry__signed_by_another_account__refused_by_name(scene: Scene) -> None:
+async def test_entry_signed_by_another_account_is_rejected_with_a_named_error(scene: Scene) -> None:
     ticket = await scene.prepare()
     with pytest.raises(Invalid) as caught:
         await pay_entry(scene.payer, sign_entry(EcdsaSecretKey.from_int(7), ticket, scene.payer.address))
     assert caught.value.details["error"] == "BadSignature"
 
 
-async def test_pay_entry__meant_for_another_payer__refused_before_anything_is_sent(scene: Scene) -> None:
+async def test_entry_for_another_payer_is_rejected_before_sending(scene: Scene) -> None:
     entry = sign_entry(AUTHOR, await scene.prepare(), Address(b"\x01" * 20))
     with pytest.raises(Invalid) as caught:
         await pay_entry(scene.payer, entry)
     assert caught.value.reason is Reason.BAD_TICKET
 
 
-async def test_set_sponsor__more_places__pays_for_more_than_other_accounts_may(scene: Scene) -> None:
+async def test_sponsor_can_pay_for_more_pending_submissions_than_other_accounts(scene: Scene) -> None:
     limits = await scene.payer.reader.market.fetch_limits()
 
     async def enter(number: int) -> SubmissionIndex:
@@ -122,7 +120,7 @@ async def test_set_sponsor__more_places__pays_for_more_than_other_accounts_may(s
     assert await enter(limits.max_pending_per_account) == places
 
 
-async def test_pay_entry__contracts_of_the_first_release__says_that_they_cannot(rpc: HttpRpc) -> None:
+async def test_paying_for_an_entry_is_unsupported_on_first_release_contracts(rpc: HttpRpc) -> None:
     market = open_market(rpc, await deploy_first_release(rpc))
     client = open_account(market, ACCOUNTS[CONTRIBUTOR])
     with pytest.raises(Invalid) as caught:

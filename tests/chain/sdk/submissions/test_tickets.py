@@ -60,7 +60,7 @@ async def place(market: TestMarket, tmp_path: Path) -> Place:
     return Place(market, await publish(market), TicketFolder(tmp_path / "tickets"))
 
 
-async def test_submit__market_would_refuse__keeps_no_ticket(place: Place) -> None:
+async def test_submit_keeps_no_ticket_if_the_market_would_reject_it(place: Place) -> None:
     await place.market.owner_market.close_project(place.project_id)
     client = place.open_client()
     with pytest.raises(Invalid) as caught:
@@ -69,7 +69,7 @@ async def test_submit__market_would_refuse__keeps_no_ticket(place: Place) -> Non
     assert place.list_open(client) == []
 
 
-async def test_submit__account_is_empty__keeps_no_ticket(place: Place) -> None:
+async def test_submit_keeps_no_ticket_if_the_account_has_no_funds(place: Place) -> None:
     client = place.open_client()
     await place.market.rpc.call("anvil_setBalance", format_data(client.address), hex(TERMS.bond))
     with pytest.raises(Invalid) as caught:
@@ -78,7 +78,7 @@ async def test_submit__account_is_empty__keeps_no_ticket(place: Place) -> None:
     assert place.list_open(client) == []
 
 
-async def test_commit__ticket_of_another_account__is_refused(place: Place) -> None:
+async def test_commit_rejects_another_accounts_ticket(place: Place) -> None:
     client = place.open_client()
     ticket = await create_ticket(client, place.project_id, CID)
     with pytest.raises(Invalid) as caught:
@@ -86,7 +86,7 @@ async def test_commit__ticket_of_another_account__is_refused(place: Place) -> No
     assert caught.value.reason is Reason.BAD_TICKET
 
 
-async def test_commit__first_transaction_is_mined_just_before_the_second__returns_its_index(place: Place) -> None:
+async def test_repeated_commit_returns_the_index_if_the_first_is_mined_just_before(place: Place) -> None:
     client = place.open_client()
     ticket = await create_ticket(client, place.project_id, CID)
 
@@ -97,7 +97,7 @@ async def test_commit__first_transaction_is_mined_just_before_the_second__return
     assert await commit(place.open_client(before=act_before("commit", commit_and_close)), ticket) == FIRST
 
 
-async def test_reveal__first_transaction_is_mined_just_before_the_second__is_done(place: Place) -> None:
+async def test_repeated_reveal_succeeds_if_the_first_is_mined_just_before(place: Place) -> None:
     client = place.open_client()
     ticket = await create_ticket(client, place.project_id, CID)
     index = await commit(client, ticket)
@@ -110,7 +110,7 @@ async def test_reveal__first_transaction_is_mined_just_before_the_second__is_don
     assert found.status in (SubmissionStatus.REVEALED, SubmissionStatus.EVALUATING)
 
 
-async def test_reveal__pinning_service_has_no_copy__shows_nothing_yet(place: Place) -> None:
+async def test_reveal_is_postponed_until_the_pinning_service_has_a_copy(place: Place) -> None:
     client = place.open_client()
     ticket = await create_ticket(client, place.project_id, CID)
     index = await commit(client, ticket)
@@ -121,7 +121,7 @@ async def test_reveal__pinning_service_has_no_copy__shows_nothing_yet(place: Pla
     assert found.status is SubmissionStatus.COMMITTED
 
 
-async def test_reveal__no_copy_in_the_last_blocks__saves_the_bond(place: Place) -> None:
+async def test_reveal_is_sent_without_a_pin_near_the_deadline_to_save_the_bond(place: Place) -> None:
     client = place.open_client()
     ticket = await create_ticket(client, place.project_id, CID)
     index = await commit(client, ticket)
@@ -136,7 +136,7 @@ async def test_reveal__no_copy_in_the_last_blocks__saves_the_bond(place: Place) 
     assert (caught.value.reason, found.status) == (Reason.PINNING_FAILED, SubmissionStatus.EVALUATING)
 
 
-async def test_reveal__market_refuses__raises(place: Place) -> None:
+async def test_reveal_raises_when_the_market_rejects_it(place: Place) -> None:
     client = place.open_client()
     ticket = await create_ticket(client, place.project_id, CID)
     index = await commit(client, ticket)

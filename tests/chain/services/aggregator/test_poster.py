@@ -22,7 +22,7 @@ async def refuse(_found: ConflictFound) -> None:
     raise AssertionError("nobody contradicts itself here")
 
 
-async def test_on_certificate__several_are_due_at_one_block__one_transaction_settles_them(market: TestMarket) -> None:
+async def test_certificates_due_in_the_same_block_settle_in_one_transaction(market: TestMarket) -> None:
     for _ in range(3):
         await market.owner_market.create_project(make_params())
     await market.rpc.call("anvil_mine", "0x3")

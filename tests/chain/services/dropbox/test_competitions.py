@@ -92,7 +92,7 @@ async def open_site(
 
 
 @pytest.mark.parametrize("test_set", [TEST_SET, bytes(CHUNK_BYTES + 1)], ids=["raw", "dag-pb"])
-async def test_test_set__released__is_pinned_until_after_the_project_however_often_it_comes(
+async def test_released_test_set_is_pinned_past_the_project_end_even_if_uploaded_twice(
     market: TestMarket, tmp_path: Path, test_set: bytes
 ) -> None:
     cid = compute_cid(test_set)
@@ -103,7 +103,7 @@ async def test_test_set__released__is_pinned_until_after_the_project_however_oft
     assert pins[cid]["Name"] == format_pin_name(market.deployment.chain_id, make_params().open_until + KEPT_BLOCKS)
 
 
-async def test_test_set__early_wrong_or_of_no_competition__is_refused_and_leaves_nothing(
+async def test_early_wrong_or_non_competition_test_set_is_rejected_and_not_stored(
     market: TestMarket, tmp_path: Path
 ) -> None:
     async def refuse(body: bytes, project_id: int = 1) -> tuple[int, str]:
@@ -122,7 +122,7 @@ async def test_test_set__early_wrong_or_of_no_competition__is_refused_and_leaves
         assert await site.ask_store("repo/stat") == before
 
 
-async def test_upload__others_used_up_quota_and_slots__takes_only_the_files_of_the_claimant_in_turn(
+async def test_only_the_current_claimant_can_upload_once_quota_and_slots_run_out(
     market: TestMarket, tmp_path: Path
 ) -> None:
     clients = itertools.count()

@@ -111,7 +111,7 @@ async def scene(rpc: HttpRpc) -> Scene:
     return Scene(market, rpc, await rpc.call("eth_accounts"))
 
 
-async def test_follower__fresh_start__every_event_once(scene: Scene) -> None:
+async def test_follower_publishes_every_event_once_from_a_fresh_start(scene: Scene) -> None:
     await scene.top_up()
     await mine(scene.rpc, 30)
     await scene.top_up()
@@ -121,7 +121,7 @@ async def test_follower__fresh_start__every_event_once(scene: Scene) -> None:
     assert sum(isinstance(event.fact, ToppedUp) for event in published if isinstance(event, ChainEvent)) == 2
 
 
-async def test_follower__reorganisation__retracts_and_publishes_the_new_branch(scene: Scene) -> None:
+async def test_follower_retracts_events_and_publishes_the_new_branch_after_a_reorg(scene: Scene) -> None:
     await scene.top_up()
     await scene.top_up()
     await scene.catch_up()
@@ -132,7 +132,7 @@ async def test_follower__reorganisation__retracts_and_publishes_the_new_branch(s
     assert scene.sink.list_live() == await scene.fetch_truth()
 
 
-async def test_follower__snapshot_reverted_to_a_shorter_chain__waits_then_retracts(scene: Scene) -> None:
+async def test_follower_waits_then_retracts_when_the_chain_gets_shorter(scene: Scene) -> None:
     snapshot = await scene.rpc.call("evm_snapshot")
     await scene.top_up()
     await scene.catch_up()
@@ -145,7 +145,7 @@ async def test_follower__snapshot_reverted_to_a_shorter_chain__waits_then_retrac
     assert scene.sink.list_live() == await scene.fetch_truth()
 
 
-async def test_follower__fork_below_finalized__halts(scene: Scene) -> None:
+async def test_follower_halts_on_a_fork_below_the_finalized_block(scene: Scene) -> None:
     await scene.catch_up()
     await reorganise(scene.rpc, 2 * REORGANISABLE_BLOCKS)
     await mine(scene.rpc, 1)
@@ -154,7 +154,7 @@ async def test_follower__fork_below_finalized__halts(scene: Scene) -> None:
     assert caught.value.reason is Reason.DEEP_FORK
 
 
-async def test_follower__killed_between_any_two_effects__same_set_of_ids(scene: Scene) -> None:
+async def test_follower_killed_at_any_step_publishes_the_same_event_ids(scene: Scene) -> None:
     await scene.top_up()
     await mine(scene.rpc, 2 * REORGANISABLE_BLOCKS)
     for _ in range(3):
@@ -173,9 +173,7 @@ async def test_follower__killed_between_any_two_effects__same_set_of_ids(scene: 
 
 
 @pytest.mark.parametrize("seed", range(3))
-async def test_follower__random_chain_and_provider__readers_end_with_the_canonical_events(
-    scene: Scene, seed: int
-) -> None:
+async def test_readers_end_with_the_canonical_events_for_random_chains_and_providers(scene: Scene, seed: int) -> None:
     generator = random.Random(seed)
     provider = FaultyRpc(scene.rpc, max_range=5, failure_rate=0.02, seed=seed)
     scene.restart(provider)

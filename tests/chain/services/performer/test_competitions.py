@@ -103,7 +103,7 @@ async def read_facts(market: TestMarket) -> list[events.Fact]:
     return [record.fact for record in records if isinstance(record, events.ChainEvent)]
 
 
-async def test_keeper__silent_hidden_false_and_true_claim__ends_all_and_pays_all(market: TestMarket) -> None:
+async def test_keeper_settles_and_pays_out_silent_unrevealed_false_and_true_claims(market: TestMarket) -> None:
     competition = await claim_all(market, TRUE_GAIN + 3, TRUE_GAIN + 2, TRUE_GAIN + 1, TRUE_GAIN, TRUE_GAIN - 1)
     author, holdout = market.contributor, market.deployment.holdouts[0].address
 
@@ -142,7 +142,7 @@ async def test_keeper__silent_hidden_false_and_true_claim__ends_all_and_pays_all
     assert (await competition.fetch()).phase is Phase.WON
 
 
-async def test_keeper__nobody_claims__closes_the_project_at_its_end(market: TestMarket) -> None:
+async def test_keeper_closes_a_competition_without_claims_at_its_end(market: TestMarket) -> None:
     end = BlockNumber(await market.tasks.fetch_block_number() + 30)
     competition = await open_competition(market, replace(make_params(), open_until=end))
 
@@ -154,7 +154,7 @@ async def test_keeper__nobody_claims__closes_the_project_at_its_end(market: Test
     assert await market.operators[KEEPER].fetch_next_nonce() == 1
 
 
-async def test_find_due__claim_made_after_the_start__is_skipped_once_and_only_after_its_turn(
+async def test_claim_made_after_keeper_startup_is_skipped_once_after_its_turn_ends(
     market: TestMarket,
 ) -> None:
     watch = Watch.start(market)
@@ -174,7 +174,7 @@ async def test_find_due__claim_made_after_the_start__is_skipped_once_and_only_af
     assert await watch.step() == []  # dust alone causes no transaction
 
 
-async def test_find_due__the_end_is_reorganised_away__is_made_again(market: TestMarket) -> None:
+async def test_keeper_repeats_the_closing_calls_after_a_reorg(market: TestMarket) -> None:
     competition, watch = await claim_all(market, TRUE_GAIN), Watch.start(market)
     await competition.end_claim_period()
     await competition.skip_to((await competition.fetch()).turn_until)
@@ -187,7 +187,7 @@ async def test_find_due__the_end_is_reorganised_away__is_made_again(market: Test
     assert await watch.watcher.poll(await market.tasks.fetch_block_number()) == {}
 
 
-async def test_find_due__many_claims_and_an_author_that_burns_gas__refunds_the_others_page_by_page(
+async def test_claims_are_refunded_page_by_page_despite_an_author_that_burns_gas(
     market: TestMarket,
 ) -> None:
     competition, burner = await open_competition(market), market.operators[1]

@@ -13,7 +13,7 @@ SECONDS_PER_SLOT = 12
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 
-async def test_escrow_grace__contract_keeper_and_fake__agree(rpc: HttpRpc) -> None:
+async def test_contract_keeper_and_fake_agree_on_the_escrow_grace_period(rpc: HttpRpc) -> None:
     market = await deploy_market(rpc)
     contract = SendingContract(market.owner, market.deployment.get_contract(MODEL_SUBMISSION))
     assert await contract.simulate("ESCROW_GRACE") == (SECONDS_PER_SLOT * ESCROW_GRACE_BLOCKS,)

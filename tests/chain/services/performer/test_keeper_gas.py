@@ -36,7 +36,7 @@ async def fetch_last_gas(market: TestMarket) -> int:
     return int((await market.rpc.call("eth_getBlockByNumber", "latest", False))["gasUsed"], 16)
 
 
-async def test_advance__gate_answers_only_in_simulations__has_no_effect(market: TestMarket) -> None:
+async def test_advance_reports_no_effect_if_the_gate_works_only_in_simulation(market: TestMarket) -> None:
     project_id, sender = await commit_behind_gate(market, TWO_FACED), market.task_sender()
     assert await sender.advance(project_id, 8) is not None  # the entry begins to wait for data
     with pytest.raises(Invalid, match="no_effect"):
@@ -44,7 +44,7 @@ async def test_advance__gate_answers_only_in_simulations__has_no_effect(market: 
 
 
 @pytest.mark.parametrize(("code", "reason"), [(TWO_FACED, "no_effect"), (BURNING, "gas_cap")])
-async def test_advance__market_does_not_bound_the_gate__costs_at_most_the_cap(
+async def test_advance_costs_at_most_the_gas_cap_if_the_gate_call_is_unbounded(
     rpc: HttpRpc, code: str, reason: str
 ) -> None:
     market = open_market(rpc, await deploy_release(rpc, SECOND))
@@ -55,7 +55,7 @@ async def test_advance__market_does_not_bound_the_gate__costs_at_most_the_cap(
     assert await fetch_last_gas(market) <= (MAX_KEEPER_GAS if reason == "no_effect" else 0)
 
 
-async def test_holdout__token_works_only_in_simulations__has_no_effect(market: TestMarket) -> None:
+async def test_sweep_reports_no_effect_if_the_token_works_only_in_simulation(market: TestMarket) -> None:
     await market.rpc.call("anvil_setCode", format_data(HOSTILE), TWO_FACED)
     with pytest.raises(Invalid, match="no_effect"):
         await market.task_sender().holdout.send(HoldoutCall(market_of(ProjectId(1)), "sweep", (HOSTILE,)))

@@ -63,7 +63,7 @@ async def place(rpc: HttpRpc, market: TestMarket, tmp_path: Path) -> AsyncIterat
         yield Place(rpc, market, site, database, Agreement(database, market.deployment, rpc, Runtime("portal")))
 
 
-async def test_agreement__whole_history_and_reorganisations__portal_says_what_the_contracts_store(place: Place) -> None:
+async def test_portal_matches_the_contracts_through_a_full_history_with_reorgs(place: Place) -> None:
     await place.agree()
     project_id = await place.market.owner_market.create_project(make_params())
     await place.agree()
@@ -75,7 +75,7 @@ async def test_agreement__whole_history_and_reorganisations__portal_says_what_th
     assert not place.agreement.differences
 
 
-async def test_agreement__lost_or_wrong_answer__is_told_until_it_is_mended(place: Place) -> None:
+async def test_mismatch_between_portal_and_chain_is_reported_until_fixed(place: Place) -> None:
     await place.agree()
     agreed = place.agreement.block
     async with place.database.write() as connection:

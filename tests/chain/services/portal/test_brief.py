@@ -74,9 +74,7 @@ async def open_network(market: TestMarket, anvil: Anvil, folder: Path) -> AsyncI
                 yield site
 
 
-async def test_brief__followed_to_the_letter__ends_with_the_reward(
-    market: TestMarket, anvil: Anvil, tmp_path: Path
-) -> None:
+async def test_following_the_brief_exactly_earns_the_reward(market: TestMarket, anvil: Anvil, tmp_path: Path) -> None:
     (tmp_path / "home").mkdir()
     newcomer = Newcomer(tmp_path / "home")
     async with open_network(market, anvil, tmp_path) as site:

@@ -101,7 +101,7 @@ async def portal(market: TestMarket, tmp_path: Path) -> AsyncIterator[Portal]:
         yield Portal(market, site, database)
 
 
-async def test_competition__silent_false_and_true_claims__every_step_is_as_in_the_contract(
+async def test_portal_matches_the_contract_through_silent_false_and_true_claims(
     market: TestMarket, portal: Portal
 ) -> None:
     silent, liar, winner, tied = market.contributor, *market.operators[1:]
@@ -172,7 +172,7 @@ async def test_competition__silent_false_and_true_claims__every_step_is_as_in_th
     assert await portal.read_bonds(winner) == (BOND, 0)
 
 
-async def test_competition__paused_then_overturned__turn_restarts_and_nobody_wins(
+async def test_pause_restarts_the_turn_and_an_overturned_verdict_leaves_no_winner(
     market: TestMarket, portal: Portal
 ) -> None:
     competition, author = await PublishedCompetition.create(market, dispute_blocks=50), market.contributor
@@ -200,7 +200,7 @@ async def test_competition__paused_then_overturned__turn_restarts_and_nobody_win
     assert "The verdict was overturned" in await portal.read("/projects/1/submissions/1")
 
 
-async def test_competition__latest_possible_deadline_then_called_off__is_shown(
+async def test_portal_shows_the_latest_possible_deadline_and_then_the_cancellation(
     market: TestMarket, portal: Portal
 ) -> None:
     competition = await PublishedCompetition.create(market)

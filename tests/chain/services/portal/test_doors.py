@@ -38,7 +38,7 @@ def read_time(text: str | None) -> float | None:
     return None if text is None else 1_000 * datetime.fromisoformat(text).timestamp()
 
 
-async def test_submission__seen_through_every_door__has_the_same_stages_reasons_and_numbers(
+async def test_every_interface_shows_the_same_submission_stages_reasons_and_numbers(
     market: TestMarket, anvil: Anvil, tmp_path: Path
 ) -> None:
     rpc, record = market.rpc, market.record

@@ -70,7 +70,7 @@ async def cast(request: pytest.FixtureRequest, anvil: Anvil, market: TestMarket,
                 yield Cast(published, *visitors)
 
 
-async def test_competition__owner_winner_and_loser__each_reach_their_money(cast: Cast) -> None:
+async def test_competition_owner_winner_and_loser_each_get_their_money(cast: Cast) -> None:
     await prepare(cast.owner)
     await register(cast)
     await cast.contest.warp((await cast.contest.fetch()).release_from)
@@ -88,7 +88,7 @@ async def test_competition__owner_winner_and_loser__each_reach_their_money(cast:
 
 
 @nightly
-async def test_competition__best_claim_misses_its_turn__the_next_entrant_unblocks_it(cast: Cast) -> None:
+async def test_next_entrant_unblocks_the_competition_if_the_best_claim_misses_its_turn(cast: Cast) -> None:
     contest, entrant = cast.contest, cast.loser
     tickets = [await contest.register(number, model) for number, model in enumerate((BEST, GOOD))]
     await contest.release()

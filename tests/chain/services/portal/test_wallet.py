@@ -92,7 +92,7 @@ async def scene(market: TestMarket, anvil: Anvil, tmp_path: Path) -> AsyncIterat
         yield opened
 
 
-async def test_enter__better_model__is_revealed_once_and_its_reward_withdrawn(scene: Scene) -> None:
+async def test_better_model_is_revealed_once_and_its_reward_withdrawn(scene: Scene) -> None:
     user = scene.user
     await user.inspect("Invalid, or not revealed in time loses 0.2 ETH")
     await user.submit(MODEL)
@@ -112,7 +112,7 @@ async def test_enter__better_model__is_revealed_once_and_its_reward_withdrawn(sc
     assert len(user.wallet.sent) == 3
 
 
-async def test_enter__wallet_or_file_is_wrong__says_why_and_pays_nothing(scene: Scene) -> None:
+async def test_wrong_wallet_or_file_is_explained_and_nothing_is_paid(scene: Scene) -> None:
     user, wallet = scene.user, scene.user.wallet
     wallet.knows_chain = wallet.is_willing = False
     await user.submit(MODEL)
@@ -139,7 +139,7 @@ async def test_enter__wallet_or_file_is_wrong__says_why_and_pays_nothing(scene: 
     assert not wallet.sent
 
 
-async def test_account__project_closed_and_queue_blocked__reveals_with_the_downloaded_ticket(
+async def test_downloaded_ticket_reveals_in_a_closed_project_with_a_blocked_queue(
     market: TestMarket, anvil: Anvil, tmp_path: Path
 ) -> None:
     async with open_scene(market, anvil, tmp_path, width=375) as scene:
@@ -164,7 +164,7 @@ async def test_account__project_closed_and_queue_blocked__reveals_with_the_downl
 
 
 @nightly
-async def test_enter__project_in_a_token__takes_and_pays_only_that(
+async def test_token_project_charges_and_pays_only_in_its_token(
     market: TestMarket, anvil: Anvil, tmp_path: Path
 ) -> None:
     token = await market.offer_token(market.owner, name=RESET_FIRST)
@@ -195,7 +195,7 @@ async def test_enter__project_in_a_token__takes_and_pays_only_that(
 
 
 @nightly
-async def test_account__overtaken__forfeits_for_one_fee(scene: Scene) -> None:
+async def test_account_page_forfeits_an_overtaken_submission_for_one_fee(scene: Scene) -> None:
     await scene.enter_rival()
     await scene.queue()
     await scene.market.certify(IMPROVED)
@@ -206,7 +206,7 @@ async def test_account__overtaken__forfeits_for_one_fee(scene: Scene) -> None:
 
 
 @nightly
-async def test_account__operators_stay_silent__expires_the_task_and_prepays_another(scene: Scene) -> None:
+async def test_account_page_expires_an_unanswered_task_and_prepays_another(scene: Scene) -> None:
     user, market = scene.user, scene.market
     await user.submit(MODEL)
     await user.finish("Pay the bond", "Reveal the model", result="Submission 1 is revealed")
@@ -224,7 +224,7 @@ async def test_account__operators_stay_silent__expires_the_task_and_prepays_anot
 
 
 @nightly
-async def test_account__pool_runs_out__returns_the_bond_and_takes_no_other(
+async def test_exhausted_pool_refunds_the_bond_and_accepts_no_new_one(
     market: TestMarket, anvil: Anvil, tmp_path: Path
 ) -> None:
     async with open_scene(market, anvil, tmp_path, replace(TERMS, pool=TERMS.max_reward)) as scene:
@@ -242,7 +242,9 @@ async def test_account__pool_runs_out__returns_the_bond_and_takes_no_other(
 
 
 @nightly
-async def test_enter__upload_quota_is_used_up__takes_no_bond(market: TestMarket, anvil: Anvil, tmp_path: Path) -> None:
+async def test_no_bond_is_paid_when_the_upload_quota_is_exhausted(
+    market: TestMarket, anvil: Anvil, tmp_path: Path
+) -> None:
     quotas = replace(FREE, project_bytes=RateLimiter(len(MODEL) - 1))
     async with open_scene(market, anvil, tmp_path, quotas=quotas) as scene:
         await scene.user.submit(MODEL)

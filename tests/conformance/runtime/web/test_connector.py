@@ -19,7 +19,7 @@ async def ask(*, may_be_local: bool) -> int:
         return response.status
 
 
-async def test_connector__address_is_local__is_connected_only_where_that_is_allowed() -> None:
+async def test_connector_reaches_local_addresses_only_when_allowed() -> None:
     assert await ask(may_be_local=True) == 200
     with pytest.raises(aiohttp.ClientConnectorError):
         await ask(may_be_local=False)

@@ -55,7 +55,7 @@ def make_standing() -> Health:
     return health
 
 
-async def test_node__any_state__names_node_and_versions() -> None:
+async def test_node_endpoint_returns_the_node_name_and_versions() -> None:
     status, document = await ask(Health(), "")
     assert (status, document["node_name"], document["spec_version"]) == (200, "zarathustra-validator", "v0.0.1")
     assert document["node_version"].startswith("v")
@@ -65,14 +65,16 @@ async def test_node__any_state__names_node_and_versions() -> None:
     "make, status",
     [(make_ready, 200), (make_starting, 206), (make_broken, 206), (make_draining, 503), (make_standing, 503)],
 )
-async def test_node_health__each_state__its_status(make: Callable[[], Health], status: int) -> None:
+async def test_node_health_returns_the_status_code_for_each_state(make: Callable[[], Health], status: int) -> None:
     assert await ask(make(), "/health") == (status, None)
 
 
 @pytest.mark.parametrize(
     "make, word, code", [(make_ready, "Up", 200), (make_starting, "Initializing", 206), (make_broken, "Down", 503)]
 )
-async def test_services__each_state__listed_and_asked_alone(make: Callable[[], Health], word: str, code: int) -> None:
+async def test_service_status_is_reported_in_the_list_and_individually(
+    make: Callable[[], Health], word: str, code: int
+) -> None:
     status, document = await ask(make(), "/services")
     assert (status, [one["id"] for one in document["services"]]) == (200, ["chain", "bus"])
     assert document["services"][1] == {
@@ -84,16 +86,16 @@ async def test_services__each_state__listed_and_asked_alone(make: Callable[[], H
     assert await ask(make(), "/services/bus/health") == (code, None)
 
 
-async def test_services__draining__lists_only_what_the_node_depends_on() -> None:
+async def test_draining_node_lists_only_its_dependencies_as_services() -> None:
     _status, document = await ask(make_draining(), "/services")
     assert [one["status"] for one in document["services"]] == ["Up", "Up"]
 
 
-async def test_service_health__unknown_service__not_found() -> None:
+async def test_health_of_an_unknown_service_is_not_found() -> None:
     assert (await ask(make_ready(), "/services/database/health"))[0] == 404
 
 
 @pytest.mark.parametrize("path", ["", "/health", "/services", "/services/bus/health"])
-async def test_version__asked_for__only_the_served_one(path: str) -> None:
+async def test_only_the_supported_api_version_is_served(path: str) -> None:
     assert (await ask(make_ready(), f"{path}?version=v0.0.1"))[0] == 200
     assert await ask(make_ready(), f"{path}?version=v9.9.9") == (404, {"message": "API version not found"})

@@ -29,7 +29,7 @@ async def answer(question: str) -> Reply:
     return Reply(question, "said")
 
 
-async def test_serve_web_api__each_answer__has_its_status_and_says_when_to_ask_again() -> None:
+async def test_each_web_api_response_has_its_status_and_retry_time() -> None:
     runtime, url = Runtime("test"), f"127.0.0.1:{find_free_port()}"
     serving = asyncio.create_task(serve_web_api([build_route("/ask", parse, answer)], runtime, url))
     async with aiohttp.ClientSession() as session:

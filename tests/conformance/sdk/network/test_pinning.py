@@ -92,7 +92,7 @@ async def serving(provider: Provider, token: str) -> AsyncIterator[PinningServic
         yield PinningService(f"http://127.0.0.1:{port}/", Secret(token), poll_seconds=0.001)
 
 
-async def test_pin__asked_again__waits_for_the_copy_and_requests_it_once() -> None:
+async def test_repeated_pin_waits_for_the_copy_and_requests_it_once() -> None:
     provider = Provider()
     async with serving(provider, "token") as service:
         await within(service.pin(CID))
@@ -101,14 +101,14 @@ async def test_pin__asked_again__waits_for_the_copy_and_requests_it_once() -> No
     assert provider.requested == [CID]
 
 
-async def test_pin__service_limits_questions_or_restarts__goes_on_waiting() -> None:
+async def test_pin_keeps_waiting_through_rate_limits_and_service_restarts() -> None:
     provider = Provider(refusals=[429, 502])
     async with serving(provider, "token") as service:
         await within(service.pin(CID))
     assert provider.refusals == []
 
 
-async def test_pin__own_node_is_named__service_and_node_learn_where_the_other_one_is() -> None:
+async def test_pin_exchanges_peer_addresses_between_the_service_and_the_own_node() -> None:
     home, public, named = (f"{place}/tcp/4001/p2p/12D3" for place in ("/ip4/192.168.0.7", "/ip4/8.8.8.8", "/dns4/a.b"))
     provider = Provider(delegates=["/ip4/203.0.113.4/tcp/4001/p2p/12D4", "/dns4/gone/tcp/4001/p2p/12D5"])
     node = OwnNode([home, public, public, named], reachable=("/ip4/203.0.113.4/tcp/4001/p2p/12D4",))
@@ -121,14 +121,14 @@ async def test_pin__own_node_is_named__service_and_node_learn_where_the_other_on
 
 @pytest.mark.parametrize("addresses", [None, [], "x", [1], ["/ip4/8.8.8.8/tcp/1/p2p/12D3"] * 3 + ["", "/"]])
 @pytest.mark.parametrize("delegates", [None, "x", [1, None], ["?"] * 1_000])
-async def test_pin__hints_are_strange__file_is_pinned(addresses: object, delegates: object) -> None:
+async def test_pin_succeeds_despite_malformed_peer_hints(addresses: object, delegates: object) -> None:
     provider, node = Provider(delegates=delegates), OwnNode(addresses)
     async with serving(provider, "token") as service, serving_node(node) as url:
         await within(replace(service, ipfs_api_url=url).pin(CID))
     assert provider.requested == [CID]
 
 
-async def test_pin__own_node_has_no_such_commands__file_is_pinned_without_hints() -> None:
+async def test_pin_succeeds_without_hints_if_the_own_node_lacks_the_commands() -> None:
     provider = Provider(delegates=["/ip4/203.0.113.4/tcp/4001/p2p/12D4"])
     async with serving(provider, "token") as service, serve_http(web.Application(), "127.0.0.1:0") as port:
         await within(replace(service, ipfs_api_url=f"http://127.0.0.1:{port}").pin(CID))
@@ -136,7 +136,7 @@ async def test_pin__own_node_has_no_such_commands__file_is_pinned_without_hints(
 
 
 @pytest.mark.parametrize(("end", "token"), [("failed", "token"), ("pinned", "wrong"), ("?", "token")])
-async def test_pin__no_copy__is_tried_later(end: str, token: str) -> None:
+async def test_pin_without_a_copy_is_retried_later(end: str, token: str) -> None:
     async with serving(Provider(end), token) as service:
         with pytest.raises(Retry) as caught:
             await within(service.pin(CID))
@@ -153,7 +153,7 @@ async def test_pin__no_copy__is_tried_later(end: str, token: str) -> None:
         (200, '{"results": [{"status": "failed", "info": {"status_details": "DAG too big"}}]}', "DAG too big"),
     ],
 )
-async def test_pin__refused__gives_the_service_s_reason(status: int, body: str, cause: str) -> None:
+async def test_rejected_pin_reports_the_services_reason(status: int, body: str, cause: str) -> None:
     async def refuse(_request: web.Request) -> web.Response:
         return web.Response(status=status, text=body)
 
@@ -165,7 +165,9 @@ async def test_pin__refused__gives_the_service_s_reason(status: int, body: str, 
     assert caught.value.details["cause"] == cause
 
 
-def test_find__environment__names_service_and_token(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_pinning_service_and_token_are_read_from_the_environment(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     assert find_pinning_service() is None
     monkeypatch.setenv(URL_VARIABLE, "https://pins.example")
     with pytest.raises(Invalid):

@@ -43,14 +43,14 @@ async def put(url: str, *, may_be_local: bool = True) -> None:
     await UploadService(url, PROJECT, may_be_local=may_be_local, answer_seconds=0.3).put(CONTENT, CID)
 
 
-async def test_put__good_answer__is_enough() -> None:
+async def test_upload_succeeds_on_a_valid_response() -> None:
     async with hostile_server(answering("201 Created", GOOD)) as box:
         await put(f"{box.url}/base/?query")
     assert box.requests[0].startswith("POST /base/v1/projects/1/submissions HTTP/1.1")
 
 
 @pytest.mark.parametrize("behaviour", FAILURES.values(), ids=FAILURES.keys())
-async def test_put__hostile_answer__is_a_failure_in_time(behaviour: Behaviour) -> None:
+async def test_upload_fails_in_time_on_a_malicious_response(behaviour: Behaviour) -> None:
     async with hostile_server(behaviour) as box, asyncio.timeout(10):
         with pytest.raises(Retry) as caught:
             await put(box.url)
@@ -59,20 +59,20 @@ async def test_put__hostile_answer__is_a_failure_in_time(behaviour: Behaviour) -
 
 
 @pytest.mark.parametrize("address", ["http://[x", "http://a:99999", "http://a..b", "http://nowhere.invalid"])
-async def test_put__address_leads_nowhere__is_a_failure(address: str) -> None:
+async def test_upload_to_an_unreachable_address_fails(address: str) -> None:
     with pytest.raises(Retry) as caught:
         await put(address)
     assert caught.value.reason is Reason.DROP_BOX_FAILED
 
 
-async def test_put__redirect__is_not_followed() -> None:
+async def test_upload_does_not_follow_redirects() -> None:
     async with hostile_server(answering("307 Go", b"{}", "Location: /elsewhere")) as box:
         with pytest.raises(Retry):
             await put(box.url)
     assert len(box.requests) == 1
 
 
-async def test_probe__proxy_lets_only_small_files_pass__is_known_before_the_bond() -> None:
+async def test_probe_detects_a_proxy_size_limit_before_the_bond_is_paid() -> None:
     async with hostile_server(answering("200 OK", b"{}")) as server:
         await UploadService(server.url, PROJECT, may_be_local=True).probe(FREE_BYTES + 1)
     async with hostile_server(answering("413 Content Too Large", b"<html>")) as proxy:
@@ -82,7 +82,7 @@ async def test_probe__proxy_lets_only_small_files_pass__is_known_before_the_bond
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "localhost", "127.1", "2130706433", "0x7f000001", "[::ffff:127.0.0.1]"])
-async def test_put__address_of_this_machine_on_a_public_network__is_never_connected(host: str) -> None:
+async def test_upload_never_connects_to_localhost_on_a_public_network(host: str) -> None:
     async with hostile_server(answering("201 Created", GOOD)) as box:
         with pytest.raises(Retry):
             await put(box.url.replace("127.0.0.1", host), may_be_local=False)

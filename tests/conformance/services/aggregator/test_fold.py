@@ -70,7 +70,7 @@ async def barriers(site: Site) -> AsyncIterator[Callable[[TaskId], Awaitable[Non
         yield wait
 
 
-async def test_fold__all_approve__one_certificate_that_verifies(site: Site, run: RunFold) -> None:
+async def test_unanimous_approval_produces_one_valid_certificate(site: Site, run: RunFold) -> None:
     proposal = build_proposal(site.open_task("a"))
     vote = vote_on(proposal)
     async with outputs(site) as published, running(site, run):
@@ -82,7 +82,7 @@ async def test_fold__all_approve__one_certificate_that_verifies(site: Site, run:
     verify_certificate(certificate, vote)
 
 
-async def test_fold__votes_before_the_proposal_and_repeated__one_certificate(site: Site, run: RunFold) -> None:
+async def test_early_and_duplicate_votes_produce_one_certificate(site: Site, run: RunFold) -> None:
     proposal = build_proposal(site.open_task("a"))
     votes = [sign_attestation(vote_on(proposal), slot) for slot in (2, 0, 1)]
     other = build_proposal(site.open_task("b"))
@@ -95,7 +95,7 @@ async def test_fold__votes_before_the_proposal_and_repeated__one_certificate(sit
     assert {one.proposal for one in certificates_of(published)} == {proposal, other}
 
 
-async def test_fold__bad_signature_among_them__certificate_without_it(site: Site, run: RunFold) -> None:
+async def test_certificate_excludes_an_invalid_signature(site: Site, run: RunFold) -> None:
     proposal = build_proposal(site.open_task("a"))
     vote = vote_on(proposal)
     async with outputs(site) as published, running(site, run):
@@ -108,7 +108,7 @@ async def test_fold__bad_signature_among_them__certificate_without_it(site: Site
 
 
 @pytest.mark.parametrize("loses_disk", [False, True], ids=["disk-kept", "disk-lost"])
-async def test_fold__restarted_between_votes__counts_all_of_them(site: Site, run: RunFold, loses_disk: bool) -> None:
+async def test_all_votes_are_counted_across_a_restart(site: Site, run: RunFold, loses_disk: bool) -> None:
     proposal = build_proposal(site.open_task("a"))
     vote = vote_on(proposal)
     async with outputs(site) as published:
@@ -125,7 +125,7 @@ async def test_fold__restarted_between_votes__counts_all_of_them(site: Site, run
     assert certificate.bitmap == 0b111
 
 
-async def test_fold__time_passes__timer_ends_the_collection_and_issues_again(site: Site, run: RunFold) -> None:
+async def test_timer_ends_vote_collection_and_later_reissues_the_certificate(site: Site, run: RunFold) -> None:
     proposal = build_proposal(site.open_task("a"))
     vote = vote_on(proposal)
     async with outputs(site) as published, barriers(site) as wait_for, running(site, run):
@@ -142,7 +142,7 @@ async def test_fold__time_passes__timer_ends_the_collection_and_issues_again(sit
     assert published[0].record.headers[Header.ID] == published[1].record.headers[Header.ID]
 
 
-async def test_fold__malformed__is_dead_lettered_and_the_others_are_folded(site: Site, run: RunFold) -> None:
+async def test_malformed_record_is_dead_lettered_and_the_others_are_processed(site: Site, run: RunFold) -> None:
     proposal = build_proposal(site.open_task("a"))
     malformed = Record(site.attestations, proposal.evaluation.task_id, b"\xff", {Header.TYPE: b"AttestationSigned"})
     dead_letters = group_topics(site.group).dead_letters

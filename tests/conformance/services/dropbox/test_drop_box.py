@@ -96,7 +96,7 @@ async def site(tmp_path: Path) -> AsyncIterator[Site]:
         yield opened
 
 
-async def test_submission__good_parameters__are_in_the_store_and_not_pinned(site: Site) -> None:
+async def test_valid_parameters_are_stored_but_not_pinned(site: Site) -> None:
     assert await site.put(PARAMETERS) == (201, {"cid": compute_cid(PARAMETERS)})
     async with Fetcher([gateway_endpoint(site.store_url)]) as gateway:
         assert await gateway.fetch(compute_cid(PARAMETERS), max_bytes=LIMIT) == PARAMETERS
@@ -115,7 +115,7 @@ async def test_submission__good_parameters__are_in_the_store_and_not_pinned(site
         (gzip.compress(bytes(LIMIT)), {"Content-Encoding": "gzip"}, 413, "oversize"),
     ],
 )
-async def test_submission__wrong_body__leaves_nothing(
+async def test_invalid_upload_stores_nothing(
     site: Site, body: bytes, headers: dict[str, str], status: int, reason: str
 ) -> None:
     before = await site.count_blocks()
@@ -124,18 +124,18 @@ async def test_submission__wrong_body__leaves_nothing(
     assert await site.count_blocks() == before
 
 
-async def test_submission__disk_is_full__says_so(site):
+async def test_upload_reports_a_full_disk(site):
     with limit_files(1):
         status, problem = await site.put(PARAMETERS)
     assert (status, problem["reason"]) == (503, "store_full")
 
 
-async def test_submission__length_is_too_large__is_refused_before_the_body(site: Site) -> None:
+async def test_oversized_upload_is_rejected_before_the_body_is_read(site: Site) -> None:
     async with site.send_raw(f"Content-Length: {LIMIT + 1}") as answer:
         assert b"413" in await within(answer.readline())
 
 
-async def test_submission__length_is_not_said__is_refused(site: Site) -> None:
+async def test_upload_without_a_content_length_is_rejected(site: Site) -> None:
     async def iter_pieces() -> AsyncIterator[bytes]:
         yield PARAMETERS
 
@@ -143,7 +143,7 @@ async def test_submission__length_is_not_said__is_refused(site: Site) -> None:
     assert (status, problem["reason"]) == (408, "incomplete_request")
 
 
-async def test_submission__client_leaves_before_the_last_byte__leaves_nothing(site: Site) -> None:
+async def test_aborted_upload_stores_nothing(site: Site) -> None:
     before = await site.count_blocks()
     async with site.send_raw(f"Content-Length: {len(PARAMETERS) + 1}"):
         pass
@@ -152,12 +152,12 @@ async def test_submission__client_leaves_before_the_last_byte__leaves_nothing(si
 
 
 @pytest.mark.parametrize("project", ["8", "-1", "x", "4294967296", "1" * 5_000])
-async def test_project__unknown__is_not_found(site: Site, project: str) -> None:
+async def test_unknown_project_is_not_found(site: Site, project: str) -> None:
     status, problem = await site.put(PARAMETERS, f"/v1/projects/{project}/submissions")
     assert (status, problem["reason"]) == (404, "not_found")
 
 
-async def test_project__of_another_owner__is_not_served(tmp_path: Path) -> None:
+async def test_project_of_another_owner_is_not_served(tmp_path: Path) -> None:
     async with open_site(tmp_path, owners=(Address(b"\x99" * 20),)) as site:
         assert (await site.put(PARAMETERS))[0] == 404
     async with open_site(tmp_path, owners=(OWNER,)) as site:
@@ -169,7 +169,7 @@ async def test_project__of_another_owner__is_not_served(tmp_path: Path) -> None:
     ("length", "status"), [(len(PARAMETERS), 200), (len(PARAMETERS) + 1, 429), (LIMIT + 1, 413), ("-1", 408)]
 )
 @pytest.mark.parametrize("share", ["address_bytes", "project_bytes"])
-async def test_project__asked_before_a_file_comes__says_whether_it_has_room(
+async def test_project_endpoint_reports_available_capacity_before_an_upload(
     tmp_path: Path, share: str, length: int | str, status: int
 ) -> None:
     async with open_site(tmp_path, replace(FREE, **{share: RateLimiter(len(PARAMETERS))})) as site:
@@ -179,7 +179,7 @@ async def test_project__asked_before_a_file_comes__says_whether_it_has_room(
         assert (await site.put(PARAMETERS))[0] == 201
 
 
-async def test_project__store_is_almost_full__says_so_before_a_file_comes(tmp_path: Path) -> None:
+async def test_project_endpoint_reports_an_almost_full_store_before_an_upload(tmp_path: Path) -> None:
     space = SpaceLimits(quota_bytes=len(SQUARE) + len(PARAMETERS) - 1, min_free_bytes=0)
     async with open_site(tmp_path, space=space) as site:
         for length, status in ((len(PARAMETERS) - 1, 200), (len(PARAMETERS), 503)):
@@ -188,7 +188,7 @@ async def test_project__store_is_almost_full__says_so_before_a_file_comes(tmp_pa
 
 
 @pytest.mark.parametrize("share", ["requests", "address_bytes", "project_bytes"])
-async def test_submission__share_is_used_up__others_go_on(tmp_path: Path, share: str) -> None:
+async def test_exhausted_quota_blocks_only_its_own_client_or_project(tmp_path: Path, share: str) -> None:
     only_one = RateLimiter(1 if share == "requests" else len(PARAMETERS))
     async with open_site(tmp_path, replace(FREE, **{share: only_one})) as site:
         addresses = ("192.0.2.1", "192.0.2.1", "192.0.2.2")
@@ -196,7 +196,7 @@ async def test_submission__share_is_used_up__others_go_on(tmp_path: Path, share:
     assert statuses == [201, 429, 429 if share == "project_bytes" else 201]
 
 
-async def test_submission__client_leaves_before_its_bytes_are_sent__they_do_not_count(tmp_path: Path) -> None:
+async def test_unsent_bytes_of_an_aborted_upload_do_not_count_against_the_quota(tmp_path: Path) -> None:
     """Contributors do this before they pay, to check that a proxy accepts a file of that size."""
     async with open_site(tmp_path, replace(FREE, address_bytes=RateLimiter(len(PARAMETERS)))) as site:
         async with site.send_raw(f"Content-Length: {len(PARAMETERS)}"):
@@ -204,7 +204,7 @@ async def test_submission__client_leaves_before_its_bytes_are_sent__they_do_not_
         assert (await site.put(PARAMETERS))[0] == 201
 
 
-async def test_submission__one_client_sends_many_slowly__others_go_on(site: Site) -> None:
+async def test_many_slow_uploads_from_one_client_do_not_block_others(site: Site) -> None:
     async with AsyncExitStack() as slow:
         for _ in range(MAX_OF_CLIENT + 1):
             await slow.enter_async_context(
@@ -215,7 +215,7 @@ async def test_submission__one_client_sends_many_slowly__others_go_on(site: Site
 
 
 @pytest.mark.parametrize(("path", "status"), [("/v1/project/1", 404), (f"/v1/projects/{PROJECT}", 405)])
-async def test_submission__no_route_has_the_address__is_a_reason_that_pages_can_read(
+async def test_unknown_route_or_method_returns_problem_json_with_cors_headers(
     site: Site, path: str, status: int
 ) -> None:
     async with site.session.post(site.url + path) as response:

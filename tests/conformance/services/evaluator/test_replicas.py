@@ -24,7 +24,7 @@ async def ask(replica: Replica, request: EvaluateRequest) -> EvaluateResult:
 
 
 @pytest.mark.parametrize("killed", ["helper", "owner"])
-async def test_replicas__one_is_killed_during_an_evaluation__the_other_gives_the_same_result(killed: str) -> None:
+async def test_second_replica_gives_the_same_result_if_one_is_killed_mid_evaluation(killed: str) -> None:
     addresses = [f"127.0.0.1:{find_free_port()}" for _ in range(2)]
     async with AsyncExitStack() as stack:
         both = [await stack.enter_async_context(run_replica(one, PEERS=",".join(addresses))) for one in addresses]

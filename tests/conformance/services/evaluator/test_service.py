@@ -60,7 +60,7 @@ async def refusal(address: str, request: EvaluateRequest | None = None) -> Zarat
     return caught.value
 
 
-async def test_service__real_process__evaluates_over_tcp_and_a_unix_socket(tmp_path: Path) -> None:
+async def test_service_process_evaluates_over_tcp_and_a_unix_socket(tmp_path: Path) -> None:
     async with run_evaluator(tmp_path / "socket") as address:
         async with EvaluatorClient(f"unix:{tmp_path / 'socket'}") as client:
             good = await client.evaluate(square_request())
@@ -91,7 +91,7 @@ async def test_service__real_process__evaluates_over_tcp_and_a_unix_socket(tmp_p
     assert "zarathustra_evaluator_worker_starts 2.0" in metrics  # one worker has torch, for the GPU engine
 
 
-async def test_client__full_queue__is_told_to_try_again() -> None:
+async def test_client_is_asked_to_retry_when_the_queue_is_full() -> None:
     gate = asyncio.Event()
 
     async def wait(*_: object) -> EvaluateResult:
@@ -110,7 +110,7 @@ async def test_client__full_queue__is_told_to_try_again() -> None:
     assert error.reason is Reason.EVALUATOR_BUSY
 
 
-async def test_client__cancelled__cancels_the_evaluation_that_had_its_priority() -> None:
+async def test_request_passes_on_its_priority_and_cancelling_it_stops_the_evaluation() -> None:
     priorities: list[int] = []
 
     async def wait(_request: EvaluateRequest, get_priority: GetPriority) -> EvaluateResult:
@@ -128,7 +128,7 @@ async def test_client__cancelled__cancels_the_evaluation_that_had_its_priority()
         await until(lambda: not priorities)
 
 
-async def test_client__no_jail__passes_the_reason_on() -> None:
+async def test_client_passes_on_the_reason_when_the_sandbox_is_unavailable() -> None:
     async def fail(*_: object) -> EvaluateResult:
         raise Retry(Reason.SANDBOX_UNAVAILABLE, "test")
 
@@ -138,7 +138,7 @@ async def test_client__no_jail__passes_the_reason_on() -> None:
     assert error.reason is Reason.SANDBOX_UNAVAILABLE
 
 
-async def test_service__request_over_the_limit__is_refused_without_an_evaluation() -> None:
+async def test_oversized_request_is_rejected_without_an_evaluation() -> None:
     queue = EvaluationQueue(answer_valid, max_waiting=0)
     async with serve(queue) as address:
         error = await refusal(address, square_request(challenger=bytes(MAX_REQUEST_BYTES)))

@@ -47,20 +47,20 @@ def open_channel(url: str, *, may_be_private: bool) -> AppriseChannel:
     return AppriseChannel(Channel("team", Secret(url)), may_be_private=may_be_private)
 
 
-async def test_send__private_addresses_are_allowed__arrives() -> None:
+async def test_message_is_delivered_when_private_addresses_are_allowed() -> None:
     async with receiving() as (url, receiver):
         await within(open_channel(url, may_be_private=True).send([MESSAGE, MESSAGE]))
     assert receiver.texts == [f"{MESSAGE.text}\n\n{MESSAGE.text}"]
 
 
-async def test_send__many_of_one_kind__do_not_hide_another():
+async def test_many_messages_of_one_kind_do_not_hide_another_kind():
     important = Message(Notification("2", "OperatorSlashed", is_retracted=False, data={}), "Operator 0x… was slashed.")
     async with receiving() as (url, receiver):
         await within(open_channel(url, may_be_private=True).send([*[MESSAGE] * 99, important]))
     assert important.text in receiver.texts[0]
 
 
-async def test_send__name_leads_to_this_machine__is_never_connected() -> None:
+async def test_send_never_connects_to_a_hostname_that_resolves_to_localhost() -> None:
     async with receiving() as (url, receiver):
         with pytest.raises(Retry) as caught:
             await within(open_channel(url, may_be_private=False).send([MESSAGE]))
@@ -68,7 +68,7 @@ async def test_send__name_leads_to_this_machine__is_never_connected() -> None:
     assert receiver.texts == []
 
 
-async def test_announce__taken_or_refused__the_status_says_so() -> None:
+async def test_announce_status_distinguishes_delivery_rejection_and_a_bad_url() -> None:
     async with receiving() as (url, receiver):
         for text in ("", "text"):
             request = {"url": url, "text": text, "may_be_private": True}
@@ -78,7 +78,7 @@ async def test_announce__taken_or_refused__the_status_says_so() -> None:
     assert announce({**request, "url": "slak://token"}) == BAD_URL
 
 
-async def test_send__service_does_not_answer__is_given_up_in_time() -> None:
+async def test_send_times_out_when_the_service_does_not_respond() -> None:
     channel = AppriseChannel(Channel("team", Secret("json://team")), may_be_private=True, timeout_seconds=0.01)
     before = psutil.Process().children()  # other tests may have started a broker
     with pytest.raises(Retry, match="did not answer"):
@@ -86,25 +86,25 @@ async def test_send__service_does_not_answer__is_given_up_in_time() -> None:
     assert psutil.Process().children() == before
 
 
-def test_judge__apprise_is_not_installed__says_what_to_install() -> None:
+def test_missing_apprise_error_says_what_to_install() -> None:
     with pytest.raises(Invalid, match="install zarathustra-avs"):
         open_channel("json://team", may_be_private=True)._check_exit_status(NO_APPRISE)
 
 
-async def test_check__no_apprise_url__is_a_wrong_setting_and_not_shown() -> None:
+async def test_invalid_apprise_url_is_a_configuration_error_and_is_not_echoed() -> None:
     with pytest.raises(Invalid) as caught:
         await within(open_channel("slak://token", may_be_private=False).check())
     assert caught.value.reason is Reason.BAD_SETTING
     assert "token" not in str(caught.value)
 
 
-def test_join__too_many_texts__are_counted() -> None:
+def test_join_texts_replaces_excess_texts_with_a_count() -> None:
     joined = join_texts(["x" * 100] * 50)
     assert len(joined) <= MAX_TEXT
     shown = joined.count("x" * 100)
     assert joined.endswith(f"… and {50 - shown} more")
 
 
-def test_join__texts_just_fit_or_there_is_only_one__are_whole() -> None:
+def test_join_texts_keeps_texts_that_just_fit_or_a_single_long_text() -> None:
     for texts in (["x" * (MAX_TEXT // 2 - 1)] * 2, ["x" * 2 * MAX_TEXT]):
         assert join_texts(texts) == "\n\n".join(texts)

@@ -84,7 +84,7 @@ def verify(headers: dict[str, str], body: bytes, *, key: bytes = KEY, now: int =
     return any(version == "v1" and base64.b64decode(text, validate=True) == mac for version, text in given)
 
 
-async def test_send__receiver_accepts__verifies_by_the_specification() -> None:
+async def test_delivered_webhook_verifies_according_to_the_specification() -> None:
     receiver = Receiver()
     async with receiving(receiver) as url:
         await within(send(url))
@@ -98,7 +98,7 @@ async def test_send__receiver_accepts__verifies_by_the_specification() -> None:
     assert document["is_retracted"] is False
 
 
-async def test_verify__anything_changed__fails() -> None:
+async def test_verification_fails_if_anything_was_modified() -> None:
     """Checks the test's own verifier, so that the other tests cannot pass vacuously."""
     receiver = Receiver()
     async with receiving(receiver) as url:
@@ -112,13 +112,13 @@ async def test_verify__anything_changed__fails() -> None:
 
 
 @pytest.mark.parametrize("status", [200, 201, 202, 204, 299])
-async def test_send__2xx__is_delivered(status: int) -> None:
+async def test_any_2xx_status_counts_as_delivered(status: int) -> None:
     async with receiving(Receiver(status)) as url:
         await within(send(url))
 
 
 @pytest.mark.parametrize("status", [300, 304, 400, 401, 404, 410, 429, 500, 503])
-async def test_send__any_other_status__is_tried_again(status: int) -> None:
+async def test_non_2xx_status_is_retried(status: int) -> None:
     async with receiving(Receiver(status)) as url:
         with pytest.raises(Retry) as caught:
             await within(send(url))
@@ -127,7 +127,7 @@ async def test_send__any_other_status__is_tried_again(status: int) -> None:
 
 
 @pytest.mark.parametrize("status", [301, 302, 303, 307, 308])
-async def test_send__redirect__is_not_followed(status: int) -> None:
+async def test_webhook_does_not_follow_redirects(status: int) -> None:
     """A receiver must not be able to redirect the sender to another server, such as one inside its network."""
     elsewhere = Receiver()
     async with receiving(elsewhere) as target, receiving(Receiver(status, {"Location": target})) as url:
@@ -137,7 +137,7 @@ async def test_send__redirect__is_not_followed(status: int) -> None:
     assert elsewhere.arrived == []
 
 
-async def test_send__nobody_listens__is_tried_again() -> None:
+async def test_webhook_to_an_unreachable_receiver_is_retried() -> None:
     async with receiving(Receiver()) as url:
         closed = url
     with pytest.raises(Retry) as caught:
@@ -146,7 +146,7 @@ async def test_send__nobody_listens__is_tried_again() -> None:
 
 
 @pytest.mark.parametrize("behaviour", [hang_up, talk_nonsense, stay_silent], ids=lambda one: str(one.__name__))
-async def test_send__hostile_receiver__is_tried_again(behaviour: Behaviour) -> None:
+async def test_webhook_to_a_malicious_receiver_is_retried(behaviour: Behaviour) -> None:
     async with hostile_server(behaviour) as server:
         with pytest.raises(Retry) as caught:
             await within(send(server.url, timeout_seconds=0.5))
@@ -154,7 +154,7 @@ async def test_send__hostile_receiver__is_tried_again(behaviour: Behaviour) -> N
 
 
 @pytest.mark.parametrize("behaviour", [send_without_end, cut_short], ids=lambda one: str(one.__name__))
-async def test_send__receiver_accepts_with_a_bad_body__is_delivered(behaviour: Behaviour) -> None:
+async def test_accepted_webhook_counts_as_delivered_despite_a_bad_response_body(behaviour: Behaviour) -> None:
     """Only the status code matters. The response body is untrusted and is never read."""
     async with hostile_server(behaviour) as server:
         await within(send(server.url, timeout_seconds=5))

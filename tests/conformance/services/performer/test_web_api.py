@@ -46,7 +46,7 @@ async def ask(question: Any, refusal: ZarathustraError | None = None) -> tuple[i
         return response.status, await response.json()
 
 
-async def test_execute__own_attempt__answers_with_the_question_for_attesters() -> None:
+async def test_execute_returns_the_validation_request_for_our_own_attempt() -> None:
     status, document = await ask(QUESTION)
     assert (status, document["error"]) == (200, False)
     assert parse_request_body(json.dumps(document["data"]).encode()) == (EVALUATION, REPORT)
@@ -56,7 +56,9 @@ async def test_execute__own_attempt__answers_with_the_question_for_attesters() -
     "refusal, expected",
     [(Invalid(Reason.WRONG_PERFORMER, "another one"), 409), (Retry(Reason.NO_SEED, "too early"), 503)],
 )
-async def test_execute__not_ours_or_not_now__is_refused(refusal: ZarathustraError, expected: int) -> None:
+async def test_execute_rejects_an_attempt_that_is_not_ours_or_not_current(
+    refusal: ZarathustraError, expected: int
+) -> None:
     status, document = await ask(QUESTION, refusal)
     assert (status, document) == (expected, {"data": None, "error": True, "message": str(refusal)})
 
@@ -72,6 +74,6 @@ async def test_execute__not_ours_or_not_now__is_refused(refusal: ZarathustraErro
         QUESTION | {"taskDefinitionId": 1},
     ],
 )
-async def test_execute__malformed_question__is_refused(question: Any) -> None:
+async def test_execute_rejects_a_malformed_request(question: Any) -> None:
     status, document = await ask(question)
     assert (status, document["error"]) == (400, True)

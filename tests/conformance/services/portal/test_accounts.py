@@ -54,7 +54,7 @@ CASES = {
 }
 
 
-async def test_actions__each_state_of_a_project__lead_to_the_money_and_have_dates(tmp_path: Path) -> None:
+async def test_account_actions_list_amounts_and_deadlines_for_each_project_state(tmp_path: Path) -> None:
     chain = MarketChain()
     for project, (blocks, _, _) in CASES.items():
         chain.mine(*publish(project), *blocks)

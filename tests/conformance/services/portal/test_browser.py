@@ -55,7 +55,7 @@ def build_chain() -> MarketChain:
     return chain
 
 
-async def test_pages__change_while_somebody_reads__are_current(tmp_path: Path) -> None:
+async def test_open_page_updates_live_when_its_data_changes(tmp_path: Path) -> None:
     chain = build_chain()
     async with open_site(tmp_path, chain) as site, open_tab() as tab:
 
@@ -79,7 +79,7 @@ async def test_pages__change_while_somebody_reads__are_current(tmp_path: Path) -
 
 
 @pytest.mark.parametrize("screen", SCREENS)
-async def test_pages__on_every_screen__fit_and_can_be_used_by_everybody(tmp_path: Path, screen: str) -> None:
+async def test_pages_fit_every_screen_size_and_are_accessible(tmp_path: Path, screen: str) -> None:
     """Screenshots are saved in the test's temporary folder for manual review."""
     async with open_site(tmp_path, build_chain()) as site, open_tab(**SCREENS[screen]) as tab:
         await site.wait_for("/v1/projects", '"champion_index":1')
@@ -132,7 +132,7 @@ def is_taken(content: bytes, expected: Mapping[str, TensorSpec]) -> bool:
     return True
 
 
-async def test_wallet__files_of_every_kind__are_judged_and_named_as_operators_do(tmp_path: Path) -> None:
+async def test_browser_validates_files_and_computes_cids_as_operators_do(tmp_path: Path) -> None:
     chain = MarketChain()
     chain.mine(register(name_operator(0)), *publish())
     files = build_files()

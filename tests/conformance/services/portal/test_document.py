@@ -17,7 +17,7 @@ OPTIONS: Final = (
 )
 
 
-async def test_document__whatever_is_asked__is_answered_as_it_says(tmp_path: Path) -> None:
+async def test_responses_to_arbitrary_requests_match_the_openapi_document(tmp_path: Path) -> None:
     market = MarketChain()
     market.mine(register(name_operator(0)), *publish(), *enter(1, 1, Outcome.IMPROVED, 700_000))
     async with open_site(tmp_path, market) as site:

@@ -35,13 +35,13 @@ async def query(database: Database, sql: str) -> object:
         ("u:p%40/#?@a:1/db?hostaddr=192.0.2.1", [("192.0.2.1", "1")]),
     ],
 )
-def test_parse_server__forms_of_libpq__give_hosts_and_login(address: str, hosts: list[tuple[str, str]]) -> None:
+def test_libpq_url_forms_are_parsed_into_hosts_and_credentials(address: str, hosts: list[tuple[str, str]]) -> None:
     server = parse_server(f"postgresql://{address}")
     assert list(server.hosts) == hosts
     assert {"user": "u", "password": "p@/#?", "dbname": "db"}.items() <= server.parameters.items()
 
 
-async def test_open__first_host_is_silent_and_url_tunes_libpq__uses_the_second(url: str) -> None:
+async def test_url_with_libpq_options_fails_over_to_the_second_host(url: str) -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
         address = url.replace("host=", f"port={silent.getsockname()[1]},5432&connect_timeout=1&host=127.0.0.1,")
         address += "&keepalives=1&keepalives_idle=30&gssencmode=disable&options=-c%20work_mem%3D7MB"
@@ -62,21 +62,21 @@ async def test_open__first_host_is_silent_and_url_tunes_libpq__uses_the_second(u
         ("search_path=missing", "no schema"),
     ],
 )
-async def test_open__url_cannot_work__is_a_bad_setting(url: str, addition: str, cause: str) -> None:
+async def test_unusable_database_url_is_a_configuration_error(url: str, addition: str, cause: str) -> None:
     with pytest.raises(Invalid, match=f"^bad_setting: .*{cause}") as refused:
         async with open_database(f"{url}&password=hunter2&{addition}"):
             pass
     assert "hunter2" not in str(refused.value)
 
 
-async def test_write__server_ends_the_connection__is_retried_on_a_new_one(url: str) -> None:
+async def test_write_is_retried_on_a_new_connection_after_a_server_disconnect(url: str) -> None:
     async with open_database(url) as database:
         with pytest.raises(Retry, match="database_unreachable"):
             await query(database, "SELECT pg_terminate_backend(pg_backend_pid())")
         assert await query(database, "SELECT 1") == 1
 
 
-async def test_write__other_portal_is_frozen__gets_the_lock_and_the_other_one_retries(url: str) -> None:
+async def test_write_takes_the_lock_from_a_frozen_portal_which_then_retries(url: str) -> None:
     async def freeze(frozen: Database, other: Database) -> None:
         async with frozen.write() as connection:
             assert await within(query(other, "SELECT 1")) == 1
@@ -90,7 +90,7 @@ async def test_write__other_portal_is_frozen__gets_the_lock_and_the_other_one_re
         assert await query(frozen, "SELECT 1") == 1
 
 
-async def test_write__frozen_writer_has_no_timeout__is_ended_by_the_next_attempt(url: str) -> None:
+async def test_frozen_writer_without_a_timeout_is_terminated_by_the_next_write(url: str) -> None:
     """Simulates a portal of an earlier release, or a portal that froze in the middle of a statement."""
 
     async def write_once(database: Database) -> None:

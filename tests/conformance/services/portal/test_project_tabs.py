@@ -34,7 +34,7 @@ async def read(site: Site, path: str) -> str:
     return " ".join(unescape(re.sub(r"<[^>]*>", " ", page)).split())
 
 
-async def test_tabs__table_of_version_0_2_0__show_the_problem_the_rows_and_the_unit(tmp_path: Path) -> None:
+async def test_tabs_of_a_0_2_0_tabular_project_show_the_problem_rows_and_units(tmp_path: Path) -> None:
     chain, store = MarketChain(), MemoryStore()
     x = np.tile(np.float32([-1, 1]), 500)
     data = save({"x": x[:, np.newaxis], "target": x})
@@ -58,7 +58,7 @@ async def test_tabs__table_of_version_0_2_0__show_the_problem_the_rows_and_the_u
     assert all("Test data: Public." in page for page in (overview, rows, rules))
 
 
-async def test_tabs__competition__show_phase_entrants_rewards_and_ceilings(tmp_path: Path) -> None:
+async def test_competition_tabs_show_phase_entrants_rewards_and_ceilings(tmp_path: Path) -> None:
     chain, store = MarketChain(), MemoryStore()
     files = await add_files(store, architecture=open_architecture(), evaluator=holdout_evaluator())
     rewards = {"reward_rule": RewardRule.LINEAR, "reward_rate": ETH // 200, "max_reward": 2 * ETH, "pool": 2 * ETH}
@@ -84,7 +84,7 @@ async def test_tabs__competition__show_phase_entrants_rewards_and_ceilings(tmp_p
         assert b"has since released" in await site.wait_for("/projects/1", "1 claim</a> so far, none verified yet")
 
 
-async def test_onnx__valid_and_malformed_champion__runs_or_is_explained(tmp_path: Path) -> None:
+async def test_onnx_export_runs_for_a_valid_champion_and_explains_a_malformed_one(tmp_path: Path) -> None:
     chain, store = MarketChain(), MemoryStore()
     for number, weights in enumerate((square_parameters(), b"not a model"), start=1):
         chain.mine(
@@ -101,7 +101,7 @@ async def test_onnx__valid_and_malformed_champion__runs_or_is_explained(tmp_path
     assert b"zarathustra project export 2" in page
 
 
-async def test_data__file_that_no_node_serves__says_so_and_still_lists_the_downloads(tmp_path: Path) -> None:
+async def test_data_tab_reports_an_unavailable_file_and_still_lists_the_downloads(tmp_path: Path) -> None:
     chain, store = MarketChain(), MemoryStore()
     chain.mine(*publish(**await add_files(store, architecture=SQUARE, evaluator=data_evaluator(b"absent"))))
     async with open_site(tmp_path, chain, store=store) as site:

@@ -104,7 +104,7 @@ def chain() -> MarketChain:
     return chain
 
 
-async def test_projection__whole_history__answers_what_the_chain_says(database: Database, chain: MarketChain) -> None:
+async def test_projection_of_a_full_history_matches_the_chain(database: Database, chain: MarketChain) -> None:
     await take(database, chain.records)
     async with database.read() as connection:
         project = await queries.find_project(connection, 1)
@@ -122,7 +122,7 @@ async def test_projection__whole_history__answers_what_the_chain_says(database: 
     assert sorted(one.work.evaluations for one in operators.items) == [0, 0, 3]
 
 
-async def test_find_verdict__submission_is_settled__names_its_task(database: Database, chain: MarketChain) -> None:
+async def test_find_verdict_returns_the_task_of_a_settled_submission(database: Database, chain: MarketChain) -> None:
     """The settling transaction may also contain certificates for other submissions."""
     await take(database, chain.records)
     async with database.read() as connection:
@@ -132,7 +132,7 @@ async def test_find_verdict__submission_is_settled__names_its_task(database: Dat
     assert verdict.task_id == find_task(1, 1)
 
 
-async def test_projection__same_records_again__changes_nothing(database: Database, chain: MarketChain) -> None:
+async def test_replaying_the_same_records_changes_nothing(database: Database, chain: MarketChain) -> None:
     await take(database, chain.records)
     async with database.read() as connection:
         before = await read_answers(database), await find_newest(connection)
@@ -141,7 +141,7 @@ async def test_projection__same_records_again__changes_nothing(database: Databas
         assert (await read_answers(database), await find_newest(connection)) == before
 
 
-async def test_projection__records_one_by_one__gives_the_same_as_all_at_once(
+async def test_projection_is_the_same_for_single_and_batched_records(
     database: Database, chain: MarketChain, tmp_path: Path
 ) -> None:
     for record in chain.records:
@@ -151,9 +151,7 @@ async def test_projection__records_one_by_one__gives_the_same_as_all_at_once(
         assert await read_answers(database) == await read_answers(rebuilt)
 
 
-async def test_projection__champion_is_reorganised_away__baseline_leads_again(
-    database: Database, chain: MarketChain
-) -> None:
+async def test_baseline_leads_again_after_a_reorg_removes_the_champion(database: Database, chain: MarketChain) -> None:
     chain.reorganise(5)
     await take(database, chain.records)
     async with database.read() as connection:
@@ -163,7 +161,7 @@ async def test_projection__champion_is_reorganised_away__baseline_leads_again(
     assert [change.type for change in changes if change.is_retraction][-1] == "TaskSubmitted"
 
 
-async def test_story__settled_submission__has_its_timeline(database: Database, chain: MarketChain) -> None:
+async def test_settled_submission_has_a_timeline(database: Database, chain: MarketChain) -> None:
     await take(database, chain.records)
     async with database.read() as connection:
         story = await read_story(connection, 1, 1)
@@ -179,7 +177,7 @@ async def test_story__settled_submission__has_its_timeline(database: Database, c
     assert caught.value.reason is Reason.NOT_FOUND
 
 
-async def test_story__waits_in_the_queue__has_a_forecast_from_earlier_evaluations(
+async def test_queued_submission_has_a_forecast_based_on_earlier_evaluations(
     database: Database, chain: MarketChain
 ) -> None:
     chain.mine(*enter(1, 4, Outcome.IMPROVED, 0)[:2])
@@ -195,7 +193,7 @@ async def test_story__waits_in_the_queue__has_a_forecast_from_earlier_evaluation
     assert forecast.usual_at.timestamp() == last + 2 * SECONDS_PER_BLOCK  # each evaluation took one block
 
 
-async def test_snapshot__events_of_a_later_block__wait_until_the_indexer_has_finished_it(
+async def test_snapshot_excludes_a_block_until_the_indexer_has_finished_it(
     database: Database, chain: MarketChain
 ) -> None:
     await take(database, chain.records)
@@ -212,7 +210,7 @@ async def test_snapshot__events_of_a_later_block__wait_until_the_indexer_has_fin
     assert len(whole.claims) == 1 + 1 + 4 + 3  # the count, the project, its submissions, the operators
 
 
-async def test_conduct__votes_abstentions_and_claims__are_counted(database: Database, chain: MarketChain) -> None:
+async def test_operator_votes_abstentions_and_claims_are_counted(database: Database, chain: MarketChain) -> None:
     operator, task = name_operator(1), find_task(1, 1)
     others = events.Credited(CONTRIBUTOR, ZERO_ADDRESS, Wei(9))
     chain.mine([events.FeesClaimed(operator, 0, 3), events.Credited(OWNER, ZERO_ADDRESS, Wei(7))], [others])
@@ -235,9 +233,7 @@ async def test_conduct__votes_abstentions_and_claims__are_counted(database: Data
     assert [one.amount for one in conduct.earnings] == ["7"]
 
 
-async def test_conduct__claims_batched_with_other_calls__counts_only_the_operator_s_own_credits(
-    database: Database, chain: MarketChain
-) -> None:
+async def test_batched_fee_claims_count_only_the_operators_own_credits(database: Database, chain: MarketChain) -> None:
     def credit(amount: int, token: Address = ZERO_ADDRESS) -> events.Credited:
         return events.Credited(OWNER, token, Wei(amount))
 
@@ -259,7 +255,7 @@ async def test_conduct__claims_batched_with_other_calls__counts_only_the_operato
     assert [[one.amount for one in conduct.earnings] for conduct in conducts] == [["9", "2"], ["4"], []]
 
 
-async def test_lists__asked_part_by_part__have_every_entry_once(database: Database, chain: MarketChain) -> None:
+async def test_paginated_lists_contain_every_entry_once(database: Database, chain: MarketChain) -> None:
     await take(database, chain.records)
     async with database.read() as connection:
         project = await queries.find_project(connection, 1)
@@ -271,7 +267,9 @@ async def test_lists__asked_part_by_part__have_every_entry_once(database: Databa
     assert found == [(1, 1), (2, 0), (3, 2)]
 
 
-async def test_rebuild__next_start__empties_the_database_and_reads_again(url: str, chain: MarketChain) -> None:
+async def test_rebuild_empties_the_database_so_the_next_start_reads_everything_again(
+    url: str, chain: MarketChain
+) -> None:
     async with open_database(url) as first:
         await take(first, chain.records)
     await rebuild(Settings(**NOWHERE, database_url=Secret(url)), Runtime("portal"))
@@ -282,9 +280,7 @@ async def test_rebuild__next_start__empties_the_database_and_reads_again(url: st
         assert all((await read_answers(third)).values())
 
 
-async def test_fold__one_more_top_up__reads_nothing_of_the_project_s_history(
-    database: Database, chain: MarketChain
-) -> None:
+async def test_processing_a_top_up_does_not_read_the_projects_history(database: Database, chain: MarketChain) -> None:
     """Anyone can top up a project with 1 wei any number of times, so a top-up must be cheap to process."""
     top_up: Facts = [events.ToppedUp(ProjectId(1), Wei(1), Wei(0))]
     chain.mine(*[top_up] * 200)
@@ -304,7 +300,7 @@ async def read_pool(database: Database) -> int:
 
 
 @pytest.mark.parametrize("depth", [1, 100, 2 * KEPT_BLOCKS])
-async def test_fold__reorganised_below_what_is_kept__equals_the_projection_of_the_final_chain(
+async def test_projection_matches_the_final_chain_after_a_reorg_below_retained_state(
     depth: int, tmp_path: Path
 ) -> None:
     chain = MarketChain()
@@ -324,7 +320,7 @@ async def test_fold__reorganised_below_what_is_kept__equals_the_projection_of_th
         assert max(Counter(kept).values()) <= KEPT_BLOCKS + 1
 
 
-async def test_files__many_are_slow_or_withheld__a_new_one_is_asked_for_before_them_again(
+async def test_new_file_is_fetched_before_slow_or_unavailable_ones_are_retried(
     database: Database, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def find(cid: str) -> str:
@@ -352,7 +348,7 @@ async def test_files__many_are_slow_or_withheld__a_new_one_is_asked_for_before_t
     assert asked[-2:] == ["new", "withheld"]
 
 
-async def test_write__more_readers_than_connections__does_not_wait_for_them(database: Database) -> None:
+async def test_write_does_not_wait_for_readers_that_exhaust_the_connection_pool(database: Database) -> None:
     async def read() -> None:
         async with database.read():
             await left.wait()
@@ -366,7 +362,7 @@ async def test_write__more_readers_than_connections__does_not_wait_for_them(data
     await asyncio.gather(*readers)
 
 
-async def test_write__disk_is_full__is_a_reason_that_says_so(tmp_path: Path, chain: MarketChain) -> None:
+async def test_write_reports_a_full_disk(tmp_path: Path, chain: MarketChain) -> None:
     async with open_database(f"sqlite:///{tmp_path}/portal.sqlite") as database:
         async with database.write() as connection:
             await connection.exec_driver_sql("PRAGMA max_page_count = 1")  # the file cannot grow
@@ -374,7 +370,7 @@ async def test_write__disk_is_full__is_a_reason_that_says_so(tmp_path: Path, cha
             await take(database, chain.records)
 
 
-async def test_write__provider_lets_nobody_write__is_tried_again(postgresql: str, chain: MarketChain) -> None:
+async def test_write_to_a_read_only_database_raises_retry(postgresql: str, chain: MarketChain) -> None:
     async with open_database(postgresql) as database:
 
         async def set_role(change: str) -> None:
@@ -390,7 +386,7 @@ async def test_write__provider_lets_nobody_write__is_tried_again(postgresql: str
             await set_role("RESET default_transaction_read_only")
 
 
-async def test_open__address_of_a_provider__leaves_no_named_statement(postgresql: str, chain: MarketChain) -> None:
+async def test_hosted_database_url_leaves_no_named_prepared_statements(postgresql: str, chain: MarketChain) -> None:
     """A connection pooler would lose named prepared statements."""
     address = postgresql.replace("postgresql", "postgres", 1) + "&sslmode=prefer&channel_binding=prefer"
     async with open_database(address) as database:
@@ -400,7 +396,7 @@ async def test_open__address_of_a_provider__leaves_no_named_statement(postgresql
 
 
 @pytest.mark.parametrize("prefixes", [["portal_"], ["portal4_"], ["portal5_"], ["portal_", "portal4_"]])
-async def test_open__portals_of_earlier_versions_use_the_database__takes_over_their_votes_once(
+async def test_votes_stored_by_earlier_portal_versions_are_migrated_once(
     url: str, database: Database, chain: MarketChain, prefixes: list[str]
 ) -> None:
     """The data cannot be rebuilt: the bus drops votes after 14 days, and the metadata may be gone from IPFS."""
@@ -425,7 +421,7 @@ async def test_open__portals_of_earlier_versions_use_the_database__takes_over_th
                 await connection.exec_driver_sql(f"DROP TABLE IF EXISTS {prefix}{name}")
 
 
-async def test_claims__requeued_then_reorganised__rank_and_bond_follow_the_final_chain(database: Database) -> None:
+async def test_requeued_claims_rank_and_bond_follow_the_final_chain_after_a_reorg(database: Database) -> None:
     project, first, second = ProjectId(1), bytes([1]) * 32, bytes([2]) * 32
     chain = MarketChain()
     chain.mine(*publish(), [events.CompetitionOpened(project, ZERO32, 10, 20)])
@@ -456,9 +452,7 @@ async def test_claims__requeued_then_reorganised__rank_and_bond_follow_the_final
     assert await read() == ([1], 1, None, "30", "0")
 
 
-async def test_take__two_portals_at_one_postgresql__each_fact_is_there_once(
-    postgresql: str, chain: MarketChain
-) -> None:
+async def test_two_portals_on_one_postgresql_store_each_event_once(postgresql: str, chain: MarketChain) -> None:
     await empty_database(postgresql)
     async with open_database(postgresql) as one, open_database(postgresql) as other:
         for record in chain.records:
@@ -468,7 +462,7 @@ async def test_take__two_portals_at_one_postgresql__each_fact_is_there_once(
             assert len(await list_changes(connection, 0, 1_000)) == len(chain.records)
 
 
-async def test_take__after_a_fact_of_a_later_release__goes_on_and_shows_that_there_is_one(
+async def test_event_from_a_newer_release_is_listed_and_does_not_stop_the_projection(
     database: Database, chain: MarketChain
 ) -> None:
     settled, later = chain.records, cast(Outcome, 99)
@@ -479,7 +473,7 @@ async def test_take__after_a_fact_of_a_later_release__goes_on_and_shows_that_the
         assert (await list_changes(connection, 0, 1_000))[-1].data.keys() == {"event"}
 
 
-async def test_rebuild__beside_a_service_with_its_port__needs_none(tmp_path: Path) -> None:
+async def test_rebuild_runs_while_a_service_holds_the_http_port(tmp_path: Path) -> None:
     url = f"sqlite:///{tmp_path}/new"
     async with serve_http(web.Application(), "127.0.0.1:0") as port:
         settings = Settings(**NOWHERE, database_url=Secret(url), http_listen=f"127.0.0.1:{port}")

@@ -77,7 +77,7 @@ def list_ranks(html: str) -> list[str]:
     return [to_text(row) for row in rows]
 
 
-async def test_leaderboard__many_entries_and_a_copy__has_each_contributors_best(site: Site, chain: MarketChain) -> None:
+async def test_leaderboard_shows_each_contributors_best_despite_a_copied_model(site: Site, chain: MarketChain) -> None:
     page = (await site.wait_for("/projects/1/leaderboard", f"{len(WINNER)} Bytes")).decode()
     assert list_ranks(page) == ["1 0xaaaa…aaaa champion 0.7000", "2 0xbbbb…bbbb 0.6500", "3 Owner's baseline 0.5000"]
     assert "Triangles are off the scale: −0.4800" in to_text(await read(site, "/projects/1"))
@@ -92,7 +92,7 @@ async def test_leaderboard__many_entries_and_a_copy__has_each_contributors_best(
     assert ranks == ["1 0xaaaa…aaaa champion 0.6000", "2 Owner's baseline 0.5000"]
 
 
-async def test_submission__worse_model__shows_a_loss_and_nothing_green(site: Site, tmp_path: Path) -> None:
+async def test_worse_model_is_shown_as_a_loss_with_nothing_green(site: Site, tmp_path: Path) -> None:
     vote = AttestationSigned(find_task(1, 5), Attempt(0), ZERO32, True, name_operator(0), bytes(96), "")
     async with open_database(f"sqlite:///{tmp_path}/portal.sqlite") as database, database.write() as connection:
         await fold_message(connection, TakenMessage(vote, vote.operator, UUID(int=1), 0))
@@ -104,7 +104,7 @@ async def test_submission__worse_model__shows_a_loss_and_nothing_green(site: Sit
     assert f'href="{EXPLORER}/tx/0x' in page
 
 
-async def test_search__closed_project__is_found_by_text_hash_and_cid(site: Site, chain: MarketChain) -> None:
+async def test_search_finds_a_closed_project_by_text_hash_and_cid(site: Site, chain: MarketChain) -> None:
     win = next(one.record for one in chain.records if getattr(one.record.fact, "challenger_score", 0) == 700_000)
     project, submission = 'href="/projects/1"', 'href="/projects/1/submissions/2"'
     links = {

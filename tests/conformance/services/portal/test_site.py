@@ -73,7 +73,7 @@ def fill(path: str) -> str:
     return f"/v1/{path}"
 
 
-async def test_api__every_endpoint__answers_as_its_document_says(site: Site) -> None:
+async def test_every_endpoint_matches_the_openapi_document(site: Site) -> None:
     for endpoint in ENDPOINTS:
         status, headers, body = await site.ask(fill(endpoint.path))
         assert status == 200, body
@@ -92,17 +92,17 @@ async def test_api__every_endpoint__answers_as_its_document_says(site: Site) -> 
     assert msgspec.json.decode(health, type=Health).is_ready
 
 
-async def test_api__known_answer__is_not_sent_again(site: Site) -> None:
+async def test_matching_etag_returns_not_modified(site: Site) -> None:
     _, headers, _ = await site.ask("/v1/projects/1")
     assert (await site.ask("/v1/projects/1", headers={"If-None-Match": headers["ETag"]}))[::2] == (304, b"")
 
 
-async def test_api__large_answer__is_not_held_for_an_idle_connection(site):
+async def test_large_response_closes_the_connection(site):
     _, headers, _ = await site.ask("/v1/openapi.json")
     assert headers["Connection"] == "close"
 
 
-async def test_static__of_another_release__is_not_kept(site: Site) -> None:
+async def test_static_file_url_of_another_release_is_not_cached(site: Site) -> None:
     """During a rolling upgrade, a browser could otherwise cache the old script for a year under the new URL."""
     own = await site.ask(build_static_url("portal.js"))
     other = await site.ask("/static/0123456789ab/portal.js")
@@ -126,7 +126,7 @@ async def test_static__of_another_release__is_not_kept(site: Site) -> None:
         ("/v1/events?after=-1", 400, "bad_argument"),
     ],
 )
-async def test_api__wrong_question__is_a_problem_with_its_reason(
+async def test_invalid_api_request_returns_problem_json_with_a_reason(
     site: Site, path: str, status: int, reason: str
 ) -> None:
     found, headers, body = await site.ask(path)
@@ -134,13 +134,13 @@ async def test_api__wrong_question__is_a_problem_with_its_reason(
     assert json.loads(body)["reason"] == reason
 
 
-async def test_api__anything_but_reading__is_refused(site: Site) -> None:
+async def test_api_rejects_all_methods_except_reads(site: Site) -> None:
     for method in ("post", "put", "delete", "patch"):
         async with site.session.request(method, f"{site.url}/v1/projects/1", data=b"{}") as response:
             assert response.status == 405
 
 
-async def test_pages__hostile_texts__are_shown_as_text(tmp_path: Path, chain: MarketChain) -> None:
+async def test_pages_escape_malicious_text(tmp_path: Path, chain: MarketChain) -> None:
     async with open_site(tmp_path, chain) as site:
         cid = await site.store.add(json.dumps(METADATA).encode())
         chain.records.clear()
@@ -162,7 +162,7 @@ ROWS = {key: value for key, value in json.loads(holdout_evaluator("accuracy")).i
 PUBLIC_ROWS = json.dumps({**ROWS, "format": "evaluator/1", "samples": 16}).encode()
 
 
-async def test_pages__open_architecture__show_the_ceilings_and_errors_in_the_targets_unit(tmp_path: Path) -> None:
+async def test_open_architecture_pages_show_ceilings_and_errors_in_the_targets_unit(tmp_path: Path) -> None:
     chain, store = MarketChain(), MemoryStore()
     files = {"architecture_cid": open_architecture(scale=80_000), "evaluator_cid": evaluator(metric="mae")}
     chain.mine(*publish(**{name: await store.add(content) for name, content in files.items()}))
@@ -173,7 +173,7 @@ async def test_pages__open_architecture__show_the_ceilings_and_errors_in_the_tar
         assert b"up to 16 MiB and 20,000,000 work" in (await site.ask("/projects/1/brief.md"))[2]
 
 
-async def test_pages__every_kind_of_test_data__say_where_it_comes_from(tmp_path: Path) -> None:
+async def test_pages_state_the_source_of_every_kind_of_test_data(tmp_path: Path) -> None:
     kinds = [  # (evaluator, has a gate, expected API value, expected page text)
         (evaluator(), False, "GENERATED", "Generated for each submission"),
         (evaluator(), True, "GENERATED", "Generated for each submission"),  # this gate only controls timing
@@ -195,13 +195,15 @@ async def test_pages__every_kind_of_test_data__say_where_it_comes_from(tmp_path:
         assert b"700 public rows" in (await site.ask("/projects/4/brief.md"))[2]
 
 
-async def test_pages__wrong_address__is_a_page_for_people(site: Site) -> None:
+async def test_unknown_url_returns_a_human_readable_page(site: Site) -> None:
     status, headers, body = await site.ask("/projects/9")
     assert (status, headers["Content-Type"]) == (404, "text/html; charset=utf-8")
     assert b"There is nothing here" in body
 
 
-async def test_site__address_over_its_share__waits_and_probes_go_on(tmp_path: Path, chain: MarketChain) -> None:
+async def test_rate_limit_blocks_one_address_but_not_others_or_health_probes(
+    tmp_path: Path, chain: MarketChain
+) -> None:
     async with open_site(tmp_path, chain, requests_per_minute=2, client_address_header="X-Real-IP") as site:
         greedy, modest = {"X-Real-IP": "192.0.2.1"}, {"X-Real-IP": "192.0.2.2"}
         statuses = [(await site.ask("/v1/stats", headers=greedy))[0] for _ in range(3)]
@@ -210,7 +212,7 @@ async def test_site__address_over_its_share__waits_and_probes_go_on(tmp_path: Pa
         assert (await site.ask("/livez", headers=greedy))[0] == 200
 
 
-async def test_events__reader_comes_back__goes_on_where_it_was(site: Site, chain: MarketChain) -> None:
+async def test_event_stream_resumes_where_a_reconnecting_client_stopped(site: Site, chain: MarketChain) -> None:
     _, _, body = await site.ask("/v1/tasks?limit=1")
     assert msgspec.json.decode(body, type=Page)
     async with site.session.get(f"{site.url}/v1/events", headers={"Last-Event-ID": "0"}) as stream:
@@ -227,7 +229,7 @@ async def test_events__reader_comes_back__goes_on_where_it_was(site: Site, chain
     assert msgspec.json.decode(story, type=SubmissionStory).timeline[-1].stage != "settled"
 
 
-async def test_events__one_address_holds_its_streams__others_still_follow(tmp_path: Path, chain: MarketChain) -> None:
+async def test_one_address_holding_its_streams_does_not_block_others(tmp_path: Path, chain: MarketChain) -> None:
     async def follow(address: str) -> int:
         stream = await streams.enter_async_context(
             site.session.get(f"{site.url}/v1/events", headers={"X-Real-IP": address})
@@ -240,7 +242,7 @@ async def test_events__one_address_holds_its_streams__others_still_follow(tmp_pa
         assert await follow("192.0.2.2") == 200
 
 
-async def test_files__one_reader_asks_for_slow_ones__others_get_theirs(tmp_path: Path, chain: MarketChain) -> None:
+async def test_slow_file_requests_from_one_client_do_not_block_others(tmp_path: Path, chain: MarketChain) -> None:
     class SlowStore(MemoryStore):
         async def prepare(self, cid: str, *, max_bytes: int) -> int:
             if cid == compute_cid(SQUARE):
@@ -267,7 +269,7 @@ async def test_files__one_reader_asks_for_slow_ones__others_get_theirs(tmp_path:
         await asyncio.gather(*slow, return_exceptions=True)
 
 
-async def test_receipts__chain_node_has_none__is_not_asked_for_ever(tmp_path, chain):
+async def test_requests_for_a_receipt_that_the_node_lacks_are_rate_limited(tmp_path, chain):
     class Node:
         async def call(self, *_question, **_parse):
             raise Retry(Reason.RPC_ERROR, "no such transaction")
@@ -279,7 +281,7 @@ async def test_receipts__chain_node_has_none__is_not_asked_for_ever(tmp_path, ch
     assert statuses == [503] * NEW_RECEIPTS + [429]
 
 
-async def test_files__many_are_asked_for_and_not_read__memory_holds_none(tmp_path: Path, chain: MarketChain) -> None:
+async def test_unread_file_responses_are_not_held_in_memory(tmp_path: Path, chain: MarketChain) -> None:
     class CountingStore(MemoryStore):
         async def fetch_block(self, block_id: BlockId) -> bytes:
             fetched.append(block_id)

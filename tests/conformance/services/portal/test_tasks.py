@@ -60,9 +60,7 @@ async def search(tab: Page, text: str) -> None:
     await tab.press("[type=search]", "Enter")
 
 
-async def test_contributor__chooses_a_project__sees_first_what_pays_most_and_enters_it(
-    tmp_path: Path, width: int
-) -> None:
+async def test_contributor_sees_the_best_paying_project_first_and_enters_it(tmp_path: Path, width: int) -> None:
     async with open_market(tmp_path, width) as tab:
         await arrive(tab, "Paid to contributors 4 ETH")
         titles = await tab.locator(".offers h3").all_inner_texts()
@@ -73,7 +71,7 @@ async def test_contributor__chooses_a_project__sees_first_what_pays_most_and_ent
         await arrive(tab, "Invalid, or not revealed in time loses 0.2 ETH")
 
 
-async def test_contributor__looks_for_an_entry__finds_why_it_was_refused(tmp_path: Path, width: int) -> None:
+async def test_contributor_finds_out_why_a_submission_was_rejected(tmp_path: Path, width: int) -> None:
     async with open_market(tmp_path, width) as tab:
         await search(tab, "0x" + CONTRIBUTOR.hex())
         await arrive(tab, Reason.NOT_FINITE.long)
@@ -82,7 +80,7 @@ async def test_contributor__looks_for_an_entry__finds_why_it_was_refused(tmp_pat
         await wait_for_text(tab, Reason.NOT_FINITE.long)
 
 
-async def test_owner__asks_what_the_money_bought__sees_gains_and_their_price(tmp_path: Path, width: int) -> None:
+async def test_owner_sees_the_gains_and_their_cost(tmp_path: Path, width: int) -> None:
     async with open_market(tmp_path, width) as tab:
         await search(tab, "0x" + OWNER.hex())
         await arrive(tab, "Hosted projects")
@@ -92,7 +90,7 @@ async def test_owner__asks_what_the_money_bought__sees_gains_and_their_price(tmp
         assert not await tab.is_visible("text=Enter a model")
 
 
-async def test_reader__doubts_a_verdict__gets_the_command_that_checks_it(tmp_path: Path, width: int) -> None:
+async def test_visitor_gets_the_command_that_verifies_a_verdict(tmp_path: Path, width: int) -> None:
     async with open_market(tmp_path, width) as tab:
         await tab.click("text=small prize")
         await tab.click("#leaders >> text=Submission 1")
@@ -100,13 +98,13 @@ async def test_reader__doubts_a_verdict__gets_the_command_that_checks_it(tmp_pat
         await wait_for_text(tab, "zarathustra verify 1 1")
 
 
-async def test_operator__asks_how_the_network_does__reads_it_in_one_sentence(tmp_path: Path, width: int) -> None:
+async def test_operator_sees_the_network_status_in_one_sentence(tmp_path: Path, width: int) -> None:
     async with open_market(tmp_path, width) as tab:
         await tab.click("nav >> text=Network")
         await arrive(tab, "3 operators are active. A verdict takes about 12 s.")
 
 
-async def test_pages__without_scripts__are_whole(tmp_path: Path, width: int) -> None:
+async def test_pages_are_complete_without_javascript(tmp_path: Path, width: int) -> None:
     async with (
         open_market(tmp_path, width) as reading,
         open_tab(viewport={"width": width, "height": 900}, java_script_enabled=False) as tab,

@@ -78,9 +78,7 @@ async def post_raw(session: aiohttp.ClientSession, address: str, body: str) -> t
         "to-files=/a",
     ],
 )
-async def test_add__option_that_is_not_implemented__is_refused_not_ignored(
-    url: str, session: aiohttp.ClientSession, query: str
-) -> None:
+async def test_add_rejects_an_unimplemented_option(url: str, session: aiohttp.ClientSession, query: str) -> None:
     status, body = await post(session, f"{url}/api/v0/add?{query}", upload(b"x"))
     assert status == 400
     assert query.partition("=")[0] in json.loads(body)["Message"]
@@ -103,9 +101,7 @@ async def test_add__option_that_is_not_implemented__is_refused_not_ignored(
         "add",
     ],
 )
-async def test_rpc__malformed_request__is_a_client_error(
-    url: str, session: aiohttp.ClientSession, address: str
-) -> None:
+async def test_malformed_rpc_request_is_a_client_error(url: str, session: aiohttp.ClientSession, address: str) -> None:
     status, body = await post(session, f"{url}/api/v0/{address}")
     assert status == 400
     assert json.loads(body)["Type"] == "error"
@@ -121,9 +117,7 @@ async def test_rpc__malformed_request__is_a_client_error(
         "repo/stat?",
     ],
 )
-async def test_rpc__unknown_option__is_refused_not_ignored(
-    url: str, session: aiohttp.ClientSession, address: str
-) -> None:
+async def test_rpc_rejects_an_unknown_option(url: str, session: aiohttp.ClientSession, address: str) -> None:
     """Kubo options that the store does not implement are rejected too, because a client would rely on them."""
     lacking = {
         "pin/add": "progress=true",
@@ -137,12 +131,12 @@ async def test_rpc__unknown_option__is_refused_not_ignored(
         assert (status, option.partition("=")[0] in json.loads(body)["Message"]) == (400, True)
 
 
-async def test_block_put__unknown_option__is_refused_not_ignored(url: str, session: aiohttp.ClientSession) -> None:
+async def test_block_put_rejects_an_unknown_option(url: str, session: aiohttp.ClientSession) -> None:
     status, body = await post(session, f"{url}/api/v0/block/put?more=1", upload(b"x"))
     assert (status, "more" in json.loads(body)["Message"]) == (400, True)
 
 
-async def test_block__largest_one__is_stored_and_fetched(url: str, session: aiohttp.ClientSession) -> None:
+async def test_block_of_maximum_size_is_stored_and_fetched(url: str, session: aiohttp.ClientSession) -> None:
     block = make_content(MAX_BLOCK_BYTES)
     status, body = await post(session, f"{url}/api/v0/block/put?pin=true", upload(block))
     assert status == 200
@@ -161,20 +155,20 @@ async def test_block__largest_one__is_stored_and_fetched(url: str, session: aioh
         ("", ""),
     ],
 )
-async def test_add__file_with_or_without_a_name__is_named_by_it_or_by_its_cid(
+async def test_added_file_is_named_by_its_filename_or_else_its_cid(
     url: str, session: aiohttp.ClientSession, head: str, expected: str
 ) -> None:
     status, answer = await post_raw(session, f"{url}/api/v0/add", f"--b\r\n{head}\r\nx\r\n--b--\r\n")
     assert (status, answer["Name"]) == (200, expected or answer["Hash"])
 
 
-async def test_add__parts_within_a_part__is_a_bad_request(url: str, session: aiohttp.ClientSession) -> None:
+async def test_add_rejects_nested_multipart_as_a_bad_request(url: str, session: aiohttp.ClientSession) -> None:
     inner = "Content-Type: multipart/mixed; boundary=c\r\n\r\n--c\r\n\r\nx\r\n--c--\r\n"
     status, answer = await post_raw(session, f"{url}/api/v0/add", f"--b\r\n{inner}\r\n--b--\r\n")
     assert (status, answer["Message"]) == (400, "bad_argument: body must hold one file")
 
 
-async def test_add__declared_larger_than_the_limit__is_refused_before_the_body(url: str) -> None:
+async def test_add_rejects_an_oversized_content_length_before_reading_the_body(url: str) -> None:
     host, port = url.removeprefix("http://").split(":")
     reader, writer = await asyncio.open_connection(host, int(port))
     head = [
@@ -189,7 +183,7 @@ async def test_add__declared_larger_than_the_limit__is_refused_before_the_body(u
     writer.close()
 
 
-async def test_block_put__over_the_limit_in_chunks__is_refused(url: str, session: aiohttp.ClientSession) -> None:
+async def test_block_put_rejects_an_oversized_chunked_body(url: str, session: aiohttp.ClientSession) -> None:
     async def body() -> AsyncIterator[bytes]:
         yield b'--b\r\nContent-Disposition: form-data; name="file"; filename=""\r\n\r\n'
         for _ in range(MAX_BLOCK_BYTES // CHUNK_BYTES + 1):
@@ -206,7 +200,7 @@ async def test_block_put__over_the_limit_in_chunks__is_refused(url: str, session
 @pytest.mark.parametrize(
     "path", ["/api/v0/version", "/ipfs/bafkreibnoelefnzgwbcacyt4vh52ymxvzbjq7mmqhtcnwarfq4lzegsiqe"]
 )
-async def test_any_route__request_of_a_web_page__is_refused(
+async def test_every_route_rejects_requests_from_web_pages(
     url: str, session: aiohttp.ClientSession, header: str, path: str
 ) -> None:
     method = "POST" if path.startswith("/api") else "GET"
@@ -215,7 +209,7 @@ async def test_any_route__request_of_a_web_page__is_refused(
         assert "Access-Control-Allow-Origin" not in response.headers
 
 
-async def test_gateway__raw_block__is_served_with_headers_that_keep_browsers_from_guessing(
+async def test_gateway_serves_raw_blocks_with_headers_that_prevent_mime_sniffing(
     url: str, session: aiohttp.ClientSession
 ) -> None:
     cid = await Writer(url, source=MemoryStore()).add(b"<script>")
@@ -234,14 +228,14 @@ async def test_gateway__raw_block__is_served_with_headers_that_keep_browsers_fro
         ("..%2f..%2flock?format=raw", 400),
     ],
 )
-async def test_gateway__request_that_it_does_not_serve__has_its_status(
+async def test_gateway_returns_the_right_status_for_unsupported_requests(
     url: str, session: aiohttp.ClientSession, path: str, status: int
 ) -> None:
     async with session.get(f"{url}/ipfs/{path}") as response:
         assert response.status == status
 
 
-async def test_fetch__block_damaged_on_disk__is_never_served_and_comes_from_the_next_node(
+async def test_corrupt_block_is_never_served_and_is_fetched_from_the_next_node(
     tmp_path: Path, session: aiohttp.ClientSession
 ) -> None:
     async with serve_store(tmp_path / "a") as first, serve_store(tmp_path / "b") as second:
@@ -259,7 +253,9 @@ async def test_fetch__block_damaged_on_disk__is_never_served_and_comes_from_the_
             assert await both.fetch(cid, max_bytes=100) == b"some bytes"
 
 
-async def test_cat__later_block_missing__breaks_the_connection(tmp_path: Path, session: aiohttp.ClientSession) -> None:
+async def test_cat_aborts_the_connection_when_a_later_block_is_missing(
+    tmp_path: Path, session: aiohttp.ClientSession
+) -> None:
     async with serve_store(tmp_path) as url:
         cid = await Writer(url, source=MemoryStore()).add(DATA)
         last = compute_block_id(Codec.RAW, DATA[2 * CHUNK_BYTES :])
@@ -269,7 +265,7 @@ async def test_cat__later_block_missing__breaks_the_connection(tmp_path: Path, s
                 await response.read()
 
 
-async def test_health__fresh_store__is_live_and_ready(url: str, session: aiohttp.ClientSession) -> None:
+async def test_fresh_store_is_live_and_ready(url: str, session: aiohttp.ClientSession) -> None:
     for path in ("livez", "readyz"):
         async with session.get(f"{url}/{path}") as response:
             assert response.status == 200
@@ -310,7 +306,7 @@ class StoreProcess:
 
 
 @pytest.mark.parametrize(("number", "status"), [(signal.SIGTERM, 0), (signal.SIGKILL, -signal.SIGKILL)])
-async def test_process__stopped_or_killed__keeps_blocks_and_pins(
+async def test_blocks_and_pins_survive_a_stop_or_a_kill(
     tmp_path: Path, session: aiohttp.ClientSession, number: signal.Signals, status: int
 ) -> None:
     async with StoreProcess(tmp_path) as process:
@@ -323,7 +319,7 @@ async def test_process__stopped_or_killed__keeps_blocks_and_pins(
         assert list(json.loads(body)["Keys"]) == [cid]
 
 
-async def test_process__directory_in_use__ends_with_status_2(tmp_path: Path) -> None:
+async def test_process_exits_2_if_its_directory_is_in_use(tmp_path: Path) -> None:
     async with serve_store(tmp_path):
         process = await start_process(tmp_path)
         async with asyncio.timeout(30):

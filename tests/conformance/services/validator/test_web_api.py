@@ -64,20 +64,20 @@ async def serve(judge: Judge) -> AsyncIterator[Client]:
         (Invalid(Reason.WRONG_INPUT, "other input"), False, "wrong_input: other input"),
     ],
 )
-async def test_validate__decided__says_whether_the_evaluation_is_right(
+async def test_validate_reports_whether_the_evaluation_is_correct(
     decided: Decision | ZarathustraError, is_right: bool, message: str
 ) -> None:
     async with serve(answer_with(decided)) as client:
         assert await client.ask(json=QUESTION) == (200, {"data": is_right, "error": False, "message": message}, None)
 
 
-async def test_validate__not_the_performers_fault__is_an_error() -> None:
+async def test_validate_returns_an_error_if_the_performer_is_not_at_fault() -> None:
     async with serve(answer_with(Invalid(Reason.UNKNOWN_OPERATOR, "we are not in the task's set"))) as client:
         status, document, _ = await client.ask(json=QUESTION)
     assert (status, document["data"], document["error"]) == (409, None, True)
 
 
-async def test_validate__other_spelling_of_the_definition__is_taken() -> None:
+async def test_validate_accepts_the_alternative_spelling_of_task_definition_id() -> None:
     question = {"taskDefinitionID" if name == "taskDefinitionId" else name: value for name, value in QUESTION.items()}
     async with serve(answer_with(APPROVAL)) as client:
         assert (await client.ask(json=question))[0] == 200
@@ -86,14 +86,14 @@ async def test_validate__other_spelling_of_the_definition__is_taken() -> None:
 @pytest.mark.parametrize(
     "undecided", [Retry(Reason.RPC_UNREACHABLE, "ask node"), Decision(Answer.ABSTAIN, Reason.OUT_OF_TIME)]
 )
-async def test_validate__would_abstain__says_when_to_ask_again(undecided: Decision | ZarathustraError) -> None:
+async def test_validate_returns_retry_after_instead_of_abstaining(undecided: Decision | ZarathustraError) -> None:
     async with serve(answer_with(undecided)) as client:
         status, document, retry_after = await client.ask(json=QUESTION)
     assert (status, document["data"], document["error"]) == (503, None, True)
     assert retry_after is not None
 
 
-async def test_validate__another_question_is_open__is_busy() -> None:
+async def test_validate_reports_busy_while_another_request_is_in_progress() -> None:
     asked, done = asyncio.Event(), asyncio.Event()
 
     async def judge(_evaluation: Evaluation, _proof_of_task: Cid) -> Decision:
@@ -125,7 +125,7 @@ async def test_validate__another_question_is_open__is_busy() -> None:
         {"json": QUESTION | {"performer": "0x" + "0b" * 20}},
     ],
 )
-async def test_validate__malformed_question__is_refused(request_: dict[str, Any]) -> None:
+async def test_validate_rejects_a_malformed_request(request_: dict[str, Any]) -> None:
     async with serve(answer_with(APPROVAL)) as client:
         status, document, _ = await client.ask(**request_)
     assert (status, document["error"]) == (400, True)

@@ -9,7 +9,7 @@ from zarathustra.chain.deployments.releases import FIRST, SECOND, Release
 
 
 @pytest.mark.parametrize("name, release, later_markets", [("first", FIRST, 0), ("second", SECOND, 1)])
-def test_load_record__file_of_an_earlier_release__is_recognised_and_written_back_unchanged(
+def test_deployment_file_of_an_earlier_release_is_recognised_and_round_trips(
     name: str, release: Release, later_markets: int
 ) -> None:
     path = GOLDEN / f"{name}_release.json"
@@ -20,5 +20,5 @@ def test_load_record__file_of_an_earlier_release__is_recognised_and_written_back
     assert dump_record(record) == path.read_text()
 
 
-def test_project_desk__committed_code__is_what_model_submission_creates() -> None:
+def test_project_desk_bytecode_is_embedded_in_model_submission() -> None:
     assert load_abi(PROJECT_DESK).bytecode in load_abi(MODEL_SUBMISSION).bytecode

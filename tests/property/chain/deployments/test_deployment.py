@@ -39,14 +39,14 @@ def list_objects(value: Any) -> Iterator[dict[str, Any]]:
 
 
 @given(records())
-def test_parse_record__any_deployment_dumped__is_the_same(record: DeploymentRecord) -> None:
+def test_any_deployment_record_round_trips(record: DeploymentRecord) -> None:
     text = dump_record(record)
     assert parse_record(text) == record
     assert dump_record(parse_record(text)) == text
 
 
 @given(records(), st.data())
-def test_parse_record__any_name_removed__is_refused(record: DeploymentRecord, data: st.DataObject) -> None:
+def test_deployment_record_with_a_missing_key_is_rejected(record: DeploymentRecord, data: st.DataObject) -> None:
     document = to_document(record)
     place = data.draw(st.sampled_from(list(list_objects(document))))
     # A missing Holdout parses, and is rejected when the release is identified.
@@ -56,7 +56,9 @@ def test_parse_record__any_name_removed__is_refused(record: DeploymentRecord, da
 
 
 @given(records(), st.data(), st.text(max_size=12))
-def test_parse_record__any_name_added__is_left_out(record: DeploymentRecord, data: st.DataObject, name: str) -> None:
+def test_unknown_key_in_a_deployment_record_is_ignored(
+    record: DeploymentRecord, data: st.DataObject, name: str
+) -> None:
     document = to_document(record)
     place = data.draw(st.sampled_from(list(list_objects(document))))
     if name in place:

@@ -51,14 +51,14 @@ def refuse(entry: Entry, _topics: object, _data: object) -> Fact:
 
 
 @given(draw_log(is_whole=True))
-def test_fact_decoder__whole_log__needs_no_general_decoder(log: tuple[Entry, list[bytes], bytes]) -> None:
+def test_well_formed_log_is_decoded_without_the_general_decoder(log: tuple[Entry, list[bytes], bytes]) -> None:
     """Falling back to the general decoder would make the indexer several times slower at catching up."""
     entry, topics, data = log
     assert repr(build_fact_decoder(entry, refuse)(topics, data)) == repr(decode_fact(entry, topics, data))
 
 
 @given(draw_log())
-def test_fact_decoder__any_log__the_same_fact_or_refusal_as_the_general_decoder(
+def test_fast_decoder_agrees_with_the_general_decoder_on_any_log(
     log: tuple[Entry, list[bytes], bytes],
 ) -> None:
     entry, topics, data = log

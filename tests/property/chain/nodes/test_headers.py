@@ -24,7 +24,7 @@ def headers(draw: st.DrawFn) -> tuple[int, dict[str, int]]:
 
 
 @given(headers())
-def test_encode_header__any_numbers__is_what_the_rlp_librarys_own_types_encode(
+def test_header_encoding_matches_the_rlp_library(
     header: tuple[int, dict[str, int]],
 ) -> None:
     field_count, numbers = header
@@ -41,7 +41,7 @@ def test_encode_header__any_numbers__is_what_the_rlp_librarys_own_types_encode(
 
 
 @given(headers())
-def test_fetch_seed_header__any_numbers__is_accepted(header: tuple[int, dict[str, int]]) -> None:
+def test_seed_header_with_any_numeric_fields_is_accepted(header: tuple[int, dict[str, int]]) -> None:
     field_count, numbers = header
     answer = build_answer(field_count, number=numbers["number"], numbers=numbers)
     rpc = FakeRpc({"eth_getBlockByNumber": lambda _number, _full: answer})
@@ -50,7 +50,7 @@ def test_fetch_seed_header__any_numbers__is_accepted(header: tuple[int, dict[str
 
 
 @given(headers(), st.sampled_from(NUMBER_FIELDS), st.integers(1, 8))
-def test_encode_header__number_with_leading_zeros__same_header(
+def test_leading_zeros_do_not_change_the_encoded_header(
     header: tuple[int, dict[str, int]], name: str, zeros: int
 ) -> None:
     """Some RPC nodes pad numbers with zeros, although the specification forbids it."""

@@ -11,11 +11,11 @@ from zarathustra.core.types import Wei
 
 
 @given(st.integers(0, MAX_AMOUNT))
-def test_amount__formatted__is_parsed_exactly(amount: int) -> None:
+def test_formatted_amount_parses_back_exactly(amount: int) -> None:
     assert parse_amount(format_ether(Wei(amount))) == parse_amount(str(amount)) == amount
 
 
 @given(st.one_of(st.text(), st.from_regex(r"[0-9.]{1,40} ?(ETH|gwei|wei)?", fullmatch=True)))
-def test_amount__any_text__is_an_amount_or_refused(text: str) -> None:
+def test_any_text_parses_as_an_amount_or_is_rejected(text: str) -> None:
     with suppress(Invalid):
         assert 0 <= parse_amount(text) <= MAX_AMOUNT

@@ -88,7 +88,7 @@ async def run(steps: Sequence[tuple[Any, ...]], *, confirmations: int) -> World:
 
 
 @given(STEPS, st.integers(0, 2))
-def test_follower__reorganisations_crashes_and_lag__readers_end_with_the_canonical_events(
+def test_consumers_end_with_the_canonical_events_despite_reorgs_crashes_and_lag(
     steps: list[tuple[Any, ...]], confirmations: int
 ) -> None:
     world = asyncio.run(run(steps, confirmations=confirmations))
@@ -96,7 +96,7 @@ def test_follower__reorganisations_crashes_and_lag__readers_end_with_the_canonic
 
 
 @given(STEPS)
-def test_follower__crashes_or_none__publishes_the_same_set_of_ids(steps: list[tuple[Any, ...]]) -> None:
+def test_follower_publishes_the_same_ids_with_or_without_crashes(steps: list[tuple[Any, ...]]) -> None:
     """At each crash step, one run simply catches up, while the other is killed after some writes and restarted."""
     calm = [("turn",) if step[0] == "crash" else step for step in steps if step[0] != "bus fails"]
     crashing = [part for step in steps if step[0] != "bus fails" for part in _crash_then_turn(step)]

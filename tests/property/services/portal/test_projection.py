@@ -27,7 +27,7 @@ STEPS = st.lists(st.tuples(st.integers(1, 9), st.integers(0, 6)), min_size=1, ma
 
 @settings(max_examples=EXAMPLES, deadline=None)
 @given(STEPS, st.integers(1, 40))
-def test_projection__random_reorganisations__equals_that_of_the_final_chain(
+def test_projection_after_random_reorgs_equals_that_of_the_final_chain(
     steps: list[tuple[int, int]], batch: int
 ) -> None:
     chain, height = MarketChain(), 0

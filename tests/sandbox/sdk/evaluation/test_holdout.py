@@ -12,7 +12,7 @@ from zarathustra.sdk.projects.definition import Artefacts
 ARTEFACTS = Artefacts(SQUARE, square_parameters(noise=0.5), holdout_evaluator(), b"{}", TRAINING_FILE)
 
 
-async def test_score_test_set__challengers__get_the_scores_of_an_operator_with_several_workers() -> None:
+async def test_sdk_test_set_scores_match_an_operator_with_several_workers() -> None:
     request = holdout_request(k=9)
     better, broken, copy = await score_test_set(ARTEFACTS, TEST_SET, [request.challenger, b"no", request.champion])
     async with ScorerPool(2) as pool, pool.score_together(build_jobs(request)) as score:

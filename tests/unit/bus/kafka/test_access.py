@@ -14,14 +14,14 @@ from zarathustra.core.errors import Invalid
 SERVERS = "127.0.0.1:9092"
 
 
-def test_access__addresses_alone__is_plain_and_ends_idle_connections_before_azure_does() -> None:
+def test_default_access_is_plaintext_with_an_idle_timeout_below_that_of_azure() -> None:
     options = build_options(BusAccess(SERVERS))
     assert (options["security_protocol"], options["ssl_context"]) == ("PLAINTEXT", None)
     assert options["connections_max_idle_ms"] < 240_000
     assert "sasl_mechanism" not in options
 
 
-def test_access__password__is_not_shown() -> None:
+def test_password_is_not_shown() -> None:
     access = BusAccess(SERVERS, Protocol.SASL_SSL, Mechanism.SCRAM_SHA_512, username="alice", password="hidden")
     assert "hidden" not in repr(access)
     assert build_options(access)["sasl_plain_password"] == "hidden"
@@ -38,7 +38,7 @@ BY_TOKEN = {"protocol": Protocol.SASL_SSL, "mechanism": Mechanism.OAUTHBEARER, "
     [{}, BY_PASSWORD, {**BY_TOKEN, "ca_file": PEM}, {"protocol": Protocol.SSL, "cert_file": PEM, "key_file": PEM}],
     ids=["plain", "password", "token", "certificate"],
 )
-def test_access__everything_that_the_protocol_needs__is_accepted(fields: dict[str, object]) -> None:
+def test_complete_settings_for_a_protocol_are_accepted(fields: dict[str, object]) -> None:
     BusAccess(SERVERS, **fields)  # type: ignore[arg-type]
 
 
@@ -65,20 +65,22 @@ def test_access__everything_that_the_protocol_needs__is_accepted(fields: dict[st
         ({"bootstrap_servers": "SASL_SSL://a:1"}, ["brokers are host:port, without a scheme such as SASL_SSL://"]),
     ],
 )
-def test_access__contradiction__is_refused_with_all_problems(fields: dict[str, object], problems: list[str]) -> None:
+def test_contradictory_settings_are_rejected_with_all_problems_listed(
+    fields: dict[str, object], problems: list[str]
+) -> None:
     with pytest.raises(Invalid) as caught:
         BusAccess(**{"bootstrap_servers": SERVERS, **fields})  # type: ignore[arg-type]
     assert caught.value.message.partition(": ")[2].split("; ") == problems
 
 
-def test_build_options__token__is_read_from_its_file() -> None:
+def test_token_is_read_from_its_file() -> None:
     by_token, by_password = (build_options(BusAccess(SERVERS, **fields)) for fields in (BY_TOKEN, BY_PASSWORD))  # type: ignore[arg-type]
     assert isinstance(by_token["sasl_oauth_token_provider"], TokenFile)
     assert by_password["sasl_oauth_token_provider"] is None
     assert (by_password["sasl_mechanism"], by_password["sasl_plain_username"]) == ("PLAIN", "alice")
 
 
-def test_build_ssl_context__files_are_renewed__next_connection_has_them(tmp_path: Path) -> None:
+def test_next_connection_uses_renewed_certificate_files(tmp_path: Path) -> None:
     """The new certificates come from a different CA, and both sides verify their peer."""
     files = make_certificates(tmp_path)
     access = BusAccess(SERVERS, Protocol.SSL, ca_file=files.ca_file, cert_file=files.cert_file, key_file=files.key_file)
@@ -93,13 +95,13 @@ def test_build_ssl_context__files_are_renewed__next_connection_has_them(tmp_path
     broker.do_handshake()
 
 
-def test_build_ssl_context__file_is_no_certificate__raises(tmp_path: Path) -> None:
+def test_invalid_certificate_file_raises(tmp_path: Path) -> None:
     (tmp_path / "ca.pem").write_text("no certificate")
     with pytest.raises(Invalid):
         build_ssl_context(BusAccess(SERVERS, Protocol.SSL, ca_file=tmp_path / "ca.pem"))
 
 
-async def test_token_file__renewed__gives_the_new_token_and_more_lines_as_extensions(tmp_path: Path) -> None:
+async def test_renewed_token_file_gives_the_new_token_and_extra_lines_as_extensions(tmp_path: Path) -> None:
     file = tmp_path / "token"
     provider = TokenFile(file)
     for more in ({}, {"logicalCluster": "lkc-1", "identityPoolId": "pool-2"}):

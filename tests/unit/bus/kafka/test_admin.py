@@ -10,7 +10,7 @@ from zarathustra.bus.kafka.admin import KNOWN_SECONDS, LOOK_SECONDS, _list_creat
 from zarathustra.core.errors import Invalid, Retry
 
 
-def test_list_created__another_process_was_first__is_no_error() -> None:
+def test_topic_already_created_by_another_process_is_not_an_error() -> None:
     answers = [("ours", 0, None), ("theirs", TopicAlreadyExistsError.errno, "exists")]
     assert _list_created(answers) == ["ours"]
     with pytest.raises(Invalid, match="InvalidTopicError"):
@@ -27,13 +27,13 @@ class Admin:
         return [{"topic": str(number), "partitions": [0]} for number in range(self.looks)]
 
 
-def test_wait_until_known__topics_appear_one_by_one__waits_for_the_last() -> None:
+def test_wait_until_known_waits_for_the_last_topic() -> None:
     admin = Admin()
     simulate(_wait_until_known(admin, {"0", "1", "2", "3"}))
     assert admin.looks == 4
 
 
-def test_wait_until_known__topic_never_appears__gives_up_after_a_while() -> None:
+def test_wait_until_known_times_out_if_a_topic_never_appears() -> None:
     admin = Admin()
     with pytest.raises(Retry, match="do not appear"):
         simulate(_wait_until_known(admin, {"no such topic"}))

@@ -50,12 +50,12 @@ def build_old_batch(offset: int) -> bytes:
     return struct.pack(">q", offset) + bytes(builder.build())[8:]
 
 
-def test_read__header_is_no_text__other_batches_are_read_and_it_never_comes_again() -> None:
+def test_batch_with_a_non_text_header_is_skipped_and_other_batches_are_read() -> None:
     assert read(build_batch(0), spoil_header(build_batch(2)), build_batch(4)) == ([0, 1, 4, 5], 6)
     assert read(build_batch(0), spoil_header(build_batch(2))) == ([0, 1], 4)
 
 
-def test_read__packed_batches__are_passed_and_counted_and_the_others_are_read() -> None:
+def test_compressed_batches_are_skipped_and_counted_and_others_are_read() -> None:
     before = count_skipped_batches().get("t", 0)
     assert read(build_batch(0), build_batch(2, packing=GZIP), build_batch(4)) == ([0, 1, 4, 5], 6)
     assert read(build_batch(0, packing=GZIP), spoil_header(build_batch(2))) == ([], 4)
@@ -63,14 +63,14 @@ def test_read__packed_batches__are_passed_and_counted_and_the_others_are_read() 
     assert count_skipped_batches()["t"] - before == 3
 
 
-def test_read__packed_batch_is_damaged__is_never_unpacked() -> None:
+def test_corrupted_compressed_batch_is_never_decompressed() -> None:
     """The payload is not valid gzip, so any attempt to decompress it would fail."""
     batch = bytearray(build_batch(0, packing=GZIP))
     batch[61:] = bytes(len(batch) - 61)
     assert read(bytes(batch), build_batch(2)) == ([2, 3], 4)
 
 
-def test_read__records_are_shorter_than_any_envelope__are_passed_where_operators_write() -> None:
+def test_records_shorter_than_an_envelope_are_skipped_on_operator_topics() -> None:
     """100,000 such records fit in one MiB, and each would cost as much to process as a vote."""
     batches = build_batch(0), build_batch(2, value=bytes(SIGNED_BYTES)), build_batch(4)
     skip_short_records()
@@ -78,7 +78,7 @@ def test_read__records_are_shorter_than_any_envelope__are_passed_where_operators
     assert read(*batches, topic="aggregator.aa-tasks-changelog") == ([0, 1, 2, 3, 4, 5], 6)
 
 
-def test_read__marker_of_a_transaction__counts_as_no_short_record() -> None:
+def test_transaction_marker_does_not_count_as_a_short_record() -> None:
     """A transaction marker follows every vote that a lease holder sends."""
     skip_short_records()
     marker = bytearray(build_batch(0))

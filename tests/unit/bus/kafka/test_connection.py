@@ -32,7 +32,7 @@ class Client:
         self.stop, self.start = stop, start
 
 
-async def test_stop__client_passes_on_the_cancellation_of_its_own_request__is_stopped() -> None:
+async def test_stop_succeeds_if_the_client_leaks_an_internal_cancellation() -> None:
     async def wait_for_cancelled_request() -> None:
         request = asyncio.create_task(asyncio.sleep(60))
         await asyncio.sleep(0)
@@ -42,7 +42,7 @@ async def test_stop__client_passes_on_the_cancellation_of_its_own_request__is_st
     await stop_client(Client(wait_for_cancelled_request), 1.0)
 
 
-async def test_stop__we_are_cancelled__ends_as_cancelled() -> None:
+async def test_cancelling_stop_propagates_the_cancellation() -> None:
     stopping = asyncio.create_task(stop_client(Client(asyncio.Event().wait), 60.0))
     await let_others_run()
     stopping.cancel()
@@ -50,19 +50,19 @@ async def test_stop__we_are_cancelled__ends_as_cancelled() -> None:
         await stopping
 
 
-async def test_stop__no_broker_answers__is_abandoned_in_time() -> None:
+async def test_stop_times_out_if_no_broker_responds() -> None:
     with pytest.raises(Retry, match="bus_unreachable"):
         await stop_client(Client(asyncio.Event().wait), 0.01)
 
 
-async def test_client__no_known_broker_answers__asks_the_addresses_of_the_settings_again() -> None:
+async def test_client_falls_back_to_bootstrap_servers_if_no_known_broker_responds() -> None:
     client = AIOKafkaClient(**build_options(BusAccess("127.0.0.1:9092")))
     client.bootstrap = pytest.fail  # shows that it is called
     with pytest.raises(pytest.fail.Exception):
         await client._metadata_update(client.cluster, [])
 
 
-async def test_start__broker_refuses__client_is_stopped_and_the_error_raised() -> None:
+async def test_start_rejected_by_the_broker_stops_the_client_and_raises() -> None:
     steps: list[str] = []
 
     async def start() -> None:
@@ -91,14 +91,14 @@ async def test_start__broker_refuses__client_is_stopped_and_the_error_raised() -
     ],
     ids=lambda value: type(value).__name__,
 )
-def test_errors__of_the_client__have_the_reason_that_callers_act_on(error: Exception, reason: Reason) -> None:
+def test_client_errors_map_to_reason_codes(error: Exception, reason: Reason) -> None:
     with pytest.raises(ZarathustraError) as caught, kafka_errors("send"):
         raise error
     assert caught.value.reason is reason
 
 
 @pytest.mark.parametrize("cause", [KafkaConnectionError("closed"), InvalidProducerIdMapping("idle for a week")])
-def test_errors__transaction_is_lost__is_temporary(cause: KafkaError) -> None:
+def test_lost_transaction_is_a_temporary_error(cause: KafkaError) -> None:
     """aiokafka wraps this error twice, so the real cause is two levels deep."""
     hidden = KafkaError("Unexpected error during batch delivery")
     hidden.__cause__ = KafkaError("find coordinator")
@@ -108,12 +108,12 @@ def test_errors__transaction_is_lost__is_temporary(cause: KafkaError) -> None:
 
 
 @pytest.mark.parametrize("error", [KafkaError("a bug"), TopicAuthorizationFailedError("not ours")])
-def test_errors__time_does_not_heal_it__is_raised_as_it_is(error: KafkaError) -> None:
+def test_permanent_error_is_raised_unchanged(error: KafkaError) -> None:
     with pytest.raises(type(error)), kafka_errors("send"):
         raise error
 
 
-async def test_client__only_broker_is_fenced__finding_a_coordinator_is_retried() -> None:
+async def test_coordinator_lookup_is_retried_if_the_only_broker_is_fenced() -> None:
     client = AIOKafkaClient(**build_options(BusAccess("127.0.0.1:9092")))  # knows no broker, as after fencing
     with pytest.raises(Retry, match="bus_unreachable"), kafka_errors("join"):
         await client.coordinator_lookup(0, "group")

@@ -17,7 +17,7 @@ from zarathustra.core.types import OperatorId, Topic
 OPERATOR = OperatorId(b"\xa1" * 20)
 
 
-def test_plan_operator_grants__all_services__writes_what_operators_write_and_nothing_else() -> None:
+def test_operator_can_write_only_evaluations_attestations_and_certificates() -> None:
     grants = plan_operator_grants(load_catalogue(), OPERATOR)
     written = {
         grant.name
@@ -27,26 +27,26 @@ def test_plan_operator_grants__all_services__writes_what_operators_write_and_not
     assert written == {Topic.EVALUATIONS, Topic.ATTESTATIONS, Topic.CERTIFICATES}
 
 
-def test_plan_operator_grants__prefixes__all_name_the_operator() -> None:
+def test_every_granted_prefix_and_group_contains_the_operator_id() -> None:
     grants = plan_operator_grants(load_catalogue(), OPERATOR)
     assert all(OPERATOR.hex() in grant.name for grant in grants if grant.pattern is Pattern.PREFIXED)
     assert all(OPERATOR.hex() in grant.name for grant in grants if grant.resource is Resource.GROUP)
 
 
-def test_list_operator_groups__all_services__are_those_that_are_granted() -> None:
+def test_listed_operator_groups_match_the_granted_ones() -> None:
     grants = plan_operator_grants(load_catalogue(), OPERATOR)
     granted = {grant.name for grant in grants if grant.resource is Resource.GROUP}
     assert set(list_operator_groups(OPERATOR)) <= granted
 
 
-def test_list_operator_topics__all_services__are_the_network_s_and_those_of_their_groups() -> None:
+def test_operator_topics_are_the_shared_topics_plus_its_group_topics() -> None:
     shared = {Topic.CHAIN_EVENTS, Topic.EVALUATIONS, Topic.ATTESTATIONS, Topic.CERTIFICATES}
     groups = [group_name(service, OPERATOR) for service in ("performer", "validator", "aggregator", "poster")]
     own = {topic for group in groups for topic in group_topics(group)}
     assert list_operator_topics(load_catalogue(), OPERATOR) == sorted(shared | own)
 
 
-def test_plan_service_grants__validator__has_these_and_no_more() -> None:
+def test_validator_gets_exactly_the_expected_grants() -> None:
     grants = plan_service_grants(load_catalogue(), "validator", ["v"])
     assert {(grant.resource.name, grant.pattern.name, grant.name, grant.operation.name) for grant in grants} == {
         ("TOPIC", "LITERAL", Topic.EVALUATIONS, "READ"),
@@ -57,7 +57,7 @@ def test_plan_service_grants__validator__has_these_and_no_more() -> None:
     }
 
 
-def test_plan_service_grants__group__may_fence_with_its_own_name_alone() -> None:
+def test_group_is_granted_only_its_own_transactional_ids() -> None:
     grants = plan_service_grants(load_catalogue(), "indexer", ["indexer.1"])
     fences = [grant for grant in grants if grant.resource is Resource.TRANSACTIONAL_ID]
     assert fences == [
@@ -67,7 +67,7 @@ def test_plan_service_grants__group__may_fence_with_its_own_name_alone() -> None
     assert "--transactional-id indexer.1 " in format_grant(fences[0], "indexer")
 
 
-def test_format_grant__prefix__is_an_argument_of_kafka_acls() -> None:
+def test_prefix_grant_is_formatted_as_kafka_acls_arguments() -> None:
     grant = Grant(Resource.TOPIC, "validator.a1", Pattern.PREFIXED, Operation.READ)
     assert format_grant(grant, "alice") == (
         "--add --allow-principal User:alice --operation Read --topic validator.a1 --resource-pattern-type prefixed"

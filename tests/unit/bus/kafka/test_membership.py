@@ -22,7 +22,7 @@ def fetch(*partitions: TopicPartition) -> dict[TopicPartition, list[ConsumerReco
     }
 
 
-async def test_take__own_partition_and_one_of_another_member__only_its_own_records() -> None:
+async def test_member_takes_records_only_from_its_own_partitions() -> None:
     member = Membership()
     await member.on_partitions_assigned([FIRST])
     assert [(one.get_partition(), one.offset) for one in member.take(fetch(FIRST, SECOND))] == [(FIRST, 5), (FIRST, 6)]
@@ -30,7 +30,7 @@ async def test_take__own_partition_and_one_of_another_member__only_its_own_recor
     assert member.owned == {FIRST}
 
 
-async def test_revoke__callback_still_owns_the_partitions__and_nothing_is_read_meanwhile() -> None:
+async def test_partitions_stay_owned_but_unread_during_the_revoke_callback() -> None:
     member, seen = Membership(), list[object]()
 
     async def on_revoke(partitions: frozenset[Partition]) -> None:
@@ -47,7 +47,7 @@ async def test_revoke__callback_still_owns_the_partitions__and_nothing_is_read_m
     assert (member.owned, member.positions) == (set(), {})
 
 
-async def test_is_fetch_current__same_partitions_come_back__records_taken_before_are_old() -> None:
+async def test_earlier_fetch_is_stale_even_if_the_same_partitions_are_reassigned() -> None:
     member = Membership()
     assert member.is_fetch_current()  # nothing was fetched yet
     await member.on_partitions_assigned([FIRST])
@@ -59,14 +59,14 @@ async def test_is_fetch_current__same_partitions_come_back__records_taken_before
     assert not member.is_fetch_current()
 
 
-async def test_is_owner_of__number_of_partitions_is_unknown__owns_nothing() -> None:
+async def test_member_owns_no_key_if_the_partition_count_is_unknown() -> None:
     member = Membership()
     await member.on_partitions_assigned([TopicPartition("t.v1", choose_partition(b"k", 3))])
     assert [member.is_owner_of("t.v1", b"k", partitions=count) for count in (3, 0)] == [True, False]
     assert not member.is_owner_of("other.v1", b"k", partitions=3)
 
 
-async def test_end__member_leaves__may_handle_nothing_more() -> None:
+async def test_member_that_left_may_handle_no_more_records() -> None:
     member = Membership()
     await member.on_partitions_assigned([FIRST])
     member.take(fetch(FIRST))
@@ -76,7 +76,7 @@ async def test_end__member_leaves__may_handle_nothing_more() -> None:
 
 
 @pytest.mark.parametrize(("every_s", "is_contested"), [(1.0, True), (5.0, False)])
-def test_is_contested__partitions_come_again_and_again__only_if_it_is_quick(every_s: float, is_contested: bool) -> None:
+def test_membership_is_contested_only_if_reassignments_are_rapid(every_s: float, is_contested: bool) -> None:
     async def play() -> bool:
         member = Membership()
         for _ in range(CONTESTED_TIMES - 1):

@@ -26,7 +26,7 @@ def pack(records: list[Record]) -> dict[Partition, list[list[Any]]]:
     return packed
 
 
-def test_pack__more_than_a_batch_holds__each_partition_has_its_records_in_order() -> None:
+def test_records_spanning_batches_stay_in_order_per_partition() -> None:
     records = numbered("a.v1", ["alpha", "beta", "gamma", "delta"], 100) + numbered("b.v1", ["k"], 3)
     packed = pack(records)
     for partition, batches in packed.items():
@@ -40,20 +40,20 @@ def test_pack__more_than_a_batch_holds__each_partition_has_its_records_in_order(
     assert 2 <= len(packed[Partition("a.v1", choose_partition(b"alpha", 3))]) <= 50
 
 
-def test_pack__record_over_the_batch_size__has_a_batch_of_its_own() -> None:
+def test_record_over_the_batch_size_gets_its_own_batch() -> None:
     [large, small] = pack([Record("b.v1", b"k", bytes(2 * BATCH_BYTES)), Record("b.v1", b"k", b"1")])[
         Partition("b.v1", 0)
     ]
     assert [len(batch) for batch in (large, small)] == [1, 1]
 
 
-def test_pack__empty_value_and_headers__removes_the_key_and_names_the_headers() -> None:
+def test_empty_value_is_packed_as_a_tombstone_with_its_headers() -> None:
     [[[message]]] = pack([Record("b.v1", b"k", b"", {Header.ID: b"1"})]).values()
     assert (message.value, list(message.headers)) == (None, [("id", b"1")])
 
 
 @pytest.mark.parametrize("text", [b"x", None])
-def test_parse__message__null_becomes_empty(text: bytes | None) -> None:
+def test_null_in_a_message_is_parsed_as_empty(text: bytes | None) -> None:
     message = ConsumerRecord("a.v1", 2, 7, 5, 0, text, text, None, -1, -1, (("id", text),))
     delivery = parse_delivery(message)
     assert delivery.record == Record("a.v1", text or b"", text or b"", {"id": text or b""})

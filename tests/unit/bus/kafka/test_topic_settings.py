@@ -11,7 +11,7 @@ KEPT, COMPACTED = PLANS[Topic.CHAIN_EVENTS], PLANS[Topic.INDEXER_CHECKPOINT]
 
 
 @pytest.mark.parametrize("plan", PLANS.values(), ids=lambda plan: plan.name)
-def test_find_wrong_settings__as_planned__are_none(plan: TopicPlan) -> None:
+def test_settings_that_match_the_plan_are_not_reported(plan: TopicPlan) -> None:
     assert find_wrong_settings(plan, plan.configs) == {}
 
 
@@ -28,7 +28,7 @@ def test_find_wrong_settings__as_planned__are_none(plan: TopicPlan) -> None:
         ("min.insync.replicas", "1"),
     ],
 )
-def test_find_wrong_settings__one_differs__has_the_right_value(name: str, value: str) -> None:
+def test_differing_setting_is_reported_with_the_expected_value(name: str, value: str) -> None:
     assert find_wrong_settings(KEPT, {**KEPT.configs, name: value}) == {name: KEPT.configs[name]}
 
 
@@ -43,20 +43,20 @@ def test_find_wrong_settings__one_differs__has_the_right_value(name: str, value:
         (COMPACTED, "retention.ms", "604800000"),
     ],
 )
-def test_find_wrong_settings__other_value_does_as_well__is_right(plan: TopicPlan, name: str, value: str) -> None:
+def test_equally_acceptable_value_is_not_reported(plan: TopicPlan, name: str, value: str) -> None:
     assert find_wrong_settings(plan, {**plan.configs, name: value}) == {}
 
 
-def test_find_wrong_settings__brokers_do_not_name_them__are_none() -> None:
+def test_settings_that_brokers_omit_are_not_reported() -> None:
     assert find_wrong_settings(KEPT, {}) == {}
 
 
-def test_describe_wrong_settings__two_differ__names_them_and_the_command() -> None:
+def test_description_lists_the_wrong_settings_and_the_command_to_fix_them() -> None:
     text = describe_wrong_settings(KEPT, {**KEPT.configs, "retention.ms": "5", "retention.bytes": "9"})
     assert "chain-events.v1: retention.ms is 5, not -1, retention.bytes is 9, not -1" in text
     assert "--entity-name chain-events.v1 --add-config retention.ms=-1,retention.bytes=-1" in text
 
 
 @pytest.mark.parametrize(("value", "is_packed"), [("producer", False), ("uncompressed", False), ("lz4", True)])
-def test_is_packed_by_brokers__each_way__says_so(value: str, is_packed: bool) -> None:
+def test_broker_side_compression_is_detected_from_the_compression_type(value: str, is_packed: bool) -> None:
     assert is_compressed_by_brokers({"compression.type": value}) == is_packed

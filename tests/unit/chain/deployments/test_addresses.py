@@ -18,7 +18,7 @@ CHECKSUMMED = (
 
 
 @pytest.mark.parametrize("text", CHECKSUMMED)
-def test_parse_address__checksummed_lower_and_upper__same_bytes(text: str) -> None:
+def test_checksummed_lowercase_and_uppercase_addresses_parse_to_the_same_bytes(text: str) -> None:
     address = parse_address(text)
     assert parse_address(text.lower()) == address
     assert parse_address("0x" + text[2:].upper()) == address
@@ -27,7 +27,7 @@ def test_parse_address__checksummed_lower_and_upper__same_bytes(text: str) -> No
 
 
 @pytest.mark.parametrize("text", CHECKSUMMED[:4])
-def test_parse_address__one_letter_of_other_case__is_refused(text: str) -> None:
+def test_address_with_a_bad_checksum_is_rejected(text: str) -> None:
     place = next(index for index, letter in enumerate(text) if index > 2 and letter.isalpha())
     with pytest.raises(ValueError, match="checksum"):
         parse_address(text[:place] + text[place].swapcase() + text[place + 1 :])
@@ -37,6 +37,6 @@ def test_parse_address__one_letter_of_other_case__is_refused(text: str) -> None:
     "text",
     ["", "0x", "11" * 20, "0x" + "11" * 19, "0x" + "11" * 21, "0x" + "1g" * 20, "0x" + "11" * 20 + "\n", None, 5],
 )
-def test_parse_address__no_address__is_refused(text: Any) -> None:
+def test_malformed_address_is_rejected(text: Any) -> None:
     with pytest.raises(ValueError, match="is not an address"):
         parse_address(text)

@@ -42,19 +42,19 @@ def build_timelock(**changes: Any) -> dict[str, Any]:
     return {**build_document()["timelock"], **changes}
 
 
-def test_parse_parameters__accounts_only__everything_else_is_the_default() -> None:
+def test_parameters_other_than_accounts_have_defaults() -> None:
     parameters = parse_parameters(build_document())
     assert parameters.admin == TimelockParameters((Address(b"\x04" * 20),), (ZERO_ADDRESS,), 60)
     defaults = DeploymentParameters(parameters.admin, parameters.guardian, parameters.resolver, parameters.treasury)
     assert parameters == defaults
 
 
-def test_parse_parameters__account_as_admin__no_timelock() -> None:
+def test_account_as_admin_means_no_timelock() -> None:
     assert parse_parameters(build_document(timelock=..., admin=address(9))).admin == Address(b"\x09" * 20)
 
 
 @pytest.mark.parametrize("amount", [5, "5"])
-def test_parse_parameters__amount__is_a_number_or_text(amount: Any) -> None:
+def test_amount_can_be_a_number_or_a_string(amount: Any) -> None:
     assert parse_parameters(build_document(min_stake=amount)).min_stake == 5
 
 
@@ -101,13 +101,13 @@ def test_parse_parameters__amount__is_a_number_or_text(amount: Any) -> None:
         ({"turn_blocks": 0, "open_timeout": 0}, "turn_blocks must be 1 or more; open_timeout must be 1 or more"),
     ],
 )
-def test_parse_parameters__malformed_or_out_of_range__says_what_is_wrong(changes: dict[str, Any], message: str) -> None:
+def test_malformed_or_out_of_range_parameter_is_explained(changes: dict[str, Any], message: str) -> None:
     with pytest.raises(ValueError, match=message):
         parse_parameters(build_document(**changes))
 
 
 @pytest.mark.parametrize("operators", [1, 128])
-def test_parse_parameters__every_value_at_its_limit__is_accepted(operators: int) -> None:
+def test_values_at_their_limits_are_accepted(operators: int) -> None:
     least = ("min_stake", "turn_blocks", "max_pending", "max_pending_per_account", "open_timeout", "min_attempt_blocks")
     most = ("overturned_slash_bps", "conflict_slash_bps")
     blocks = {"min_dispute_blocks": 14_400, "resolve_blocks": 1, "unbonding_blocks": 8_000 + 14_400 + 1}
@@ -117,13 +117,13 @@ def test_parse_parameters__every_value_at_its_limit__is_accepted(operators: int)
     assert {name: getattr(parsed, name) for name in limits} == limits
 
 
-def test_dump_plain_parameters__amounts_of_coin__are_text() -> None:
+def test_currency_amounts_are_dumped_as_strings() -> None:
     """JSON parsers in other languages lose precision on large numbers."""
     dumped = dump_plain_parameters(parse_parameters(build_document(min_stake=10**18 + 1)))
     assert (dumped["min_stake"], dumped["max_pending"]) == ("1000000000000000001", 16)
 
 
-def test_parse_parameters__no_disputes_at_all__needs_no_time_to_rule() -> None:
+def test_resolve_period_can_be_zero_if_disputes_are_disabled() -> None:
     changes = {"min_dispute_blocks": 0, "max_dispute_blocks": 0, "resolve_blocks": 0, "unbonding_blocks": 16_000}
     assert parse_parameters(build_document(**changes)).resolve_blocks == 0
 
@@ -132,7 +132,7 @@ def test_parse_parameters__no_disputes_at_all__needs_no_time_to_rule() -> None:
 
 
 @pytest.mark.parametrize("content", [b"guardian =", b"\xff", b"", b"unknown = 1"])
-def test_load_parameters__malformed__bad_setting_names_the_file(tmp_path: Path, content: bytes) -> None:
+def test_malformed_parameters_file_is_named_in_the_error(tmp_path: Path, content: bytes) -> None:
     path = tmp_path / "parameters.toml"
     path.write_bytes(content)
     with pytest.raises(Invalid) as caught:
@@ -141,7 +141,7 @@ def test_load_parameters__malformed__bad_setting_names_the_file(tmp_path: Path, 
     assert caught.value.details["path"] == path
 
 
-def test_load_parameters__example__has_every_parameter_with_its_default() -> None:
+def test_example_file_has_every_parameter_with_its_default() -> None:
     parameters = load_parameters(EXAMPLE)
     assert isinstance(parameters.admin, TimelockParameters)
     for field in fields(DeploymentParameters):
@@ -152,6 +152,6 @@ def test_load_parameters__example__has_every_parameter_with_its_default() -> Non
     assert names == {*PLAIN_FIELDS, "guardian", "resolver", "treasury", "timelock"}
 
 
-def test_load_parameters__example__explains_each_parameter() -> None:
+def test_example_file_explains_every_parameter() -> None:
     lines = EXAMPLE.read_text().splitlines()
     assert not [line for line in lines if " = " in line and not line.startswith("#") and " # " not in line]

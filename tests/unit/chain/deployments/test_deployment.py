@@ -48,7 +48,7 @@ ACCOUNT = Address(b"\xac" * 20)
 BLOCK = (BlockNumber(9), BlockHash(bytes(32)), bytes(32))
 
 
-def test_parse_record__dumped_with_a_timelock__is_the_same() -> None:
+def test_record_with_a_timelock_round_trips() -> None:
     record = build_record()
     assert parse_record(dump_record(record)) == record
     assert record.roles[Role.ADMISSION] == (record.addresses[abi.TIMELOCK],)
@@ -56,7 +56,7 @@ def test_parse_record__dumped_with_a_timelock__is_the_same() -> None:
     assert (record.roles[Role.EXECUTOR], record.roles[Role.GUARDIAN]) == ((EXECUTOR,), (GUARDIAN,))
 
 
-def test_parse_record__dumped_with_an_account__is_the_same() -> None:
+def test_record_with_an_admin_account_round_trips() -> None:
     record = build_record(build_parameters(ACCOUNT))
     assert parse_record(dump_record(record)) == record
     assert abi.TIMELOCK not in record.addresses
@@ -69,7 +69,7 @@ def test_parse_record__dumped_with_an_account__is_the_same() -> None:
     }
 
 
-def test_load_deployment__file__has_what_programs_need(tmp_path: Path) -> None:
+def test_loaded_deployment_has_the_fields_that_programs_need(tmp_path: Path) -> None:
     path, record = tmp_path / "deployment.json", build_record()
     path.write_text(dump_record(record))
     deployment = load_deployment(path)
@@ -78,7 +78,7 @@ def test_load_deployment__file__has_what_programs_need(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("content", [None, b"", b"[]", b"\xff", b'{"a": 1, "a": 1}'])
-def test_load_record__no_deployment__bad_setting_names_the_file(tmp_path: Path, content: bytes | None) -> None:
+def test_invalid_deployment_file_is_named_in_the_error(tmp_path: Path, content: bytes | None) -> None:
     path = tmp_path / "deployment.json"
     if content is not None:
         path.write_bytes(content)
@@ -90,7 +90,7 @@ def test_load_record__no_deployment__bad_setting_names_the_file(tmp_path: Path, 
 
 @pytest.mark.parametrize("depth", [33, 1_000_000])
 @pytest.mark.parametrize("start", ["", '{"format": "deployment/1", "chain_id": '])
-def test_load_record__nested_deep__bad_setting_however_deep(tmp_path: Path, start: str, depth: int) -> None:
+def test_deeply_nested_file_is_a_bad_setting_at_any_depth(tmp_path: Path, start: str, depth: int) -> None:
     """If a library had raised Python's recursion limit, parsing this file would crash the interpreter."""
     path = tmp_path / "deployment.json"
     path.write_text(start + "[" * depth + "]" * depth)
@@ -134,7 +134,7 @@ def test_load_record__nested_deep__bad_setting_however_deep(tmp_path: Path, star
         (("parameters", "min_stake"), 1.5, "min_stake must be a whole number"),
     ],
 )
-def test_parse_record__wrong_value__says_what_is_wrong(path: tuple[str, ...], value: Any, message: str) -> None:
+def test_invalid_value_is_explained(path: tuple[str, ...], value: Any, message: str) -> None:
     document: Any = to_document(build_record())
     place = document
     for name in path[:-1]:
@@ -156,7 +156,7 @@ def build_with_markets(*numbers: int) -> DeploymentRecord:
     return replace(record, markets=tuple(markets))
 
 
-def test_dump_record__later_markets__are_read_again_and_found_by_their_projects() -> None:
+def test_later_markets_round_trip_and_are_found_by_project_id() -> None:
     record = build_with_markets(1, 3)
     parsed = parse_record(dump_record(record))
     assert parsed == record
@@ -168,7 +168,7 @@ def test_dump_record__later_markets__are_read_again_and_found_by_their_projects(
         deployment.get_market(ProjectId(2 * 2**32 + 1))
 
 
-def test_find_holdout__each_market__has_its_own() -> None:
+def test_each_market_has_its_own_holdout_contract() -> None:
     record = build_with_markets(3)
     found = [record.deployment.find_holdout(ProjectId(number * 2**32 + 1)) for number in (0, 3, 2)]
     expected = [record.addresses[abi.HOLDOUT], record.markets[0].addresses[abi.HOLDOUT], None]
@@ -176,14 +176,14 @@ def test_find_holdout__each_market__has_its_own() -> None:
 
 
 @pytest.mark.parametrize("change", [{"release_delay_s": 0}, {"claim_time_s": 1}, {"turn_time_s": 1}])
-def test_deployment__file_states_another_period__wrong_deployment(change: dict[str, int]) -> None:
+def test_file_with_an_altered_period_is_a_wrong_deployment(change: dict[str, int]) -> None:
     document = to_document(build_record())
     document["parameters"] |= change
     with pytest.raises(Invalid, match=r"^wrong_deployment:"):
         _ = parse_record(json.dumps(document)).deployment
 
 
-def test_deployment__holdout_removed_from_the_file__wrong_deployment() -> None:
+def test_file_with_the_holdout_removed_is_a_wrong_deployment() -> None:
     document = to_document(build_record())
     del document["contracts"][abi.HOLDOUT]
     with pytest.raises(Invalid, match=r"^wrong_deployment:"):
@@ -193,21 +193,21 @@ def test_deployment__holdout_removed_from_the_file__wrong_deployment() -> None:
 @pytest.mark.parametrize(
     "numbers, message", [((3, 1), "not in the order"), ((1, 1), "not in the order"), ((), "not a list of markets")]
 )
-def test_parse_record__wrong_markets__says_what_is_wrong(numbers: tuple[int, ...], message: str) -> None:
+def test_invalid_markets_are_explained(numbers: tuple[int, ...], message: str) -> None:
     document = to_document(build_with_markets(1))
     document["markets"] = [{**document["markets"][0], "number": number} for number in numbers]
     with pytest.raises(ValueError, match=message):
         parse_record(json.dumps(document))
 
 
-def test_parse_record__later_market_of_no_known_code__wrong_deployment() -> None:
+def test_later_market_with_unknown_code_is_a_wrong_deployment() -> None:
     document = to_document(build_with_markets(1))
     document["markets"][0]["contracts"]["AvsLogic"]["code_hash"] = "0x" + "ab" * 32
     with pytest.raises(Invalid, match=r"^wrong_deployment:"):
         _ = parse_record(json.dumps(document)).deployment
 
 
-def test_parse_record__timelock_removed_but_not_its_roles__is_refused() -> None:
+def test_record_with_timelock_roles_but_no_timelock_is_rejected() -> None:
     document = to_document(build_record())
     del document["contracts"]["Timelock"]
     document["timelock_delay_s"] = None
@@ -215,7 +215,7 @@ def test_parse_record__timelock_removed_but_not_its_roles__is_refused() -> None:
         parse_record(json.dumps(document))
 
 
-def test_parse_record__name_comes_twice__is_refused() -> None:
+def test_duplicate_key_is_rejected() -> None:
     """Another JSON parser might pick the other of the two values."""
     with pytest.raises(ValueError, match="chain_id"):
         parse_record('{"chain_id": 1, "chain_id": 2}')
@@ -224,7 +224,7 @@ def test_parse_record__name_comes_twice__is_refused() -> None:
 # ---- planning
 
 
-def test_plan_deployment__with_a_timelock__it_is_first_and_administrates() -> None:
+def test_timelock_is_deployed_first_and_is_the_admin() -> None:
     plan = plan_deployment(ACCOUNT, 7, build_parameters())
     assert plan.steps[0].contract == abi.TIMELOCK
     assert [step.nonce for step in plan.steps] == list(range(7, 14))
@@ -235,13 +235,13 @@ def test_plan_deployment__with_a_timelock__it_is_first_and_administrates() -> No
     assert administration.arguments[0] == plan.addresses[abi.TIMELOCK]
 
 
-def test_plan_deployment__account_as_admin__no_timelock() -> None:
+def test_plan_has_no_timelock_if_the_admin_is_an_account() -> None:
     plan = plan_deployment(ACCOUNT, 0, build_parameters(ACCOUNT))
     assert abi.TIMELOCK not in plan.addresses
     assert len(plan.steps) == len(abi.CONTRACTS) - 1
 
 
-def test_build_creation_code__value_too_large__bad_setting() -> None:
+def test_oversized_constructor_value_is_a_bad_setting() -> None:
     parameters = replace(build_parameters(), turn_blocks=2**32)
     step = next(
         step for step in plan_deployment(ACCOUNT, 0, parameters).steps if step.contract == abi.ATTESTATION_CENTER
@@ -308,7 +308,7 @@ def build_deployed_node(record: DeploymentRecord) -> FakeRpc:
     )
 
 
-async def test_deploy__nobody_interferes__record_has_the_first_block_and_is_compared_with_the_chain() -> None:
+async def test_deploy_records_the_first_block_and_verifies_against_the_chain() -> None:
     parameters, steps = build_parameters(), list[str]()
     plan = plan_deployment(ACCOUNT, 0, parameters)
     planned = build_record(parameters, addresses=plan.addresses)
@@ -329,14 +329,14 @@ async def test_deploy__nobody_interferes__record_has_the_first_block_and_is_comp
         await run(build_deployed_node(other))
 
 
-async def test_deploy__another_program_uses_the_key__stops_at_once() -> None:
+async def test_deploy_stops_immediately_if_another_program_uses_the_key() -> None:
     sender = SharedKeySender()
     with pytest.raises(Invalid, match=r"^wrong_deployment:"):
         await deploy(sender, FakeRpc({}), build_parameters(), chain_id=1)  # type: ignore[arg-type]
     assert sender.sent == 2
 
 
-async def test_insist__node_answers_later__its_answer() -> None:
+async def test_retry_returns_the_response_once_the_node_recovers() -> None:
     answers = [Retry(Reason.RPC_ERROR, "behind"), Retry(Reason.RPC_UNREACHABLE, "restarts"), 5]
 
     async def read() -> int:
@@ -348,7 +348,7 @@ async def test_insist__node_answers_later__its_answer() -> None:
     assert await insist(read, pause_s=0) == 5
 
 
-def test_insist__node_never_answers__waits_half_a_minute_and_says_so() -> None:
+def test_retry_gives_up_after_30_seconds_with_a_message() -> None:
     asked: list[float] = []
 
     async def read() -> None:
@@ -360,7 +360,7 @@ def test_insist__node_never_answers__waits_half_a_minute_and_says_so() -> None:
     assert (len(asked), asked[-1] - asked[0]) == (READ_ATTEMPTS, (READ_ATTEMPTS - 1) * READ_PAUSE_S)
 
 
-async def test_insist__wrong_deployment__is_raised_at_once() -> None:
+async def test_wrong_deployment_is_raised_without_retrying() -> None:
     calls = []
 
     async def read() -> None:

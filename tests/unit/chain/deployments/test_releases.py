@@ -14,14 +14,14 @@ from zarathustra.core.types import Address, Wei
 
 
 @pytest.mark.parametrize("admin", [Address(b"\xac" * 20), None])
-def test_find_release__code_with_other_immutables__is_of_that_release(admin: Address | None) -> None:
+def test_release_is_recognised_despite_different_immutables(admin: Address | None) -> None:
     parameters = build_parameters(min_stake=Wei(7)) if admin is None else build_parameters(admin, min_stake=Wei(7))
     record = build_record(parameters, release=FIRST)
     assert record.release is record.deployment.release is FIRST
     assert record.deployment.get_contract(abi.GOVERNANCE).abi is FIRST.load_abi(abi.GOVERNANCE)
 
 
-def test_find_release__one_contract_has_unknown_code__says_what_to_do() -> None:
+def test_unknown_contract_code_gives_an_error_with_a_fix() -> None:
     record = build_record()
     changed = DeployedContract(record.addresses[abi.AVS_LOGIC], bytes(32))
     with pytest.raises(Invalid) as caught:

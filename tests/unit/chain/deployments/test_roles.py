@@ -29,7 +29,7 @@ def revoke(role: Role, account: Address) -> Log:
     return build_log("RoleRevoked", role.role_id, account, address=place_of(role))
 
 
-def test_fold_role_logs__granted_twice_and_revoked__one_holder_left() -> None:
+def test_one_revocation_removes_a_role_that_was_granted_twice() -> None:
     logs = [
         grant(Role.GUARDIAN, ALICE),
         grant(Role.GUARDIAN, BOB),
@@ -43,18 +43,18 @@ def test_fold_role_logs__granted_twice_and_revoked__one_holder_left() -> None:
     assert holders[Role.ADMISSION] == ()
 
 
-def test_fold_role_logs__zero_role__is_that_of_its_contract() -> None:
+def test_role_with_id_zero_is_resolved_per_contract() -> None:
     """Both contracts have a role whose ID is zero."""
     holders = fold_role_logs([grant(Role.DEFAULT_ADMIN, ALICE), grant(Role.TIMELOCK_ADMIN, BOB)], CONTRACTS)
     assert (holders[Role.DEFAULT_ADMIN], holders[Role.TIMELOCK_ADMIN]) == ((ALICE,), (BOB,))
 
 
-def test_fold_role_logs__unknown_role_and_role_that_nobody_had__are_ignored() -> None:
+def test_unknown_roles_and_revocations_of_unheld_roles_are_ignored() -> None:
     logs = [build_log("RoleGranted", b"\x99" * 32, ALICE), revoke(Role.GUARDIAN, ALICE)]
     assert not any(fold_role_logs(logs, CONTRACTS).values())
 
 
-def test_fold_role_logs__no_timelock__none_of_its_roles() -> None:
+def test_deployment_without_a_timelock_has_no_timelock_roles() -> None:
     holders = fold_role_logs([], {ADMINISTRATION: abi.ADMINISTRATION})
     assert set(holders) == {role for role in Role if role.contract == abi.ADMINISTRATION}
 
@@ -63,13 +63,13 @@ ADDRESSES = {name: address for address, name in CONTRACTS.items()}
 
 
 @pytest.mark.parametrize("addresses", [ADDRESSES, {abi.ADMINISTRATION: ADMINISTRATION}], ids=["both", "no timelock"])
-async def test_fetch_role_holders__contracts_agree__the_holders(addresses: dict[str, Address]) -> None:
+async def test_role_holders_are_returned_if_the_contracts_confirm_them(addresses: dict[str, Address]) -> None:
     node = build_role_node((Role.GUARDIAN, ALICE), logs=[grant(Role.GUARDIAN, ALICE)])
     holders = await fetch_role_holders(node, addresses, BlockNumber(0))
     assert (holders[Role.GUARDIAN], Role.PROPOSER in holders) == ((ALICE,), abi.TIMELOCK in addresses)
 
 
-async def test_fetch_role_holders__node_hides_a_revocation__retry() -> None:
+async def test_revocation_missing_from_the_logs_raises_retry() -> None:
     node = build_role_node((Role.GUARDIAN, BOB), logs=[grant(Role.GUARDIAN, ALICE), grant(Role.GUARDIAN, BOB)])
     with pytest.raises(Retry):
         await fetch_role_holders(node, ADDRESSES, BlockNumber(0))

@@ -45,7 +45,7 @@ CID = b"bafk".ljust(32, b"\0")
         "padding is missing",
     ],
 )
-def test_fact_decoder__odd_log__is_read_or_refused_as_by_the_general_decoder(topics: list[bytes], data: bytes) -> None:
+def test_fast_decoder_handles_unusual_logs_like_the_general_decoder(topics: list[bytes], data: bytes) -> None:
     try:
         expected = decode_fact(REVEALED, topics, data)
     except Retry:

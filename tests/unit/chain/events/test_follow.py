@@ -50,7 +50,7 @@ def _name(records: Sequence[TimedRecord]) -> list[int]:
     ]
 
 
-async def test_follower__fresh_start__publishes_everything_in_order() -> None:
+async def test_fresh_follower_publishes_all_events_in_order() -> None:
     chain, sink = EventChain(), FakeSink()
     for project in range(1, 13):
         chain.mine([project])
@@ -60,13 +60,13 @@ async def test_follower__fresh_start__publishes_everything_in_order() -> None:
     assert list_projects(sink) == list(range(1, 13))
 
 
-async def test_follower__second_turn_without_news__publishes_and_saves_nothing() -> None:
+async def test_poll_without_new_blocks_publishes_and_saves_nothing() -> None:
     _, sink, follower = await follow(1)
     sink.effects_left = 0
     assert await follower.catch_up()
 
 
-async def test_follower__confirmations__publishes_no_newer_block() -> None:
+async def test_unconfirmed_blocks_are_not_published() -> None:
     chain, sink, follower = await follow(1, 2, 3, confirmations=2)
     assert list_projects(sink) == [1]
     chain.mine()
@@ -77,7 +77,7 @@ async def test_follower__confirmations__publishes_no_newer_block() -> None:
 @pytest.mark.parametrize(
     ("depth", "branch", "published"), [(2, [4, 5, 6], [-3, -2, 4, 5, 6]), (1, [4], [-3, 4])], ids=["longer", "as long"]
 )
-async def test_follower__reorganisation__retracts_then_publishes_the_new_branch(
+async def test_reorg_retracts_old_events_then_publishes_the_new_branch(
     depth: int, branch: list[int], published: list[int]
 ) -> None:
     chain, sink, follower = await follow(1, 2, 3)
@@ -86,7 +86,7 @@ async def test_follower__reorganisation__retracts_then_publishes_the_new_branch(
     assert list_projects(sink) == [1, 2, 3, *published]
 
 
-async def test_follower__node_behind_on_the_same_branch__retracts_nothing() -> None:
+async def test_lagging_node_on_the_same_branch_causes_no_retraction() -> None:
     chain, sink, follower = await follow(1, 2, 3)
     chain.visible = 2
     await follower.catch_up()
@@ -109,7 +109,7 @@ class Diary(FakeSink):
         self.effects.append(("save", _name(checkpoint.pending)))
 
 
-async def test_follower__blocks_that_may_change__saved_with_their_records_before_these_are_published() -> None:
+async def test_unfinalized_blocks_are_saved_before_their_records_are_published() -> None:
     chain, sink = EventChain(), Diary()
     follower = make_follower(chain, sink)
     await follower.catch_up()
@@ -128,7 +128,7 @@ async def test_follower__blocks_that_may_change__saved_with_their_records_before
     ]
 
 
-async def test_follower__bus_was_out__still_saved_before_they_are_published() -> None:
+async def test_blocks_are_still_saved_before_publishing_after_a_bus_outage() -> None:
     """Otherwise, after a crash between the two steps, the records could never be retracted."""
     chain, sink = EventChain(), Diary()
     follower = make_follower(chain, sink)
@@ -144,7 +144,7 @@ async def test_follower__bus_was_out__still_saved_before_they_are_published() ->
 
 
 @pytest.mark.parametrize("blocks", [1, 4])
-async def test_follower__blocks_become_final__are_forgotten(blocks: int) -> None:
+async def test_finalized_blocks_are_forgotten(blocks: int) -> None:
     """The checkpoint must not grow with the chain, whether or not the blocks were seen before finalization."""
     chain, sink = EventChain(unfinalized=2), FakeSink()
     follower = make_follower(chain, sink)
@@ -155,7 +155,7 @@ async def test_follower__blocks_become_final__are_forgotten(blocks: int) -> None
     assert sink.checkpoint.view.blocks[0].header.number == chain.final
 
 
-async def test_follower__final_blocks__published_before_the_progress_is_saved() -> None:
+async def test_finalized_blocks_are_published_before_progress_is_saved() -> None:
     """Progress is saved after each block range, so that a crash repeats only one range."""
     chain, sink = EventChain(unfinalized=0), Diary()
     for project in range(1, SPAN_LENGTH + 2):
@@ -165,12 +165,12 @@ async def test_follower__final_blocks__published_before_the_progress_is_saved() 
     assert sink.effects == [("publish", first), ("save", []), ("publish", second), ("save", [])]
 
 
-async def test_follower__final_blocks_above_the_confirmed_ones__are_not_published_yet() -> None:
+async def test_finalized_but_unconfirmed_blocks_are_not_published_yet() -> None:
     _, sink, _ = await follow(1, 2, 3, confirmations=2, unfinalized=0)
     assert list_projects(sink) == [1]
 
 
-async def test_follower__long_final_chain__takes_bounded_turns() -> None:
+async def test_long_finalized_chain_is_read_in_bounded_steps() -> None:
     spans = 2 * MAX_STEPS
     chain, sink = EventChain(unfinalized=0), FakeSink()
     for _ in range(spans * SPAN_LENGTH):
@@ -182,7 +182,7 @@ async def test_follower__long_final_chain__takes_bounded_turns() -> None:
     assert follower.tip == chain.blocks[-1].header
 
 
-async def test_follower__deployed_after_the_final_block__survives_a_reorganisation_of_both() -> None:
+async def test_follower_survives_a_reorg_of_an_unfinalized_deployment() -> None:
     """The follower treats its first block as finalized, so it must start at a block that really is."""
     chain, sink = EventChain(unfinalized=5), FakeSink()
     chain.deployment = replace(DEPLOYMENT, deployed_at=BlockNumber(5))
@@ -219,7 +219,7 @@ class FailingSink(FakeSink):
 
 
 @pytest.mark.parametrize("is_quick", [False, True])
-async def test_follower__bus_fails_while_it_reads_ahead__stops_reading_and_says_so(is_quick: bool) -> None:
+async def test_bus_failure_stops_the_read_ahead_and_raises_retry(is_quick: bool) -> None:
     chain = SlowChain(unfinalized=0)
     chain.is_quick = is_quick
     for _ in range(3 * SPAN_LENGTH):
@@ -242,7 +242,7 @@ class RestlessChain(EventChain):
         return blocks
 
 
-async def test_follower__reorganised_while_it_reads__goes_on_at_once_with_the_new_branch() -> None:
+async def test_reorg_during_a_read_continues_immediately_on_the_new_branch() -> None:
     chain, sink = RestlessChain(unfinalized=2 * BLOCKS_AT_ONCE), FakeSink()
     for _ in range(BLOCKS_AT_ONCE + 1):
         chain.mine([1])
@@ -253,7 +253,7 @@ async def test_follower__reorganised_while_it_reads__goes_on_at_once_with_the_ne
 
 
 @pytest.mark.parametrize("effects", range(7))
-async def test_follower__block_reorganised_away_while_down__readers_end_with_the_new_branch(effects: int) -> None:
+async def test_consumers_end_on_the_new_branch_after_a_reorg_during_downtime(effects: int) -> None:
     """The follower is killed after each possible write. Its successor must still know what was published."""
     chain, sink = EventChain(), FakeSink()
     await make_follower(chain, sink).catch_up()
@@ -268,14 +268,14 @@ async def test_follower__block_reorganised_away_while_down__readers_end_with_the
     assert [event.project_id for event in sink.list_live()] == [2]
 
 
-async def test_follower__fork_below_finalized__halts() -> None:
+async def test_follower_halts_on_a_fork_below_the_finalized_block() -> None:
     chain, _, follower = await follow(*range(1, 8), unfinalized=2)
     chain.reorganise(4, [[], [], [], [], []])
     with pytest.raises(Invalid, match=r"^deep_fork:"):
         await follower.catch_up()
 
 
-async def test_follower__long_chain__takes_bounded_turns() -> None:
+async def test_long_chain_is_read_in_bounded_steps() -> None:
     length = 2 * MAX_STEPS * BLOCKS_AT_ONCE + 1
     chain, sink = EventChain(unfinalized=length), FakeSink()
     for _ in range(length):
@@ -285,7 +285,7 @@ async def test_follower__long_chain__takes_bounded_turns() -> None:
     assert follower.tip == chain.blocks[-1].header
 
 
-async def test_follower__no_block_is_ever_final__starts_and_survives_a_restart() -> None:
+async def test_follower_starts_and_restarts_without_any_finalized_block() -> None:
     chain, sink = EventChain(), FakeSink()
     chain.names_final = False
     chain.mine([1])
@@ -295,14 +295,14 @@ async def test_follower__no_block_is_ever_final__starts_and_survives_a_restart()
     assert list_projects(sink) == [1, -1, 2, 3]
 
 
-async def test_follower__node_behind_the_anchor__retries() -> None:
+async def test_follower_retries_if_the_node_is_behind_the_anchor_block() -> None:
     chain, _, follower = await follow(*range(6), unfinalized=1)
     chain.visible = 2
     with pytest.raises(Retry):
         await follower.catch_up()
 
 
-def test_follower__checkpoint_of_another_deployment__refused() -> None:
+def test_checkpoint_of_another_deployment_is_rejected() -> None:
     view = jump(None, make_header(0))
     checkpoint = Checkpoint(DEPLOYMENT.chain_id, Address(b"\x99" * 20), view)
     with pytest.raises(Invalid, match=r"^bad_setting:"):
@@ -317,7 +317,7 @@ def test_follower__checkpoint_of_another_deployment__refused() -> None:
     [(4, 5, 3, [-4, -3, -2, -1, 1, 2, 3, 4]), (6, 1, 3, [-6, 3, 4, 5, 6]), (1, 5, 9, [])],
     ids=["no block is final", "below the final block", "after the tip"],
 )
-async def test_follower__deployment_names_a_new_market__blocks_since_its_first_are_read_again_once(
+async def test_blocks_since_a_new_market_was_deployed_are_reread_once(
     last: int, unfinalized: int, deployed_at: int, repeated: list[int]
 ) -> None:
     """When the indexer first read those blocks, it did not know the new market's contract."""

@@ -90,13 +90,13 @@ def scene() -> Scene:
 # ---- a task's input
 
 
-async def test_fetch_task__honest_node__input_is_rebuilt(scene: Scene) -> None:
+async def test_task_input_is_rebuilt_from_an_honest_node(scene: Scene) -> None:
     task = await scene.tasks.fetch_task(TASK)
     assert task.input == TASK_INPUT
     assert task.seed_block == OPENED_AT + build_params().seed_delay
 
 
-async def test_fetch_task__every_event__is_asked_for_in_its_block_alone(scene: Scene) -> None:
+async def test_each_task_event_is_requested_only_from_its_own_block(scene: Scene) -> None:
     await scene.tasks.fetch_task(TASK)
     asked = [call.params[0] for call in scene.node.rpc.calls if call.method == "eth_getLogs"]
     assert [(query["fromBlock"], query["toBlock"]) for query in asked] == [
@@ -104,14 +104,14 @@ async def test_fetch_task__every_event__is_asked_for_in_its_block_alone(scene: S
     ]
 
 
-async def test_fetch_task__twice__events_are_read_once(scene: Scene) -> None:
+async def test_fetching_a_task_twice_reads_its_events_once(scene: Scene) -> None:
     first = await scene.tasks.fetch_task(TASK)
     asked = scene.node.count_calls("eth_getLogs")
     assert await scene.tasks.fetch_task(TASK) == first
     assert scene.node.count_calls("eth_getLogs") == asked
 
 
-async def test_fetch_task__events_of_others_in_the_same_blocks__the_right_ones_are_chosen(scene: Scene) -> None:
+async def test_fetch_task_ignores_unrelated_events_in_the_same_blocks(scene: Scene) -> None:
     other = replace(build_params(), evaluator_cid=OTHER_CID)
     scene.node.events = [
         (CREATED_AT, ProjectCreated(ProjectId(PROJECT + 1), DEPLOYMENT.governance, build_params())),
@@ -124,7 +124,7 @@ async def test_fetch_task__events_of_others_in_the_same_blocks__the_right_ones_a
 
 
 @pytest.mark.parametrize("kind", [ProjectCreated, SubmissionRevealed, TaskOpened])
-async def test_fetch_task__node_leaves_out_an_event__refused_by_its_name(scene: Scene, kind: type[Fact]) -> None:
+async def test_event_omitted_by_the_node_is_named_in_the_error(scene: Scene, kind: type[Fact]) -> None:
     scene.drop(kind)
     with pytest.raises(Retry, match=f"^rpc_error:.*{kind.__name__}"):
         await scene.tasks.fetch_task(TASK)
@@ -137,29 +137,27 @@ async def test_fetch_task__node_leaves_out_an_event__refused_by_its_name(scene: 
         *("max_reward", "min_gain", "quorum_bps", "seed_delay"),
     ],
 )
-async def test_fetch_task__node_changes_a_parameter_of_the_owner__refused(scene: Scene, name: str) -> None:
+async def test_project_parameter_altered_by_the_node_is_rejected(scene: Scene, name: str) -> None:
     value = OTHER_CID if name.endswith("_cid") else getattr(build_params(), name) + 1
     scene.change(ProjectCreated, lambda fact: replace(fact, params=replace(fact.params, **{name: value})))
     with pytest.raises(Retry, match=r"^rpc_error:.*ProjectCreated"):
         await scene.tasks.fetch_task(TASK)
 
 
-async def test_fetch_task__node_changes_the_challengers_cid__refused(scene: Scene) -> None:
+async def test_challenger_cid_altered_by_the_node_is_rejected(scene: Scene) -> None:
     scene.change(SubmissionRevealed, lambda fact: replace(fact, parameters_cid=OTHER_CID))
     with pytest.raises(Retry, match=r"^rpc_error:.*SubmissionRevealed"):
         await scene.tasks.fetch_task(TASK)
 
 
 @pytest.mark.parametrize("changes", [{"k": 1}, {"champion_index": FIRST}])
-async def test_fetch_task__node_changes_the_opening__refused_by_the_input_root(
-    scene: Scene, changes: dict[str, Any]
-) -> None:
+async def test_altered_task_opening_number_fails_the_input_root_check(scene: Scene, changes: dict[str, Any]) -> None:
     scene.change(TaskOpened, lambda fact: replace(fact, **changes))
     with pytest.raises(Retry, match=r"^rpc_error:.*input root"):
         await scene.tasks.fetch_task(TASK)
 
 
-async def test_fetch_task__refused_before__read_again_once_the_node_is_honest(scene: Scene) -> None:
+async def test_rejected_task_is_read_again_once_the_node_is_honest(scene: Scene) -> None:
     honest = list(scene.node.events)
     scene.change(TaskOpened, lambda fact: replace(fact, k=1))
     with pytest.raises(Retry):
@@ -168,7 +166,7 @@ async def test_fetch_task__refused_before__read_again_once_the_node_is_honest(sc
     assert (await scene.tasks.fetch_task(TASK)).input == TASK_INPUT
 
 
-async def test_fetch_task__reorganisation_makes_it_another_project__its_own_parameters_are_read(scene: Scene) -> None:
+async def test_project_parameters_are_read_again_after_a_reorg_replaces_them(scene: Scene) -> None:
     """The project keeps its number and block, but has a different baseline and seed delay."""
     await scene.market.fetch_project(PROJECT)
     other = replace(build_params(), seed_delay=build_params().seed_delay + 1, parameters_cid=OTHER_CID)
@@ -181,28 +179,28 @@ async def test_fetch_task__reorganisation_makes_it_another_project__its_own_para
 # ---- projects and submissions
 
 
-async def test_fetch_project__honest_node__shows_what_the_owner_published(scene: Scene) -> None:
+async def test_fetch_project_returns_the_published_project(scene: Scene) -> None:
     assert (await scene.market.fetch_project(PROJECT)).params == build_params()
 
 
-async def test_fetch_project__closed_by_its_owner__still_read(scene: Scene) -> None:
+async def test_project_closed_by_its_owner_is_still_readable(scene: Scene) -> None:
     """Closing lowers the stored `open_until`, but the published parameters stay the same."""
     store_project(scene.node, open_until=BlockNumber(50))
     project = await scene.market.fetch_project(PROJECT)
     assert (project.open_until, project.params.open_until) == (50, build_params().open_until)
 
 
-async def test_fetch_champion_cid__baseline_and_its_hash__agree(scene: Scene) -> None:
+async def test_baseline_champion_cid_matches_its_hash(scene: Scene) -> None:
     assert await scene.market.fetch_champion_cid(PROJECT) == BASELINE_CID
 
 
-async def test_fetch_parameters_cid__node_changes_the_baseline__refused(scene: Scene) -> None:
+async def test_baseline_cid_altered_by_the_node_is_rejected(scene: Scene) -> None:
     scene.change(ProjectCreated, lambda fact: replace(fact, params=replace(fact.params, parameters_cid=OTHER_CID)))
     with pytest.raises(Retry, match=r"^rpc_error:.*ProjectCreated"):
         await scene.market.fetch_parameters_cid(PROJECT, SubmissionIndex(0))
 
 
-async def test_fetch_submission__hidden__has_no_cid_and_asks_for_no_event(scene: Scene) -> None:
+async def test_unrevealed_submission_has_no_cid_and_needs_no_event_query(scene: Scene) -> None:
     store_submission(scene.node, status=SubmissionStatus.COMMITTED, content=b"\x77" * 32)
     submission = await scene.market.fetch_submission(PROJECT, FIRST)
     assert submission.parameters_cid == ""
@@ -218,7 +216,7 @@ async def test_fetch_submission__hidden__has_no_cid_and_asks_for_no_event(scene:
         (Outcome.INVALID, 0, CHALLENGER_CID),
     ],
 )
-async def test_fetch_submission__ended__has_a_cid_only_if_it_was_revealed(
+async def test_ended_submission_has_a_cid_only_if_it_was_revealed(
     scene: Scene, outcome: Outcome, opening: int, cid: str
 ) -> None:
     content = {} if cid else {"content": b"\x77" * 32}
@@ -227,7 +225,7 @@ async def test_fetch_submission__ended__has_a_cid_only_if_it_was_revealed(
     assert (await scene.market.fetch_submission(PROJECT, FIRST)).parameters_cid == cid
 
 
-async def test_fetch_submission__final__has_the_scores_of_its_end(scene: Scene) -> None:
+async def test_final_submission_has_its_final_scores(scene: Scene) -> None:
     store_submission(scene.node, status=SubmissionStatus.FINAL, outcome=Outcome.IMPROVED)
     scene.node.events.append((scene.node.head, build_end(Outcome.IMPROVED)))
     submission = await scene.market.fetch_submission(PROJECT, FIRST)
@@ -236,19 +234,19 @@ async def test_fetch_submission__final__has_the_scores_of_its_end(scene: Scene) 
     assert submission.parameters_cid == CHALLENGER_CID
 
 
-async def test_fetch_submission__node_leaves_out_the_end__refused(scene: Scene) -> None:
+async def test_submission_is_rejected_if_the_node_omits_its_final_event(scene: Scene) -> None:
     store_submission(scene.node, status=SubmissionStatus.FINAL, outcome=Outcome.IMPROVED)
     with pytest.raises(Retry, match=r"^rpc_error:.*SubmissionSettled"):
         await scene.market.fetch_submission(PROJECT, FIRST)
 
 
-async def test_fetch_submission__node_shows_another_cid__refused(scene: Scene) -> None:
+async def test_submission_cid_altered_by_the_node_is_rejected(scene: Scene) -> None:
     store_submission(scene.node, content=cid_hash(OTHER_CID))
     with pytest.raises(Retry, match=r"^rpc_error:.*SubmissionRevealed"):
         await scene.market.fetch_submission(PROJECT, FIRST)
 
 
-async def test_find_submission__commitments_of_others__its_own_from_the_first_block_on(scene: Scene) -> None:
+async def test_find_submission_matches_the_commitment_from_the_start_block_on(scene: Scene) -> None:
     """A client that was killed uses this to find out whether its commit was sent."""
     wanted, first = b"\x0c" * 32, BlockNumber(70)
     for block, index, commitment in ((69, 2, wanted), (70, 3, bytes(32)), (71, 4, wanted)):
@@ -262,7 +260,7 @@ def build_end(outcome: Outcome) -> SubmissionSettled:
     return SubmissionSettled(PROJECT, FIRST, TASK, outcome, Micro(1), Micro(2), Micro(3))
 
 
-async def test_market_reader__numbers_of_each_contract__are_asked_for_there(scene: Scene) -> None:
+async def test_market_reader_reads_each_counter_from_its_own_contract(scene: Scene) -> None:
     scene.node.put_view(GOVERNANCE, "latestVersion", value=4)
     scene.node.put_view(ATTESTATION_CENTER, "settlementCount", value=9)
     scene.node.put_view(MODEL_SUBMISSION, "projectCount", value=7)
@@ -275,7 +273,7 @@ async def test_market_reader__numbers_of_each_contract__are_asked_for_there(scen
 # ---- projects with new activity
 
 
-async def test_fetch_moved_projects__submissions_were_revealed_reopened_or_settled__finds_their_projects(
+async def test_projects_with_revealed_reopened_or_settled_submissions_are_found(
     scene: Scene,
 ) -> None:
     first, last = BlockNumber(20), BlockNumber(30)
@@ -293,7 +291,7 @@ async def test_fetch_moved_projects__submissions_were_revealed_reopened_or_settl
 # ---- withheld rewards
 
 
-async def test_fetch_withheld_rewards__released_meanwhile__is_left_out(scene: Scene) -> None:
+async def test_released_reward_is_not_listed_as_withheld(scene: Scene) -> None:
     withhold(scene.node, FIRST, RewardStatus.WITHHELD)
     withhold(scene.node, SubmissionIndex(2), RewardStatus.NONE)
     withhold(scene.node, SubmissionIndex(3), RewardStatus.DISPUTED)
@@ -302,9 +300,7 @@ async def test_fetch_withheld_rewards__released_meanwhile__is_left_out(scene: Sc
 
 
 @pytest.mark.parametrize(("age", "is_found"), [(LONGEST, True), (LONGEST + 1, False)])
-async def test_fetch_withheld_rewards__older_than_any_dispute__is_not_looked_for(
-    scene: Scene, age: int, is_found: bool
-) -> None:
+async def test_rewards_older_than_the_dispute_window_are_not_searched(scene: Scene, age: int, is_found: bool) -> None:
     scene.node.head = 50_000
     withhold(scene.node, FIRST, RewardStatus.WITHHELD, block=scene.node.head - age)
     assert bool(await scene.market.fetch_withheld_rewards()) is is_found

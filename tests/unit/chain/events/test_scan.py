@@ -29,7 +29,7 @@ async def scan(node: ContractNode, first: int = 1) -> list[tuple[int, ProjectId,
     return [(event.block_number, event.project_id, time) for event, time in records if isinstance(event, ChainEvent)]
 
 
-async def test_scan_final__facts_of_every_kind__have_their_project_and_time() -> None:
+async def test_scanned_events_carry_their_project_and_timestamp() -> None:
     node = ContractNode(events=[(11, JAILED), (12, CHANGED)])
     store_task(node)
     node.events.append((70, TaskExpired(TASK)))
@@ -38,7 +38,7 @@ async def test_scan_final__facts_of_every_kind__have_their_project_and_time() ->
     assert node.count_calls("eth_call") == 0  # the task's opening event has the project ID
 
 
-async def test_scan_final__opened_before_the_first_block__its_project_is_asked_for_once() -> None:
+async def test_project_of_a_task_opened_before_the_scan_is_fetched_once() -> None:
     node = ContractNode()
     store_task(node)
     node.events[:] = [(70, TaskExpired(TASK)), (71, TaskExpired(TASK))]
@@ -46,7 +46,7 @@ async def test_scan_final__opened_before_the_first_block__its_project_is_asked_f
     assert node.count_calls("eth_call") == 1
 
 
-async def test_scan_final__task_was_reorganised_away__retry() -> None:
+async def test_task_removed_by_a_reorg_raises_retry() -> None:
     node = ContractNode(events=[(70, TaskExpired(name_task("gone")))])
     store_task(node, name_task("gone"), status=TaskStatus.NONE)
     node.events.pop()
@@ -55,7 +55,7 @@ async def test_scan_final__task_was_reorganised_away__retry() -> None:
 
 
 @pytest.mark.parametrize("told", ["0x7", 7])  # geth 1.16.0 sends a plain number
-async def test_scan_final__node_tells_the_time_with_some_logs__asks_for_the_other_blocks_only(told: object) -> None:
+async def test_block_is_fetched_only_if_its_logs_have_no_timestamp(told: object) -> None:
     node = ContractNode(events=[(11, JAILED), (12, CHANGED), (12, CHANGED)])
     find_logs = node.rpc.answers["eth_getLogs"]
 
@@ -68,7 +68,7 @@ async def test_scan_final__node_tells_the_time_with_some_logs__asks_for_the_othe
     assert node.count_calls("eth_getBlockByHash") == 1
 
 
-async def test_scan_final__node_answers_another_block__refused() -> None:
+async def test_scan_rejects_a_response_with_the_wrong_block() -> None:
     """Otherwise the wrong block's timestamp would be published, and no consumer could detect it."""
     node = ContractNode(events=[(11, JAILED)])
     find_block = node.rpc.answers["eth_getBlockByNumber"]
@@ -77,7 +77,7 @@ async def test_scan_final__node_answers_another_block__refused() -> None:
         await scan(node)
 
 
-async def test_scan_final__event_of_another_contract_at_this_one__refused() -> None:
+async def test_event_emitted_by_the_wrong_contract_is_rejected() -> None:
     node = ContractNode(events=[(11, Paused(Address(b"\x0a" * 20), 1))])
     find_logs = node.rpc.answers["eth_getLogs"]
     center = format_data(DEPLOYMENT.attestation_center)
@@ -87,7 +87,7 @@ async def test_scan_final__event_of_another_contract_at_this_one__refused() -> N
 
 
 @pytest.mark.parametrize(("first", "kept_from"), [(11, 12), (11, 50), (11, HEAD + 1), (70, 90), (70, HEAD + 1)])
-async def test_scan_final__node_has_pruned_old_logs__never_taken_for_none(first: int, kept_from: int) -> None:
+async def test_pruned_logs_are_never_mistaken_for_an_empty_result(first: int, kept_from: int) -> None:
     """A pruned node has all headers and silently returns only the logs it kept. Also covers long idle periods."""
     node = ContractNode(events=[(first, CHANGED), (first + 1, CHANGED), (90, CHANGED)])
     find_logs = node.rpc.answers["eth_getLogs"]
@@ -99,7 +99,7 @@ async def test_scan_final__node_has_pruned_old_logs__never_taken_for_none(first:
     assert len(node.rpc.batches) <= 4  # shorter ranges would not help
 
 
-async def test_scan_final__node_has_pruned_older_blocks_only__its_logs_are_read() -> None:
+async def test_logs_are_read_if_the_node_pruned_only_older_blocks() -> None:
     node = ContractNode(events=[(11, CHANGED), (60, CHANGED)])
     find_logs = node.rpc.answers["eth_getLogs"]
     node.rpc.answers["eth_getLogs"] = lambda query: [
@@ -108,13 +108,13 @@ async def test_scan_final__node_has_pruned_older_blocks_only__its_logs_are_read(
     assert [number for number, _, _ in await scan(node, 50)] == [60]
 
 
-async def test_scan_final__no_block_has_logs__range_is_asked_for_alone() -> None:
+async def test_range_without_logs_needs_a_single_log_query() -> None:
     node = ContractNode()
     assert await scan(node) == []
     assert node.count_calls("eth_getLogs") == 1
 
 
-async def test_scan_spans__chain_is_quiet__its_headers_are_read_once() -> None:
+async def test_headers_of_a_quiet_chain_are_read_once() -> None:
     node, pace = ContractNode(), Pace()
     for _ in range(3):
         async for span in scan_spans(
@@ -134,9 +134,7 @@ async def read_block(node: ContractNode, number: int) -> list[Fact]:
 
 
 @pytest.mark.parametrize(("silent", "receipts"), [(0, 0), (1, 0), (2, 1)])
-async def test_fetch_blocks__node_has_no_logs_but_the_header_admits_some__they_are_found(
-    silent: int, receipts: int
-) -> None:
+async def test_logs_omitted_by_the_node_are_found_if_the_bloom_matches(silent: int, receipts: int) -> None:
     """The scanner requests the logs again, and then falls back to the block's receipts."""
     node = ContractNode(events=[(11, JAILED), (12, CHANGED)])
     find_logs, silences = node.rpc.answers["eth_getLogs"], iter(range(silent))
@@ -145,26 +143,26 @@ async def test_fetch_blocks__node_has_no_logs_but_the_header_admits_some__they_a
     assert node.count_calls("eth_getBlockReceipts") == receipts
 
 
-async def test_fetch_blocks__header_denies_logs__node_is_asked_once() -> None:
+async def test_node_is_queried_once_if_the_bloom_rules_out_logs() -> None:
     node = ContractNode(events=[(12, CHANGED)])
     assert await read_block(node, 11) == []
     assert node.count_calls("eth_getLogs") == 1
 
 
-async def test_fetch_blocks__headers_without_a_bloom__empty_is_taken() -> None:
+async def test_empty_log_result_is_accepted_if_the_header_has_no_bloom() -> None:
     node = ContractNode()
     find_block = node.rpc.answers["eth_getBlockByNumber"]
     node.rpc.answers["eth_getBlockByNumber"] = lambda name, full: {**find_block(name, full), "logsBloom": None}
     assert await read_block(node, 11) == []
 
 
-async def test_fetch_headers__node_lacks_a_block__retry() -> None:
+async def test_missing_block_header_raises_retry() -> None:
     with pytest.raises(Retry, match="lacks a block"):
         await ChainScanner(ContractNode().rpc, DEPLOYMENT).fetch_headers([BlockNumber(HEAD + 1)])
 
 
 @pytest.mark.parametrize("reason", [Reason.RPC_ERROR, Reason.RPC_TIMEOUT])
-async def test_fetch_final__node_refuses_to_name_one__there_is_none(reason: Reason) -> None:
+async def test_only_an_rpc_error_means_that_no_block_is_finalized(reason: Reason) -> None:
     """Only an RPC error means that no block is finalized. A node that does not respond proves nothing."""
     node = ContractNode()
     scanner = ChainScanner(node.rpc, DEPLOYMENT)

@@ -57,7 +57,7 @@ def approve(task: TaskId) -> TaskSubmitted:
     return TaskSubmitted(task, Attempt(0), OPERATOR, OPERATOR, bytes(32), 1, Wei(1), 1, "")
 
 
-async def test_find_of_submission__two_tasks_and_other_submissions__its_own_history_in_order() -> None:
+async def test_submission_history_has_only_its_own_events_in_order() -> None:
     revealed, reopened = SubmissionRevealed(PROJECT, INDEX, "bafk"), SubmissionReopened(PROJECT, INDEX)
     expired, approved = TaskExpired(name_task(0)), approve(name_task(1))
     _, search = make_search(
@@ -76,13 +76,13 @@ async def test_find_of_submission__two_tasks_and_other_submissions__its_own_hist
     assert found[1].transaction_hash == found[2].transaction_hash != found[3].transaction_hash
 
 
-async def test_find_of_submission__reopened_twice__has_its_third_task() -> None:
+async def test_history_of_a_twice_reopened_submission_includes_its_third_task() -> None:
     reopened, approved = SubmissionReopened(PROJECT, INDEX), approve(name_task(2))
     _, search = make_search((20, reopened), (30, reopened), (40, approved))
     assert (await search.find_of_submission(PROJECT, INDEX, FIRST))[-1].fact == approved
 
 
-async def test_find_named_files__node_lacks_the_block_of_an_event__retry() -> None:
+async def test_file_search_raises_retry_if_an_event_block_is_missing() -> None:
     node, search = make_search((20, SubmissionRevealed(PROJECT, INDEX, "bafk")))
     find_block = node.rpc.answers["eth_getBlockByNumber"]
     node.rpc.answers["eth_getBlockByNumber"] = lambda name, full: (
@@ -92,7 +92,7 @@ async def test_find_named_files__node_lacks_the_block_of_an_event__retry() -> No
         await search.find_named_files(FIRST)
 
 
-async def test_find_metadata__changed_twice__is_the_last_one() -> None:
+async def test_find_metadata_returns_the_latest_change() -> None:
     _, search = make_search(
         (11, MetadataChanged(PROJECT, "first")),
         (12, MetadataChanged(PROJECT, "last")),
@@ -102,7 +102,7 @@ async def test_find_metadata__changed_twice__is_the_last_one() -> None:
     assert await search.find_metadata(ProjectId(5), FIRST) is None
 
 
-async def test_find_payments__of_several_accounts__those_of_one() -> None:
+async def test_find_payments_returns_only_those_of_the_given_account() -> None:
     account = credit(1).account
     paid = Withdrawn(account, ZERO_ADDRESS, Address(b"\x0d" * 20), Wei(1))
     other = Credited(Address(b"\x0e" * 20), ZERO_ADDRESS, Wei(9))
@@ -110,19 +110,19 @@ async def test_find_payments__of_several_accounts__those_of_one() -> None:
     assert [one.fact for one in await search.find_payments(account, FIRST)] == [credit(1), paid]
 
 
-async def test_is_slashed__another_one_was__only_that_one_is() -> None:
+async def test_is_slashed_is_true_only_for_the_slashed_operator() -> None:
     _, search = make_search((1, OperatorSlashed(OTHER, bytes(32), Wei(1), Wei(2))))
     assert await search.is_slashed(OTHER)
     assert not await search.is_slashed(OPERATOR)
 
 
-async def test_find_settled__approvals_around_the_range__those_in_it() -> None:
+async def test_find_settled_returns_only_approvals_in_the_range() -> None:
     approvals = [approve(TaskId(derive_bytes(32, number))) for number in range(4)]
     _, search = make_search(*zip((9, 10, 20, 21), approvals, strict=True))
     assert await search.find_settled(FIRST, BlockNumber(20)) == approvals[1:3]
 
 
-async def test_find_fees__claims_of_several_in_one_block__what_follows_its_own_in_its_transaction() -> None:
+async def test_fees_are_the_credits_after_the_operators_claim_in_one_transaction() -> None:
     """An operator's earnings report is built from these events."""
     node, search = make_search(
         (20, credit(1)),

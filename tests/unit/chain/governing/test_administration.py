@@ -54,7 +54,9 @@ CENTER = CenterParameters(3, 5, Bps(100), Bps(1_000), Bps(1_000))
         (Permission(account_may=False, timelock_may=True, account_proposes=True), Route.TIMELOCK),
     ],
 )
-def test_choose_route__account_or_timelock_may__that_way(permission: Permission, expected: Route) -> None:
+def test_route_is_direct_if_permitted_and_otherwise_through_the_timelock(
+    permission: Permission, expected: Route
+) -> None:
     assert choose_route(permission, authority=Authority.ADMISSION, account=ACCOUNT) is expected
 
 
@@ -67,9 +69,7 @@ def test_choose_route__account_or_timelock_may__that_way(permission: Permission,
         (Permission(False, timelock_may=False, account_proposes=True), Authority.RESOLVER, "RESOLVER"),
     ],
 )
-def test_choose_route__neither_may__names_the_missing_role(
-    permission: Permission, authority: Authority, missing: str
-) -> None:
+def test_route_error_names_the_missing_role(permission: Permission, authority: Authority, missing: str) -> None:
     with pytest.raises(Invalid) as caught:
         choose_route(permission, authority=authority, account=ACCOUNT)
     assert caught.value.reason is Reason.MISSING_ROLE
@@ -90,23 +90,23 @@ def test_choose_route__neither_may__names_the_missing_role(
         (resolve(TaskId(b"\x01" * 32), is_overturned=True), f"AttestationCenter.resolve(0x{'01' * 32}, True)"),
     ],
 )
-def test_describe_call__each_call__name_and_arguments(call: AdminCall, expected: str) -> None:
+def test_call_description_shows_the_function_name_and_arguments(call: AdminCall, expected: str) -> None:
     assert describe_call(RECORD, call.to_timelock_call(RECORD)) == expected
 
 
-def test_describe_call__texts_and_lists_of_strangers__move_no_cursor_and_are_hex_inside() -> None:
+def test_call_description_escapes_control_codes_and_shows_nested_bytes_as_hex() -> None:
     market = TimelockCall(ADDRESSES[abi.MODEL_SUBMISSION], encode_call(load_abi(abi.MODEL_SUBMISSION), *RENAMED))
     assert describe_call(RECORD, market) == "ModelSubmission.setMetadata(1, '\\x1b[2J')"
     batch = encode_call(load_abi(abi.TIMELOCK), "executeBatch", [], [], [b"\xac"], bytes(32), bytes(32))
     assert "executeBatch((), (), (0xac), 0x00" in describe_call(RECORD, TimelockCall(ADDRESSES[abi.TIMELOCK], batch))
 
 
-def test_describe_call__with_value__shows_it() -> None:
+def test_call_description_shows_the_value_sent() -> None:
     call = admit(ACCOUNT).to_timelock_call(RECORD)._replace(value=9)
     assert describe_call(RECORD, call) == f"AvsGovernance.admit({TEXT}) with 9 wei"
 
 
-def test_describe_call__unknown_contract_or_function__hex() -> None:
+def test_call_to_an_unknown_contract_or_function_is_shown_as_hex() -> None:
     assert describe_call(RECORD, TimelockCall(ACCOUNT, b"\xff")) == f"unknown contract {TEXT}: 0xff"
     known = TimelockCall(ADDRESSES[abi.GOVERNANCE], b"\xff\xff\xff\xff")
     assert describe_call(RECORD, known).startswith("AvsGovernance 0x")
@@ -130,7 +130,7 @@ UNTIMED = build_record(build_parameters(ACCOUNT), addresses={abi.ADMINISTRATION:
         (UNTIMED, [(Role.RESOLVER, ACCOUNT)], Authority.RESOLVER, (True, False, False)),
     ],
 )
-async def test_fetch_permission__holders_on_the_chain__say_who_may(
+async def test_permissions_follow_the_role_holders_on_chain(
     record: DeploymentRecord,
     holders: list[tuple[Role, Address]],
     authority: Authority,
@@ -141,12 +141,12 @@ async def test_fetch_permission__holders_on_the_chain__say_who_may(
     assert permission == Permission(account_may, timelock_may=timelock_may, account_proposes=account_proposes)
 
 
-async def test_fetch_permission__resolver_of_the_first_release__is_no_role() -> None:
+async def test_resolver_of_the_first_release_needs_no_role() -> None:
     record = build_record(build_parameters(ACCOUNT), release=FIRST)
     assert (await fetch_permission(build_role_node(), record, RESOLVER, Authority.RESOLVER)).account_may
 
 
-async def test_validate_holder__role_of_everyone__only_an_execution_is_free() -> None:
+async def test_only_the_executor_role_can_be_open_to_everyone() -> None:
     node = build_role_node((Role.EXECUTOR, ANYONE), (Role.PROPOSER, ANYONE), (Role.CANCELLER, ACCOUNT))
     await validate_holder(node, TIMED, ACCOUNT, Role.EXECUTOR)
     await validate_holder(node, TIMED, ACCOUNT, Role.CANCELLER)
@@ -155,7 +155,7 @@ async def test_validate_holder__role_of_everyone__only_an_execution_is_free() ->
     assert (caught.value.reason, caught.value.details["role"]) == (Reason.MISSING_ROLE, "PROPOSER")
 
 
-async def test_simulate_from__call_would_revert__says_why() -> None:
+async def test_simulation_reports_the_revert_reason() -> None:
     answers = iter([CallReverted("execution reverted", b""), "0x"])
 
     def answer(request: dict[str, str], _block: object) -> str:
@@ -172,7 +172,7 @@ async def test_simulate_from__call_would_revert__says_why() -> None:
     await simulate_from(node, ACCOUNT, call)
 
 
-async def test_validate_deployment__node_behind_the_deployment__retry() -> None:
+async def test_node_behind_the_deployment_block_raises_retry() -> None:
     """A node that is still syncing has no contract code yet, which does not make the deployment file wrong."""
     record = build_record()
     head = record.deployed_at - 1

@@ -69,29 +69,29 @@ def schedule(operation: Operation) -> list[Log]:
         Operation((FIRST, SECOND), salt=SALT, is_batch=True),
     ],
 )
-def test_rebuild_operations__any_operation__comes_back(operation: Operation) -> None:
+def test_any_operation_is_rebuilt_from_its_events(operation: Operation) -> None:
     assert rebuild_operations(schedule(operation)) == {operation.operation_id: operation}
 
 
-def test_rebuild_operations__scheduled_again_after_a_cancellation__is_one_operation() -> None:
+def test_operation_rescheduled_after_cancellation_is_listed_once() -> None:
     operation = Operation((FIRST, SECOND), is_batch=True)
     assert rebuild_operations(schedule(operation) * 2) == {operation.operation_id: operation}
 
 
-def test_rebuild_operations__several__in_the_order_of_their_scheduling() -> None:
+def test_operations_are_listed_in_scheduling_order() -> None:
     operations = [Operation((FIRST,), salt=number.to_bytes(32, "big")) for number in (3, 1, 2)]
     logs = [log for operation in operations for log in schedule(operation)]
     assert list(rebuild_operations(logs)) == [operation.operation_id for operation in operations]
 
 
 @pytest.mark.parametrize("missing", [0, 1, 2])
-def test_rebuild_operations__node_lacks_an_event__retry(missing: int) -> None:
+def test_missing_operation_event_raises_retry(missing: int) -> None:
     logs = schedule(Operation((FIRST, SECOND), salt=SALT, is_batch=True))
     with pytest.raises(Retry):
         rebuild_operations(logs[:missing] + logs[missing + 1 :])
 
 
-def test_operation_id__single_call__is_the_hash_of_the_contract() -> None:
+def test_single_call_operation_id_matches_the_contracts_hash() -> None:
     encoded = encode(["address", "uint256", "bytes", "bytes32", "bytes32"], [TARGET, 0, FIRST.data, ZERO32, SALT])
     assert Operation((FIRST,), salt=SALT).operation_id == keccak(encoded)
 
@@ -107,7 +107,7 @@ def test_operation_id__single_call__is_the_hash_of_the_contract() -> None:
         (2**256 - 1, OperationState.WAITING),
     ],
 )
-def test_judge_state__timestamp_of_the_contract__its_state(timestamp: int, expected: OperationState) -> None:
+def test_operation_state_follows_from_the_contracts_timestamp(timestamp: int, expected: OperationState) -> None:
     assert derive_operation_state(timestamp, now=100) is expected
 
 
@@ -143,7 +143,7 @@ def make_reader(*operations: Operation, timestamp: int) -> TimelockReader:
         (NOW + 10, OperationState.WAITING, NOW + 10, 10),
     ],
 )
-async def test_fetch_operations__any_state__tells_when_it_can_be_executed(
+async def test_fetched_operation_reports_when_it_can_be_executed(
     timestamp: int, state: OperationState, ready_at: int, seconds_left: int
 ) -> None:
     operation = Operation((FIRST,))
@@ -151,7 +151,7 @@ async def test_fetch_operations__any_state__tells_when_it_can_be_executed(
     assert found == ScheduledOperation(operation, operation.operation_id, state, ready_at, seconds_left)
 
 
-async def test_fetch_operation__one_of_two__that_one() -> None:
+async def test_fetch_operation_returns_the_requested_one() -> None:
     operation, other = Operation((FIRST,)), Operation((SECOND,))
     reader = make_reader(other, operation, timestamp=NOW)
     assert (await reader.fetch_operation(operation.operation_id)).operation == operation
@@ -167,7 +167,7 @@ async def test_fetch_operation__one_of_two__that_one() -> None:
     ],
     ids=["one call", "batch"],
 )
-async def test_contract__operation__is_scheduled_and_executed_in_its_form(
+async def test_single_and_batch_operations_use_the_matching_timelock_functions(
     operation: Operation, functions: list[str]
 ) -> None:
     pool = FakePool(DIALECTS["geth"])

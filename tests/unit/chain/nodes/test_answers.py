@@ -44,7 +44,7 @@ DATA = bytes.fromhex("7a933234")
         ({"code": 3, "message": "", "data": "not hex"}, b""),
     ],
 )
-def test_build_error__revert_in_any_client_s_words__is_one(error: dict[str, Any], data: bytes) -> None:
+def test_revert_is_recognized_in_the_wording_of_any_client(error: dict[str, Any], data: bytes) -> None:
     built = build_error(error)
     assert isinstance(built, CallReverted)
     assert built.data == data
@@ -59,7 +59,7 @@ def test_build_error__revert_in_any_client_s_words__is_one(error: dict[str, Any]
         "Upfront cost exceeds account balance",
     ],
 )
-def test_build_error__account_cannot_pay__says_so(message: str) -> None:
+def test_insufficient_funds_error_is_recognized(message: str) -> None:
     built = build_error({"code": -32000, "message": message})
     assert isinstance(built, Refused)
     assert built.reason is Reason.LOW_BALANCE
@@ -94,7 +94,7 @@ def test_build_error__account_cannot_pay__says_so(message: str) -> None:
         ({}, Refused),
     ],
 )
-def test_build_error__limit__rate_or_refusal(error: Any, kind: type[Retry]) -> None:
+def test_limit_errors_are_classified_as_rate_limits_or_refusals(error: Any, kind: type[Retry]) -> None:
     assert type(build_error(error)) is kind
 
 
@@ -112,7 +112,7 @@ def test_build_error__limit__rate_or_refusal(error: Any, kind: type[Retry]) -> N
         (None, "", None),
     ],
 )
-def test_parse_retry_after__number_or_date__seconds(text: str | None, date: str, seconds: float | None) -> None:
+def test_retry_after_number_or_date_is_parsed_to_seconds(text: str | None, date: str, seconds: float | None) -> None:
     assert parse_retry_after(text, date) == seconds
 
 
@@ -131,7 +131,7 @@ def list_urls(endpoints: Endpoints, now: float) -> list[str]:
     return [endpoint.url for endpoint in endpoints.list_usable(now)]
 
 
-def test_judge_heads__far_behind__asked_last_for_a_while() -> None:
+def test_node_far_behind_is_temporarily_deprioritized() -> None:
     endpoints = Endpoints(["a", "b"])
     assert judge(endpoints, 0.0, 100, 100 + FAR_BEHIND_BLOCKS) == ["a", "b"]
     assert judge(endpoints, 1.0, 100, 101 + FAR_BEHIND_BLOCKS) == ["b", "a"]
@@ -140,14 +140,14 @@ def test_judge_heads__far_behind__asked_last_for_a_while() -> None:
     assert list_urls(endpoints, 1.0 + FAR_BEHIND_S) == ["a", "b"]
 
 
-def test_judge_heads__a_few_blocks_behind_for_long__asked_last() -> None:
+def test_node_slightly_behind_for_long_is_deprioritized() -> None:
     endpoints = Endpoints(["a", "b"])
     for now in range(0, int(FAR_BEHIND_S) + 1, 10):
         judge(endpoints, float(now), 100, 101 + now // 10)
     assert list_urls(endpoints, FAR_BEHIND_S) == ["b", "a"]
 
 
-def test_judge_heads__behind_all_the_time__is_asked_last_all_the_time() -> None:
+def test_constantly_lagging_node_stays_deprioritized() -> None:
     """An endpoint is compared with the others' heads of 30 seconds ago, and not with older heads."""
     endpoints = Endpoints(["a", "b"])
     for now in range(0, 101, 10):
@@ -155,7 +155,7 @@ def test_judge_heads__behind_all_the_time__is_asked_last_all_the_time() -> None:
     assert list_urls(endpoints, 100.0) == ["b", "a"]
 
 
-def test_judge_heads__absurdly_high_and_stands_still__is_no_measure_for_one_that_moves() -> None:
+def test_absurdly_high_stalled_head_does_not_outrank_an_advancing_one() -> None:
     endpoints = Endpoints(["healthy", "broken"])
     for look in range(STILL_LOOKS + 6):
         judge(endpoints, 15.0 * look, 200 + look // 2, 10**9)  # some slots are missed
@@ -163,38 +163,38 @@ def test_judge_heads__absurdly_high_and_stands_still__is_no_measure_for_one_that
             assert list_urls(endpoints, 15.0 * look) == ["healthy", "broken"]
 
 
-def test_judge_heads__absurdly_high_and_two_others_agree__is_doubted_at_once() -> None:
+def test_absurdly_high_head_is_distrusted_at_once_if_two_others_agree() -> None:
     endpoints = Endpoints(["broken", "a", "b"])
     for look in range(6):
         assert judge(endpoints, 15.0 * look, 10**9 + look, 200 + look, 201 + look) == ["a", "b", "broken"]
 
 
-def test_judge_heads__own_node_syncs_and_the_other_misses_a_slot__the_higher_head_is_believed() -> None:
+def test_node_that_misses_a_slot_is_preferred_to_a_syncing_node() -> None:
     endpoints = Endpoints(["syncs", "healthy"])
     for look, head in enumerate((1_000, 1_000, 1_001, 1_001, 1_002)):
         assert judge(endpoints, 15.0 * look, 10 * look, head) == ["healthy", "syncs"]
 
 
-def test_judge_heads__two_began_to_sync__their_zeros_speak_against_nobody() -> None:
+def test_two_nodes_at_block_zero_do_not_outvote_a_healthy_node() -> None:
     endpoints = Endpoints(["a", "b", "healthy"])
     for look in range(6):
         assert judge(endpoints, 15.0 * look, 0, 0, 20_000 + look)[0] == "healthy"
 
 
-def test_judge_heads__nobody_answers__nobody_is_left() -> None:
+def test_no_node_is_deprioritized_if_none_responds() -> None:
     endpoints = Endpoints(["a", "b"])
     endpoints.demote_lagging(0.0)
     assert list_urls(endpoints, 0.0) == ["a", "b"]
 
 
-def test_judge_heads__all_stand_still_or_unknown__nobody_is_left() -> None:
+def test_no_node_is_deprioritized_if_all_heads_are_stalled_or_unknown() -> None:
     endpoints = Endpoints(["a", "b", "c"])
     for now in (0.0, FAR_BEHIND_S, 2 * FAR_BEHIND_S):
         judge(endpoints, now, 100, 100, None)
     assert list_urls(endpoints, 2 * FAR_BEHIND_S) == ["a", "b", "c"]
 
 
-def test_note_failure__own_failures_in_a_row__rests_grow_and_a_refusal_causes_none() -> None:
+def test_backoff_grows_with_consecutive_failures_but_not_with_refusals() -> None:
     endpoint = Endpoints(["a"]).all[0]
     endpoint.note_failure(Refused("range"), 0.0)
     assert endpoint.get_backoff_seconds(0.0) == 0.0
@@ -205,7 +205,7 @@ def test_note_failure__own_failures_in_a_row__rests_grow_and_a_refusal_causes_no
     assert endpoint.get_backoff_seconds(0.0) == 0.0
 
 
-def test_note_batch__refused_length__remembered_for_a_while() -> None:
+def test_batch_size_limit_is_remembered_temporarily() -> None:
     endpoint = Endpoints(["a"]).all[0]
     endpoint.limit_batch_size(3, 0.0)
     endpoint.limit_batch_size(12, 0.0)
@@ -213,13 +213,13 @@ def test_note_batch__refused_length__remembered_for_a_while() -> None:
 
 
 @pytest.mark.parametrize("number", [None, [], {}, "1", 7])
-def test_read_results__answer_with_an_id_that_was_not_asked__batch_is_incomplete(number: Any) -> None:
+def test_response_with_an_unknown_id_leaves_the_batch_incomplete(number: Any) -> None:
     calls = [Call("eth_blockNumber", ()), Call("eth_chainId", ())]
     with pytest.raises(Retry, match="incomplete"):
         read_results(calls, [{"id": 0, "result": "0x1"}, {"id": number, "result": "0x1"}])
 
 
-def test_read_results__batch_answered_by_one_rate_limit_without_an_id__is_one() -> None:
+def test_rate_limit_error_without_an_id_applies_to_the_whole_batch() -> None:
     calls = [Call("eth_blockNumber", ()), Call("eth_chainId", ())]
     with pytest.raises(RateLimited):
         read_results(calls, [{"id": None, "error": {"code": 429, "message": "slow down"}}])
@@ -232,7 +232,7 @@ def test_read_results__batch_answered_by_one_rate_limit_without_an_id__is_one() 
     ("status", "headers", "retry_after_s"),
     [(429, {}, None), (429, {"Retry-After": "7"}, 7.0), (503, {"Retry-After": "7"}, 7.0)],
 )
-def test_parse_response__too_many_requests__says_how_long_to_wait(
+def test_too_many_requests_response_reports_the_wait_time(
     status: int, headers: dict[str, str], retry_after_s: float | None
 ) -> None:
     """The rate limit counts even if the body is a valid response."""
@@ -242,30 +242,28 @@ def test_parse_response__too_many_requests__says_how_long_to_wait(
 
 
 @pytest.mark.parametrize("content", [b"5", b'"0x5"', b"null", b"<html>", b""])
-def test_parse_response__no_json_rpc__is_a_failure_of_the_node(content: bytes) -> None:
+def test_response_that_is_not_json_rpc_is_a_node_failure(content: bytes) -> None:
     with pytest.raises(Retry, match=r"^rpc_error:"):
         parse_response(503, {}, content)
 
 
 @pytest.mark.parametrize("status", [200, 500])
-def test_parse_response__answer_with_a_time_to_wait__is_taken(status: int) -> None:
+def test_valid_response_with_a_retry_after_header_is_accepted(status: int) -> None:
     """Some gateways send `Retry-After` with every response."""
     assert parse_response(status, {"Retry-After": "5"}, b"{}") == {}
 
 
 @pytest.mark.parametrize(("status", "is_refusal"), [(400, True), (413, True), (500, False), (404, False)])
-def test_parse_response__text_alone__is_a_refusal_of_the_call_or_a_failure_of_the_node(
-    status: int, is_refusal: bool
-) -> None:
+def test_plain_text_error_is_a_refusal_or_node_failure_depending_on_status(status: int, is_refusal: bool) -> None:
     with pytest.raises(Retry) as caught:
         parse_response(status, {}, b"response too large")
     assert isinstance(caught.value, Refused) == is_refusal
 
 
-def test_parse_response__geth_does_not_take_the_host_s_name__says_which_flag() -> None:
+def test_geth_host_name_rejection_names_the_flag_to_set() -> None:
     with pytest.raises(Retry, match="vhosts"):
         parse_response(403, {}, b"invalid host specified")
 
 
-def test_read_results__one_answer_in_a_list__is_the_answer() -> None:
+def test_single_response_wrapped_in_a_list_is_accepted() -> None:
     assert read_results([Call("eth_chainId", ())], [{"id": 0, "result": 5}]) == [5]

@@ -9,7 +9,7 @@ from zarathustra.core.reasons import Reason
 
 
 @pytest.mark.parametrize("url", ["http://127.0.0.1:8545", "https://me:key@rpc.example.org./v1/key?x=1", "http://[::1]"])
-def test_validate_url__address_of_a_node__passes(url: str) -> None:
+def test_valid_node_url_is_accepted(url: str) -> None:
     validate_url(url)
 
 
@@ -26,12 +26,12 @@ def test_validate_url__address_of_a_node__passes(url: str) -> None:
         f"http://{'a' * 64}",
     ],
 )
-def test_validate_url__no_address_of_a_node__is_refused_for_good(url: str) -> None:
+def test_invalid_node_url_is_rejected_permanently(url: str) -> None:
     with pytest.raises(Invalid, match=r"^bad_setting:"):
         validate_url(url)
 
 
-def test_note_failure__rate_limit__is_left_as_long_as_it_asks_and_a_little_at_least() -> None:
+def test_rate_limit_backoff_is_the_requested_time_with_a_minimum() -> None:
     endpoint = Endpoint("http://node")
     rests = []
     for seconds in (30.0, 0.0, 0.0):
@@ -40,7 +40,7 @@ def test_note_failure__rate_limit__is_left_as_long_as_it_asks_and_a_little_at_le
     assert rests == pytest.approx([30.0, 2 * SHORTEST_REST_S, 4 * SHORTEST_REST_S])
 
 
-def test_note_success__after_failures__they_are_forgotten() -> None:
+def test_success_resets_earlier_failures() -> None:
     endpoints = Endpoints(["http://node"])
     (endpoint,) = endpoints.all
     for _ in range(3):
@@ -52,7 +52,7 @@ def test_note_success__after_failures__they_are_forgotten() -> None:
     assert endpoint.get_backoff_seconds(0.0) == FIRST_REST_S
 
 
-def test_note_failure__block_is_not_there_yet__says_nothing_about_the_node() -> None:
+def test_block_not_yet_available_does_not_count_as_a_node_failure() -> None:
     endpoint = Endpoint("http://node", is_identified=True)
     endpoint.note_failure(Retry(Reason.STALE_HEAD, "node lacks the last block of a range"), 0.0)
     assert (endpoint.failure, endpoint.get_backoff_seconds(0.0), endpoint.is_identified) == (None, 0.0, True)
@@ -60,14 +60,14 @@ def test_note_failure__block_is_not_there_yet__says_nothing_about_the_node() -> 
     assert not endpoint.is_identified  # a different node may respond at this URL next
 
 
-def test_find_pause__two_limit_our_rate__is_the_shorter_one() -> None:
+def test_pause_is_the_shorter_wait_of_two_rate_limited_nodes() -> None:
     endpoints = Endpoints(["http://slow", "http://quick"])
     for endpoint, seconds in zip(endpoints.all, (9.0, 5.0), strict=True):
         endpoint.note_failure(RateLimited("slow down", seconds), 0.0)
     assert [endpoints.find_rate_limit_wait(now) for now in (0.0, 7.0)] == [5.0, 0.0]
 
 
-def test_list_usable__barred__not_before_its_time() -> None:
+def test_rate_limited_endpoint_is_unusable_until_its_wait_ends() -> None:
     endpoints = Endpoints(["http://node"])
     endpoints.all[0].note_failure(RateLimited("slow down", 5.0), 0.0)
     assert [len(endpoints.list_usable(now)) for now in (4.9, 5.0)] == [0, 1]

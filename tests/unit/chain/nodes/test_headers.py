@@ -26,7 +26,7 @@ async def fetch(answer: Any, number: BlockNumber = NUMBER) -> SeedHeader:
 
 
 @pytest.mark.parametrize("field_count", range(FRONTIER_FIELDS, len(FIELDS) + 1))
-async def test_fetch_seed_header__header_of_every_fork__hashes_to_the_blocks_hash(field_count: int) -> None:
+async def test_header_of_every_fork_hashes_to_the_block_hash(field_count: int) -> None:
     answer = build_answer(field_count, number=NUMBER)
     header = await fetch(answer)
     assert "0x" + keccak(header.encoded).hex() == answer["hash"]
@@ -34,12 +34,12 @@ async def test_fetch_seed_header__header_of_every_fork__hashes_to_the_blocks_has
     assert len(rlp.decode(header.encoded)) == field_count
 
 
-async def test_fetch_seed_header__any_header__randomness_is_where_the_contract_reads_it() -> None:
+async def test_randomness_is_at_the_position_that_the_contract_reads() -> None:
     header = await fetch(build_answer(number=NUMBER))
     assert rlp.decode(header.encoded)[RANDAO_PLACE] == header.prev_randao
 
 
-async def test_fetch_seed_header__any_header__asks_for_that_block_without_its_transactions() -> None:
+async def test_seed_block_is_requested_without_its_transactions() -> None:
     rpc = FakeRpc({"eth_getBlockByNumber": lambda _number, _full: build_answer(number=NUMBER)})
     await fetch_seed_header(rpc, NUMBER)
     assert [call.params for call in rpc.calls] == [("0x14", False)]
@@ -48,12 +48,12 @@ async def test_fetch_seed_header__any_header__asks_for_that_block_without_its_tr
 @pytest.mark.parametrize(
     "extra", [{"size": "0x220"}, {"totalDifficulty": "0x0"}, {"withdrawals": []}, {"uncles": None}]
 )
-async def test_fetch_seed_header__fields_that_are_no_part_of_the_header__are_left_out(extra: dict[str, Any]) -> None:
+async def test_non_header_fields_are_omitted(extra: dict[str, Any]) -> None:
     answer = build_answer(number=NUMBER)
     assert await fetch({**answer, **extra}) == await fetch(answer)
 
 
-async def test_fetch_seed_header__later_field_is_null__is_not_encoded() -> None:
+async def test_null_field_of_a_later_fork_is_not_encoded() -> None:
     """Some nodes return null for the fields of forks that are not active yet."""
     answer = build_answer(len(FIELDS) - 1, number=NUMBER)
     assert await fetch({**answer, FIELDS[-1]: None}) == await fetch(answer)
@@ -62,13 +62,13 @@ async def test_fetch_seed_header__later_field_is_null__is_not_encoded() -> None:
 # ---- rejected headers
 
 
-async def test_fetch_seed_header__node_lacks_the_block__no_seed() -> None:
+async def test_missing_block_gives_no_seed() -> None:
     with pytest.raises(Retry, match=r"^no_seed:"):
         await fetch(None)
 
 
 @pytest.mark.parametrize("name", FIELDS)
-async def test_fetch_seed_header__one_field_is_changed__refused(name: str) -> None:
+async def test_header_with_an_altered_field_is_rejected(name: str) -> None:
     answer = build_answer(number=NUMBER)
     changed = answer[name][:-1] + ("1" if answer[name][-1] != "1" else "2")
     with pytest.raises(Retry, match=r"^rpc_error:"):
@@ -76,14 +76,14 @@ async def test_fetch_seed_header__one_field_is_changed__refused(name: str) -> No
 
 
 @pytest.mark.parametrize("name", [*FIELDS, "hash"])
-async def test_fetch_seed_header__one_field_is_missing__refused(name: str) -> None:
+async def test_header_with_a_missing_field_is_rejected(name: str) -> None:
     answer = build_answer(number=NUMBER)
     del answer[name]
     with pytest.raises(Retry, match=r"^rpc_error:"):
         await fetch(answer)
 
 
-async def test_fetch_seed_header__fork_added_a_field_that_is_not_known__refused() -> None:
+async def test_header_with_an_unknown_fork_field_is_rejected() -> None:
     answer = build_answer(number=NUMBER)
     later = keccak(rlp.encode([*rlp.decode(encode_header(answer)), b"\x01" * 32]))
     with pytest.raises(Retry, match=r"^rpc_error:"):
@@ -98,13 +98,13 @@ async def test_fetch_seed_header__fork_added_a_field_that_is_not_known__refused(
         *({**build_answer(number=NUMBER), "gasUsed": value} for value in (5, "20", "0x", "0xzz", None)),
     ],
 )
-async def test_fetch_seed_header__not_this_block_or_no_hex__refused(answer: Any) -> None:
+async def test_wrong_block_or_invalid_hex_is_rejected(answer: Any) -> None:
     with pytest.raises(Retry, match=r"^rpc_error:"):
         await fetch(answer)
 
 
 @pytest.mark.parametrize("number", [0, 20])
-async def test_fetch_seed_header__block_without_randomness__refused_as_the_contract_does(number: int) -> None:
+async def test_block_without_randomness_is_rejected_as_in_the_contract(number: int) -> None:
     with pytest.raises(Invalid) as caught:
         await fetch(build_answer(number=number, mix_hash=bytes(32)), BlockNumber(number))
     assert caught.value.reason is Reason.NO_RANDOMNESS

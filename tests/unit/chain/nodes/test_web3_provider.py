@@ -26,7 +26,7 @@ LOOKUP_TYPES = ["address", "string[]", "bytes", "bytes4", "bytes"]
 LOOKUP = keccak(f"OffchainLookup({','.join(LOOKUP_TYPES)})".encode())[:4]
 
 
-async def test_fetch_views__two_views__one_batch_at_the_block_hash_and_no_other_request() -> None:
+async def test_two_views_are_read_in_a_single_batch_at_the_block_hash() -> None:
     rpc = FakeRpc({"eth_call": lambda _request, _block: "0x" + (7).to_bytes(32).hex()})
     results = await fetch_views(rpc, BLOCK, [VIEW, VIEW])
     assert [VIEW.parse(result) for result in results] == [(7,), (7,)]
@@ -42,7 +42,7 @@ async def test_fetch_views__two_views__one_batch_at_the_block_hash_and_no_other_
         ({"accessList": []}, "latest", ({"accessList": []}, "latest")),
     ],
 )
-async def test_call__repeated__is_formatted_the_same_with_and_without_the_cache(
+async def test_call_is_formatted_the_same_with_and_without_the_cache(
     fields: Any, block: Any, sent: tuple[object, str]
 ) -> None:
     rpc = FakeRpc({"eth_call": lambda _request, _block: "0x"})
@@ -61,7 +61,7 @@ async def test_call__repeated__is_formatted_the_same_with_and_without_the_cache(
         ("eth_getTransactionCount", None, lambda rpc: rpc.w3.eth.get_transaction_count(ADDRESS)),
     ],
 )
-async def test_request__malformed_result__is_rejected_where_a_failover_is_possible(
+async def test_malformed_result_is_rejected_while_failover_is_still_possible(
     method: str, result: object, read: Callable[[FakeRpc], Awaitable[Any]]
 ) -> None:
     with pytest.raises(Retry, match=r"^rpc_error"):
@@ -71,7 +71,7 @@ async def test_request__malformed_result__is_rejected_where_a_failover_is_possib
 @pytest.mark.parametrize(
     "data", [LOOKUP + encode(LOOKUP_TYPES, [ADDRESS, [], b"", bytes(4), b""]), LOOKUP, bytes.fromhex("4e487b71ff")]
 )
-async def test_fetch_view__offchain_lookup_or_malformed_error__is_an_ordinary_revert(data: bytes) -> None:
+async def test_offchain_lookup_or_malformed_error_is_an_ordinary_revert(data: bytes) -> None:
     def revert(*_params: object) -> None:
         raise CallReverted("execution reverted", data)
 
@@ -87,7 +87,7 @@ async def test_fetch_view__offchain_lookup_or_malformed_error__is_an_ordinary_re
         "from zarathustra.signing.keystore import load_ecdsa_keystore as load; load(path, 'secret')",
     ],
 )
-def test_import__libraries_that_load_py_ecc__keep_the_recursion_limit(load: str, tmp_path: Path) -> None:
+def test_importing_py_ecc_dependents_keeps_the_recursion_limit(load: str, tmp_path: Path) -> None:
     """Importing py_ecc raises the recursion limit so far that deeply nested JSON would crash the interpreter."""
     path = tmp_path / "key.json"
     save_ecdsa_keystore(path, KEYS.ecdsa, "secret", cost=KeystoreCost.DEVELOPMENT)

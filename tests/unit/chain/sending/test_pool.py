@@ -19,24 +19,24 @@ RECEIPT: dict[str, Any] = {
 }
 
 
-def test_parse_receipt__mined__names_its_block() -> None:
+def test_mined_receipt_has_its_block() -> None:
     found = parse_receipt(RECEIPT)
     assert (found.receipt.block_number, found.has_succeeded) == (7, True)
 
 
 @pytest.mark.parametrize("answer", [None, RECEIPT | {"blockNumber": None}], ids=["none", "still waiting"])
-def test_parse_receipt__not_in_a_block__is_none(answer: object) -> None:
+def test_receipt_without_a_block_is_parsed_as_none(answer: object) -> None:
     assert parse_receipt(answer) is None
 
 
-def test_parse_hash_of__node_names_another_transaction__was_not_taken() -> None:
+def test_wrong_transaction_hash_from_the_node_raises_retry() -> None:
     parse = parse_hash_of(HASH)
     assert parse("0x" + HASH.hex()) == HASH
     with pytest.raises(Retry):
         parse("0x" + OTHER.hex())
 
 
-async def test_is_any_known__one_of_two__is_enough() -> None:
+async def test_is_any_known_is_true_if_one_of_two_transactions_is_known() -> None:
     known = {"0x" + HASH.hex()}
     rpc = FakeRpc({"eth_getTransactionByHash": lambda name: {"hash": name} if name in known else None})
     view = AccountView(rpc, Address(bytes(20)))
@@ -44,7 +44,7 @@ async def test_is_any_known__one_of_two__is_enough() -> None:
     assert not await view.is_any_known([OTHER])
 
 
-async def test_is_any_known__node_answers_nonsense__proves_nothing() -> None:
+async def test_is_any_known_raises_retry_on_a_malformed_response() -> None:
     view = AccountView(FakeRpc({"eth_getTransactionByHash": lambda _name: {"hash": "0x"}}), Address(bytes(20)))
     with pytest.raises(Retry):
         await view.is_any_known([HASH])

@@ -36,13 +36,13 @@ class Chain:
         return Receipt(bytes(32), BlockNumber(1), GAS)
 
 
-async def test_send__alone__is_sent_at_once() -> None:
+async def test_single_item_is_sent_immediately() -> None:
     chain = Chain()
     receipt = await within(SharedSender(chain.send, most=MOST).send(1))
     assert (chain.sent, receipt.gas_used) == ([[1]], GAS)
 
 
-async def test_send__several_in_one_moment__share_a_transaction_and_its_gas() -> None:
+async def test_concurrent_items_share_a_transaction_and_its_gas() -> None:
     chain = Chain()
     sender = SharedSender(chain.send, most=MOST)
     receipts = await within(asyncio.gather(*map(sender.send, (1, 2, 3))))
@@ -50,14 +50,14 @@ async def test_send__several_in_one_moment__share_a_transaction_and_its_gas() ->
     assert [receipt.gas_used for receipt in receipts] == [GAS // 3] * 3
 
 
-async def test_send__more_than_one_transaction_takes__the_rest_is_in_the_next() -> None:
+async def test_items_over_the_batch_limit_go_in_the_next_transaction() -> None:
     chain = Chain()
     sender = SharedSender(chain.send, most=MOST)
     await within(asyncio.gather(*map(sender.send, range(5))))
     assert chain.sent == [[0, 1, 2], [3, 4]]
 
 
-async def test_send__earlier_ones_are_in_flight__waits_for_none_of_them() -> None:
+async def test_send_does_not_wait_for_transactions_in_flight() -> None:
     chain = Chain()
     chain.is_mining.clear()
     sender = SharedSender(chain.send, most=MOST)
@@ -70,7 +70,7 @@ async def test_send__earlier_ones_are_in_flight__waits_for_none_of_them() -> Non
     await within(asyncio.gather(early, late))
 
 
-async def test_send__one_is_refused__the_others_are_sent_and_it_alone_gets_its_error() -> None:
+async def test_rejected_item_fails_alone_and_the_others_are_sent() -> None:
     chain = Chain()
     sender = SharedSender(chain.send, most=MOST)
     first, bad, last = await within(asyncio.gather(*map(sender.send, (1, BAD, 2)), return_exceptions=True))
@@ -82,7 +82,7 @@ async def test_send__one_is_refused__the_others_are_sent_and_it_alone_gets_its_e
     assert chain.sent[4:] == [[BAD]]
 
 
-async def test_send__who_waits_is_cancelled__the_transaction_is_watched_for_the_others_alone() -> None:
+async def test_transaction_is_watched_until_its_last_waiter_is_cancelled() -> None:
     chain = Chain()
     chain.is_mining.clear()
     sender = SharedSender(chain.send, most=MOST)

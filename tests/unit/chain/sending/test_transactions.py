@@ -46,7 +46,7 @@ def make_sender(
     )
 
 
-async def test_send__another_process_may_use_the_key__nothing_is_broadcast(dialect: Dialect) -> None:
+async def test_nothing_is_broadcast_if_another_process_may_use_the_key(dialect: Dialect) -> None:
     async def refuse(_intent: Intent) -> None:
         raise Retry(Reason.LEASE_LOST, "send as the holder")
 
@@ -56,7 +56,7 @@ async def test_send__another_process_may_use_the_key__nothing_is_broadcast(diale
     assert pool.offered == []
 
 
-async def test_send__earlier_process_left_one_behind__replaced_by_the_least_raise_that_counts(dialect: Dialect) -> None:
+async def test_leftover_transaction_is_replaced_with_the_minimum_fee_bump(dialect: Dialect) -> None:
     pool = FakePool(dialect, waiting={0: OLD})
     await within(make_sender(pool).send(TRANSFER))
     assert len(pool.offered) == 2  # the market tip is too low for a replacement, but 12.5% more is enough
@@ -68,7 +68,7 @@ async def test_send__earlier_process_left_one_behind__replaced_by_the_least_rais
     [("0x0", [], LEAST_TIP), (None, [], GWEI), ("0x1", [build_error({"message": "no such method"})], GWEI)],
     ids=["where many pay none", "null", "no such method"],
 )
-async def test_send__node_names_no_tip__pays_one_all_the_same(
+async def test_tip_is_paid_even_if_the_node_suggests_none(
     answer: str | None, errors: list[Exception], tip: int
 ) -> None:
     pool = FakePool(GETH, errors={"eth_maxPriorityFeePerGas": errors})
@@ -77,14 +77,14 @@ async def test_send__node_names_no_tip__pays_one_all_the_same(
     assert [offer["maxPriorityFeePerGas"] for offer in pool.contents] == [tip]
 
 
-async def test_send__taken_but_the_answer_is_lost__sent_once(dialect: Dialect) -> None:
+async def test_accepted_transaction_is_sent_once_if_the_response_is_lost(dialect: Dialect) -> None:
     pool = FakePool(dialect, loses_answers=1)
     mined = await within(make_sender(pool).send(TRANSFER))
     assert pool.mined == ["0x" + mined.receipt.transaction_hash.hex()]
     assert len(pool.offered) == 1
 
 
-async def test_send__another_process_takes_the_nonce__next_one_is_used_if_it_may_happen_twice(dialect: Dialect) -> None:
+async def test_taken_nonce_is_skipped_only_if_the_call_is_safe_to_repeat(dialect: Dialect) -> None:
     pool = FakePool(dialect)
     sender = make_sender(pool, patience_s=600)
     await within(sender.send(TRANSFER))
@@ -105,7 +105,7 @@ class DelegatedPool(FakePool):
         super()._check(nonce, offer)
 
 
-async def test_send__pool_takes_one_of_the_account__others_wait_and_pay_no_more() -> None:
+async def test_sends_wait_without_fee_bumps_if_the_mempool_allows_one_per_account() -> None:
     async def note(_intent: Intent) -> None:
         await asyncio.sleep(0)  # lets all sends queue on the lock before the first is broadcast
 
@@ -119,7 +119,7 @@ async def test_send__pool_takes_one_of_the_account__others_wait_and_pay_no_more(
     assert len(pool.mined) == 3
 
 
-async def test_send__one_waits_for_its_turn_and_the_first_is_given_up__takes_its_nonce() -> None:
+async def test_queued_send_takes_the_nonce_of_a_cancelled_one() -> None:
     pool = DelegatedPool(GETH, is_mining=False)
     sender = make_sender(pool)
     first = asyncio.create_task(sender.send(TRANSFER))
@@ -132,7 +132,7 @@ async def test_send__one_waits_for_its_turn_and_the_first_is_given_up__takes_its
     assert "0x" + mined.receipt.transaction_hash.hex() in pool.mined
 
 
-async def test_send__process_ends_with_several_in_flight__next_one_replaces_them_and_loses_none(
+async def test_restarted_process_replaces_all_pending_transactions_and_loses_none(
     dialect: Dialect,
 ) -> None:
     pool, intents = FakePool(dialect, is_mining=False), list[Intent]()
@@ -152,7 +152,7 @@ async def test_send__process_ends_with_several_in_flight__next_one_replaces_them
     assert ["0x" + item.receipt.transaction_hash.hex() for item in mined] == pool.mined
 
 
-async def test_send__fees_rise_above_the_limit__sends_the_same_bytes_again_and_waits(dialect: Dialect) -> None:
+async def test_same_transaction_is_rebroadcast_while_fees_exceed_the_cap(dialect: Dialect) -> None:
     """The mempool may have dropped the transaction."""
     pool = FakePool(dialect, base_fee=100 * GWEI)
     sending = asyncio.create_task(make_sender(pool, max_fee=50 * GWEI).send(TRANSFER))
@@ -163,7 +163,7 @@ async def test_send__fees_rise_above_the_limit__sends_the_same_bytes_again_and_w
     assert len(pool.mined) == 1
 
 
-async def test_send__replacement_would_cost_more_than_the_limit__retry(dialect: Dialect) -> None:
+async def test_replacement_above_the_fee_cap_raises_retry(dialect: Dialect) -> None:
     pool = FakePool(dialect, waiting={0: Waiting("0xold", 49 * GWEI, GWEI)}, is_mining=False)
     with pytest.raises(Retry):
         await within(make_sender(pool, max_fee=50 * GWEI).send(TRANSFER))
@@ -179,7 +179,7 @@ TIMEOUT = Retry(Reason.RPC_TIMEOUT, "ask node")
 
 
 @pytest.mark.parametrize("method", ["eth_call", "eth_estimateGas"])
-async def test_send__contract_refuses__nothing_is_broadcast(method: str) -> None:
+async def test_reverting_call_is_not_broadcast(method: str) -> None:
     pool = FakePool(GETH, errors={method: [build_error({"code": 3, "message": "execution reverted"})]})
     with pytest.raises(Invalid) as caught:
         await within(make_sender(pool).send(TRANSFER))
@@ -188,7 +188,7 @@ async def test_send__contract_refuses__nothing_is_broadcast(method: str) -> None
     assert pool.offered == []
 
 
-async def test_send__call_value_and_creation__are_signed_as_given() -> None:
+async def test_call_value_and_contract_creation_are_signed_as_given() -> None:
     pool = FakePool(GETH)
     sender = make_sender(pool)
     await within(sender.send(Transaction(TRANSFER.to, b"call", Wei(5))))
@@ -210,7 +210,7 @@ async def count_offers(pool: FakePool, *, max_fee: int = 10_000 * GWEI) -> int:
     return len(pool.offered)
 
 
-async def test_send__refused_for_no_known_reason__few_offers_and_the_nonce_is_free() -> None:
+async def test_unexplained_rejections_stop_after_a_few_tries_and_free_the_nonce() -> None:
     pool = FakePool(GETH, takes_any=False)
     sender = make_sender(pool)
     with pytest.raises(Retry):
@@ -222,17 +222,17 @@ async def test_send__refused_for_no_known_reason__few_offers_and_the_nonce_is_fr
 
 
 @pytest.mark.parametrize(("missing", "offers"), [(0, 2), (1, 1)])
-async def test_send__account_holds_just_what_it_offers__is_raised_once_at_most(missing: int, offers: int) -> None:
+async def test_fee_is_bumped_at_most_once_if_the_balance_barely_covers_it(missing: int, offers: int) -> None:
     pool = FakePool(GETH, takes_any=False)
     pool.fixed["eth_getBalance"] = hex(5 + GAS * MARKET_FEE - missing)
     assert await count_offers(pool) == offers
 
 
-async def test_send__refused_at_the_limit__is_offered_once() -> None:
+async def test_transaction_rejected_at_the_fee_cap_is_broadcast_once() -> None:
     assert await count_offers(FakePool(GETH, takes_any=False), max_fee=MARKET_FEE) == 1
 
 
-async def test_send__earlier_process_paid_far_more__is_outbid_or_given_up() -> None:
+async def test_expensive_leftover_transaction_is_outbid_up_to_the_broadcast_limit() -> None:
     """A known pending transaction explains the rejections, so the sender tolerates more of them."""
     pool = FakePool(GETH, waiting={0: Waiting("0xold", 300 * GWEI, GWEI)})
     await within(make_sender(pool).send(TRANSFER))
@@ -252,7 +252,7 @@ class IndexingPool(FakePool):
 
 
 @pytest.mark.parametrize("pool_class", [FakePool, IndexingPool])
-async def test_send__market_rises_while_it_waits__offers_the_new_price(pool_class: type[FakePool]) -> None:
+async def test_pending_transaction_is_repriced_when_market_fees_rise(pool_class: type[FakePool]) -> None:
     """While the node is indexing, the error for the first hash must not hide the receipt for the second."""
     pool = pool_class(GETH, is_mining=False)
     sending = asyncio.create_task(make_sender(pool).send(TRANSFER))
@@ -265,7 +265,7 @@ async def test_send__market_rises_while_it_waits__offers_the_new_price(pool_clas
 # ---- broadcasts with an unknown outcome
 
 
-async def test_send__answer_is_lost_and_then_the_node__sent_once() -> None:
+async def test_transaction_is_sent_once_if_the_response_and_the_lookup_both_fail() -> None:
     pool = FakePool(GETH, loses_answers=1, errors={"eth_getTransactionByHash": [TIMEOUT]})
     await within(make_sender(pool).send(TRANSFER))
     assert len(pool.offered) == len(pool.mined) == 1
@@ -276,13 +276,13 @@ async def test_send__answer_is_lost_and_then_the_node__sent_once() -> None:
     [("eth_getTransactionByHash", False, 1), ("eth_sendRawTransaction", True, 0)],
     ids=["refused", "never arrived"],
 )
-async def test_send__was_not_sent_and_the_node_is_lost__is_told_without_a_higher_offer(
+async def test_unsent_transaction_fails_without_a_fee_bump_if_the_node_times_out(
     failing: str, takes_any: bool, offers: int
 ) -> None:
     assert await count_offers(FakePool(GETH, takes_any=takes_any, errors={failing: [TIMEOUT]})) == offers
 
 
-async def test_send__node_fails_while_it_waits__is_found_later() -> None:
+async def test_transaction_is_found_after_a_node_failure_during_the_wait() -> None:
     pool = FakePool(GETH, errors={"eth_getTransactionReceipt": [TIMEOUT] * 3})
     await within(make_sender(pool).send(TRANSFER))
     assert len(pool.offered) == 1
@@ -298,7 +298,7 @@ class UncountedPool(FakePool):
 
 
 @pytest.mark.parametrize("pool_class", [IndexingPool, UncountedPool])
-async def test_send__node_tells_little_and_an_earlier_one_waits__replaced(pool_class: type[FakePool]) -> None:
+async def test_leftover_transaction_is_replaced_even_if_the_node_hides_it(pool_class: type[FakePool]) -> None:
     pool = pool_class(GETH, waiting={0: OLD})
     await within(make_sender(pool).send(TRANSFER))
     assert len(pool.offered) == 2
@@ -314,7 +314,7 @@ BEHIND, REVERTED, POOR = (
     [([], "UnknownError"), ([BEHIND, REVERTED], "EmptyRevert"), ([POOR] * 10**6, "UnknownError")],
     ids=["succeeds now", "reverts, on a node that was behind", "money is gone"],
 )
-async def test_send__mined_but_failed__is_invalid_and_says_why_if_it_can(answers: list[Exception], error: str) -> None:
+async def test_failed_transaction_raises_invalid_with_the_reason_if_known(answers: list[Exception], error: str) -> None:
     pool = FakePool(GETH, status=0)
 
     async def note(_intent: Intent) -> None:
@@ -325,7 +325,7 @@ async def test_send__mined_but_failed__is_invalid_and_says_why_if_it_can(answers
     assert (caught.value.reason, caught.value.details["error"]) == (Reason.REVERTED, error)
 
 
-async def test_send__mined_at_once_by_a_node_that_indexes_and_its_answer_is_lost__sent_once() -> None:
+async def test_mined_transaction_is_sent_once_if_an_indexing_node_loses_the_response() -> None:
     class Pool(IndexingPool):
         def _count(self, tag: str) -> int:
             self.mine()
@@ -347,7 +347,7 @@ class HastyPool(FakePool):
         return super()._answer(method, params)
 
 
-async def test_send__mined_right_before_its_replacement__is_found_and_not_sent_again() -> None:
+async def test_transaction_mined_just_before_its_replacement_is_not_resent() -> None:
     pool = HastyPool(GETH, is_mining=False)
     mined = await within(make_sender(pool).send(TRANSFER))
     assert pool.mined == ["0x" + mined.receipt.transaction_hash.hex()]
@@ -357,7 +357,7 @@ async def test_send__mined_right_before_its_replacement__is_found_and_not_sent_a
 # ---- nonces taken by other senders or freed by reorgs
 
 
-async def test_send__others_are_mined_in_its_place__next_free_nonce_is_used() -> None:
+async def test_next_free_nonce_is_used_if_other_transactions_take_the_nonce() -> None:
     pool = FakePool(GETH, is_mining=False)
     sending = asyncio.create_task(make_sender(pool).send(TRANSFER))
     await until(lambda: len(pool.offered) == 1)
@@ -380,7 +380,7 @@ class BalancedPool(FakePool):
 
 
 @pytest.mark.parametrize(("late", "may_restart", "nonces"), [({1}, False, [1]), ({1, 3, 5, 7}, True, [0, 1])])
-async def test_send__some_nodes_are_behind__is_sent_with_the_count_of_the_others(
+async def test_nonce_comes_from_up_to_date_nodes_if_some_lag(
     late: set[int], may_restart: bool, nonces: list[int]
 ) -> None:
     pool = BalancedPool(GETH, mined=["0xold"])
@@ -389,7 +389,7 @@ async def test_send__some_nodes_are_behind__is_sent_with_the_count_of_the_others
     assert [nonce for nonce, _ in pool.offered] == nonces
 
 
-async def test_send__one_fails_while_others_wait__their_nonces_are_left_alone() -> None:
+async def test_failed_send_leaves_the_nonces_of_pending_sends_alone() -> None:
     pool = FakePool(GETH, is_mining=False)
     sender = make_sender(pool)
     waiting = [asyncio.create_task(sender.send(TRANSFER)) for _ in range(2)]
@@ -405,7 +405,7 @@ async def test_send__one_fails_while_others_wait__their_nonces_are_left_alone() 
 
 
 @pytest.mark.parametrize("is_late", [False, True])
-async def test_send__reorganisation_drops_an_earlier_one__gap_is_filled(is_late: bool) -> None:
+async def test_nonce_gap_caused_by_a_reorg_is_filled(is_late: bool) -> None:
     """A nonce gap would block all later transactions from the key. Another process may fill the gap first."""
     pool = FakePool(GETH)
 
@@ -427,7 +427,7 @@ async def test_send__reorganisation_drops_an_earlier_one__gap_is_filled(is_late:
     assert (filler["to"], filler["value"]) == (sender.address, 0)
 
 
-async def test_send__node_is_behind_for_a_moment__no_gap_is_filled() -> None:
+async def test_briefly_lagging_node_does_not_trigger_gap_filling() -> None:
     pool = FakePool(GETH)
     sender = make_sender(pool, patience_s=600)
     await within(sender.send(TRANSFER))
@@ -449,7 +449,7 @@ async def test_send__node_is_behind_for_a_moment__no_gap_is_filled() -> None:
     [(FakePool, ["Receipt"]), (IndexingPool, ["Receipt", "ByHash"])],
     ids=["receipt is late", "not indexed yet"],
 )
-async def test_send__mined_but_the_node_shows_no_receipt__is_waited_for_and_not_sent_again(
+async def test_mined_transaction_without_a_receipt_is_awaited_and_not_resent(
     pool_class: type[FakePool], unknown: list[str]
 ) -> None:
     """The transaction count shows that the nonce was used, but not by which transaction until the node has indexed."""
@@ -465,7 +465,7 @@ async def test_send__mined_but_the_node_shows_no_receipt__is_waited_for_and_not_
 # ---- timeouts and polling
 
 
-def test_send__nothing_is_mined__offers_more_every_three_blocks() -> None:
+def test_fee_is_bumped_every_three_blocks_until_mined() -> None:
     pool, blocks = FakePool(GETH, is_mining=False), list[int]()
 
     async def note(_intent: Intent) -> None:
@@ -476,7 +476,7 @@ def test_send__nothing_is_mined__offers_more_every_three_blocks() -> None:
     assert blocks == [100, 104, 107, 110]  # it first polls one block after the initial broadcast
 
 
-def test_send__first_of_two_waits_for_long__its_nonce_is_no_gap() -> None:
+def test_nonce_of_a_long_pending_transaction_is_not_a_gap() -> None:
     pool, intents = FakePool(GETH, is_mining=False), list[Intent]()
 
     async def note(intent: Intent) -> None:
@@ -502,7 +502,7 @@ class PolledPool(FakePool):
         return super().mine()
 
 
-def test_send__second_one_starts_between_two_polls__both_ask_together_from_then_on() -> None:
+def test_overlapping_sends_align_their_polling() -> None:
     pool = PolledPool(GETH)
 
     async def play() -> None:
@@ -516,7 +516,7 @@ def test_send__second_one_starts_between_two_polls__both_ask_together_from_then_
     assert [at - start for at in pool.asked_at] == [0, 4, 10, 10, 20, 20, 30, 30, 40]
 
 
-def test_send__gap_stays_after_it_was_filled__is_filled_again_as_patiently() -> None:
+def test_persistent_nonce_gap_is_filled_again_after_the_same_delay() -> None:
     """The node may be as slow to show the gap-filling transaction as it was to show the original."""
     pool, filled_at = FakePool(GETH), list[float]()
 

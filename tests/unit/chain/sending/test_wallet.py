@@ -66,7 +66,7 @@ def mine_all(pool: FakePool) -> None:
     pool.mine()
 
 
-async def test_send_once__wallet_pays_and_its_answer_is_lost__does_not_pay_again(tmp_path: Path) -> None:
+async def test_wallet_does_not_pay_twice_if_its_response_is_lost(tmp_path: Path) -> None:
     pool = WalletPool(GETH, loses_answers=1)
     for error, words in ((Retry, "provider"), (Invalid, "may have made it")):
         with pytest.raises(error, match=words):
@@ -74,7 +74,7 @@ async def test_send_once__wallet_pays_and_its_answer_is_lost__does_not_pay_again
     assert len(pool.offered) == 1
 
 
-async def test_send__contract_or_owner_refuses__next_one_asks_the_wallet_again(tmp_path: Path) -> None:
+async def test_wallet_is_prompted_again_after_a_revert_or_user_rejection(tmp_path: Path) -> None:
     reverted, rejected = (build_error({"message": words}) for words in ("execution reverted", "User rejected it."))
     pool = WalletPool(GETH, errors={"eth_call": [reverted], "eth_sendTransaction": [rejected] * 2})
     for error in (Invalid, Retry):
@@ -87,7 +87,7 @@ async def test_send__contract_or_owner_refuses__next_one_asks_the_wallet_again(t
 
 
 @pytest.mark.parametrize("is_replaced", [False, True])
-def test_send_once__no_node_shows_it_for_long__is_paid_once_or_was_replaced(tmp_path: Path, is_replaced: bool) -> None:
+def test_payment_without_a_receipt_is_repeated_only_if_it_was_replaced(tmp_path: Path, is_replaced: bool) -> None:
     away = Retry(Reason.RPC_TIMEOUT, "ask node")
     pool = WalletPool(GETH, is_mining=False, errors={"eth_getTransactionReceipt": [away]})
 
@@ -107,7 +107,7 @@ def test_send_once__no_node_shows_it_for_long__is_paid_once_or_was_replaced(tmp_
     assert len(pool.offered) == 1 + is_replaced  # after a replacement, the user may approve it again
 
 
-def test_fetch_next_nonce__browser_and_wallet_have_sent__counts_theirs_once_mined() -> None:
+def test_next_nonce_counts_browser_and_wallet_transactions_once_mined() -> None:
     pool = WalletPool(GETH, waiting={0: BROWSERS})
 
     async def play() -> tuple[int, int]:
@@ -123,14 +123,14 @@ def test_fetch_next_nonce__browser_and_wallet_have_sent__counts_theirs_once_mine
 
 
 @pytest.mark.parametrize("data", [b"", REVEAL], ids=["a transfer", "a reveal"])
-async def test_send__browser_of_the_same_person_has_sent__is_replaced_only_by_a_reveal(data: bytes) -> None:
+async def test_pending_browser_transaction_is_replaced_only_by_a_reveal(data: bytes) -> None:
     pool = FakePool(GETH, mined=["0xold"], waiting={1: BROWSERS})
     with nullcontext() if data else pytest.raises(Retry, match=r"wait until it is mined.*nonce=1"):
         await within(build_person(pool).send(Transaction(PAYMENT.to, data)))
     assert bool(pool.offered) == bool(data)
 
 
-def test_send__browser_has_sent_since_the_last_one__is_mined_first(tmp_path: Path) -> None:
+def test_browser_transaction_between_two_sends_is_mined_first(tmp_path: Path) -> None:
     """It could be the same call from another command. Without a payment journal to check, the sender reports it."""
     pool = FakePool(GETH)
 
@@ -157,7 +157,7 @@ class LaggingPool(FakePool):
         return super()._count(tag) - (tag == "latest" and len(self.offered) == 1 < len(self.mined))
 
 
-async def test_send__own_last_one_still_waits_on_some_node__is_not_mistaken_for_a_browsers() -> None:
+async def test_own_pending_transaction_is_not_mistaken_for_a_browser_transaction() -> None:
     sender = build_person(LaggingPool(GETH, mined=["0xold"]))
     for _ in range(2):
         await within(sender.send(PAYMENT, may_restart=False))
@@ -173,7 +173,7 @@ class SlowPool(FakePool):
         return await super().call_many(calls)
 
 
-def test_send__two_calls_at_once__neither_is_mistaken_for_a_browsers() -> None:
+def test_concurrent_sends_are_not_mistaken_for_browser_transactions() -> None:
     pool = SlowPool(GETH)
 
     async def play() -> None:

@@ -24,23 +24,23 @@ from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
         ("1e-2 ETH", 10**16),
     ],
 )
-def test_parse_amount__each_unit__is_in_the_smallest_one(text: str, amount: int) -> None:
+def test_amount_in_any_unit_is_converted_to_the_smallest_unit(text: str, amount: int) -> None:
     assert parse_amount(text) == amount
 
 
 @pytest.mark.parametrize(
     "text", ["", ".", "1.5", "0.5 wei", "1 btc", "-1", "1 23 ETH", "10² ETH", "1" * 10_000, "1e99", str(MAX_AMOUNT + 1)]
 )
-def test_parse_amount__no_whole_number_that_the_contracts_store__is_refused(text: str) -> None:
+def test_amount_that_is_not_a_storable_integer_is_rejected(text: str) -> None:
     with pytest.raises(Invalid, match="bad_terms"):
         parse_amount(text)
 
 
-def test_parse_amount__comma_before_three_digits__is_asked_about() -> None:
+def test_comma_before_three_digits_is_rejected_as_ambiguous() -> None:
     with pytest.raises(Invalid, match=r"write 1234 or 1\.234"):
         parse_amount("1,234 ETH")
 
 
-def test_format_payment__token_or_coin__only_the_coin_has_a_unit() -> None:
+def test_only_eth_payments_are_shown_with_a_unit() -> None:
     assert format_payment(ZERO_ADDRESS, Wei(5 * 10**16)) == "0.05 ETH"
     assert format_payment(Address(b"\x70" * 20), Wei(5)) == "5 units"

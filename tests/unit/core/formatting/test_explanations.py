@@ -5,11 +5,11 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 
 
-def test_explain__every_outcome__has_a_meaning() -> None:
+def test_every_outcome_has_an_explanation() -> None:
     assert {outcome: explain_outcome(outcome) for outcome in Outcome} == MEANINGS
 
 
-def test_explain__report_has_a_reason__says_it_first() -> None:
+def test_explanation_starts_with_the_reports_reason() -> None:
     explained = explain_outcome(Outcome.INVALID, Reason.NOT_FINITE)
     assert explained.startswith(f"not_finite: {Reason.NOT_FINITE.long}")
     assert explained.endswith(MEANINGS[Outcome.INVALID])

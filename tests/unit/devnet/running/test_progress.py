@@ -11,7 +11,7 @@ LONG = "Anyone can check a verdict: seed, votes, report, scores and outcome of s
 
 
 @pytest.mark.parametrize(("width", "lines_each"), [(80, 2), (160, 1)])
-def test_step__long_name__fits_the_width(width: int, lines_each: int) -> None:
+def test_long_step_name_fits_the_width(width: int, lines_each: int) -> None:
     output = io.StringIO()
     with Progress(Console(file=output, width=width)).step(LONG):
         pass
@@ -21,7 +21,7 @@ def test_step__long_name__fits_the_width(width: int, lines_each: int) -> None:
     assert output.getvalue().split().count("verdict:") == 2
 
 
-def test_say__long_command__stays_in_one_piece() -> None:
+def test_long_command_is_not_wrapped() -> None:
     output = io.StringIO()
     Progress(Console(file=output, width=80)).say("zarathustra " + "x" * 100)
     assert len(output.getvalue().splitlines()) == 1

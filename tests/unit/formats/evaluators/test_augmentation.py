@@ -33,7 +33,7 @@ def change(values: NDArray[np.float64], *changes: Mapping[str, object]) -> NDArr
     return values
 
 
-def test_shift__images__moves_each_by_its_own_places_and_fills_with_zeros() -> None:
+def test_shift_moves_each_image_independently_and_pads_with_zeros() -> None:
     images = draw_images()
     moved = change(images, {"change": "shift", "by": 2})
     seen = set()
@@ -45,7 +45,7 @@ def test_shift__images__moves_each_by_its_own_places_and_fills_with_zeros() -> N
     assert len(seen) == 25  # 5 × 5 shifts, including both extremes
 
 
-def test_crop__images__cuts_a_window_anywhere() -> None:
+def test_crop_cuts_a_window_at_a_random_position() -> None:
     images = draw_images(6, 7)
     windows = change(images, {"change": "crop", "by": 2})
     assert windows.shape == (SAMPLES, 1, 4, 5)
@@ -56,7 +56,7 @@ def test_crop__images__cuts_a_window_anywhere() -> None:
     np.testing.assert_array_equal(windows[:, 0, 1, 1] - windows[:, 0, 0, 0], 8)  # rows and columns stay in order
 
 
-def test_flip__images__mirrors_about_half() -> None:
+def test_flip_mirrors_about_half_of_the_images() -> None:
     images = draw_images()
     flipped = change(images, {"change": "flip"})
     is_mirrored = (flipped == images[..., ::-1]).all(axis=(1, 2, 3))
@@ -65,13 +65,13 @@ def test_flip__images__mirrors_about_half() -> None:
     assert 60 < is_mirrored.sum() < 140
 
 
-def test_noise__values__spread_as_declared() -> None:
+def test_noise_has_the_declared_standard_deviation() -> None:
     added = change(np.zeros((SAMPLES, 50)), {"change": "noise", "std": 3.0})
     assert abs(added.mean()) < 0.1
     assert abs(added.std() - 3.0) < 0.1
 
 
-def test_mix__values__keep_most_of_their_own() -> None:
+def test_mixed_sample_is_mostly_the_original_sample() -> None:
     own = np.eye(SAMPLES)
     mixed = change(own, {"change": "mix", "share": 0.4})
     assert (np.diag(mixed) >= 0.6).all()
@@ -79,7 +79,7 @@ def test_mix__values__keep_most_of_their_own() -> None:
     assert np.diag(mixed).min() < 0.62
 
 
-def test_changes__one_feature_or_a_sequence__move_along_the_last_direction_only() -> None:
+def test_crop_and_shift_of_1d_data_use_only_the_last_axis() -> None:
     sequences = draw_images()[:, 0]  # channels × length
     cut = change(sequences, {"change": "crop", "by": 2})
     assert cut.shape == (SAMPLES, 4, 3)
@@ -87,12 +87,12 @@ def test_changes__one_feature_or_a_sequence__move_along_the_last_direction_only(
 
 
 @pytest.mark.parametrize(("shape", "expected"), [((1, 8, 8), (1, 13, 13)), ((3, 8), (3, 13)), ((8,), (13,)), ((), ())])
-def test_add_margin__crops__enlarge_what_is_stored(shape: tuple[int, ...], expected: tuple[int, ...]) -> None:
+def test_crop_margins_enlarge_the_stored_shape(shape: tuple[int, ...], expected: tuple[int, ...]) -> None:
     changes = parse_augmentations([{"change": "crop", "by": 2}, {"change": "flip"}, {"change": "crop", "by": 3}])
     assert add_margin(shape, changes) == expected
 
 
-def test_changes__known_key__are_the_same_bits_everywhere() -> None:
+def test_augmentation_with_a_fixed_key_is_bit_reproducible() -> None:
     """Official scores depend on these bits, so a change would make operators on different versions disagree."""
     changed = change(draw_images(7, 8) / 7, *EVERY_CHANGE)
     assert hashlib.sha256(changed.tobytes()).hexdigest()[:16] == "1f2ffba7efc35265"
@@ -116,11 +116,11 @@ def test_changes__known_key__are_the_same_bits_everywhere() -> None:
         "flip",
     ],
 )
-def test_parse__wrong_change__is_refused(wrong: object) -> None:
+def test_invalid_augmentation_is_rejected(wrong: object) -> None:
     with pytest.raises(Invalid):
         parse_augmentations([wrong])
 
 
-def test_parse__too_many_changes__are_refused() -> None:
+def test_too_many_augmentations_are_rejected() -> None:
     with pytest.raises(Invalid):
         parse_augmentations([{"change": "flip"}] * 9)

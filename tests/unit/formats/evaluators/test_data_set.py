@@ -51,7 +51,7 @@ def draw(prepared: Evaluator, parsed: Architecture, sub_seed: bytes = bytes(32))
     return prepared.draw(parsed.inputs, sub_seed)
 
 
-def test_draw__data_set__keeps_labels_with_their_rows_and_reaches_all() -> None:
+def test_sampling_keeps_labels_with_their_rows_and_covers_all_rows() -> None:
     prepared, parsed = (
         prepare(build_squares(300), data_evaluator(b"", rows=300, samples=4096)),
         parse_architecture(PINNED_SQUARE),
@@ -64,14 +64,14 @@ def test_draw__data_set__keeps_labels_with_their_rows_and_reaches_all() -> None:
     assert not np.array_equal(samples["x"], other["x"])
 
 
-def test_draw__augmented_input__changes_it_and_not_its_label() -> None:
+def test_augmentation_changes_the_input_but_not_the_label() -> None:
     prepared = prepare(DATA, data_evaluator(DATA, augment=[{"change": "noise", "std": 0.1}]))
     samples = draw(prepared, parse_architecture(PINNED_SQUARE))
     shift = np.abs(samples["x"]) - np.sqrt(prepared.compute_targets(samples)[0])
     assert 0.05 < shift.std() < 0.15
 
 
-def test_draw__mixed_input__has_most_of_its_labels_row_and_some_of_one_other() -> None:
+def test_mixed_input_is_mostly_its_labelled_row_plus_one_other_row() -> None:
     data = build_squares(2, x=np.array([[0], [1]], np.uint8), y=np.array([0, 1], np.uint8))
     prepared = prepare(data, data_evaluator(data, rows=2, samples=1024, augment=[{"change": "flip"}, MIX]))
     samples = draw(prepared, parse_architecture(PINNED_SQUARE))
@@ -81,7 +81,7 @@ def test_draw__mixed_input__has_most_of_its_labels_row_and_some_of_one_other() -
     assert 0.4 < (distance > 0).mean() < 0.6  # half of the time a row is mixed with itself
 
 
-def test_draw__cropped_input__is_cut_out_of_a_larger_one() -> None:
+def test_cropped_input_is_cut_from_a_larger_stored_input() -> None:
     nodes = [node("y", "Linear", "x", in_features=3, out_features=1)]
     wide = architecture(nodes, inputs=[{"id": "x", "shape": [3]}], engine="cpu")
     stored = np.tile(np.arange(5, dtype=np.uint8), (10, 1))
@@ -92,7 +92,7 @@ def test_draw__cropped_input__is_cut_out_of_a_larger_one() -> None:
     np.testing.assert_array_equal(samples["x"] - samples["x"][:, :1], np.tile([0.0, 1.0, 2.0], (256, 1)))
 
 
-def test_draw__input_beside_the_data_set__has_its_own_generator() -> None:
+def test_input_outside_the_data_set_uses_its_own_generator() -> None:
     two = architecture(
         [node("y", "Add", "x", "z")], inputs=[{"id": "x", "shape": [1]}, {"id": "z", "shape": [1]}], outputs=["y"]
     )
@@ -120,7 +120,7 @@ def test_draw__input_beside_the_data_set__has_its_own_generator() -> None:
         (bytes(MAX_DATA_BYTES + 1), Reason.OVERSIZE),
     ],
 )
-def test_load__file_is_not_what_is_declared__is_refused(data: bytes, reason: Reason) -> None:
+def test_file_that_differs_from_its_declaration_is_rejected(data: bytes, reason: Reason) -> None:
     assert refused(data) is reason
 
 
@@ -150,11 +150,11 @@ WIDE_LABEL = {"data": {"cid": "bafk", "rows": 5, "labels": {"y": 20_000}}}
         ({"inputs": {"z": {"generator": "data"}}, "target": "z"}, Reason.BAD_EVALUATOR),
     ],
 )
-def test_prepare__wrong_declaration__is_refused_before_the_file_is_read(changes: Any, reason: Reason) -> None:
+def test_invalid_declaration_is_rejected_before_the_file_is_read(changes: Any, reason: Reason) -> None:
     assert refused(b"no data set", data_evaluator(DATA, **changes)) is reason
 
 
-def test_prepare__changes_of_many_samples__are_paid_for() -> None:
+def test_augmentations_count_towards_the_work_limit() -> None:
     declared = {"data": {"cid": "bafk", "rows": 5, "labels": {"y": 250}}, "samples": 32_768}
     for count, reason in ((1, Reason.BAD_DATA), (8, Reason.TOO_EXPENSIVE)):
         raw = data_evaluator(DATA, augment=[{"change": "flip"}] * count, **declared)
@@ -162,7 +162,7 @@ def test_prepare__changes_of_many_samples__are_paid_for() -> None:
             prepare_evaluator(parse_architecture(PINNED_SQUARE), raw, b"no data set", rounds=128)
 
 
-def test_load__label_of_several_columns_and_the_most_labels__are_read() -> None:
+def test_multi_column_label_and_maximum_label_count_are_loaded() -> None:
     labels = {f"y{number}": number + 1 for number in range(8)}
     columns = {name: np.full((5, *([count] if count > 1 else [])), 1e6, np.float32) for name, count in labels.items()}
     data = save({"x": np.zeros((5, 1), np.float32), **columns})
@@ -171,7 +171,7 @@ def test_load__label_of_several_columns_and_the_most_labels__are_read() -> None:
     assert prepare(data, raw).compute_targets(samples)[0].shape == (256, 8)
 
 
-def test_load__integers_beside_the_data_set__are_not_looked_for_in_it() -> None:
+def test_generated_integer_input_need_not_be_in_the_data_set() -> None:
     inputs = [{"id": "x", "shape": [1]}, {"id": "n", "shape": [1], "dtype": "int64"}]
     nodes = [node("e", "Embedding", "n", num_embeddings=4, embedding_dim=1), node("f", "Flatten", "e")]
     two = architecture([*nodes, node("y", "Add", "x", "f")], inputs=inputs)
@@ -192,7 +192,7 @@ def test_load__integers_beside_the_data_set__are_not_looked_for_in_it() -> None:
         (np.arange(4), [{"change": "flip"}], Reason.BAD_EVALUATOR),
     ],
 )
-def test_load__indices_of_an_embedding__must_name_its_rows(values: Any, augment: Any, reason: Reason | None) -> None:
+def test_embedding_indices_in_the_data_set_must_be_in_range(values: Any, augment: Any, reason: Reason | None) -> None:
     data = save({"x": values.reshape(-1, 1), "y": np.zeros(len(values), np.float32)})
     declared = data_evaluator(data, rows=len(values), augment=augment)
     if reason is None:
@@ -226,7 +226,7 @@ def draw_task(rows: int, *, rounds: int = ROUNDS, **changes: Any) -> list[Sample
         (4_096, 16, {"metric": "r2"}, 256),
     ],
 )
-def test_open_task__exact__uses_no_row_twice(rows: int, rounds: int, changes: Any, samples: int) -> None:
+def test_exact_engine_uses_no_row_twice_in_a_task(rows: int, rounds: int, changes: Any, samples: int) -> None:
     drawn = draw_task(rows, rounds=rounds, **changes)
     labels = np.concatenate([one["y"] for one in drawn])
     assert {len(one["x"]) for one in drawn} == {samples}
@@ -235,7 +235,7 @@ def test_open_task__exact__uses_no_row_twice(rows: int, rounds: int, changes: An
     assert not np.array_equal(labels, np.sort(labels))
 
 
-def test_open_task__mixed_samples__share_no_row_either() -> None:
+def test_mixed_samples_use_no_row_twice_in_a_task() -> None:
     """The betting test assumes independent samples, and samples that share a row are not independent."""
     drawn = draw_task(128, augment=[{"change": "mix", "share": 0.5}])
     own, mixed = (np.concatenate([one[name].ravel() for one in drawn]) for name in ("y", "x"))
@@ -245,14 +245,14 @@ def test_open_task__mixed_samples__share_no_row_either() -> None:
     assert len(others) == 64  # each of these is mixed into one sample
 
 
-def test_open_task__equal_seed__deals_equal_rows() -> None:
+def test_same_seed_selects_the_same_rows() -> None:
     first, again = draw_task(640), draw_task(640)
     for one, other in zip(first, again, strict=True):
         np.testing.assert_array_equal(one["x"], other["x"])
 
 
 @pytest.mark.parametrize("raw_architecture", [PINNED_SQUARE, SQUARE])
-def test_open_task__no_rows_to_share__draws_each_round_from_its_sub_seed(raw_architecture: bytes) -> None:
+def test_rounds_use_their_sub_seeds_when_rows_are_not_partitioned(raw_architecture: bytes) -> None:
     parsed = parse_architecture(raw_architecture)
     is_exact = parsed.engine == "exact"
     prepared = prepare(*((b"", evaluator()) if is_exact else (DATA, None)), raw_architecture)
@@ -277,13 +277,13 @@ def test_open_task__no_rows_to_share__draws_each_round_from_its_sub_seed(raw_arc
         (8_000, {"metric": "f1", "samples": 255}, "samples is not an integer in its range"),
     ],
 )
-def test_prepare__rows_for_each_round__suffice_or_are_refused(rows: int, changes: Any, message: str) -> None:
+def test_data_set_must_have_enough_rows_for_all_rounds(rows: int, changes: Any, message: str) -> None:
     with pytest.raises(Invalid) as caught:
         draw_task(rows, **changes)
     assert caught.value.reason is Reason.BAD_EVALUATOR
     assert message in str(caught.value)
 
 
-def test_prepare__more_rows_than_a_task_can_use__are_too_expensive() -> None:
+def test_more_rows_than_a_task_can_use_are_too_expensive() -> None:
     declared = {"data": {"cid": "bafk", "rows": 2**23 + 1, "labels": {"y": 1}}}
     assert refused(b"no data set", data_evaluator(DATA, **declared), SQUARE) is Reason.TOO_EXPENSIVE

@@ -57,11 +57,11 @@ def with_input(**generator: Any) -> bytes:
         (with_input(generator="grid", low=0, high=0), Reason.BAD_EVALUATOR),
     ],
 )
-def test_parse__wrong_file__is_refused(raw: bytes, reason: Reason) -> None:
+def test_invalid_evaluator_file_is_rejected(raw: bytes, reason: Reason) -> None:
     assert refused(raw) is reason
 
 
-def test_parse__samples_left_out__are_1024() -> None:
+def test_sample_count_defaults_to_1024() -> None:
     document = json.loads(evaluator())
     del document["samples"]
     assert parse_evaluator(json.dumps(document).encode()).samples == 1024
@@ -77,7 +77,7 @@ def test_parse__samples_left_out__are_1024() -> None:
         ({"generator": "grid", "low": 0, "high": 1}, 0, 1, 0.5),
     ],
 )
-def test_draw__generator__fills_its_range(generator: dict[str, Any], low: float, high: float, mean: float) -> None:
+def test_generator_covers_its_range(generator: dict[str, Any], low: float, high: float, mean: float) -> None:
     parsed = parse_evaluator(evaluator(inputs={"x": generator}, samples=4096))
     values = parsed.draw(INPUTS, bytes(32))["x"]
     assert values.shape == (4096, 1)
@@ -86,12 +86,12 @@ def test_draw__generator__fills_its_range(generator: dict[str, Any], low: float,
     assert values.mean() == pytest.approx(mean, abs=0.2)
 
 
-def test_draw__integers__reach_both_ends() -> None:
+def test_integer_generator_includes_both_bounds() -> None:
     parsed = parse_evaluator(with_input(generator="integers", low=-1, high=2))
     assert set(parsed.draw(INPUTS, bytes(32))["x"][:, 0]) == {-1, 0, 1, 2}
 
 
-def test_draw__same_sub_seed__same_samples_and_no_other() -> None:
+def test_samples_are_equal_only_for_the_same_sub_seed() -> None:
     parsed = parse_evaluator(evaluator())
     first, again = parsed.draw(INPUTS, bytes(32))["x"], parsed.draw(INPUTS, bytes(32))["x"]
     other = parsed.draw(INPUTS, b"\x01" + bytes(31))["x"]
@@ -99,14 +99,14 @@ def test_draw__same_sub_seed__same_samples_and_no_other() -> None:
     assert not np.isin(first, other).any()
 
 
-def test_draw__grid__is_evenly_spaced_and_shifts_with_the_round() -> None:
+def test_grid_is_evenly_spaced_and_shifts_each_round() -> None:
     parsed = parse_evaluator(with_input(generator="grid", low=0, high=1))
     first, other = parsed.draw(INPUTS, bytes(32))["x"], parsed.draw(INPUTS, b"\x01" * 32)["x"]
     np.testing.assert_allclose(np.diff(np.sort(first[:, 0])), 1 / 256, rtol=1e-9)
     assert first.min() != other.min()
 
 
-def test_draw__two_grids__cover_the_plane_in_no_order() -> None:
+def test_two_grids_cover_the_plane_in_shuffled_order() -> None:
     """The betting test assumes independent samples, and sorted samples are not independent."""
     grid = {"generator": "grid", "low": 0, "high": 1}
     parsed = parse_evaluator(evaluator(inputs={"x": grid, "z": grid}))
@@ -115,19 +115,19 @@ def test_draw__two_grids__cover_the_plane_in_no_order() -> None:
     assert np.abs(correlations - np.eye(3)).max() < 0.2
 
 
-def test_compute_targets__square__is_the_square() -> None:
+def test_square_target_equals_the_squared_input() -> None:
     parsed = parse_evaluator(evaluator())
     samples = parsed.draw(INPUTS, bytes(32))
     np.testing.assert_array_equal(parsed.compute_targets(samples)[0], samples["x"] ** 2)
 
 
-def test_compute_targets__constant__has_a_row_for_every_sample() -> None:
+def test_constant_target_has_one_row_per_sample() -> None:
     parsed = parse_evaluator(evaluator(target="1"))
     assert parsed.compute_targets(parsed.draw(INPUTS, bytes(32)))[0].shape == (256, 1)
 
 
 @pytest.mark.parametrize("target", ["log(x)", "1/(x-x)", "sqrt(x)"])
-def test_compute_targets__not_finite__is_refused(target: str) -> None:
+def test_non_finite_target_is_rejected(target: str) -> None:
     parsed = parse_evaluator(evaluator(target=target))
     with pytest.raises(Invalid, match=r"^bad_score:"):
         parsed.compute_targets(parsed.draw(INPUTS, bytes(32)))

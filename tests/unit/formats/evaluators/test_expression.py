@@ -42,7 +42,7 @@ ENVIRONMENT = {"x": X, "t": T}
         ("exp(log(5)) + tanh(0)", [[5]]),
     ],
 )
-def test_evaluate__expression__equals_arithmetic(text: str, expected: list[list[float]]) -> None:
+def test_expression_evaluates_like_ordinary_arithmetic(text: str, expected: list[list[float]]) -> None:
     np.testing.assert_allclose(parse_expression(text).evaluate(ENVIRONMENT), expected, rtol=1e-14)
 
 
@@ -56,12 +56,12 @@ def test_evaluate__expression__equals_arithmetic(text: str, expected: list[list[
         "(" * (MAX_DEPTH + 1) + "x" + ")" * (MAX_DEPTH + 1), "x" * (MAX_LENGTH + 1),
     ],
 )  # fmt: skip
-def test_parse__outside_the_grammar__is_refused(text: str) -> None:
+def test_expression_outside_the_grammar_is_rejected(text: str) -> None:
     with pytest.raises(Invalid, match=r"^bad_evaluator:"):
         parse_expression(text)
 
 
-def test_parse__at_the_limits__is_accepted_and_one_more_is_refused() -> None:
+def test_expression_limits_are_inclusive() -> None:
     parse_expression("x".ljust(MAX_LENGTH))
     parse_expression("(" * (MAX_DEPTH - 1) + "x" + ")" * (MAX_DEPTH - 1))
     parse_expression("+".join(["(x)"] * (MAX_DEPTH + 1)))  # sibling brackets add no depth
@@ -72,28 +72,28 @@ def test_parse__at_the_limits__is_accepted_and_one_more_is_refused() -> None:
 @pytest.mark.parametrize(
     ("text", "operations"), [("x", 1), ("2", 1), ("-x", 2), ("x * 2 + exp(t)**3", 9), ("x < t", 3)]
 )
-def test_parse__each_step__is_counted_for_the_price(text: str, operations: int) -> None:
+def test_every_operation_counts_towards_the_cost(text: str, operations: int) -> None:
     """An operation missing from the cost estimate would let a task exceed its work budget."""
     assert parse_expression(text).operations == operations
 
 
-def test_parse__inputs__are_named() -> None:
+def test_parsed_expression_lists_its_input_names() -> None:
     assert parse_expression("x[0] + max(t, 1)").names == {"x", "t"}
 
 
-def test_parse__longest_chain__evaluates_without_exhausting_the_stack() -> None:
+def test_longest_chain_evaluates_without_a_stack_overflow() -> None:
     text = "+".join(["t"] * (MAX_LENGTH // 2))
     expression = parse_expression(text)
     assert expression.operations == 2 * (MAX_LENGTH // 2) - 1
     np.testing.assert_array_equal(expression.evaluate(ENVIRONMENT), T * (MAX_LENGTH // 2))
 
 
-def test_evaluate__columns_that_do_not_fit__are_refused() -> None:
+def test_incompatible_column_counts_are_rejected() -> None:
     environment = {"x": np.zeros((2, 3)), "t": np.zeros((2, 2))}
     with pytest.raises(Invalid):
         parse_expression("x + t").evaluate(environment)
 
 
-def test_evaluate__missing_feature__is_refused() -> None:
+def test_missing_feature_is_rejected() -> None:
     with pytest.raises(Invalid):
         parse_expression("x[2]").evaluate(ENVIRONMENT)

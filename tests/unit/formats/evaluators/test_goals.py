@@ -26,7 +26,7 @@ def with_outputs(**outputs: Any) -> bytes:
     return json.dumps(document | {"outputs": outputs}).encode()
 
 
-def test_parse__several_outputs__have_a_goal_each() -> None:
+def test_each_output_has_its_own_goal() -> None:
     square, sign = parse_evaluator(two_output_evaluator()).goals
     assert (square.output, square.metric, square.loss_range, square.weight) == ("square", "mse", 4.0, 0.5)
     assert (sign.output, sign.metric, sign.loss_range, sign.weight) == ("sign", "cross_entropy", 8.0, 1.0)
@@ -48,17 +48,17 @@ def test_parse__several_outputs__have_a_goal_each() -> None:
         (evaluator(metric="f1", loss_range=4), Reason.BAD_EVALUATOR),
     ],
 )
-def test_parse__other_outputs__are_refused(raw: bytes, reason: Reason) -> None:
+def test_invalid_output_goals_are_rejected(raw: bytes, reason: Reason) -> None:
     assert refuse(raw) is reason
 
 
-def test_parse__greatest_loss_and_most_outputs__are_accepted() -> None:
+def test_maximum_loss_and_output_count_are_accepted() -> None:
     assert parse_evaluator(with_outputs(y=WHOLE, z=WHOLE | {"weight": 249}))
     assert len(parse_evaluator(with_outputs(**dict.fromkeys("abcd", WHOLE))).goals) == 4
     assert parse_evaluator(evaluator(loss_range=1000)).goals[0].loss_range == 1000
 
 
 @pytest.mark.parametrize("raw", [evaluator(), with_outputs(square=WHOLE, y=WHOLE)])
-def test_validate_work__outputs_without_a_goal__are_refused(raw: bytes) -> None:
+def test_output_without_a_goal_is_rejected(raw: bytes) -> None:
     with pytest.raises(Invalid, match=r"^bad_evaluator:"):
         validate_work(parse_architecture(TWO_OUTPUTS), parse_evaluator(raw), 16)

@@ -22,14 +22,14 @@ def prepare(raw: bytes, data: bytes = TEST_SET, *, model: bytes = SQUARE, rounds
 
 
 @pytest.mark.parametrize(("file", "rows"), [(TEST_SET, HIDDEN_ROWS), (TRAINING_FILE, TRAINING_ROWS)], ids=["a", "b"])
-def test_prepare_evaluator__file_with_either_row_count__is_loaded(file: bytes, rows: int) -> None:
+def test_file_with_the_test_or_training_row_count_is_loaded(file: bytes, rows: int) -> None:
     data = prepare(holdout_evaluator(), file).data
     assert data is not None
     assert data.rows == len(data.tensors["y"]) == rows
 
 
 @pytest.mark.parametrize("file", [save(build_rows(HIDDEN_ROWS + 1, seed=3)), TEST_SET[:-1], b""], ids=["a", "b", "c"])
-def test_prepare_evaluator__any_other_file__is_refused(file: bytes) -> None:
+def test_file_matching_neither_test_nor_training_set_is_rejected(file: bytes) -> None:
     with pytest.raises(Invalid, match=r"^bad_data:"):
         prepare(holdout_evaluator(), file)
 
@@ -48,36 +48,36 @@ def test_prepare_evaluator__any_other_file__is_refused(file: bytes) -> None:
         ({"metric": "median"}, "metric is not one of"),
     ],
 )
-def test_prepare_evaluator__malformed_or_random__is_refused(changes: dict[str, Any], message: str) -> None:
+def test_malformed_or_randomized_holdout_evaluator_is_rejected(changes: dict[str, Any], message: str) -> None:
     with pytest.raises(Invalid, match=message):
         prepare(holdout_evaluator(**changes))
 
 
-def test_prepare_evaluator__inexact_engine_or_other_rounds__is_refused() -> None:
+def test_holdout_requires_an_exact_engine_and_the_declared_round_count() -> None:
     with pytest.raises(Invalid, match="needs the engine exact"):
         prepare(holdout_evaluator(), model=PINNED_SQUARE)
     with pytest.raises(Invalid, match="needs rounds = 32"):
         prepare(holdout_evaluator(), rounds=16)
 
 
-def test_parse_evaluator__rmse_in_the_first_format__is_refused_as_by_earlier_releases() -> None:
+def test_rmse_is_still_rejected_in_evaluator_format_1() -> None:
     with pytest.raises(Invalid, match="metric is not one of"):
         parse_evaluator(evaluator(metric="rmse"))
 
 
-def test_find_holdout__only_the_second_format__has_one() -> None:
+def test_holdout_is_found_only_in_evaluator_format_2() -> None:
     assert find_holdout(holdout_evaluator()) == Holdout(HIDDEN_ROWS, "raw")
     others = [evaluator(), PYTHON_EVALUATOR, holdout_evaluator(format="evaluator/9"), holdout_evaluator(holdout=5)]
     assert [find_holdout(raw) for raw in others] == [None] * 4
 
 
 @pytest.mark.parametrize("codec", Codec)
-def test_find_test_set_cid__either_codec__is_the_stores_canonical_cid(codec: Codec) -> None:
+def test_cid_of_the_test_set_is_canonical_for_either_codec(codec: Codec) -> None:
     raw = holdout_evaluator(holdout={"rows": HIDDEN_ROWS, "codec": codec.label})
     assert find_test_set_cid(raw, bytes(range(32))) == BlockId(codec, bytes(range(32))).cid
 
 
-def test_count_max_rows__expensive_model__is_the_most_that_operators_accept() -> None:
+def test_row_limit_of_an_expensive_model_is_the_most_operators_accept() -> None:
     sizes = [("h", "x", 1, 5000), ("g", "h", 5000, 5000), ("y", "g", 5000, 1)]
     model = architecture([node(name, "Linear", x, in_features=i, out_features=o) for name, x, i, o in sizes])
     most = count_max_rows(model, holdout_evaluator(), row_bytes=9)
@@ -91,5 +91,5 @@ def test_count_max_rows__expensive_model__is_the_most_that_operators_accept() ->
         validate(most + 1)
 
 
-def test_count_max_rows__large_rows__fit_into_a_file_with_its_header() -> None:
+def test_row_limit_keeps_large_rows_and_header_within_the_file_limit() -> None:
     assert count_max_rows(SQUARE, holdout_evaluator(), row_bytes=MAX_DATA_BYTES // 1024) == 1023

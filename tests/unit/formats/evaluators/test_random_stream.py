@@ -10,7 +10,7 @@ from zarathustra.formats.evaluators.random_stream import RandomStream
 COUNT = 200_000
 
 
-def test_stream__known_key__gives_the_same_bits_everywhere() -> None:
+def test_stream_with_a_fixed_key_is_bit_reproducible() -> None:
     """Official scores depend on these bits, so they must not vary with the NumPy version."""
     stream = RandomStream(np.random.Philox(key=2**127 + 5))
     drawn = [stream.random((7,)), stream.integers(-3, 1_000_000, (50, 2)), stream.standard_normal((1001, 3))]
@@ -18,13 +18,13 @@ def test_stream__known_key__gives_the_same_bits_everywhere() -> None:
     assert digest == "be334cf93eec63f8"
 
 
-def test_random__numbers__are_those_of_numpys_generator() -> None:
+def test_random_numbers_match_the_numpy_generator() -> None:
     """This gives a uniform input the same samples on every engine."""
     generator = np.random.Generator(np.random.Philox(key=9))
     np.testing.assert_array_equal(RandomStream(np.random.Philox(key=9)).random((3, 50)), generator.random((3, 50)))
 
 
-def test_integers__many__reach_both_ends_alike() -> None:
+def test_integers_reach_both_bounds_equally_often() -> None:
     values = RandomStream(np.random.Philox(key=1)).integers(-2, 2, (COUNT,), endpoint=True)
     found, counts = np.unique(values, return_counts=True)
     assert found.tolist() == [-2, -1, 0, 1, 2]
@@ -32,7 +32,7 @@ def test_integers__many__reach_both_ends_alike() -> None:
     assert set(RandomStream(np.random.Philox(key=1)).integers(0, 2, (100,))) == {0, 1}
 
 
-def test_standard_normal__many__follow_the_normal_distribution() -> None:
+def test_standard_normal_follows_the_normal_distribution() -> None:
     values = np.sort(RandomStream(np.random.Philox(key=2)).standard_normal((COUNT // 100, 100)).ravel())
     expected = [0.5 * math.erfc(-value / math.sqrt(2)) for value in values[::100]]
     # Kolmogorov-Smirnov test at 1%.
@@ -40,7 +40,7 @@ def test_standard_normal__many__follow_the_normal_distribution() -> None:
     assert RandomStream(np.random.Philox(key=2)).standard_normal((3,)).shape == (3,)
 
 
-def test_standard_normal__neighbours__do_not_depend_on_each_other() -> None:
+def test_consecutive_normal_values_are_independent() -> None:
     values = RandomStream(np.random.Philox(key=3)).standard_normal((COUNT,))
     half = COUNT // 2
     pairs = [(values[:half], values[half:]), (values[:-1], values[1:])]

@@ -40,7 +40,7 @@ def prepare(stream: np.ndarray = STREAM, raw: bytes = GUESSES, data: Any = None,
 
 
 @pytest.mark.parametrize("dtype", [np.uint16, np.int32, np.int64])
-def test_open_task__stream__deals_each_token_once_with_the_one_that_follows(dtype: type) -> None:
+def test_each_token_is_used_once_with_the_next_token_as_target(dtype: type) -> None:
     evaluator = prepare(STREAM.astype(dtype))
     draw = evaluator.open_task(parse_architecture(GUESSES).inputs, SEED, ROUNDS)
 
@@ -52,7 +52,7 @@ def test_open_task__stream__deals_each_token_once_with_the_one_that_follows(dtyp
         assert (evaluator.compute_targets(samples)[0] == samples["text"] + 1).all()
 
 
-def test_score_model__model_that_counts__knows_the_next_token() -> None:
+def test_perfect_and_uniform_next_token_models_get_the_expected_scores() -> None:
     knows = np.zeros((VOCABULARY, VOCABULARY), np.float32)
     knows[np.arange(VOCABULARY - 1), np.arange(1, VOCABULARY)] = 40
     parsed = parse_architecture(GUESSES)
@@ -83,6 +83,6 @@ def test_score_model__model_that_counts__knows_the_next_token() -> None:
         ({"metric": "f1", "difference_range": 1}, Reason.BAD_EVALUATOR),
     ],
 )
-def test_prepare_evaluator__what_does_not_fit__is_refused(changes: dict[str, Any], reason: Reason) -> None:
+def test_incompatible_token_stream_setup_is_rejected(changes: dict[str, Any], reason: Reason) -> None:
     with pytest.raises(Invalid, match=f"^{reason.code}:"):
         prepare(**changes)

@@ -8,7 +8,7 @@ from zarathustra.formats.ops.operations import OPERATIONS
 
 
 @pytest.mark.parametrize("engine", [CPU, EXACT])
-def test_corners__every_op__is_measured_where_it_costs_something(engine: str) -> None:
+def test_cost_corner_cases_cover_every_op_with_nonzero_work(engine: str) -> None:
     corners = list(build_corners(engine))
     assert {case.op for case, _ in corners} == {
         name for name, one in OPERATIONS.items() if engine == EXACT or not one.is_exact

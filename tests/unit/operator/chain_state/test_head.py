@@ -35,17 +35,17 @@ class Node:
         return BlockNumber(answer)
 
 
-async def test_clock__before_the_first_answer__head_is_minus_one() -> None:
+async def test_head_is_minus_one_before_the_first_response() -> None:
     assert BlockClock(Node(5).fetch_block_number, poll_seconds=0).head == -1
 
 
-async def test_clock__waited_for_block_is_there__returns_at_once() -> None:
+async def test_waiting_for_an_existing_block_returns_immediately() -> None:
     async with running_clock(FakeChain(OPERATORS, head=10)) as driver:
         assert await within(driver.clock.wait_for(10)) == 10
         assert await within(driver.clock.wait_for(3)) == 10
 
 
-async def test_clock__waited_for_block_is_ahead__returns_when_it_comes_and_not_before() -> None:
+async def test_waiting_for_a_future_block_returns_only_when_it_arrives() -> None:
     async with running_clock(FakeChain(OPERATORS, head=10)) as driver:
         waiting = asyncio.create_task(driver.clock.wait_for(13))
         await driver.mine_to(12)
@@ -54,7 +54,7 @@ async def test_clock__waited_for_block_is_ahead__returns_when_it_comes_and_not_b
         assert await within(waiting) == 13
 
 
-async def test_clock__many_wait__all_are_woken() -> None:
+async def test_new_block_wakes_all_waiters() -> None:
     async with running_clock(FakeChain(OPERATORS, head=1)) as driver:
         waiting = [asyncio.create_task(driver.clock.wait_for_next()) for _ in range(50)]
         await let_others_run()
@@ -62,7 +62,7 @@ async def test_clock__many_wait__all_are_woken() -> None:
         assert await within(asyncio.gather(*waiting)) == [2] * 50
 
 
-async def test_wait_for_next__reorganisation_moves_the_head_down__returns_the_lower_head() -> None:
+async def test_wait_for_next_returns_the_lower_head_after_a_reorg() -> None:
     async with running_clock(FakeChain(OPERATORS, head=10)) as driver:
         waiting = asyncio.create_task(driver.clock.wait_for_next())
         await let_others_run()
@@ -71,7 +71,7 @@ async def test_wait_for_next__reorganisation_moves_the_head_down__returns_the_lo
         assert driver.clock.head == 8
 
 
-async def test_clock__nodes_behind_one_url_differ__head_never_falls() -> None:
+async def test_head_never_decreases_when_load_balanced_nodes_disagree() -> None:
     answers, heads = iter((5, 4, 5, 4, 4, 6, 5, 7)), list[int]()
 
     async def fetch() -> BlockNumber:
@@ -86,7 +86,7 @@ async def test_clock__nodes_behind_one_url_differ__head_never_falls() -> None:
     assert heads[:8] == [-1, 5, 5, 5, 5, 5, 6, 6]
 
 
-async def test_wait_for__head_moves_down_before_the_block__keeps_waiting() -> None:
+async def test_wait_for_keeps_waiting_when_the_head_moves_back() -> None:
     async with running_clock(FakeChain(OPERATORS, head=10)) as driver:
         waiting = asyncio.create_task(driver.clock.wait_for(11))
         await driver.reorganise(4, mined=2)
@@ -96,7 +96,7 @@ async def test_wait_for__head_moves_down_before_the_block__keeps_waiting() -> No
         assert await within(waiting) == 11
 
 
-async def test_run_until__block_comes_first__work_has_ended_when_it_is_told() -> None:
+async def test_run_until_cleans_up_the_work_before_raising_at_the_deadline_block() -> None:
     """Work that was still running could use resources that the caller has closed."""
     ended = []
 
@@ -117,7 +117,7 @@ async def test_run_until__block_comes_first__work_has_ended_when_it_is_told() ->
         assert ended == [True]
 
 
-def test_clock__blocks_come_regularly__seen_soon_and_without_many_more_requests() -> None:
+def test_regular_blocks_are_detected_quickly_with_few_extra_requests() -> None:
     """Ethereum makes a block every 12 s. Plain polling every 2 s would see it a second late on average."""
     block_s, first, last, asked = 12.0, 20, 40, []
 
@@ -142,14 +142,14 @@ def test_clock__blocks_come_regularly__seen_soon_and_without_many_more_requests(
     assert len(asked) <= 2 * (last - first) * block_s / 2.0
 
 
-def test_choose_pause__block_is_due_in_an_instant__never_looks_twice_in_one_moment() -> None:
+def test_poll_interval_has_a_minimum_when_a_block_is_imminent() -> None:
     """Simulated time does not advance for a tiny pause, so the clock would poll forever."""
     clock = BlockClock(Node(1).fetch_block_number, poll_seconds=2)
     clock._seen_at.extend((0, 10))
     assert [clock._choose_pause(now_s) for now_s in (12, 18.5, 19 - 1e-10, 19, 21)] == [2, 0.5, 0.25, 0.25, 2]
 
 
-def test_clock__third_block_does_not_come__looks_more_often_only_while_it_is_due() -> None:
+def test_polling_is_faster_only_while_a_missed_block_is_due() -> None:
     block_s, looks = 12.0, []
 
     async def play() -> None:
@@ -171,7 +171,7 @@ def test_clock__third_block_does_not_come__looks_more_often_only_while_it_is_due
     assert looks[17:] == [26, 28, 30, 32, 34, *(35 + one for one in when_due), 39, 41]
 
 
-async def test_clock__node_does_not_answer__asks_again() -> None:
+async def test_clock_retries_when_the_node_does_not_respond() -> None:
     away = Retry(Reason.RPC_UNREACHABLE, "ask node")
     node = Node(4, away, away, 5)
     clock, stop = BlockClock(node.fetch_block_number, poll_seconds=0), asyncio.Event()
@@ -181,13 +181,13 @@ async def test_clock__node_does_not_answer__asks_again() -> None:
     await within(running)
 
 
-async def test_clock__bug_in_the_reader__is_raised() -> None:
+async def test_bug_in_the_block_reader_propagates() -> None:
     clock = BlockClock(Node(Invalid(Reason.REVERTED, "no such call")).fetch_block_number, poll_seconds=0)
     with pytest.raises(Invalid):
         await within(clock.run(asyncio.Event()))
 
 
-async def test_clock__stop_while_it_waits_for_the_next_poll__ends_at_once() -> None:
+async def test_clock_stops_immediately_between_polls() -> None:
     node, stop = Node(4), asyncio.Event()
     clock = BlockClock(node.fetch_block_number, poll_seconds=3_600)
     running = asyncio.create_task(clock.run(stop))
@@ -205,7 +205,7 @@ async def derive(seeds: SeedDeriver, task: Task) -> Seed:
 
 
 @pytest.mark.parametrize(("confirmations", "depth"), [(0, 1), (1, 1), (2, 2), (5, 5)])
-async def test_derive__seed_block_is_new__waits_for_its_confirmations(confirmations: int, depth: int) -> None:
+async def test_seed_derivation_waits_for_block_confirmations(confirmations: int, depth: int) -> None:
     """At least one confirmation is needed, because a contract can read only the hashes of earlier blocks."""
     chain = FakeChain(OPERATORS, head=10)
     task = await open_task(chain, MemoryStore())
@@ -217,7 +217,7 @@ async def test_derive__seed_block_is_new__waits_for_its_confirmations(confirmati
         assert await within(deriving) == chain.get_seed(task)
 
 
-async def test_derive__seed_block_is_reorganised__gives_another_seed() -> None:
+async def test_reorg_of_the_seed_block_changes_the_seed() -> None:
     chain = FakeChain(OPERATORS, head=10)
     task = await open_task(chain, MemoryStore())
     async with running_clock(chain) as driver:
@@ -231,7 +231,7 @@ async def test_derive__seed_block_is_reorganised__gives_another_seed() -> None:
         assert after == chain.get_seed(task)
 
 
-async def test_derive__two_tasks_of_one_block__have_different_seeds() -> None:
+async def test_two_tasks_in_one_block_have_different_seeds() -> None:
     chain = FakeChain(OPERATORS, head=10)
     tasks = [await open_task(chain, MemoryStore(), number=number) for number in (1, 2)]
     async with running_clock(chain) as driver:
@@ -241,7 +241,7 @@ async def test_derive__two_tasks_of_one_block__have_different_seeds() -> None:
         assert seeds[0] != seeds[1]
 
 
-async def test_derive__node_is_unreachable__raises_retry() -> None:
+async def test_seed_derivation_raises_retry_when_the_node_is_unreachable() -> None:
     chain = FakeChain(OPERATORS, head=10)
     task = await open_task(chain, MemoryStore())
     async with running_clock(chain) as driver:

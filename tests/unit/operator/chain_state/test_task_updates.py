@@ -68,7 +68,7 @@ async def scene() -> AsyncIterator[Scene]:
         yield Scene(driver, reader, TaskUpdates(reader, driver.clock))
 
 
-async def test_wait__nothing_happens__waits_until_the_block(scene: Scene) -> None:
+async def test_wait_lasts_until_the_given_block_if_nothing_changes(scene: Scene) -> None:
     waiting = await scene.wait_settled(until=scene.driver.chain.head + 5)
     await scene.driver.mine(3)
     assert not waiting.done()
@@ -76,7 +76,7 @@ async def test_wait__nothing_happens__waits_until_the_block(scene: Scene) -> Non
     await within(waiting)
 
 
-async def test_wait__one_task_moved__only_its_waiter_is_woken(scene: Scene) -> None:
+async def test_task_update_wakes_only_the_waiter_of_that_task(scene: Scene) -> None:
     waiting = await scene.wait_settled()
     other = scene.wait(OTHER)
     await scene.driver.mine()
@@ -87,7 +87,7 @@ async def test_wait__one_task_moved__only_its_waiter_is_woken(scene: Scene) -> N
     other.cancel()
 
 
-async def test_wait__many_wait__node_is_asked_as_often_as_for_one(scene: Scene) -> None:
+async def test_many_waiters_make_no_more_rpc_requests_than_one(scene: Scene) -> None:
     waiting = [await scene.wait_settled(), *(scene.wait(TaskId(bytes([n]) * 32)) for n in range(3, 100))]
     await let_others_run()
     before = scene.reader.requests
@@ -98,7 +98,7 @@ async def test_wait__many_wait__node_is_asked_as_often_as_for_one(scene: Scene) 
 
 
 @pytest.mark.parametrize(("depth", "mined"), [(2, 3), (3, 1)], ids=["replaced", "shorter"])
-async def test_wait__chain_is_reorganised__everyone_is_woken(scene: Scene, depth: int, mined: int) -> None:
+async def test_reorg_wakes_all_waiters(scene: Scene, depth: int, mined: int) -> None:
     waiting = await scene.wait_settled()
     await scene.driver.mine(3)
     assert not waiting.done()
@@ -106,7 +106,7 @@ async def test_wait__chain_is_reorganised__everyone_is_woken(scene: Scene, depth
     await within(waiting)
 
 
-async def test_wait__node_was_unreachable_when_it_moved__is_woken_later(scene: Scene) -> None:
+async def test_update_during_a_node_outage_wakes_the_waiter_later(scene: Scene) -> None:
     waiting = await scene.wait_settled()
     scene.driver.chain.is_reachable = False
     scene.reader.moved[BlockNumber(scene.driver.chain.head + 1)] = TASK
@@ -117,7 +117,7 @@ async def test_wait__node_was_unreachable_when_it_moved__is_woken_later(scene: S
     await within(waiting)
 
 
-async def test_wait__node_was_unreachable_for_long__everyone_is_woken(scene: Scene) -> None:
+async def test_long_node_outage_wakes_all_waiters(scene: Scene) -> None:
     waiting = await scene.wait_settled()
     scene.driver.chain.is_reachable = False
     await scene.driver.mine(MAX_GAP_BLOCKS)
@@ -126,7 +126,7 @@ async def test_wait__node_was_unreachable_for_long__everyone_is_woken(scene: Sce
     await within(waiting)
 
 
-async def test_wait__others_looked_while_the_caller_was_busy__returns_at_once(scene: Scene) -> None:
+async def test_wait_returns_immediately_if_the_update_was_already_seen(scene: Scene) -> None:
     other = await scene.wait_settled(OTHER)
     known = scene.driver.clock.head
     scene.reader.moved[BlockNumber(known + 1)] = TASK
@@ -135,7 +135,7 @@ async def test_wait__others_looked_while_the_caller_was_busy__returns_at_once(sc
     other.cancel()
 
 
-async def test_wait__another_waiter_is_cancelled__the_rest_go_on(scene: Scene) -> None:
+async def test_cancelling_one_waiter_does_not_affect_the_others(scene: Scene) -> None:
     waiting, other = await scene.wait_settled(), scene.wait(OTHER)
     await let_others_run()
     scene.driver.chain.mine()
@@ -145,7 +145,7 @@ async def test_wait__another_waiter_is_cancelled__the_rest_go_on(scene: Scene) -
     await within(waiting)
 
 
-async def test_chain_moves_reader__tasks_end_attempts_or_expire__are_found_in_their_blocks() -> None:
+async def test_reader_finds_tasks_rejected_or_expired_in_a_block_range() -> None:
     node = ContractNode(head=30)
     rejected = TaskRejected(TASK, Attempt(0), OperatorId(b"\x0a" * 20), bytes(32), 1)
     node.events += [

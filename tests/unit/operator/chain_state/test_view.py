@@ -39,7 +39,7 @@ async def scene() -> AsyncIterator[Scene]:
         yield Scene(chain, driver, ChainView(chain, driver.clock, driver.build_seeds(confirmations=1)), task)
 
 
-async def test_fetch_task__many_ask_in_one_block__is_read_once(scene: Scene) -> None:
+async def test_task_is_read_once_per_block_for_many_callers(scene: Scene) -> None:
     answers = await asyncio.gather(*(scene.view.fetch_task(scene.task.task_id) for _ in range(50)))
     assert set(answers) == {scene.task}
     assert scene.chain.task_reads == 1
@@ -48,7 +48,7 @@ async def test_fetch_task__many_ask_in_one_block__is_read_once(scene: Scene) -> 
     assert scene.chain.task_reads == 2
 
 
-async def test_fetch_task__asker_is_cancelled__others_get_the_answer(scene: Scene) -> None:
+async def test_cancelling_one_caller_does_not_cancel_the_shared_read(scene: Scene) -> None:
     first = asyncio.create_task(scene.view.fetch_task(scene.task.task_id))
     second = asyncio.create_task(scene.view.fetch_task(scene.task.task_id))
     await asyncio.sleep(0)
@@ -56,7 +56,7 @@ async def test_fetch_task__asker_is_cancelled__others_get_the_answer(scene: Scen
     assert await second == scene.task
 
 
-async def test_fetch_task__final__is_read_less_and_less_often(scene: Scene) -> None:
+async def test_final_task_is_reread_with_backoff(scene: Scene) -> None:
     scene.chain.close_task(scene.task.task_id)
     for _ in range(64):
         assert (await scene.view.fetch_task(scene.task.task_id)).status is TaskStatus.SETTLED
@@ -64,7 +64,7 @@ async def test_fetch_task__final__is_read_less_and_less_often(scene: Scene) -> N
     assert scene.chain.task_reads == 7
 
 
-async def test_fetch_task__settlement_is_taken_back__is_open_again_at_the_next_block(scene: Scene) -> None:
+async def test_task_is_open_again_one_block_after_its_settlement_is_reverted(scene: Scene) -> None:
     scene.chain.close_task(scene.task.task_id)
     await scene.view.fetch_task(scene.task.task_id)
     scene.chain.put_task(scene.task)
@@ -72,7 +72,7 @@ async def test_fetch_task__settlement_is_taken_back__is_open_again_at_the_next_b
     assert (await scene.view.fetch_task(scene.task.task_id)).status is TaskStatus.OPEN
 
 
-async def test_fetch_task__settled_a_second_time__is_doubted_anew(scene: Scene) -> None:
+async def test_second_settlement_resets_the_reread_backoff(scene: Scene) -> None:
     for age in (20, 1):
         scene.chain.close_task(scene.task.task_id)
         await scene.driver.mine()
@@ -82,7 +82,7 @@ async def test_fetch_task__settled_a_second_time__is_doubted_anew(scene: Scene) 
         assert (await scene.view.fetch_task(scene.task.task_id)).status is TaskStatus.OPEN
 
 
-async def test_fetch_task__moves_are_followed__open_task_is_read_only_when_it_may_have_moved(scene: Scene) -> None:
+async def test_followed_open_task_is_reread_only_when_it_may_have_changed(scene: Scene) -> None:
     clock, task_id = scene.driver.clock, scene.task.task_id
     view = ChainView(scene.chain, clock, scene.driver.build_seeds(confirmations=1), TaskUpdates(scene.chain, clock))
 
@@ -100,14 +100,14 @@ async def test_fetch_task__moves_are_followed__open_task_is_read_only_when_it_ma
     assert await look_at_each_block() == 2 + OVERLAP_BLOCKS
 
 
-async def test_fetch_task__unknown__is_asked_once_a_block(scene: Scene) -> None:
+async def test_unknown_task_is_requested_once_per_block(scene: Scene) -> None:
     for _ in range(3):
         with pytest.raises(Retry, match=r"^unknown_task:"):
             await scene.view.fetch_task(TaskId(bytes(32)))
     assert scene.chain.task_reads == 1
 
 
-async def test_fetch_task__node_did_not_answer__is_asked_again(scene: Scene) -> None:
+async def test_failed_read_is_retried(scene: Scene) -> None:
     scene.chain.is_reachable = False
     with pytest.raises(Retry):
         await scene.view.fetch_task(scene.task.task_id)
@@ -131,7 +131,7 @@ class HangingChain(FakeChain):
         raise self.failure
 
 
-async def test_fetch_task__read_of_an_earlier_block_fails__the_answer_of_this_block_stays() -> None:
+async def test_failed_read_of_an_earlier_block_keeps_the_current_cached_result() -> None:
     chain = HangingChain(seal_operators(*KEYS), head=10)
     async with running_clock(chain) as driver:
         view = ChainView(chain, driver.clock, driver.build_seeds(confirmations=1))
@@ -147,7 +147,7 @@ async def test_fetch_task__read_of_an_earlier_block_fails__the_answer_of_this_bl
         assert chain.task_reads == 2
 
 
-async def test_fetch_task__bug_in_a_read__is_not_kept() -> None:
+async def test_unexpected_read_error_is_not_cached() -> None:
     chain = HangingChain(seal_operators(*KEYS), head=10, failure=ZeroDivisionError())
     async with running_clock(chain) as driver:
         view = ChainView(chain, driver.clock, driver.build_seeds(confirmations=1))
@@ -158,7 +158,7 @@ async def test_fetch_task__bug_in_a_read__is_not_kept() -> None:
         assert await view.fetch_task(task.task_id) == task
 
 
-def test_fetch_task__service_ends_meanwhile__that_is_no_error() -> None:
+def test_shutdown_during_a_read_reports_no_error() -> None:
     errors: list[Any] = []
 
     async def begin() -> None:
@@ -175,7 +175,7 @@ def test_fetch_task__service_ends_meanwhile__that_is_no_error() -> None:
     assert errors == []
 
 
-async def test_is_listed__newest_three_sets__count(scene: Scene) -> None:
+async def test_operator_of_the_latest_three_sets_is_listed(scene: Scene) -> None:
     def seal(version: int, *numbers: int) -> None:
         scene.chain.seal(seal_operators(*(KEYS[number] for number in numbers), version=SetVersion(version)))
 
@@ -187,7 +187,7 @@ async def test_is_listed__newest_three_sets__count(scene: Scene) -> None:
     assert listed == [False, True, True, True]
 
 
-async def test_is_listed__node_does_not_answer__the_last_answer_counts(scene: Scene) -> None:
+async def test_is_listed_uses_the_last_result_when_the_node_is_down(scene: Scene) -> None:
     scene.chain.is_reachable = False
     with pytest.raises(Retry):
         await scene.view.is_listed(KEYS[0].operator_id)

@@ -72,7 +72,7 @@ class Scene:
         return self.metrics.registry.get_sample_value("eigen_performance_score", {"avs_name": "zarathustra"})
 
 
-async def test_read__node_has_pruned_older_blocks__scores_all_the_same() -> None:
+async def test_score_is_updated_even_if_the_node_has_pruned_old_blocks() -> None:
     scene = Scene()
     scene.settle(NOW, OUR_VOTE)
     find_block = scene.node.rpc.answers["eth_getBlockByNumber"]
@@ -84,7 +84,7 @@ async def test_read__node_has_pruned_older_blocks__scores_all_the_same() -> None
     assert scene.score == 100
 
 
-async def test_read__fees_are_claimed__each_claim_since_the_deployment_counts_once() -> None:
+async def test_each_fee_claim_since_deployment_is_counted_once() -> None:
     scene = Scene()
     scene.claim(1, 5)
     scene.claim(NOW, 7)
@@ -95,14 +95,14 @@ async def test_read__fees_are_claimed__each_claim_since_the_deployment_counts_on
     assert scene.fees == 5 + 7 + 11
 
 
-async def test_read__contract_knows_of_no_claim__none_is_searched() -> None:
+async def test_claims_are_not_searched_for_if_the_contract_reports_none() -> None:
     scene = Scene()
     scene.claim(1, 5)
     await scene.read(NOW, claimed=0)
     assert scene.fees == 0
 
 
-async def test_read__first_time__scores_our_votes_of_a_day() -> None:
+async def test_first_read_scores_vote_participation_over_the_last_day() -> None:
     scene = Scene()
     scene.settle(NOW - LOOKBACK_BLOCKS - 1, OUR_VOTE)  # too old
     scene.settle(NOW - LOOKBACK_BLOCKS, OUR_VOTE | OTHERS_VOTE)
@@ -112,7 +112,7 @@ async def test_read__first_time__scores_our_votes_of_a_day() -> None:
     assert scene.score == 50
 
 
-async def test_read__again__scores_new_tasks_and_forgets_all_but_the_last_hundred() -> None:
+async def test_later_reads_score_new_tasks_and_keep_only_the_last_hundred() -> None:
     scene = Scene()
     await scene.read(NOW - 1)
     assert scene.score == 100  # no vote was missed yet

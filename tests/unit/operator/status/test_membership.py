@@ -26,7 +26,7 @@ SEALED = seal_operators(SEATED, OTHER)
         (NEWCOMER, None, "warning", "Sealed set lacks this signing key"),
     ],
 )
-async def test_tell_seat__each_case__is_logged(
+async def test_operator_set_membership_is_logged_in_each_case(
     keys: OperatorKeys, voting_key: BlsPublicKey | None, level: str, event: str
 ) -> None:
     with capture_logs() as lines:
@@ -34,7 +34,7 @@ async def test_tell_seat__each_case__is_logged(
     assert [(line["log_level"], line["event"]) for line in lines] == [(level, event)]
 
 
-async def test_tell_seat__nothing_was_sealed_yet__is_no_failure() -> None:
+async def test_membership_check_does_not_fail_before_the_first_seal() -> None:
     node = ContractNode()
     node.put_view(abi.GOVERNANCE, "latestVersion", value=0)
     with capture_logs() as lines:

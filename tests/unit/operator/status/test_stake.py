@@ -28,7 +28,7 @@ def put_stake(node: ContractNode, stake: int) -> None:
     node.put_view(abi.GOVERNANCE, "getOperator", US, value=record)
 
 
-async def test_watch_stake__node_fails_and_the_operator_is_slashed__metrics_follow() -> None:
+async def test_stake_metrics_track_a_node_failure_and_a_slash() -> None:
     node, runtime = ContractNode(), Runtime("validator")
     reader = ChainTaskReader(node.rpc, DEPLOYMENT)
     clock = BlockClock(reader.fetch_block_number, poll_seconds=1)

@@ -31,7 +31,7 @@ async def hold(room: FairSemaphore, *sizes: int, project: int = 1) -> list[Holde
     return holders
 
 
-async def test_take__full__waits_until_bytes_are_free() -> None:
+async def test_full_semaphore_blocks_until_bytes_are_freed() -> None:
     first, second, third = await hold(FairSemaphore(10), 6, 4, 5)
     assert (first.is_in, second.is_in, third.is_in) == (True, True, False)
     await second.leave()
@@ -43,7 +43,7 @@ async def test_take__full__waits_until_bytes_are_free() -> None:
     await third.leave()
 
 
-async def test_take__small_one_behind_a_large_one__does_not_overtake_it() -> None:
+async def test_small_request_does_not_overtake_a_large_one() -> None:
     first, large, small = await hold(FairSemaphore(10), 6, 8, 1)
     assert (large.is_in, small.is_in) == (False, False)
     await first.leave()
@@ -53,7 +53,7 @@ async def test_take__small_one_behind_a_large_one__does_not_overtake_it() -> Non
     await small.leave()
 
 
-async def test_take__other_project_holds_less__comes_next() -> None:
+async def test_project_holding_less_is_served_next() -> None:
     room = FairSemaphore(10)
     first, second = await hold(room, 10, 10)
     (other,) = await hold(room, 10, project=2)
@@ -64,7 +64,7 @@ async def test_take__other_project_holds_less__comes_next() -> None:
     await second.leave()
 
 
-async def test_take__new_project_comes_later__one_that_had_a_turn_long_ago_is_first() -> None:
+async def test_project_served_long_ago_goes_before_a_later_new_project() -> None:
     """Otherwise an attacker could starve an existing project by creating one new project after another."""
     room = FairSemaphore(1)
     (earlier,) = await hold(room, 1, project=1)
@@ -79,7 +79,7 @@ async def test_take__new_project_comes_later__one_that_had_a_turn_long_ago_is_fi
     await new.leave()
 
 
-async def test_take__more_than_the_room__has_it_alone() -> None:
+async def test_request_larger_than_the_capacity_runs_alone() -> None:
     room = FairSemaphore(10)
     huge, small = await hold(room, 1_000, 1)
     assert (huge.is_in, small.is_in, room.held) == (True, False, 10)
@@ -90,7 +90,7 @@ async def test_take__more_than_the_room__has_it_alone() -> None:
     assert room.held == 0
 
 
-async def test_take__waiter_is_cancelled__lets_the_next_in() -> None:
+async def test_cancelled_waiter_lets_the_next_one_proceed() -> None:
     room = FairSemaphore(10)
     first, waiter, next_one = await hold(room, 6, 8, 4)
     waiter.task.cancel()
@@ -101,7 +101,7 @@ async def test_take__waiter_is_cancelled__lets_the_next_in() -> None:
     assert room.held == 0
 
 
-async def test_take__cancelled_in_the_moment_of_its_turn__frees_its_bytes() -> None:
+async def test_waiter_cancelled_just_as_it_acquires_frees_its_bytes() -> None:
     room = FairSemaphore(10)
     async with room.take(10, 1):
         (waiter,) = await hold(room, 10)

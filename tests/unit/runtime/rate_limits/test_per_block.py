@@ -20,12 +20,12 @@ def full() -> PerBlockLimiter:
     return shares
 
 
-def test_admit__one_more_than_the_share__is_refused(full: PerBlockLimiter) -> None:
+def test_item_over_the_per_block_limit_is_rejected(full: PerBlockLimiter) -> None:
     with pytest.raises(Invalid, match=r"^too_many_records:"):
         full.admit(SENDER, "one more", BLOCK)
 
 
-def test_check__share_is_used_up__refuses_what_admit_would_and_counts_nothing(full: PerBlockLimiter) -> None:
+def test_check_rejects_like_admit_without_consuming_quota(full: PerBlockLimiter) -> None:
     with pytest.raises(Invalid, match="too_many_records"):
         full.check(SENDER, "one more", BLOCK)
     full.check(SENDER, 0, BLOCK)
@@ -34,13 +34,13 @@ def test_check__share_is_used_up__refuses_what_admit_would_and_counts_nothing(fu
     full.check(SENDER, "one more", BlockNumber(BLOCK + 1))
 
 
-def test_admit__repeated_item_other_sender_or_next_block__is_counted_apart(full: PerBlockLimiter) -> None:
+def test_limit_counts_distinct_items_per_sender_and_block(full: PerBlockLimiter) -> None:
     full.admit(SENDER, 0, BLOCK)
     full.admit(OTHER, "one more", BLOCK)
     full.admit(SENDER, "one more", BlockNumber(BLOCK + 1))
 
 
-def test_has_place__known_thing_or_none_left__is_false() -> None:
+def test_capacity_check_is_false_for_a_known_item_or_an_exhausted_quota() -> None:
     shares = PerBlockLimiter()
     shares.admit(SENDER, 1, BLOCK)
     asked = [(1, 2), (2, 2), (2, 1)]  # (item, the sender's limit)

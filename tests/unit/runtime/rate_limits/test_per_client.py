@@ -14,7 +14,7 @@ from zarathustra.runtime.rate_limits.per_client import MAX_NAMES, ConcurrencyLim
 WINDOW_S = 60.0
 
 
-def test_take__share_is_used_up__refused_until_the_window_is_over() -> None:
+def test_client_over_its_rate_limit_is_rejected_until_the_window_ends() -> None:
     async def play() -> None:
         shares = RateLimiter(2, window_seconds=WINDOW_S)
         shares.take("one", 2)
@@ -27,7 +27,7 @@ def test_take__share_is_used_up__refused_until_the_window_is_over() -> None:
     simulate(play())
 
 
-async def test_take__more_than_is_left__counts_nothing() -> None:
+async def test_request_over_the_remaining_quota_consumes_nothing() -> None:
     shares = RateLimiter(2)
     shares.take("one")
     with pytest.raises(Invalid):
@@ -35,7 +35,7 @@ async def test_take__more_than_is_left__counts_nothing() -> None:
     shares.take("one")
 
 
-async def test_take__more_names_than_are_kept__counts_anew() -> None:
+async def test_counts_reset_when_too_many_clients_are_tracked() -> None:
     shares = RateLimiter(1)
     shares.take("one")
     for number in range(MAX_NAMES - 2):
@@ -46,7 +46,7 @@ async def test_take__more_names_than_are_kept__counts_anew() -> None:
     shares.take("one")
 
 
-def test_hold__all_places_of_one_name_are_taken__others_get_theirs_and_a_place_comes_back() -> None:
+def test_concurrency_slots_are_per_client_and_freed_on_release() -> None:
     places = ConcurrencyLimiter(2)
     with places.hold("one"):
         with places.hold("one"), places.hold("other"), pytest.raises(Invalid, match=r"^too_many_requests:"):
@@ -55,7 +55,7 @@ def test_hold__all_places_of_one_name_are_taken__others_get_theirs_and_a_place_c
             pass
 
 
-def test_hold__a_home_uses_all_its_networks__has_the_places_of_two() -> None:
+def test_ipv6_site_with_many_subnets_gets_the_slots_of_two_clients() -> None:
     places = ConcurrencyLimiter(2)
     with ExitStack() as stack:
         for number in range(4):
@@ -65,7 +65,7 @@ def test_hold__a_home_uses_all_its_networks__has_the_places_of_two() -> None:
         stack.enter_context(places.hold("2001:0db8:0002:0005"))
 
 
-async def test_take__a_home_uses_all_its_networks__has_the_shares_of_two() -> None:
+async def test_ipv6_site_with_many_subnets_gets_the_quota_of_two_clients() -> None:
     shares = RateLimiter(2)
     shares.take("2001:0db8:0001:0001", 2)
     shares.take("2001:0db8:0001:0002", 2)
@@ -96,7 +96,7 @@ class Request:
         (Request(None), None, "unknown"),
     ],
 )
-def test_name_client__proxy_or_none__is_the_address_that_no_client_can_choose(
+def test_client_is_identified_by_an_address_it_cannot_spoof(
     request_: Request, address_header: str | None, name: str
 ) -> None:
     assert name_client(request_, address_header) == name  # type: ignore[arg-type]

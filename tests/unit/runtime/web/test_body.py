@@ -42,34 +42,34 @@ def refusal(read: Callable[[], Awaitable[bytes]]) -> Reason:
     return caught.value.reason
 
 
-def test_iter_body__pieces_in_time__are_all_there() -> None:
+def test_chunks_that_arrive_in_time_are_all_read() -> None:
     assert simulate(collect(reader((0, b"ab"), (1, b"cd"), (0, b"")))) == 4
 
 
-def test_iter_body__nothing_comes__ends_after_the_grace() -> None:
+def test_silent_client_times_out_after_the_grace_period() -> None:
     assert refusal(reader((GRACE_SECONDS + 0.1, b"late"))) is Reason.INCOMPLETE_REQUEST
 
 
-def test_iter_body__trickle__ends_when_the_grace_is_used_up() -> None:
+def test_trickling_client_times_out_when_the_grace_period_is_used_up() -> None:
     assert refusal(reader(*[(GRACE_SECONDS / 2, b"x")] * 3)) is Reason.INCOMPLETE_REQUEST
 
 
-def test_iter_body__slow_but_above_the_least_rate__may_take_longer_than_the_grace() -> None:
+def test_slow_upload_above_the_minimum_rate_may_outlast_the_grace_period() -> None:
     steps = [(0.9, SECOND_OF_BYTES)] * 20
     assert simulate(collect(reader(*steps, (0, b"")))) == 20 * MIN_BYTES_PER_SECOND
 
 
-def test_iter_body__below_the_least_rate__ends() -> None:
+def test_upload_below_the_minimum_rate_times_out() -> None:
     assert refusal(reader(*[(1.5, SECOND_OF_BYTES)] * 20)) is Reason.INCOMPLETE_REQUEST
 
 
-def test_iter_body__fast_and_then_silent__ends_soon() -> None:
+def test_fast_upload_that_stalls_times_out_promptly() -> None:
     """Otherwise two clients that withhold the last byte of a large request could block an evaluator for ten minutes."""
     steps = [(0.0, SECOND_OF_BYTES)] * 100
     assert refusal(reader(*steps, (MAX_LEFT_SECONDS + 0.1, b"late"))) is Reason.INCOMPLETE_REQUEST
 
 
-def test_iter_body__own_work_between_pieces__is_not_the_clients_time() -> None:
+def test_server_processing_time_does_not_count_against_the_client() -> None:
     assert simulate(collect(reader((0, b"a"), (0, b"b"), (0, b"")), own_seconds=10 * GRACE_SECONDS)) == 2
 
 
@@ -77,5 +77,5 @@ def test_iter_body__own_work_between_pieces__is_not_the_clients_time() -> None:
     "error",
     [ConnectionResetError(), ClientPayloadError(), web.RequestPayloadError(), ValueError("no boundary")],
 )
-def test_iter_body__client_leaves_or_sends_nonsense__is_an_incomplete_request(error: Exception) -> None:
+def test_disconnect_or_malformed_body_is_an_incomplete_request(error: Exception) -> None:
     assert refusal(reader((0, b"a"), (0, error))) is Reason.INCOMPLETE_REQUEST

@@ -6,7 +6,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.runtime.web.problems import describe_routing_error, list_allowed
 
 
-def test_describe_wrong_address__path_or_method_is_unknown__says_which() -> None:
+def test_error_says_whether_the_path_or_the_method_is_unknown() -> None:
     nowhere = describe_routing_error(web.HTTPNotFound(), "GET")
     wrong_method = describe_routing_error(web.HTTPMethodNotAllowed("PUT", ["GET"]), "PUT")
     assert (nowhere.status, nowhere.title, nowhere.reason) == (404, "Not Found", Reason.NOT_FOUND.code)
@@ -14,5 +14,5 @@ def test_describe_wrong_address__path_or_method_is_unknown__says_which() -> None
     assert wrong_method.detail.startswith("PUT is not allowed here. ")
 
 
-def test_list_allowed__method_is_unknown__names_the_others_and_no_more() -> None:
+def test_unsupported_method_yields_only_the_allow_header() -> None:
     assert dict(list_allowed(web.HTTPMethodNotAllowed("PUT", ["GET"]))) == {"Allow": "GET"}

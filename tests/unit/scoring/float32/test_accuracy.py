@@ -29,7 +29,7 @@ def draw_small(architecture: Architecture) -> tuple[Tensors, Samples]:
 
 
 @pytest.mark.parametrize("case", CASES, ids=str)
-def test_op__small_values__is_near_the_float64_layer(case: Case) -> None:
+def test_op_is_close_to_the_float64_reference_for_small_values(case: Case) -> None:
     architecture = build_architecture(case, FLOAT32)
     tolerance = 1e-5 if any(WIDE in shape for shape in case.shapes) else 1e-6  # errors grow with a sum's length
 
@@ -39,7 +39,7 @@ def test_op__small_values__is_near_the_float64_layer(case: Case) -> None:
 
 
 @pytest.mark.parametrize("op", ACTIVATIONS)
-def test_activation__over_the_range_of_float32__is_near_the_float64_layer(op: str) -> None:
+def test_activation_is_close_to_the_float64_reference_across_the_float32_range(op: str) -> None:
     magnitudes = np.concatenate([np.geomspace(1e-45, 3e38, 2000), np.linspace(0, 40, 20_000)]).astype(np.float32)
     architecture = build_architecture(Case(op, {}, (magnitudes.shape,)), FLOAT32)
 
@@ -49,7 +49,7 @@ def test_activation__over_the_range_of_float32__is_near_the_float64_layer(op: st
     np.testing.assert_allclose(found, expected, rtol=1e-5, atol=2e-6 if op == "GELU" else 1e-10)
 
 
-def test_graph__random_shapes_and_arguments__is_near_the_float64_model() -> None:
+def test_random_graph_is_close_to_the_float64_reference() -> None:
     for seed in range(100):
         architecture, _, _ = build_network(seed, 1, FAMILIES["small"])
 

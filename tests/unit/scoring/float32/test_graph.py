@@ -33,7 +33,7 @@ def draw_text():
     return random.standard_normal((2, LENGTH, WIDTH)), random.integers(VOCABULARY, size=(2, LENGTH))
 
 
-def test_token_losses__several_chunks_and_blocks__are_the_cross_entropy_of_the_logits() -> None:
+def test_chunked_token_losses_equal_the_cross_entropy_of_the_logits() -> None:
     x, tokens = draw_text()
     logits = torch.tensor(build([HEAD], ["head"], [LENGTH, WIDTH])[1].run({"x": x})["head"]).reshape(2, LENGTH, -1)
     expected = torch.nn.functional.cross_entropy(logits.mT, torch.tensor(tokens), reduction="none").mean(dim=1)
@@ -44,7 +44,7 @@ def test_token_losses__several_chunks_and_blocks__are_the_cross_entropy_of_the_l
     np.testing.assert_array_equal(compute_losses([HEAD, node("flat", "Flatten", "head")], x, tokens), losses)
 
 
-def test_token_losses__logits_overflow__is_not_finite() -> None:
+def test_overflowing_logits_are_reported_as_not_finite() -> None:
     x, tokens = draw_text()
     x[1, -1] = 1e39
 
@@ -52,14 +52,14 @@ def test_token_losses__logits_overflow__is_not_finite() -> None:
         compute_losses([HEAD], x, tokens)
 
 
-def test_token_losses__targets_imply_another_vocabulary__is_bad_shape() -> None:
+def test_targets_for_another_vocabulary_are_rejected_as_bad_shape() -> None:
     x, tokens = draw_text()
 
     with pytest.raises(Invalid, match=r"^bad_shape"):
         compute_losses([HEAD], x, tokens[:, :1])
 
 
-def test_graph__relu_input_is_also_an_output__that_output_keeps_its_negative_values() -> None:
+def test_relu_does_not_overwrite_an_input_that_is_also_an_output() -> None:
     nodes = [node("h", "Linear", "x", in_features=3, out_features=9), node("y", "ReLU", "h")]
     samples = {"x": np.random.default_rng(3).standard_normal((4, 3))}
 
@@ -70,7 +70,7 @@ def test_graph__relu_input_is_also_an_output__that_output_keeps_its_negative_val
     np.testing.assert_array_equal(fused["y"], apart["y"])
 
 
-def test_fma__float64_sum_lands_on_a_tie__rounds_once() -> None:
+def test_fma_rounds_once_when_the_float64_sum_is_a_tie() -> None:
     """The exact result is just below the midpoint of two float32 values, and float64 rounds it onto that midpoint."""
     a, b, c = np.float32([1 + 2**-23]), np.float32([2**-24 - 2**-47]), np.float32([1 + 2**-23])
 
@@ -99,6 +99,6 @@ MISMATCHES = {
 
 @pytest.mark.parametrize("library", find_libraries()[:1])
 @pytest.mark.parametrize("name", MISMATCHES)
-def test_native__arguments_do_not_fit__never_reach_c(library, name: str) -> None:
+def test_invalid_arguments_never_reach_the_c_code(library, name: str) -> None:
     with pytest.raises(ValueError, match="do not fit together"):
         MISMATCHES[name](NativeKernels(library))

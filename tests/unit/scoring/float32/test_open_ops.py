@@ -43,12 +43,12 @@ CASES = {
 }
 
 
-def test_cases__table_of_ops__covers_it() -> None:
+def test_cases_cover_every_op() -> None:
     assert {*CASES, "Trees"} == NEW_OPERATIONS.keys() <= OPEN_BUILDERS.keys() & onnx_ops.EXPORTERS.keys()
 
 
 @pytest.mark.parametrize("op", CASES)
-def test_op__special_and_ordinary_values__engine_and_export_equal_the_reference(op: str) -> None:
+def test_engine_and_export_match_the_reference_on_special_and_ordinary_values(op: str) -> None:
     given, tensors, reference = CASES[op]
     arguments = {name: kind.default for name, kind in NEW_OPERATIONS[op].arguments.items()} | given
     inputs = {f"x{number}": np.roll(X, 2 * number) for number in range(NEW_OPERATIONS[op].max_inputs)}
@@ -81,7 +81,7 @@ def test_op__special_and_ordinary_values__engine_and_export_equal_the_reference(
         ("Lookup", "key", [1e-20, 1, 2]),
     ],
 )
-def test_validate_tensors__bad_index_or_key__refused(op: str, tensor: str, values: list[float]) -> None:
+def test_invalid_index_or_key_tensor_is_rejected(op: str, tensor: str, values: list[float]) -> None:
     arguments, tensors, _ = CASES[op]
 
     with pytest.raises(Invalid, match=op):
@@ -89,6 +89,6 @@ def test_validate_tensors__bad_index_or_key__refused(op: str, tensor: str, value
 
 
 @pytest.mark.parametrize(("op", "shape"), [("Affine", (3, 1, 3)), ("Expand", (2, 2, 3)), ("Gather", (2, 3))])
-def test_measure__input_of_another_shape__refused(op: str, shape: tuple[int, ...]) -> None:
+def test_input_of_the_wrong_shape_is_rejected(op: str, shape: tuple[int, ...]) -> None:
     with pytest.raises(Invalid, match=r"broadcast|dim"):
         NEW_OPERATIONS[op].measure([shape], CASES[op][0])

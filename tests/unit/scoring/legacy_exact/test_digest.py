@@ -18,12 +18,12 @@ class OtherNumpy:
         return np.nextafter(np.maximum(x, y), np.inf)
 
 
-def test_digests__every_op_function_and_metric__has_its_own() -> None:
+def test_every_op_function_and_metric_has_its_own_digest() -> None:
     assert list(DIGESTS) == [*OPERATIONS, *FUNCTIONS, "draws", *METRIC_NAMES]
     assert len(set(DIGESTS.values())) == len(DIGESTS)
 
 
-def test_name_engine__a_library_that_rounds_in_another_way__names_what_differs() -> None:
+def test_engine_check_names_the_ops_that_a_library_rounds_differently() -> None:
     with pytest.raises(Retry, match=r"bits: MaxPool2d, LeakyReLU$") as caught:
         name_engine(OtherNumpy())
 

@@ -14,7 +14,7 @@ def build_chain(*ops: str) -> Architecture:
     return encode([{"id": "x", "shape": [4]}], nodes)
 
 
-def test_run__two_outputs__gives_each_as_columns() -> None:
+def test_each_of_two_outputs_is_returned_as_columns() -> None:
     architecture = parse_architecture(
         b"""{"format": "architecture/1", "inputs": [{"id": "x", "shape": [2, 3]}], "outputs": ["all", "part"],
             "nodes": [{"id": "all", "op": "ReLU", "in": ["x"]},
@@ -28,7 +28,7 @@ def test_run__two_outputs__gives_each_as_columns() -> None:
     assert outputs["part"].tolist() == x[:, 0].tolist()
 
 
-def test_run__more_samples_than_a_batch_holds__keeps_their_order() -> None:
+def test_sample_order_is_preserved_across_batches() -> None:
     architecture = build_chain("ReLU", "ReLU")
     x = np.arange(6.0 * architecture.batch_size).reshape(-1, 4)
 
@@ -38,18 +38,18 @@ def test_run__more_samples_than_a_batch_holds__keeps_their_order() -> None:
 
 
 @pytest.mark.parametrize("value", [np.nan, np.inf])
-def test_run__output_that_is_not_finite__is_invalid(value: float) -> None:
+def test_non_finite_output_is_invalid(value: float) -> None:
     with pytest.raises(Invalid, match=r"^not_finite:"):
         Graph(build_chain("ReLU"), {}).run({"x": np.full((3, 4), value)})
 
 
-def test_run__zeros__have_no_sign() -> None:
+def test_output_has_no_negative_zeros() -> None:
     outputs = Graph(build_chain("Flatten"), {}).run({"x": np.full((3, 4), -0.0)})
 
     assert not np.signbit(outputs["n0"]).any()
 
 
-def test_run__samples__are_not_changed() -> None:
+def test_run_does_not_modify_the_samples() -> None:
     x = np.linspace(-1, 1, 12).reshape(3, 4)
     before = x.copy()
 
@@ -58,7 +58,7 @@ def test_run__samples__are_not_changed() -> None:
     assert (x == before).all()
 
 
-def test_run__numbers_near_zero__count_as_zero() -> None:
+def test_tiny_values_are_flushed_to_zero() -> None:
     outputs = Graph(build_chain("Flatten"), {}).run({"x": np.full((1, 4), 5e-324)})
 
     assert outputs["n0"].tolist() == [[0, 0, 0, 0]]

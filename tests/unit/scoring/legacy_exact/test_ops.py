@@ -17,12 +17,12 @@ TOLERANCE = 1e-5  # relative to the largest output
 WIDE_TOLERANCE = 1e-4  # for sums of 65,536 terms, which share 53 bits
 
 
-def test_builders__every_op_of_the_table__has_one() -> None:
+def test_every_op_has_a_builder() -> None:
     assert BUILDERS.keys() == OPERATIONS.keys() == {case.op for case in CASES}
 
 
 @pytest.mark.parametrize("case", CASES, ids=str)
-def test_op__small_values__is_near_the_float64_layer(case: Case) -> None:
+def test_op_is_close_to_the_float64_reference_for_small_values(case: Case) -> None:
     architecture = build_architecture(case)
     is_wide = any(WIDE in shape for shape in case.shapes)
     tensors, inputs = draw(architecture, lambda x, _: x / 4, np.random.default_rng(1), 2 if is_wide else 9)

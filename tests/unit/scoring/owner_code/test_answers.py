@@ -12,7 +12,7 @@ from zarathustra.scoring.owner_code.messages import Kind
 from zarathustra.scoring.rounds import load_model
 
 
-def test_answer__several_outputs__come_in_the_architectures_order() -> None:
+def test_outputs_are_returned_in_architecture_order() -> None:
     architecture = parse_architecture(TWO_OUTPUTS)
     tensors = parse_parameters(two_output_parameters(), architecture.tensors)
     model = ModelCallHandler(architecture, load_model(architecture, tensors, SEED), samples=2)
@@ -20,7 +20,7 @@ def test_answer__several_outputs__come_in_the_architectures_order() -> None:
     assert (sign.tolist(), square.tolist()) == ([[1, 0], [0, 2]], [[1], [4]])
 
 
-def test_answer__several_calls_under_noise__get_the_same_noise_in_a_round() -> None:
+def test_noisy_calls_get_the_same_noise_within_a_round() -> None:
     """Otherwise equal samples would get different outputs in different calls, and a tie would look unstable."""
     architecture = parse_architecture(SQUARE.replace(b"exact", b"cpu"))
     tensors = parse_parameters(square_parameters(), architecture.tensors)

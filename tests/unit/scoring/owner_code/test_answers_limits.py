@@ -29,7 +29,7 @@ def refuse(model: ModelCallHandler, *arrays: object) -> Reason:
     return caught.value.reason
 
 
-def test_answer__arrays_that_do_not_fit_the_inputs__are_refused() -> None:
+def test_arrays_that_do_not_match_the_inputs_are_rejected() -> None:
     model = build_model()
     for arrays in ([], [np.zeros((2, 1))] * 2, [np.zeros((2, 2))], [np.zeros(2)], [np.zeros((0, 1))]):
         assert refuse(model, *arrays) is Reason.BAD_SHAPE
@@ -42,25 +42,25 @@ def test_answer__arrays_that_do_not_fit_the_inputs__are_refused() -> None:
     assert model.answer(call(np.zeros((2, 1), np.int64)))  # a float32 input takes integers too
 
 
-def test_answer__inputs_with_different_numbers_of_samples__are_refused() -> None:
+def test_inputs_with_different_sample_counts_are_rejected() -> None:
     two = architecture([node("y", "Add", "x", "z")], inputs=[{"id": "x", "shape": [1]}, {"id": "z", "shape": [1]}])
     assert refuse(build_model(two), np.zeros((2, 1)), np.zeros((3, 1))) is Reason.BAD_SHAPE
     assert build_model(two).answer(call(np.zeros((2, 1)), np.zeros((2, 1))))
 
 
-def test_answer__more_samples_than_declared__are_refused_in_each_run() -> None:
+def test_more_samples_than_declared_are_rejected_in_each_run() -> None:
     model = build_model(samples=9)
     assert model.answer(call(np.zeros((9, 1))))
     assert model.answer(call(np.zeros((9, 1)), is_noisy=True))
     assert refuse(model, np.zeros((1, 1))) is Reason.TOO_EXPENSIVE
 
 
-def test_answer__output_larger_than_a_message_may_be__is_refused() -> None:
+def test_output_over_the_message_size_limit_is_rejected() -> None:
     wide = architecture([node("y", "Linear", "x", in_features=1, out_features=65_536)])
     model = build_model(wide, samples=999)
     assert refuse(model, np.zeros((65, 1))) is Reason.TOO_EXPENSIVE
     assert model.answer(call(np.zeros((64, 1))))
 
 
-def test_answer__infinite_output__is_refused() -> None:
+def test_infinite_output_is_rejected() -> None:
     assert refuse(build_model(), np.full((1, 1), np.inf)) is Reason.NOT_FINITE

@@ -9,19 +9,19 @@ from zarathustra.scoring.owner_code.arrays import encode_arrays, parse_arrays
 PAIR = encode_arrays(b"", [np.arange(6.0).reshape(2, 3), np.arange(2)])
 
 
-def test_arrays__encoded__come_back() -> None:
+def test_encoded_arrays_round_trip() -> None:
     first, second = parse_arrays(PAIR, 0)
     assert (first.dtype, first.tolist()) == (np.float64, [[0, 1, 2], [3, 4, 5]])
     assert (second.dtype, second.tolist()) == (np.int64, [0, 1])
 
 
-def test_arrays__most_of_the_highest_rank__come_back() -> None:
+def test_maximum_number_of_maximum_rank_arrays_round_trips() -> None:
     deep = np.arange(2).reshape(1, 1, 1, 1, 1, 2)
     assert [array.tolist() for array in parse_arrays(encode_arrays(b"", [deep] * 8), 0)] == [deep.tolist()] * 8
 
 
 @pytest.mark.parametrize("length", range(len(PAIR)))
-def test_parse__cut_anywhere__is_refused(length: int) -> None:
+def test_message_truncated_at_any_byte_is_rejected(length: int) -> None:
     with pytest.raises(Invalid, match=r"^bad_shape:"):
         parse_arrays(PAIR[:length], 0)
 
@@ -36,6 +36,6 @@ def test_parse__cut_anywhere__is_refused(length: int) -> None:
         b"\1\0\2" + b"\xff" * 8,  # 2⁶⁴ elements, and no data
     ],
 )
-def test_parse__hostile_bytes__are_refused(body: bytes) -> None:
+def test_malicious_bytes_are_rejected(body: bytes) -> None:
     with pytest.raises(Invalid):
         parse_arrays(body, 0)

@@ -34,11 +34,11 @@ LOSSES = replace(SCORE, loss_range=2.0)
     ("returned", "micro"),
     [(0.5, 500_000), (np.float32(0.25), 250_000), (2, 2_000_000), (-1e9, -(10**9)), (np.array(1.5), 1_500_000)],
 )
-def test_measure__number__is_the_score(returned: object, micro: int) -> None:
+def test_returned_number_is_used_as_the_score(returned: object, micro: int) -> None:
     assert measure(returned, SCORE).score == micro
 
 
-def test_measure__losses__are_cut_and_averaged() -> None:
+def test_returned_losses_are_clipped_and_averaged() -> None:
     measured = measure(np.array([-1, 0.5, 9]), LOSSES)
     assert (measured.score, measured.losses.tolist()) == (-833_333, [0, 500_000_000, 2_000_000_000])
     assert parse_result(encode_result(measured, measured.score), LOSSES)[0].score == measured.score
@@ -51,23 +51,23 @@ def test_measure__losses__are_cut_and_averaged() -> None:
         *((LOSSES, one) for one in (1.0, [1.0, 2.0], [[1.0, 2.0, 3.0]], [1.0, 2.0, float("inf")])),
     ],
 )
-def test_measure__no_score_or_not_one_loss_a_sample__is_refused(job: RoundJob, returned: object) -> None:
+def test_result_must_be_a_score_or_one_loss_per_sample(job: RoundJob, returned: object) -> None:
     with pytest.raises(Invalid, match=r"^bad_score:"):
         measure(returned, job)
 
 
-def test_run__same_key__draws_the_same_numbers() -> None:
+def test_same_key_generates_the_same_random_numbers() -> None:
     source = b"import numpy as np\ndef evaluate(model, rng): return rng.random() + np.random.random()"
     scores = [run(replace(SCORE, key=key, source=source), np.exp).score for key in (KEY, KEY, bytes(16))]
     assert scores[0] == scores[1] != scores[2]
 
 
-def test_run__data_set__is_the_third_argument() -> None:
+def test_data_set_is_passed_as_the_third_argument() -> None:
     source = b"def evaluate(model, rng, data): return data['y'][2]"
     assert run(replace(SCORE, source=source, data=build_squares(5, y=np.arange(5))), np.exp).score == 2_000_000
 
 
-def test_data_rows__rounds_of_a_task__share_the_rows() -> None:
+def test_rows_are_partitioned_among_the_rounds_of_a_task() -> None:
     source = b"def evaluate(model, rng, data): return data['y'][data.rows]"
     given = replace(LOSSES, loss_range=9.0, source=source, data=build_squares(9, y=np.arange(9)))
     drawn = [run(replace(given, deal=Deal(KEY, number, 3)), np.exp).losses for number in range(3)]
@@ -79,25 +79,25 @@ def test_data_rows__rounds_of_a_task__share_the_rows() -> None:
             run(replace(given, deal=deal), np.exp)
 
 
-def test_build_philox__any_key__is_numpys_generator_of_that_key() -> None:
+def test_philox_generator_matches_numpy_for_any_key() -> None:
     ours, theirs = build_philox(KEY), np.random.Philox(key=int.from_bytes(KEY, "big"))
     assert ours.random_raw(9).tolist() == theirs.random_raw(9).tolist()
 
 
-def test_encode_failure__error_below_the_owners_code__names_the_owners_line() -> None:
+def test_error_in_a_nested_call_reports_the_evaluator_line() -> None:
     source = b"import numpy as np\ndef evaluate(model, rng):\n    return np.linalg.inv(np.zeros((2, 2)))"
     with pytest.raises(np.linalg.LinAlgError) as caught:
         run(replace(SCORE, source=source), np.exp)
     assert encode_failure(caught.value)[1:] == b"evaluator_error\nline 3: LinAlgError: Singular matrix"
 
 
-def test_encode_failure__unusable_result_or_no_memory__says_what_is_wrong() -> None:
+def test_unusable_result_or_memory_error_is_explained() -> None:
     error = Invalid(Reason.BAD_SCORE, "evaluate must return finite numbers", got=5)
     assert encode_failure(error)[1:] == b"bad_score\nline 0: evaluate must return finite numbers"
     assert encode_failure(MemoryError())[1:] == b"memory\nline 0: MemoryError: "
 
 
-def test_run_noisy__code_fails_on_the_guards_model_only__is_unstable() -> None:
+def test_evaluator_that_fails_only_on_the_noisy_model_is_unstable() -> None:
     source = b"def evaluate(model, rng): return 1 // int(model(0))"
     with pytest.raises(Invalid, match=r"^unstable:"):
         run_noisy(replace(SCORE, source=source), np.asarray)
@@ -114,7 +114,7 @@ def link() -> Iterator[socket.socket]:
         serving.join()
 
 
-def test_serve__evaluator_that_asks_the_model__gives_the_score_of_each_run(link: socket.socket) -> None:
+def test_evaluator_that_calls_the_model_returns_a_score_for_each_run(link: socket.socket) -> None:
     source = b"import numpy as np\ndef evaluate(model, rng): return model([[1.5]], np.array([2])).item()"
     write_answer(link.fileno(), b"".join(encode_round_job(replace(SCORE, source=source))))
     for is_noisy, output in enumerate((0.25, 0.5)):
@@ -127,7 +127,7 @@ def test_serve__evaluator_that_asks_the_model__gives_the_score_of_each_run(link:
     assert (official.score, official.losses, noisy) == (250_000, None, 500_000)
 
 
-def test_serve__model_with_two_outputs__gives_both(link: socket.socket) -> None:
+def test_evaluator_receives_both_outputs_of_a_two_output_model(link: socket.socket) -> None:
     source = b"def evaluate(model, rng):\n first, second = model(1.0)\n return first.item() - second.item()"
     write_answer(link.fileno(), b"".join(encode_round_job(replace(SCORE, source=source))))
     for _ in range(2):
@@ -148,7 +148,7 @@ def test_serve__model_with_two_outputs__gives_both(link: socket.socket) -> None:
         ("raise SystemExit", b"", b"evaluator_error\nline 1: SystemExit: "),
     ],
 )
-def test_serve__evaluator_fails__answers_with_its_line(
+def test_failing_evaluator_reports_its_line_number(
     link: socket.socket, body: str, answer: bytes, failure: bytes
 ) -> None:
     job = replace(SCORE, source=f"def evaluate(model, rng): {body}".encode())
@@ -159,18 +159,18 @@ def test_serve__evaluator_fails__answers_with_its_line(
     assert read_answer(link.fileno()).startswith(bytes([Kind.FAILURE]) + failure)
 
 
-def test_round_job__any_form__comes_back() -> None:
+def test_round_job_encoding_round_trips() -> None:
     for job in (SCORE, replace(LOSSES, source=b"code", data=b"rows")):
         assert parse_round_job(b"".join(encode_round_job(job))) == job
 
 
 @pytest.mark.parametrize("body", [b"", b"\3", b"\3" + bytes(16), b"\3" + bytes(41), b"\3" + bytes(48)])
-def test_parse_result__other_length__is_a_crash(body: bytes) -> None:
+def test_result_of_the_wrong_length_counts_as_a_crash(body: bytes) -> None:
     with pytest.raises(Invalid, match=r"^crash:"):
         parse_result(body, LOSSES)
 
 
-def test_run__grid__hides_what_machines_differ_by() -> None:
+def test_rounding_to_a_grid_hides_floating_point_differences() -> None:
     """Rounding to a grid keeps a chaotic simulation reproducible when the model's last bits differ."""
     source = b"""import numpy as np
 GRID = 1e-6

@@ -57,7 +57,7 @@ async def refuse(_: bytes) -> bytes:
         (0, Invalid, Reason.CRASH),
     ],
 )
-async def test_conclude__no_result__follows_from_the_childs_end(
+async def test_missing_result_is_classified_by_how_the_child_exited(
     signal_number: int, error: type[Exception], reason: Reason
 ) -> None:
     conversation = Conversation(JOB, compute)
@@ -68,23 +68,21 @@ async def test_conclude__no_result__follows_from_the_childs_end(
 
 
 @pytest.mark.parametrize(("call", "reason"), [(CALL, Reason.NOT_FINITE), (NOISY_CALL, Reason.UNSTABLE)])
-async def test_conclude__model_refused_and_the_child_ended_itself__is_the_models_reason(
-    call: bytes, reason: Reason
-) -> None:
+async def test_model_error_is_reported_if_the_child_then_exits_normally(call: bytes, reason: Reason) -> None:
     conversation = Conversation(JOB, refuse)
     await talk(conversation, FakeLink(call))
     with pytest.raises(Invalid, match=f"^{reason.code}:"):
         conversation.conclude(0)
 
 
-async def test_conversation__calls__are_answered_up_to_the_limit_of_both_runs() -> None:
+async def test_model_calls_are_served_up_to_the_limit_for_both_runs() -> None:
     link = FakeLink(*[CALL] * (2 * MAX_CALLS + 1))
     await talk(Conversation(JOB, compute), link)
     _, *answers = link.heard
     assert answers == [OUTPUT] * (2 * MAX_CALLS) + [encode_error_response(Reason.TOO_EXPENSIVE)]
 
 
-async def test_conclude__result_after_a_refusal__says_nothing_beside_the_reason() -> None:
+async def test_result_sent_after_a_model_error_adds_no_detail() -> None:
     conversation = Conversation(JOB, refuse)
     await talk(conversation, FakeLink(CALL, bytes([Kind.RESULT]) + b"\n" + b"a" * 15))
     with pytest.raises(Invalid) as caught:
@@ -92,14 +90,14 @@ async def test_conclude__result_after_a_refusal__says_nothing_beside_the_reason(
     assert (caught.value.reason, caught.value.details) == (Reason.NOT_FINITE, {"detail": ""})
 
 
-async def test_conclude__calls_go_on_after_a_refusal__is_the_first_reason() -> None:
+async def test_first_error_is_reported_if_calls_continue_after_it() -> None:
     conversation = Conversation(JOB, refuse)
     await talk(conversation, FakeLink(*[CALL] * (2 * MAX_CALLS + 1)))
     with pytest.raises(Invalid, match=r"^not_finite:"):
         conversation.conclude(0)
 
 
-async def test_conversation__child_without_a_jail__gets_no_job() -> None:
+async def test_child_without_a_sandbox_gets_no_job() -> None:
     link = FakeLink()
     link.said = [encode_greeting({"message": "no Landlock"})]
     with pytest.raises(Retry) as caught:
@@ -107,14 +105,12 @@ async def test_conversation__child_without_a_jail__gets_no_job() -> None:
     assert (caught.value.reason, link.heard) == (Reason.SANDBOX_UNAVAILABLE, [])
 
 
-def test_clean_detail__strangers_text__is_printable_ascii() -> None:
+def test_untrusted_error_detail_is_reduced_to_printable_ascii() -> None:
     assert clean_detail("a ~\x7f\x1fé".encode() + b"\xff") == "a ~????"
 
 
 @pytest.mark.parametrize(("has_data", "data"), [(True, b"rows"), (False, b"")])
-def test_build_round_job__scoring_job__has_a_key_of_its_round_and_the_declared_data(
-    has_data: bool, data: bytes
-) -> None:
+def test_round_job_has_a_per_round_key_and_the_declared_data(has_data: bool, data: bytes) -> None:
     scoring = ScoringJob(b"", b"code", b"", 16, SEED, b"rows")
     built = build_round_job(scoring, PythonEvaluator(3, 2.0, has_data), 5)
     assert built == RoundJob(sub_seed(SEED, 5)[:16], 3, 2.0, b"code", data)

@@ -49,7 +49,7 @@ async def begin(pool: FakePool, folder: Path) -> None:
 
 
 @pytest.mark.parametrize("state", ["mined", "waiting", "dropped"])
-async def test_pay__again_after_an_interruption__gets_the_same_transaction(tmp_path: Path, state: str) -> None:
+async def test_interrupted_payment_resumes_with_the_same_transaction(tmp_path: Path, state: str) -> None:
     pool = FakePool(GETH, is_mining=False)
     await begin(pool, tmp_path)
     pool.is_mining = True
@@ -65,7 +65,7 @@ async def test_pay__again_after_an_interruption__gets_the_same_transaction(tmp_p
 
 
 @pytest.mark.parametrize("refusal", [None, "execution reverted", "insufficient funds"])
-async def test_pay__another_process_pays_right_before__is_paid_once(tmp_path: Path, refusal: str | None) -> None:
+async def test_payment_is_made_once_if_another_process_pays_just_before(tmp_path: Path, refusal: str | None) -> None:
     """The remaining balance may be too low for a second payment, which must not be reported as a failure."""
     pool = FakePool(GETH)
 
@@ -78,7 +78,7 @@ async def test_pay__another_process_pays_right_before__is_paid_once(tmp_path: Pa
     assert len(pool.mined) == 1
 
 
-async def test_pay__goes_on_beside_another_transaction__each_has_its_nonce(tmp_path: Path) -> None:
+async def test_resumed_payment_and_a_concurrent_transaction_get_separate_nonces(tmp_path: Path) -> None:
     pool = FakePool(GETH, is_mining=False)
     await begin(pool, tmp_path)
     sender, seen = make_sender(pool), pool.block
@@ -90,7 +90,7 @@ async def test_pay__goes_on_beside_another_transaction__each_has_its_nonce(tmp_p
     await within(asyncio.gather(paying, sending))
 
 
-async def test_pay__others_take_every_nonce__is_told(tmp_path: Path) -> None:
+async def test_payment_raises_retry_if_other_programs_take_every_nonce(tmp_path: Path) -> None:
     pool = FakePool(GETH)
 
     async def take(_intent: Intent) -> None:
@@ -100,7 +100,7 @@ async def test_pay__others_take_every_nonce__is_told(tmp_path: Path) -> None:
         await within(make_sender(pool, take).send_once(CALL, open_payment(tmp_path)))
 
 
-async def test_pay__after_the_user_was_told__pays_again(tmp_path: Path) -> None:
+async def test_finished_payment_does_not_block_a_new_one(tmp_path: Path) -> None:
     pool = FakePool(GETH)
     for count in (1, 2):
         payment = open_payment(tmp_path)
@@ -111,7 +111,7 @@ async def test_pay__after_the_user_was_told__pays_again(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("has_failed", [True, False])
-async def test_pay__first_one_failed_or_lost_its_nonce__is_sent_with_the_next(tmp_path: Path, has_failed: bool) -> None:
+async def test_failed_or_displaced_payment_is_resent_with_the_next_nonce(tmp_path: Path, has_failed: bool) -> None:
     pool = FakePool(GETH, is_mining=False, status=int(not has_failed))
     await begin(pool, tmp_path)
     pool.is_mining = True
@@ -130,7 +130,7 @@ async def test_pay__first_one_failed_or_lost_its_nonce__is_sent_with_the_next(tm
     assert [fields["nonce"] for fields in pool.contents if fields["value"]] == [0, 1]
 
 
-async def test_pay__disk_is_full__sends_nothing(tmp_path: Path) -> None:
+async def test_nothing_is_sent_if_the_disk_is_full(tmp_path: Path) -> None:
     pool = FakePool(GETH)
     payment = open_payment(tmp_path)
     with limit_files(10), pytest.raises(Invalid) as caught:
@@ -138,7 +138,7 @@ async def test_pay__disk_is_full__sends_nothing(tmp_path: Path) -> None:
     assert (caught.value.reason, pool.offered) == (Reason.UNREADABLE, [])
 
 
-def test_open__file_is_no_payment__is_refused(tmp_path: Path) -> None:
+def test_invalid_payment_file_is_rejected(tmp_path: Path) -> None:
     payment = open_payment(tmp_path)
     path = next(iter(vars(payment).values()))
     path.write_text('{"format": "payment/2"}')

@@ -49,19 +49,19 @@ def folder(tmp_path: Path) -> Path:
     return tmp_path / "zarathustra"
 
 
-def test_profile__by_name_or_in_use__is_found(folder: Path) -> None:
+def test_profile_is_found_by_name_or_as_the_active_one(folder: Path) -> None:
     assert load_profile(folder=folder) == DEVNET
     assert load_profile("mainnet", folder=folder) == MAINNET
 
 
-def test_profile__environment__goes_over_the_file(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_environment_overrides_the_config_file(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ZARATHUSTRA_NETWORK", "/other.json")
     assert load_profile(folder=folder) == Profile(Path("/other.json"), DEVNET.key_file)
     monkeypatch.setenv("ZARATHUSTRA_PROFILE", "mainnet")
     assert load_profile(folder=folder).key_file is None
 
 
-def test_profile__unknown__is_refused_with_the_known_ones(folder: Path) -> None:
+def test_unknown_profile_error_lists_the_known_profiles(folder: Path) -> None:
     with pytest.raises(Invalid) as caught:
         load_profile("testnet", folder=folder)
     assert caught.value.details["known"] == "devnet mainnet"
@@ -74,20 +74,20 @@ def test_profile__unknown__is_refused_with_the_known_ones(folder: Path) -> None:
         *((f"[profiles.a]\n{name} = 'x'", "write 'key_file'") for name in ("key", "KEY_FILE", "keyfile")),
     ],
 )
-def test_config__edited_wrongly__is_a_reason(tmp_path: Path, text: str, message: str) -> None:
+def test_badly_edited_config_gives_a_clear_error(tmp_path: Path, text: str, message: str) -> None:
     (tmp_path / "config.toml").write_text(text)
     with pytest.raises(Invalid, match=rf"^bad_setting:.*{message}"):
         load_config(tmp_path)
 
 
-def test_config__of_a_later_release__is_read_and_written_as_it_was(tmp_path: Path) -> None:
+def test_config_from_a_later_release_round_trips(tmp_path: Path) -> None:
     text = 'use = "a"\ntheme = "dark"\n\n[profiles.a]\nnetwork = "/a.json"\nsigner = "ledger"\n'
     (tmp_path / "config.toml").write_text(text)
     path = change_config(tmp_path, lambda found: replace(found, use="b"))
     assert tomllib.loads(path.read_text()) == tomllib.loads(text) | {"use": "b"}
 
 
-def test_network__added__is_a_checked_copy(tmp_path: Path) -> None:
+def test_added_network_is_validated_and_copied(tmp_path: Path) -> None:
     file = NetworkFile(("http://node",), "http://store", build_record())
     save_network(file, tmp_path / "given.json")
     assert load_network_file(add_network(tmp_path / "home", "devnet", tmp_path / "given.json")) == file
@@ -96,7 +96,7 @@ def test_network__added__is_a_checked_copy(tmp_path: Path) -> None:
             add_network(tmp_path / "home", name, tmp_path / "given.json")
 
 
-def test_find_folder__user_without_home__is_a_reason(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_home_directory_gives_a_clear_error(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("XDG_CONFIG_HOME", raising=False)
     monkeypatch.setenv("HOME", "~")  # what Python returns for a user unknown to the system
     with pytest.raises(Invalid) as caught:
@@ -105,14 +105,14 @@ def test_find_folder__user_without_home__is_a_reason(monkeypatch: pytest.MonkeyP
 
 
 @pytest.mark.parametrize("file", ["/dev/null", "/dev/zero"])
-def test_password__file_has_none_or_no_end__opens_no_key(file: str, tmp_path: Path) -> None:
+def test_empty_or_endless_password_file_unlocks_no_key(file: str, tmp_path: Path) -> None:
     save_ecdsa_keystore(tmp_path / "key", EcdsaSecretKey.generate(), "correct horse", cost=KeystoreCost.DEVELOPMENT)
     with pytest.raises(Invalid, match=r"^bad_setting:"):
         load_ecdsa_keystore(tmp_path / "key", read_password_file(Path(file)))
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le"])  # PowerShell writes UTF-16
-def test_password__written_by_an_editor__has_neither_mark_nor_line_end(encoding: str, tmp_path: Path) -> None:
+def test_password_file_is_stripped_of_bom_and_line_ending(encoding: str, tmp_path: Path) -> None:
     (tmp_path / "password").write_bytes("\ufeffcorrect horse\r\n".encode(encoding))
     assert read_password_file(tmp_path / "password") == "correct horse"
 
@@ -126,7 +126,9 @@ def test_password__written_by_an_editor__has_neither_mark_nor_line_end(encoding:
         ("horse", " horse \n\n"),  # release 0.2.0 stripped the file's spaces before it encrypted a new key
     ],
 )
-def test_password__file_has_spaces_around_it__opens_its_keystores(password: str, written: str, tmp_path: Path) -> None:
+def test_password_file_with_surrounding_spaces_unlocks_its_keystores(
+    password: str, written: str, tmp_path: Path
+) -> None:
     (tmp_path / "password").write_bytes(written.encode())
     save_ecdsa_keystore(tmp_path / "ecdsa", KEYS.ecdsa, password, cost=KeystoreCost.DEVELOPMENT)
     save_bls_keystore(tmp_path / "bls", KEYS.bls, password, cost=KeystoreCost.DEVELOPMENT)
@@ -136,7 +138,7 @@ def test_password__file_has_spaces_around_it__opens_its_keystores(password: str,
 
 
 @pytest.mark.parametrize(("password", "expected"), [("mine", "mine"), ("other", "typed")])
-def test_password__variable_names_another_key__is_the_profiles_only_if_that_fits(
+def test_profile_password_is_used_for_an_overridden_key_only_if_it_matches(
     password: str, expected: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "password").write_text("mine")
@@ -146,7 +148,7 @@ def test_password__variable_names_another_key__is_the_profiles_only_if_that_fits
     assert read_password(load_profile(folder=tmp_path), lambda _question: "typed") == expected
 
 
-def test_change_config__another_command_added_a_profile_meanwhile__keeps_it(folder: Path) -> None:
+def test_config_change_keeps_a_concurrently_added_profile(folder: Path) -> None:
     before = load_config(folder)  # the stale config of a slow command
     change_config(folder, lambda found: replace(found, profiles={**found.profiles, "quick": DEVNET}))
     change_config(folder, lambda found: replace(found, profiles={**found.profiles, "slow": MAINNET}))

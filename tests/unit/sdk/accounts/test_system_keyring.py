@@ -50,13 +50,13 @@ def profile(tmp_path: Path) -> Profile:
     return Profile(key_file=tmp_path / "key.json")
 
 
-def test_password__kept__is_not_asked_for(profile: Profile) -> None:
+def test_stored_password_is_not_prompted_for(profile: Profile) -> None:
     assert read_password(profile, lambda _question: "asked") == "asked"
     save_password(compute_address(KEY), PASSWORD)
     assert read_password(profile, lambda _question: "asked") == PASSWORD
 
 
-def test_password__system_has_no_keyring__is_asked_for_and_not_kept(profile: Profile) -> None:
+def test_password_is_prompted_for_and_not_stored_without_a_keyring(profile: Profile) -> None:
     keyring.set_keyring(NoKeyring())
     assert read_password(profile, lambda _question: "asked") == "asked"
     with pytest.raises(Invalid, match=r"^bad_setting:"):
@@ -64,7 +64,7 @@ def test_password__system_has_no_keyring__is_asked_for_and_not_kept(profile: Pro
 
 
 @pytest.mark.parametrize(("password", "status"), [(PASSWORD, 0), ("wrong", 1)])
-def test_keep_password__wrong_one__is_refused(
+def test_wrong_password_is_not_stored(
     profile: Profile, memory: MemoryKeyring, tmp_path: Path, password: str, status: int
 ) -> None:
     (tmp_path / "password").write_text(password)

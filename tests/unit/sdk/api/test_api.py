@@ -48,34 +48,34 @@ def list_imported(statement: str) -> set[str]:
     return set(ended.stdout.split())
 
 
-def test_import__package__loads_no_dependency() -> None:
+def test_importing_the_package_loads_no_dependencies() -> None:
     assert not {"torch", "web3", "eth_account", "numpy", "aiohttp"} & list_imported("pass")
 
 
-def test_import__sdk__loads_neither_torch_nor_web3() -> None:
+def test_importing_the_sdk_loads_neither_torch_nor_web3() -> None:
     loaded = list_imported("zarathustra.Zarathustra")
     assert "aiohttp" in loaded
     assert not {"torch", "web3"} & loaded
 
 
-def test_exports__each_public_name__resolves_and_is_listed() -> None:
+def test_every_public_name_resolves_and_is_listed() -> None:
     assert [getattr(zarathustra, name).__name__ for name in zarathustra.__all__] == zarathustra.__all__
     assert set(zarathustra.__all__) < set(dir(zarathustra))
 
 
-def test_exports__without_extras__import_and_name_the_missing_extra() -> None:
+def test_exports_import_without_extras_and_name_the_missing_extra() -> None:
     ended = subprocess.run(  # noqa: S603
         [sys.executable, "-c", WITHOUT_EXTRAS], cwd=ROOT, capture_output=True, text=True, check=False
     )
     assert "pip install 'zarathustra-avs[data]'" in ended.stderr.splitlines()[-1]
 
 
-def test_logging__in_another_program__goes_to_its_handlers_and_not_to_stdout() -> None:
+def test_logs_go_to_the_host_application_handlers_not_stdout() -> None:
     ended = subprocess.run([sys.executable, "-c", LOGGING], cwd=ROOT, capture_output=True, text=True, check=True)  # noqa: S603
     assert (ended.stdout, ended.stderr) == ("", "own zarathustra: Shown (component=test task_id=0x01)\n")
 
 
-async def test_create_competition__dataframe__can_be_checked_and_predicts_in_silence(
+async def test_competition_from_a_dataframe_checks_and_predicts_without_printing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
@@ -94,17 +94,17 @@ async def test_create_competition__dataframe__can_be_checked_and_predicts_in_sil
 @pytest.mark.parametrize(
     "deadline", ["1d", "24h", "1440min", timedelta(days=1), "1970-01-02", date(1970, 1, 2), datetime(1970, 1, 2)]
 )
-def test_parse_deadline__each_form__is_the_same_time(deadline: Any) -> None:
+def test_every_deadline_format_parses_to_the_same_time(deadline: Any) -> None:
     assert parse_deadline(deadline, now=0) == 86_400
 
 
 @pytest.mark.parametrize("deadline", ["3m", "0d", "999999d", 20_270_201, None])
-def test_parse_deadline__ambiguous_past_or_too_late__is_refused(deadline: Any) -> None:
+def test_ambiguous_past_or_too_distant_deadline_is_rejected(deadline: Any) -> None:
     with pytest.raises(Invalid, match=r"^bad_setting:"):
         parse_deadline(deadline, now=1_800_000_000)
 
 
-def test_encode__module_arrays_and_path__are_the_same_model(tmp_path: Path) -> None:
+def test_module_arrays_and_path_encode_to_the_same_model(tmp_path: Path) -> None:
     module = torch.nn.Linear(3, 2)
     encoded = encode_model(module)
     arrays = {name: tensor.detach().numpy() for name, tensor in module.state_dict().items()}
@@ -112,7 +112,7 @@ def test_encode__module_arrays_and_path__are_the_same_model(tmp_path: Path) -> N
     assert encode_model(arrays) == encode_model(tmp_path / "model.safetensors") == encoded
 
 
-def test_encode__transposed_array__keeps_its_values() -> None:
+def test_transposed_array_keeps_its_values() -> None:
     values = np.arange(6, dtype=np.float32).reshape(2, 3)
     np.testing.assert_array_equal(load(encode_model({"a": values.T}))["a"], values.T)
 
@@ -120,12 +120,12 @@ def test_encode__transposed_array__keeps_its_values() -> None:
 @pytest.mark.parametrize(
     "model", [None, torch.nn.Linear, {}, {1: np.zeros(1)}, {"a": np.array(["text"])}, {"a": np.full(1, 0.1)}]
 )
-def test_encode__no_model_that_a_file_can_hold__is_refused(model: Any) -> None:
+def test_unserializable_model_is_rejected(model: Any) -> None:
     with pytest.raises(Invalid, match=r"^bad_shape:"):
         encode_model(model)
 
 
-def test_project__number__is_checked_before_a_node_is_asked(tmp_path: Path) -> None:
+def test_project_number_is_validated_before_any_rpc_call(tmp_path: Path) -> None:
     opened = Zarathustra(Network((), "", DEPLOYMENT), Profile(), TicketFolder(tmp_path), str)
     assert opened.project(np.int64(7)).project_id == 7  # type: ignore[arg-type]
     for wrong in (-1, 2**40, "1", 1.5, None):

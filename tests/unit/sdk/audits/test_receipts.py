@@ -34,17 +34,17 @@ def alter(value: Any) -> Any:
     return value + 1 if isinstance(value, int) else value[:-1] + chr(ord(value[-1]) ^ 1)
 
 
-def test_receipt__honest__is_what_the_chain_says() -> None:
+def test_honest_receipt_matches_the_chain() -> None:
     assert find_changes(parse_receipt(RECEIPT), EVIDENCE) == []
     assert find_report(parse_receipt(RECEIPT)) == {compute_cid(EVIDENCE.report): EVIDENCE.report}
 
 
 @pytest.mark.parametrize("path", PATHS)
-def test_receipt__one_value_changed__is_named(path: str) -> None:
+def test_changed_receipt_value_is_reported(path: str) -> None:
     assert find_changes(parse_receipt(rewrite(path, alter)), EVIDENCE) == [path]
 
 
-def test_receipt__report_is_no_text__is_kept_as_it_is() -> None:
+def test_non_text_report_is_preserved() -> None:
     """A dishonest performer can publish arbitrary bytes, and a tampered receipt can hold arbitrary characters."""
     evidence = replace(EVIDENCE, report=bytes(range(256)))
     claimed = parse_receipt(build_receipt(evidence))
@@ -52,15 +52,15 @@ def test_receipt__report_is_no_text__is_kept_as_it_is() -> None:
     assert find_report({**claimed, "report": "\ud800"}).keys() != find_report(claimed).keys()
 
 
-def test_receipt__number_in_place_of_true__is_named() -> None:
+def test_number_instead_of_true_is_reported() -> None:
     assert find_changes(parse_receipt(rewrite("votes.approved", int)), EVIDENCE) == ["votes.approved"]
 
 
-def test_receipt__name_of_a_later_release__contradicts_nothing() -> None:
+def test_unknown_field_from_a_later_release_is_ignored() -> None:
     assert find_changes(parse_receipt(rewrite("votes.weight", lambda _none: "0x7")), EVIDENCE) == []
 
 
-def test_receipt__flipped_bit_in_any_byte__is_refused_or_named() -> None:
+def test_bit_flip_in_any_byte_is_rejected_or_reported() -> None:
     for position in range(len(RECEIPT)):
         flipped = bytearray(RECEIPT)
         flipped[position] ^= 1 << position % 8
@@ -77,6 +77,6 @@ def find_problem(raw: bytes) -> str:
 @pytest.mark.parametrize(
     "wrong", [b"", b"[]", b"{}", RECEIPT[:-1], RECEIPT + b" ", RECEIPT.replace(b"receipt/1", b"receipt/2")]
 )
-def test_parse__no_receipt__is_refused(wrong: bytes) -> None:
+def test_invalid_receipt_is_rejected(wrong: bytes) -> None:
     with pytest.raises(Invalid, match=r"^bad_receipt:"):
         parse_receipt(wrong)

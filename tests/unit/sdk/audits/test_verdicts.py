@@ -19,15 +19,15 @@ def find_failed(evidence: Evidence) -> set[str]:
     return {name for name, problem in check_evidence(evidence).items() if problem}
 
 
-def test_check__honest_verdict__holds() -> None:
+def test_honest_verdict_passes_all_checks() -> None:
     assert find_failed(build_evidence()) == set()
 
 
-def test_check__other_randomness__is_another_input() -> None:
+def test_different_randomness_fails_the_seed_check() -> None:
     assert find_failed(replace(build_evidence(), seed_header=SeedHeader(b"", b"\x08" * 32))) == {"seed"}
 
 
-def test_check__votes__need_stake_and_a_signature_of_exactly_these_operators() -> None:
+def test_votes_need_enough_stake_and_a_signature_of_exactly_the_listed_signers() -> None:
     evidence = build_evidence()
     one = sign(evidence.posted.evaluation, signers=1)
     assert find_failed(change_posted(evidence, bitmap=0b001, signature=one)) == {"votes"}
@@ -36,14 +36,14 @@ def test_check__votes__need_stake_and_a_signature_of_exactly_these_operators() -
     assert find_failed(change_posted(evidence, approved=False)) == {"votes"}
 
 
-def test_check__report_says_something_else__is_found() -> None:
+def test_mismatched_report_is_detected() -> None:
     evidence = build_evidence()
     changed = evidence.report.replace(b'"challengerScore":950000', b'"challengerScore":950001')
     assert find_failed(replace(evidence, report=changed)) == {"report"}
     assert find_failed(change_posted(evidence, report_cid=Cid("bafkother"))) == {"report"}
 
 
-def test_check__own_scores_beyond_the_tolerance__are_named() -> None:
+def test_local_scores_outside_the_tolerance_are_reported() -> None:
     evidence = build_evidence()
     near = replace(evidence.ours, challenger_score=Micro(evidence.ours.challenger_score + TASK.input.tolerance))
     far = replace(near, challenger_score=Micro(near.challenger_score + 1))
@@ -52,11 +52,11 @@ def test_check__own_scores_beyond_the_tolerance__are_named() -> None:
     assert find_failed(replace(evidence, ours=Scores(Code.INVALID, Micro(0), Micro(0), Micro(0)))) == {"scores"}
 
 
-def test_check__contract_concluded_something_else__is_found() -> None:
+def test_mismatched_contract_outcome_is_detected() -> None:
     assert find_failed(replace(build_evidence(), outcome=Outcome.NOT_IMPROVED)) == {"outcome"}
 
 
-def test_check__signed_numbers_were_changed__everything_that_stands_on_them_fails() -> None:
+def test_tampered_signed_scores_fail_every_dependent_check() -> None:
     evidence = build_evidence()
     forged = replace(evidence.posted.evaluation, gain_lower_bound=Micro(0))
     assert find_failed(change_posted(evidence, evaluation=forged)) == set(CHECKS) - {"seed"}

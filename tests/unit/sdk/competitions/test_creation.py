@@ -45,7 +45,7 @@ def write(folder: Path, draft: Draft) -> None:
     write_competition(folder, draft.artefacts, terms=draft.terms, test_set=draft.test_set)
 
 
-async def test_competition__noise_and_memorizing__do_not_reverse_the_ranking(draft: Draft) -> None:
+async def test_noise_and_memorization_do_not_reverse_the_ranking(draft: Draft) -> None:
     """A public test set would reward overfitting to its noise or memorizing it. A hidden test set must not."""
     data, architecture = load(draft.artefacts.data), draft.artefacts.architecture
     x, y = data["x"], data["target"]
@@ -62,7 +62,7 @@ async def test_competition__noise_and_memorizing__do_not_reverse_the_ranking(dra
     assert honest.champion_score == pytest.approx(draft.estimates[1].score, rel=0.1)  # close to the validation estimate
 
 
-def test_competition__terms__follow_from_the_baseline(draft: Draft) -> None:
+def test_competition_terms_are_derived_from_the_baseline(draft: Draft) -> None:
     terms, loss = tomllib.loads(draft.terms.decode()), -draft.estimates[1].score
     assert [one.model for one in draft.estimates] == ["constant", "linear model", "boosted trees"]
     assert [one.reward > 0 for one in draft.estimates] == [False, False, True]
@@ -72,7 +72,7 @@ def test_competition__terms__follow_from_the_baseline(draft: Draft) -> None:
     assert "day" not in list_features(parse_preprocessing(draft.artefacts.preprocessing))
 
 
-def test_competition__other_hidden_values__change_nothing_public(table: Path, draft: Draft, tmp_path: Path) -> None:
+def test_hidden_values_do_not_affect_public_files(table: Path, draft: Draft, tmp_path: Path) -> None:
     header, *lines = table.read_text().splitlines()
     lines[-1] = "1e12,,0,never seen,2030-01-01,good"
     (tmp_path / "credit.csv").write_text("\n".join([header, *lines]))
@@ -82,7 +82,7 @@ def test_competition__other_hidden_values__change_nothing_public(table: Path, dr
     assert np.abs(load(other.test_set)["x"]).max() == 5
 
 
-def test_create_competition__interrupted__can_be_repeated_and_overwrites_nothing(draft: Draft, tmp_path: Path) -> None:
+def test_interrupted_creation_can_be_retried_and_overwrites_nothing(draft: Draft, tmp_path: Path) -> None:
     folder = tmp_path / "credit"
     write(folder, draft)
     assert locate_test_set(folder).stat().st_mode & 0o777 == 0o600
@@ -99,7 +99,7 @@ def test_create_competition__interrupted__can_be_repeated_and_overwrites_nothing
     assert (load_artefacts(folder), locate_test_set(folder).read_bytes()) == (draft.artefacts, draft.test_set)
 
 
-def test_init__imbalanced_table_with_duplicates__tells_the_owner(tmp_path: Path) -> None:
+def test_init_warns_about_class_imbalance_and_duplicates(tmp_path: Path) -> None:
     header, *lines = write_credit_table(tmp_path / "t.csv", rows=600).read_text().splitlines()
     (tmp_path / "t.csv").write_text("\n".join([header, *lines, *lines]))
     arguments = ["--target", "status", "--holdout", "0.3", "--deadline", f"{np.datetime64('today') + 30}T01:00+01:00"]
@@ -125,14 +125,12 @@ def test_init__imbalanced_table_with_duplicates__tells_the_owner(tmp_path: Path)
         ("--after 1", "--target cannot be combined with --after"),
     ],
 )
-def test_init__options_that_make_no_sense__are_usage_errors(
-    table: Path, tmp_path: Path, arguments: str, why: str
-) -> None:
+def test_nonsensical_init_options_are_usage_errors(table: Path, tmp_path: Path, arguments: str, why: str) -> None:
     ended = CliRunner().invoke(init, [str(tmp_path), "--data", str(table), "--target", "status", *arguments.split()])
     assert (ended.exit_code, why in ended.stderr) == (2, True)
 
 
-def test_init__no_holdout__warns_that_test_rows_are_public(table: Path, tmp_path: Path) -> None:
+def test_init_without_a_holdout_warns_that_test_rows_are_public(table: Path, tmp_path: Path) -> None:
     ended = CliRunner().invoke(init, [str(tmp_path), "--data", str(table), "--target", "status", "--json"])
     assert "are public" in ended.stderr
     assert str(tmp_path / "preprocessing.json") in json.loads(ended.stdout)["files"]
@@ -150,18 +148,18 @@ def test_init__no_holdout__warns_that_test_rows_are_public(table: Path, tmp_path
         ({"holdout": 1}, "less than 1"),
     ],
 )
-def test_build_competition__options_do_not_fit_the_data__names_the_cause(table: Path, change, why: str) -> None:
+def test_options_that_do_not_match_the_data_are_rejected_with_the_cause(table: Path, change, why: str) -> None:
     with pytest.raises(Invalid, match=why):
         build_competition(table, replace(OPTIONS, **change))
 
 
-def test_build_competition__absurd_target_in_a_hidden_row__is_refused(table: Path, tmp_path: Path) -> None:
+def test_absurd_target_in_a_hidden_row_is_rejected(table: Path, tmp_path: Path) -> None:
     (tmp_path / "t.csv").write_text(table.read_text() + "1e9,0,0,fixed,2030-01-01,good\n")
     with pytest.raises(Invalid, match="outliers too extreme"):
         build_competition(tmp_path / "t.csv", replace(OPTIONS, target="a", time="day"))
 
 
-async def test_build_competition__images__the_engine_agrees_with_validation(tmp_path: Path) -> None:
+async def test_engine_score_of_an_image_competition_agrees_with_validation(tmp_path: Path) -> None:
     random = np.random.default_rng(0)
     labels, images = random.integers(2, size=800), random.integers(0, 200, (800, 3, 2, 3), np.uint8)
     images[labels == 1, :2, :, :2] += 55
@@ -173,7 +171,7 @@ async def test_build_competition__images__the_engine_agrees_with_validation(tmp_
     assert scores.champion_score == pytest.approx(draft.estimates[1].score, abs=70_000)
 
 
-def test_build_competition__text__hides_its_end_and_starts_from_bigrams(tmp_path: Path) -> None:
+def test_text_competition_holds_out_the_end_and_uses_a_bigram_baseline(tmp_path: Path) -> None:
     text = "".join(f"{number} is followed by {number + 1}.\n" for number in range(1_200))
     (tmp_path / "a.txt").write_text(text)
     draft = build_competition(tmp_path / "a.txt", Options(deadline=1))
@@ -196,7 +194,7 @@ def test_build_competition__text__hides_its_end_and_starts_from_bigrams(tmp_path
 
 
 @pytest.mark.parametrize("labels", [(0.5, 1.5), (0, 1), (0, 2), (0, 1, 2)])
-def test_embed_linear__regression_or_classes_with_gaps__computes_the_same(labels) -> None:
+def test_embedded_linear_model_matches_for_regression_and_missing_classes(labels) -> None:
     targets = np.resize(labels, 60)
     inputs = np.random.default_rng(0).normal(size=(60, 3)) + 9 * targets[:, None]
     outputs = 1 if targets.dtype.kind == "f" else max(labels) + 1
@@ -206,7 +204,7 @@ def test_embed_linear__regression_or_classes_with_gaps__computes_the_same(labels
     np.testing.assert_allclose(found[:, 0] if outputs == 1 else found.argmax(axis=1), targets, atol=0.25)
 
 
-def test_init_next_round__old_rows_again__are_refused(table: Path, draft: Draft, tmp_path: Path) -> None:
+def test_next_round_rejects_reused_rows(table: Path, draft: Draft, tmp_path: Path) -> None:
     last = FinishedRound(draft.artefacts, draft.test_set, has_winner=True)
     with pytest.raises(Invalid, match="100% of the rows to hide are public already"):
         init_next_round(tmp_path / "next", last, table, Options(deadline=1, holdout=1))
@@ -221,7 +219,7 @@ def test_init_next_round__old_rows_again__are_refused(table: Path, draft: Draft,
     assert description.endswith("\n\nThe hidden test set is the latest rows by day.")
 
 
-def test_next_round__date_column_of_a_parquet_file__is_read_as_in_the_first_round(tmp_path: Path) -> None:
+def test_next_round_reads_parquet_dates_like_the_first_round(tmp_path: Path) -> None:
     rng = np.random.default_rng(0)
     for name in ("first", "second"):
         days = rng.integers(0, 3_000, 1_200)

@@ -67,7 +67,7 @@ def folder(draft: Draft, tmp_path: Path) -> Path:
     return tmp_path / "houses"
 
 
-async def test_competition__table__keeps_raw_columns_and_scores_trees_in_the_targets_unit(draft: Draft) -> None:
+async def test_table_competition_keeps_raw_columns_and_scores_trees_in_target_units(draft: Draft) -> None:
     houses, table = draw_houses(2_000)[:1_500], parse_preprocessing(draft.artefacts.preprocessing)
     data = load(draft.artefacts.data)
     assert [(one.name, len(one.categories)) for one in table.columns] == [
@@ -87,7 +87,7 @@ async def test_competition__table__keeps_raw_columns_and_scores_trees_in_the_tar
     assert "validation score is RMSE 1" in test_set
 
 
-async def test_competition__tiny_target_and_own_model__is_scored_as_the_library_predicts(tmp_path: Path) -> None:
+async def test_custom_model_for_a_tiny_target_is_scored_as_its_library_predicts(tmp_path: Path) -> None:
     houses = draw_houses(800).drop(columns=["remark", "size, m²"]).astype({"area": "category", "street": "category"})
     houses["price"] *= 1e-12
     rows = houses[["street", "area"]]
@@ -100,13 +100,13 @@ async def test_competition__tiny_target_and_own_model__is_scored_as_the_library_
     assert "trained on rows that are now hidden" in draft.warnings[-1]
 
 
-async def test_script__as_it_is_written__gives_a_model_that_operators_score(draft: Draft, folder: Path) -> None:
+async def test_unmodified_training_script_produces_a_scorable_model(draft: Draft, folder: Path) -> None:
     runpy.run_path(str(folder / "train.py"))
     [scores] = await score_test_set(draft.artefacts, draft.test_set, [(folder / "model.safetensors").read_bytes()])
     assert NOISE < draft.measure.to_value(scores.challenger_score) < 1.6 * NOISE
 
 
-def test_export__many_categories_and_gaps__equals_predict(folder: Path) -> None:
+def test_export_matches_predict_on_many_categories_and_missing_values(folder: Path) -> None:
     predictor, rows = load_predictor(folder), draw_houses(300, seed=1)
     rows["street"] = rows["street"].str.upper()
     feed = {name: rows[name].fillna("").to_numpy(object) for name in ("area", "street")}
@@ -117,7 +117,7 @@ def test_export__many_categories_and_gaps__equals_predict(folder: Path) -> None:
     assert 0 < predictions.unseen["street"] < 30
 
 
-async def test_check__ceiling_raised_by_hand__needs_more_blocks_than_the_baseline(folder: Path) -> None:
+async def test_manually_raised_work_limit_requires_more_attempt_blocks(folder: Path) -> None:
     path = folder / "architecture.json"
     path.write_text(json.dumps({**json.loads(path.read_text()), "max_work": 1_400_000_000}))
     local = load_project(folder)
@@ -125,7 +125,7 @@ async def test_check__ceiling_raised_by_hand__needs_more_blocks_than_the_baselin
         await run_competition_preflight(local.artefacts, local.terms, local.test_set)
 
 
-def test_next_round__new_categories__get_new_codes_and_the_old_ones_stay(draft: Draft, tmp_path: Path) -> None:
+def test_next_round_adds_codes_for_new_categories_and_keeps_old_codes(draft: Draft, tmp_path: Path) -> None:
     last, new = FinishedRound(draft.artefacts, draft.test_set, has_winner=True), draw_houses(700, seed=1)
     new.loc[:1, "area"] = "east"
     options = Options(deadline=1, holdout=0.75, time="sold")
@@ -136,7 +136,7 @@ def test_next_round__new_categories__get_new_codes_and_the_old_ones_stay(draft: 
     assert NOISE < second.measure.to_value(second.estimates[-1].score) < 1.6 * NOISE
 
 
-def test_init__onnx_file_for_generated_data__opens_the_example(tmp_path: Path) -> None:
+def test_init_with_an_onnx_model_creates_an_open_architecture_example(tmp_path: Path) -> None:
     create_project(tmp_path / "fixed", engines=("float32",))
     fixed = load_predictor(tmp_path / "fixed")
     (tmp_path / "model.onnx").write_bytes(export_network(fixed.architecture, fixed.tensors))
@@ -151,7 +151,7 @@ def test_init__onnx_file_for_generated_data__opens_the_example(tmp_path: Path) -
     assert local.terms.fee == 10**17
 
 
-def test_probes__model_without_tensors__scale_its_output() -> None:
+def test_probes_scale_the_output_of_a_model_without_tensors() -> None:
     architecture = json.dumps(
         {
             "format": "architecture/2",

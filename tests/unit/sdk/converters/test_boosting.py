@@ -54,7 +54,7 @@ def build_catboost(target: str, **options: Any) -> Any:
         rare("pulled", "price", {"min_child_samples": 1000}),  # no tree has a split
     ],
 )
-def test_import_model__lightgbm__predicts_the_same(table: str, target: str, options: dict[str, Any]) -> None:
+def test_imported_lightgbm_model_predicts_the_same(table: str, target: str, options: dict[str, Any]) -> None:
     assert_same(fit(build_lightgbm(target, **options), table, target), table, target)
 
 
@@ -71,7 +71,7 @@ def test_import_model__lightgbm__predicts_the_same(table: str, target: str, opti
         rare("pulled", "cut", {"objective": "multi:softmax"}),
     ],
 )
-def test_import_model__xgboost__predicts_the_same(table: str, target: str, options: dict[str, Any]) -> None:
+def test_imported_xgboost_model_predicts_the_same(table: str, target: str, options: dict[str, Any]) -> None:
     assert_same(fit(build_xgboost(target, **options), table, target, codes=True), table, target)
 
 
@@ -87,14 +87,14 @@ def test_import_model__xgboost__predicts_the_same(table: str, target: str, optio
         ),
     ],
 )
-def test_import_model__catboost__predicts_the_same(table: str, target: str, options: dict[str, Any]) -> None:
+def test_imported_catboost_model_predicts_the_same(table: str, target: str, options: dict[str, Any]) -> None:
     assert_same(fit(build_catboost(target, **options), table, target), table, target)
 
 
 @pytest.mark.parametrize(
     "name", ["lightgbm.txt", "xgboost.ubj", rare("xgboost.json"), "catboost.cbm", rare("catboost.json")]
 )
-def test_import_model__file_of_a_model_that_stopped_early__ends_at_the_best_round(name: str, tmp_path: Path) -> None:
+def test_early_stopped_model_file_is_cut_at_the_best_iteration(name: str, tmp_path: Path) -> None:
     library, file_format = name.split(".")
     path, table, options = tmp_path / name, "categorical", {"learning_rate": 0.9, "early_stopping_rounds": 2}
     if library == "lightgbm":
@@ -111,13 +111,13 @@ def test_import_model__file_of_a_model_that_stopped_early__ends_at_the_best_roun
     assert_same(model, table, "is_ideal", source=path.rename(tmp_path / "no extension"))
 
 
-def test_import_model__booster_of_a_tiny_target__keeps_its_small_leaves() -> None:
+def test_booster_for_a_tiny_target_keeps_its_small_leaf_values() -> None:
     options = {"learning_rate": 0.02, "num_threads": 1, "verbose": -1}
     booster = lightgbm.train(options, lightgbm.Dataset(X, 1e-13 * TARGETS["price"], categorical_feature=[4, 7]), 30)
     np.testing.assert_allclose(convert(booster, "price"), booster.predict(X), rtol=1e-5)
 
 
-def test_import_model__xgboost_with_accented_categories__maps_them() -> None:
+def test_accented_xgboost_categories_are_mapped() -> None:
     labels = ("Zürich", "Genève", "Bern", "Sion")
     codes = np.arange(200) % len(labels)
     frame = pd.DataFrame({"city": pd.Categorical(np.array(labels)[codes])})
@@ -126,13 +126,13 @@ def test_import_model__xgboost_with_accented_categories__maps_them() -> None:
     np.testing.assert_allclose(predict(content, project, codes)[:, 0], model.predict(frame), rtol=1e-5)
 
 
-def test_import_model__lightgbm_with_linear_trees__is_refused_by_name() -> None:
+def test_lightgbm_linear_trees_are_rejected_by_name() -> None:
     with pytest.raises(Invalid, match="linear_tree"):
         convert(fit(build_lightgbm("price", linear_tree=True), "numbers", "price"), "price")
 
 
 @pytest.mark.parametrize("build", [build_lightgbm, build_xgboost, build_catboost])
-def test_import_model__categories_that_the_project_lacks__is_refused(build: Any) -> None:
+def test_categories_unknown_to_the_project_are_rejected(build: Any) -> None:
     table = TABLES["filled"][TEXTS].assign(clarity=lambda rows: "grade " + rows.clarity).astype("category")
     with pytest.raises(Invalid, match="categories"):
         convert(build("price").fit(table, TARGETS["price"]), "price")

@@ -44,12 +44,12 @@ class Capped(DecisionTreeRegressor):
     ],
     ids=range(8),
 )
-def test_import_model__file_that_is_no_usable_model__says_why(content: bytes, message: str) -> None:
+def test_unusable_model_file_is_rejected_with_a_reason(content: bytes, message: str) -> None:
     with pytest.raises(Invalid, match=message):
         convert(content, "price")
 
 
-def test_require_library__not_installed__gives_the_command() -> None:
+def test_missing_library_error_shows_the_install_command() -> None:
     with pytest.raises(Invalid, match="pip install dogboost"):
         require_library("dogboost")
 
@@ -70,25 +70,25 @@ def test_require_library__not_installed__gives_the_command() -> None:
         (dict, "price", "dict is not a model"),
     ],
 )
-def test_import_model__model_that_does_not_fit__says_why(model: Any, target: str, message: str) -> None:
+def test_mismatched_model_is_rejected_with_a_reason(model: Any, target: str, message: str) -> None:
     with pytest.raises(Invalid, match=message):
         convert(model(), target)
 
 
 @pytest.mark.parametrize("ceiling", ["max_bytes", "max_work"])
-def test_import_model__over_a_ceiling__gives_the_numbers_and_advice(ceiling: str) -> None:
+def test_model_over_a_limit_is_rejected_with_numbers_and_advice(ceiling: str) -> None:
     project = replace(describe("price")[0], **{ceiling: 1000})
     with pytest.raises(Invalid, match=rf"{ceiling}: [\d,]+ against 1,000\. Use fewer"):
         import_model(fit(DecisionTreeRegressor(), "array", "price"), project)
 
 
-def test_import_model__converted_file__is_returned_unchanged() -> None:
+def test_already_converted_file_is_returned_unchanged() -> None:
     project = describe("price")[0]
     content = import_model(fit(DecisionTreeRegressor(max_depth=3), "array", "price"), project)
     assert import_model(content, project) == content
 
 
-def test_import_model__class_missing_in_training__gets_a_finite_low_logit() -> None:
+def test_class_missing_from_training_gets_a_low_finite_logit() -> None:
     seen = TARGETS["cut"] != "Good"
     model = DecisionTreeClassifier(max_depth=3).fit(CSV[NUMBERS][seen], TARGETS["cut"][seen])
     found = convert(model, "cut")  # Very Good, Premium, Ideal, Good, Fair
@@ -96,13 +96,13 @@ def test_import_model__class_missing_in_training__gets_a_finite_low_logit() -> N
     assert 0 < found[:, 3].min() <= found[:, 3].max() < 1e-8
 
 
-def test_import_model__project_with_one_logit_for_two_classes__gives_the_log_odds() -> None:
+def test_binary_project_with_one_logit_gets_the_log_odds() -> None:
     model = fit(DecisionTreeClassifier(max_depth=3), "array", "is_ideal", codes=True)
     project = build_project([Input("x", X.shape[1:], False)])
     logits = predict(import_model(model, project, outputs="logits"), project, X)[:, 0]
     np.testing.assert_allclose(expit(logits), model.predict_proba(X)[:, 1], atol=1e-6)
 
 
-def test_describe_model__binary_classifier__has_a_logit_for_each_class() -> None:
+def test_binary_classifier_is_described_with_one_logit_per_class() -> None:
     model = fit(XGBClassifier(n_estimators=2, enable_categorical=True), "categorical", "is_ideal")
     assert describe_model(model) == Signature((Input("x", (8,), False),), {"y": (2,)}, is_classifier=True)

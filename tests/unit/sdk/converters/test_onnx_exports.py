@@ -68,7 +68,7 @@ def import_pipeline(model: Any, count: int) -> tuple[bytes, RawPreprocessing]:
     ],
     ids=lambda model: type(model[-1]).__name__,
 )
-def test_import_model__skl2onnx_pipeline__predicts_the_same_classes(model: Any, count: int) -> None:
+def test_imported_skl2onnx_pipeline_predicts_the_same_classes(model: Any, count: int) -> None:
     content, _ = import_pipeline(model, count)
 
     found = np.array(CLASSES)[predict(content, build_project(INPUTS, (count,)), TABLE).argmax(axis=1)]
@@ -78,7 +78,7 @@ def test_import_model__skl2onnx_pipeline__predicts_the_same_classes(model: Any, 
 
 
 @nightly
-def test_import_model__catboost_export__gives_its_predictions(tmp_path: Path) -> None:
+def test_imported_catboost_export_predicts_the_same(tmp_path: Path) -> None:
     from catboost import CatBoostRegressor
 
     model = CatBoostRegressor(iterations=20, verbose=0, allow_writing_files=False).fit(TABLE, CODES)
@@ -96,7 +96,7 @@ def test_import_model__catboost_export__gives_its_predictions(tmp_path: Path) ->
 @pytest.mark.parametrize(
     "model", [prepare(LogisticRegression()), HistGradientBoostingClassifier(max_iter=5, categorical_features=[0])]
 )
-def test_import_model__exported_champion__runs_in_onnx_runtime_and_imports_again(model: Any) -> None:
+def test_exported_champion_runs_in_onnx_runtime_and_can_be_reimported(model: Any) -> None:
     project, table = build_project(INPUTS, (3,)), RawPreprocessing(COLUMNS, Target("price", CLASSES))
     content = import_model(model.fit(TABLE, CODES), project, rows=TABLE, preprocessing=table)
     champion, logits = read_model(project, content), predict(content, project, TABLE)
@@ -110,7 +110,7 @@ def test_import_model__exported_champion__runs_in_onnx_runtime_and_imports_again
 
 
 @pytest.mark.parametrize("case", CASES if IS_NIGHTLY else CASES[::5], ids=str)
-def test_convert_onnx__export_of_an_op__imports_again(case: Case) -> None:
+def test_exported_op_can_be_reimported(case: Case) -> None:
     graph = build_architecture(case)
     tensors, samples = draw(graph, KINDS["plain"], np.random.default_rng(1), 3)
     inputs = [
@@ -183,7 +183,7 @@ MODULES = ["tabular", "lstm", "gru", "transformer", "conv1d", "conv2d"]
 @pytest.mark.parametrize("name", MODULES if IS_NIGHTLY else MODULES[:2])
 @pytest.mark.parametrize("batch_size", [pytest.param(1, marks=nightly), 4])
 @pytest.mark.parametrize("dynamo", [False, pytest.param(True, marks=nightly)])
-def test_import_model__torch_export__gives_the_modules_outputs(name: str, batch_size: int, dynamo: bool) -> None:
+def test_imported_torch_export_matches_the_module(name: str, batch_size: int, dynamo: bool) -> None:
     module, rows = build_module(name)
     file, example = io.BytesIO(), (torch.from_numpy(rows[:batch_size]),)
     torch.onnx.export(module.eval(), example, file, dynamo=dynamo, external_data=False, verbose=False)
@@ -193,7 +193,7 @@ def test_import_model__torch_export__gives_the_modules_outputs(name: str, batch_
 
 @nightly
 @pytest.mark.parametrize("name", MODULES)
-def test_import_model__module_in_training_and_float64__converted_and_unchanged(name: str) -> None:
+def test_float64_module_in_training_mode_is_imported_without_being_modified(name: str) -> None:
     module, rows = build_module(name)
     before = copy.deepcopy(module.double().state_dict())
 
@@ -222,6 +222,6 @@ class Function(nn.Module):
         (nn.Linear(5, 3), r"fails on inputs of shape \[\[1, 3\]\]"),
     ],
 )
-def test_import_model__wrong_module__refused_with_the_cause(layer: nn.Module, match: str) -> None:
+def test_invalid_module_is_rejected_with_the_cause(layer: nn.Module, match: str) -> None:
     with pytest.raises(Invalid, match=match):
         import_model(nn.Sequential(nn.Linear(3, 3), layer), build_project(INPUTS, (3,)))

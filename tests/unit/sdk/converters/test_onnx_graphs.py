@@ -89,7 +89,7 @@ PRODUCTS = {
 
 
 @pytest.mark.parametrize("name", PRODUCTS)
-def test_import_model__variation_of_a_matrix_product__computes_it(name: str) -> None:
+def test_matmul_variants_are_imported_correctly(name: str) -> None:
     np.testing.assert_allclose(run(PRODUCTS[name].SerializeToString()), ROWS @ WEIGHT, atol=1e-5)
 
 
@@ -108,7 +108,7 @@ def test_import_model__variation_of_a_matrix_product__computes_it(name: str) -> 
         ("y = Mul(x, tiny)", lambda x: x * 1e-14),
     ],
 )
-def test_import_model__nan_and_extremes__as_in_numpy(body: str, expected: Callable[[np.ndarray], np.ndarray]) -> None:
+def test_nan_and_extreme_values_behave_as_in_numpy(body: str, expected: Callable[[np.ndarray], np.ndarray]) -> None:
     with np.errstate(all="ignore"):
         wanted = expected(SPECIAL)
 
@@ -119,7 +119,7 @@ def test_import_model__nan_and_extremes__as_in_numpy(body: str, expected: Callab
 
 @pytest.mark.parametrize("mode", ["LEQ", "LT", "GTE", "GT", "EQ", "NEQ"])
 @pytest.mark.parametrize("is_missing_true", [0, 1])
-def test_import_model__tree_mode__splits_as_onnx_runtime_does(mode: str, is_missing_true: int) -> None:
+def test_tree_split_modes_match_onnx_runtime(mode: str, is_missing_true: int) -> None:
     model = build(
         f"""y = ai.onnx.ml.TreeEnsembleRegressor<n_targets=4, nodes_treeids=[0,0,0], nodes_nodeids=[0,1,2],
         nodes_featureids=[0,0,0], nodes_modes=["BRANCH_{mode}","LEAF","LEAF"], nodes_values=[2.0,0.0,0.0],
@@ -132,7 +132,7 @@ def test_import_model__tree_mode__splits_as_onnx_runtime_does(mode: str, is_miss
     np.testing.assert_array_equal(run(model, rows), convert_onnx(model, PROJECT).run([rows])[0])
 
 
-def test_import_model__inputs_named_like_columns__matched_by_name() -> None:
+def test_inputs_named_like_columns_are_matched_by_name() -> None:
     columns = (RawColumn("unused"), RawColumn("area", ("north", "east")), RawColumn("rooms"), RawColumn("size in m"))
     body = """h = ai.onnx.ml.OneHotEncoder<cats_strings=["east", "north"]>(area) a = Flatten(h)
         r = Cast<to=1>(rooms) y = Concat<axis=1>(size_in_m, a, r)"""
@@ -147,7 +147,7 @@ def test_import_model__inputs_named_like_columns__matched_by_name() -> None:
         import_model(model, PROJECT, preprocessing=RawPreprocessing(columns, Target("price")))
 
 
-def test_describe_model__embedding_and_softmax__gives_integer_input_and_classifier() -> None:
+def test_embedding_and_softmax_imply_integer_input_and_a_classifier() -> None:
     body = "e = Gather(table, ids) m = ReduceMean<keepdims=0>(e, one) y = Softmax(m)"
     model = build(body, "(int64[N,7] ids) => (float[N,4] y)", table=WEIGHT[:3], one=[1])
 
@@ -156,7 +156,7 @@ def test_describe_model__embedding_and_softmax__gives_integer_input_and_classifi
     assert (found.inputs, found.outputs, found.is_classifier) == ((Input("x", (7,), True, 3),), {"y": (4,)}, True)
 
 
-def test_import_model__unsupported_op__names_it_and_its_node() -> None:
+def test_unsupported_op_error_names_the_op_and_its_node() -> None:
     model = build("a = Relu(x) b = Tan(a) y = Relu(b)")
     assert refuse(model, Reason.UNKNOWN_OP, "cannot convert Tan").details == {"op": "Tan", "node": "#1"}
     model.graph.node[1].name = "/head/Tan"
@@ -180,11 +180,11 @@ def test_import_model__unsupported_op__names_it_and_its_node() -> None:
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_import_model__wrong_model__refused_with_the_cause(model: ModelProto, reason: Reason, match: str) -> None:
+def test_invalid_model_is_rejected_with_the_cause(model: ModelProto, reason: Reason, match: str) -> None:
     refuse(model, reason, match)
 
 
-def test_import_model__external_data__read_only_from_the_models_folder(tmp_path: Path) -> None:
+def test_external_data_is_read_only_from_the_model_folder(tmp_path: Path) -> None:
     path = tmp_path / "inner" / "model.onnx"
     path.parent.mkdir()
     onnx.save(build("y = MatMul(x, w)", w=WEIGHT), path, save_as_external_data=True, location="data", size_threshold=0)
@@ -201,7 +201,7 @@ def test_import_model__external_data__read_only_from_the_models_folder(tmp_path:
         refuse(path, Reason.BAD_HEADER, "external data")
 
 
-def test_convert_onnx__damaged_file__never_crashes() -> None:
+def test_corrupt_file_never_crashes_the_converter() -> None:
     short = build("y = MatMul(x, w)", w=WEIGHT)
     short.graph.initializer[0].raw_data = bytes(12)
     refuse(short, Reason.BAD_HEADER, "damaged")

@@ -30,7 +30,7 @@ class Encoder(nn.Module):
         return self.bert(input_ids=tokens, attention_mask=mask)[0]
 
 
-def test_import_model__minilm_as_module_and_from_the_hub__both_give_its_states() -> None:
+def test_minilm_from_a_module_and_from_the_hub_gives_the_same_hidden_states() -> None:
     from huggingface_hub import hf_hub_download
 
     module, file = Encoder().eval(), hf_hub_download("Xenova/all-MiniLM-L6-v2", "onnx/model.onnx")
@@ -41,7 +41,7 @@ def test_import_model__minilm_as_module_and_from_the_hub__both_give_its_states()
         np.testing.assert_allclose(predict(import_model(model, project), project, *batches), wanted, atol=1e-4)
 
 
-def test_import_model__resnet18__gives_its_logits() -> None:
+def test_imported_resnet18_gives_the_same_logits() -> None:
     import timm
 
     module = timm.create_model("resnet18.a1_in1k", pretrained=True).eval()

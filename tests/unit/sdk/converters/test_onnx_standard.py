@@ -92,7 +92,7 @@ def is_close(found: Array, expected: Array, case: Case) -> bool:
     return found.shape == numbers.shape and np.allclose(found, numbers, case.rtol, margin, equal_nan=True)
 
 
-def test_convert_onnx__node_tests_of_the_standard__right_or_refused() -> None:
+def test_standard_onnx_node_tests_pass_or_are_rejected() -> None:
     names = defaultdict(list)
     for case in list_cases():
         for verdict in judge(case):

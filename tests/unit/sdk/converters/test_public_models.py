@@ -52,7 +52,7 @@ def read_sentences() -> Tensor:
 @pytest.mark.parametrize(
     ("program", "read"), [(IMAGES, cut_photo), (SENTENCES, read_sentences)], ids=["images", "sentences"]
 )
-def test_guide__published_model__starts_a_project_and_answers_the_same(
+def test_public_model_from_the_guide_starts_a_project_with_the_same_outputs(
     program: str, read: Callable[[], Tensor], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -78,7 +78,7 @@ def test_guide__published_model__starts_a_project_and_answers_the_same(
     torch.testing.assert_close(restored(inputs).detach(), expected, atol=1e-4, rtol=1e-4)
 
 
-def test_from_torch__published_model_is_too_large__is_refused_by_its_largest_part() -> None:
+def test_oversized_public_model_is_rejected_naming_its_largest_part() -> None:
     from transformers import AutoConfig, AutoModelForCausalLM
 
     model = AutoModelForCausalLM.from_config(AutoConfig.from_pretrained("distilbert/distilgpt2"))

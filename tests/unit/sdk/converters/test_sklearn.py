@@ -142,12 +142,12 @@ RARE = {
 
 
 @pytest.mark.parametrize("name", [*COMMON, *(pytest.param(name, marks=nightly) for name in RARE)])
-def test_import_model__estimator__predicts_the_same(name: str) -> None:
+def test_imported_estimator_predicts_the_same(name: str) -> None:
     model, table, target = (COMMON | RARE)[name]
     assert_same(fit(model, table, target), table, target)
 
 
-def test_import_model__xgboost_after_a_scaler_on_long_numbers__sends_ties_right() -> None:
+def test_xgboost_after_a_scaler_sends_threshold_ties_to_the_right_branch() -> None:
     rows = np.random.default_rng(0).normal(3, 2, (200, 3))  # so few that nearly every value is a threshold
     model = make_pipeline(preprocessing.StandardScaler(), boost()).fit(rows, np.sin(rows).sum(axis=1))
     project = build_project([Input("x", (3,), False)])
@@ -155,7 +155,7 @@ def test_import_model__xgboost_after_a_scaler_on_long_numbers__sends_ties_right(
     assert np.isclose(found, model.predict(rows), atol=1e-5).mean() > 0.95  # some round to six digits by chance
 
 
-def test_import_model__encoder_that_rejects_unseen_categories__treats_them_as_unknown() -> None:
+def test_strict_encoder_treats_unseen_categories_as_unknown_after_import() -> None:
     strict = fit(pipeline(linear_model.Ridge(), encoder=preprocessing.OneHotEncoder()), "csv", "price")
     lenient = fit(pipeline(linear_model.Ridge()), "csv", "price")
     np.testing.assert_array_equal(convert(strict, "price"), convert(lenient, "price"))
@@ -170,6 +170,6 @@ def test_import_model__encoder_that_rejects_unseen_categories__treats_them_as_un
         ("tanh", pipeline(linear_model.Ridge(), scaler=preprocessing.FunctionTransformer(np.tanh))),
     ],
 )
-def test_import_model__unsupported_step__is_refused_by_name(name: str, model: Any) -> None:
+def test_unsupported_pipeline_step_is_rejected_by_name(name: str, model: Any) -> None:
     with pytest.raises(Invalid, match=name):
         convert(fit(model, "csv", "price"), "price")

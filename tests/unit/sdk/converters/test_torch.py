@@ -178,7 +178,7 @@ MODULES: list[tuple[nn.Module, tuple[Tensor, ...]]] = [
 
 
 @pytest.mark.parametrize(("module", "example"), MODULES, ids=lambda value: type(value).__name__)
-def test_from_torch__module__comes_back_and_computes_the_same(module: nn.Module, example: tuple[Tensor, ...]) -> None:
+def test_module_round_trips_with_the_same_outputs(module: nn.Module, example: tuple[Tensor, ...]) -> None:
     converted = to_torch(*from_torch(module, example))
     module.eval()
     inputs = [one.repeat(4, *(1 for _ in one.shape[1:])) for one in example]
@@ -187,7 +187,7 @@ def test_from_torch__module__comes_back_and_computes_the_same(module: nn.Module,
         torch.testing.assert_close(converted(*inputs), module(*inputs), atol=1e-4, rtol=1e-4)
 
 
-def test_to_torch__adapter__computes_with_its_base() -> None:
+def test_adapter_converted_to_torch_runs_with_its_base() -> None:
     x = torch.linspace(-2, 2, 9).reshape(-1, 1)
     with torch.no_grad():
         torch.testing.assert_close(to_torch(ADAPTED, build_adapter(1.0), BASE)(x), x * x, atol=0.1, rtol=0)
@@ -214,7 +214,7 @@ class Doing(nn.Module):
     ],
     ids=["sentences", "patches"],
 )
-def test_from_torch__attention_between_layers__is_one_op_with_all_four(
+def test_attention_and_its_four_projections_are_fused_into_one_op(
     module: nn.Module, example: Tensor, readers: list[str]
 ) -> None:
     nodes = json.loads(from_torch(module, example)[0])["nodes"]
@@ -222,24 +222,24 @@ def test_from_torch__attention_between_layers__is_one_op_with_all_four(
     assert [node["op"] for node in nodes if attention in node["in"]] == readers
 
 
-def test_from_torch__parts_with_names__name_the_nodes() -> None:
+def test_nodes_are_named_after_their_submodules() -> None:
     module = nn.Sequential(nn.Linear(4, 4), Doing(lambda self, x: self.head(x).tanh(), head=nn.Linear(4, 1)), nn.Tanh())
     nodes = json.loads(from_torch(module, torch.ones(1, 4))[0])["nodes"]
     assert [node["id"] for node in nodes] == ["_0", "_1_head", "_1", "_2"]
     assert json.loads(from_torch(Doing(lambda _, x: x.tanh()), torch.ones(1, 4))[0])["outputs"] == ["Tanh"]
 
 
-def test_from_torch__number_in_a_tensor__costs_no_more_than_a_number() -> None:
+def test_scalar_tensor_costs_no_more_than_a_python_number() -> None:
     for do in (lambda _, x: x * torch.tensor([2.0]), lambda _, x: x + torch.tensor(2.0)):
         assert len(json.loads(from_torch(Doing(do), torch.ones(1, 4))[0])["nodes"]) == 3
 
 
-def test_from_torch__part_that_no_output_needs__may_do_anything() -> None:
+def test_code_that_no_output_depends_on_may_use_any_op() -> None:
     module = Doing(lambda _, x: {"sorted": x.sort(), "sum": x + 1}["sum"])
     assert len(json.loads(from_torch(module, torch.ones(1, 4))[0])["nodes"]) == 3
 
 
-def test_from_torch__variance_is_out_of_range__answers_the_same() -> None:
+def test_batch_norm_with_out_of_range_variance_gives_the_same_outputs() -> None:
     norm = nn.BatchNorm1d(2).eval()
     norm.running_var.copy_(torch.tensor([1e5, 0.0]))  # type: ignore[union-attr]  # it has one
     inputs = torch.tensor([[300.0, 0.01]])
@@ -247,7 +247,7 @@ def test_from_torch__variance_is_out_of_range__answers_the_same() -> None:
         torch.testing.assert_close(to_torch(*from_torch(norm, inputs))(inputs), norm(inputs))
 
 
-def test_to_torch__numbers_in_training__count_as_in_evaluation() -> None:
+def test_scalar_constants_act_the_same_in_training_and_eval_mode() -> None:
     module = to_torch(*from_torch(Doing(lambda _, x: (x - 3) * 2), torch.ones(1, 4)))
     torch.testing.assert_close(module.train()(torch.ones(2, 4)), torch.full((2, 4), -4.0))
 
@@ -263,9 +263,7 @@ def test_to_torch__numbers_in_training__count_as_in_evaluation() -> None:
         (Doing(lambda _, x: x if x.sum() > 0 else -x), "the outermost module", "__bool__"),
     ],
 )
-def test_from_torch__op_without_counterpart__is_refused_by_place_and_name(
-    module: nn.Module, place: str, op: str
-) -> None:
+def test_unsupported_op_is_rejected_with_its_location_and_name(module: nn.Module, place: str, op: str) -> None:
     error = refuse(module, torch.ones(1, 4))
     assert (error.reason, error.details["module"], error.details["op"]) == (Reason.UNKNOWN_OP, place, op)
 
@@ -300,7 +298,7 @@ def build(do: Callable[..., Any]) -> nn.Module:
         lambda self, x: self.up(self.up(attend(*[self.up(x)] * 3))),
     ],
 )
-def test_from_torch__call__computes_the_same(do: Callable[..., Any]) -> None:
+def test_converted_function_call_gives_the_same_outputs(do: Callable[..., Any]) -> None:
     module, inputs = build(do), torch.randn(4, 5, 4)
     converted = to_torch(*from_torch(module, inputs))
     with torch.no_grad():
@@ -355,7 +353,7 @@ def test_from_torch__call__computes_the_same(do: Callable[..., Any]) -> None:
         (lambda self, x: functional.hardtanh(x), "only limits of 0 and 6"),
     ],
 )
-def test_from_torch__call_that_no_op_can_say__is_refused_with_the_cause(do: Callable[..., Any], cause: str) -> None:
+def test_unsupported_call_is_rejected_with_the_cause(do: Callable[..., Any], cause: str) -> None:
     assert cause in refuse(build(do), torch.ones(1, 5, 4)).message
 
 
@@ -380,7 +378,7 @@ def test_from_torch__call_that_no_op_can_say__is_refused_with_the_cause(do: Call
     ],
     ids=lambda value: type(value).__name__,
 )
-def test_from_torch__setting_that_no_op_has__is_refused_with_the_cause(layer: nn.Module, cause: str) -> None:
+def test_unsupported_setting_is_rejected_with_the_cause(layer: nn.Module, cause: str) -> None:
     size = (1, 1, 5, 4) if "Pool" in type(layer).__name__ else (1, 5, 4)
     assert cause in refuse(layer, torch.ones(size)).message
 
@@ -408,15 +406,15 @@ def build_zero_layer() -> nn.Module:
     ],
     ids=["padding token", "zero weights", "small outputs", "rounding"],
 )
-def test_from_torch__difference_that_the_example_hides__is_refused(module: nn.Module, example: Tensor) -> None:
+def test_mismatch_hidden_by_the_example_input_is_rejected(module: nn.Module, example: Tensor) -> None:
     assert "computes something else" in refuse(module, example).message
 
 
-def test_from_torch__too_many_layers__says_so() -> None:
+def test_too_many_layers_give_a_clear_error() -> None:
     assert "too many ops" in refuse(nn.Sequential(*[nn.Tanh()] * 513), torch.ones(1, 1)).message
 
 
-def test_from_torch__attention_of_another_layout__is_refused() -> None:
+def test_attention_with_an_unsupported_layout_is_rejected() -> None:
     for layer, cause in (
         (nn.MultiheadAttention(4, 1, bias=False, batch_first=True), "it needs one size and a bias"),
         (nn.MultiheadAttention(4, 1, kdim=4, vdim=4, add_bias_kv=True, batch_first=True), "no added keys"),
@@ -428,25 +426,25 @@ def test_from_torch__attention_of_another_layout__is_refused() -> None:
         )
 
 
-def test_from_torch__kernel_is_not_square__is_refused() -> None:
+def test_non_square_kernel_is_rejected() -> None:
     error = refuse(nn.Sequential(nn.Conv2d(1, 1, (1, 2))), torch.ones(1, 1, 4, 4))
     assert "kernel_size must be one number for all dimensions" in error.message
 
 
-def test_from_torch__too_many_parameters__names_the_part_with_most() -> None:
+def test_too_many_parameters_error_names_the_largest_submodule() -> None:
     rows = nn.Embedding.from_pretrained(torch.zeros(1, 1).expand(50_001, 1_000))
     error = refuse(nn.Sequential(rows, nn.Linear(1_000, 1)), torch.ones(1, 1, dtype=torch.int64))
     assert (error.reason, error.details["module"]) == (Reason.TOO_EXPENSIVE, "0")
     assert "too many parameters: use a smaller model" in error.message
 
 
-def test_from_torch__input_is_too_large__says_what_to_do() -> None:
+def test_oversized_input_error_suggests_a_fix() -> None:
     error = refuse(nn.ReLU(), torch.ones(1, 2_100, 2_000))
     assert error.reason is Reason.TOO_EXPENSIVE
     assert "smaller inputs" in error.message
 
 
-def test_from_torch__module_in_training__stays_as_it_is() -> None:
+def test_module_in_training_mode_is_left_unchanged() -> None:
     module = nn.Sequential(nn.Linear(4, 4), nn.BatchNorm1d(4)).double()
     before = {name: tensor.clone() for name, tensor in module.state_dict().items()}
     from_torch(module, torch.ones(1, 4))
@@ -454,7 +452,7 @@ def test_from_torch__module_in_training__stays_as_it_is() -> None:
     assert all(torch.equal(tensor, before[name]) for name, tensor in module.state_dict().items())
 
 
-def test_import__sdk__does_not_load_torch() -> None:
+def test_importing_the_sdk_does_not_load_torch() -> None:
     program = "import sys, zarathustra.sdk, zarathustra.sdk.publishing.owner; sys.exit('torch' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", program], check=False).returncode == 0  # noqa: S603
 

@@ -74,7 +74,7 @@ def list_ops(architecture: bytes) -> list[str]:
     return [node["op"] for node in json.loads(architecture)["nodes"]]
 
 
-def test_from_torch__single_operations__become_the_ops_that_they_mean() -> None:
+def test_primitive_operations_are_fused_into_the_equivalent_ops() -> None:
     torch.manual_seed(1)
     model, tokens = Language(), torch.randint(VOCABULARY, (2, 20))
 
@@ -88,7 +88,7 @@ def test_from_torch__single_operations__become_the_ops_that_they_mean() -> None:
     torch.testing.assert_close(to_torch(architecture, parameters)(tokens), model(tokens), atol=1e-4, rtol=1e-4)
 
 
-def test_from_torch__tied_weights__are_stored_once_and_trained_together() -> None:
+def test_tied_weights_are_stored_once_and_trained_together() -> None:
     model = Language()
     architecture, parameters = from_torch(model, torch.zeros(1, 9, dtype=torch.int64))
     assert parse_architecture(architecture).parameters == sum(one.numel() for one in model.parameters())
@@ -100,7 +100,7 @@ def test_from_torch__tied_weights__are_stored_once_and_trained_together() -> Non
     assert len(save_parameters(module)) == len(parameters)
 
 
-def test_from_adapted__only_what_is_trained__is_among_the_parameters() -> None:
+def test_adapter_parameters_contain_only_trainable_tensors() -> None:
     model, tokens = Language().requires_grad_(False), torch.randint(VOCABULARY, (2, 9))
     model.block.up.requires_grad_(True)
 
@@ -110,7 +110,7 @@ def test_from_adapted__only_what_is_trained__is_among_the_parameters() -> None:
     torch.testing.assert_close(to_torch(architecture, parameters, base)(tokens), model(tokens), atol=1e-4, rtol=1e-4)
 
 
-def test_from_adapted__all_is_trained__is_refused() -> None:
+def test_fully_trainable_module_is_rejected_as_an_adapter() -> None:
     with pytest.raises(Invalid, match=r"^bad_data:"):
         from_adapted(Language(), torch.zeros(1, 9, dtype=torch.int64))
 
@@ -162,7 +162,7 @@ def rotate(x: Tensor, frequencies: Tensor, *, gain: float = 1, start: int = 0, s
     ],
     ids=["plain", "odd base", "llama 3", "nearly plain", "linear", "yarn", "partial", "offset", "no rotation"],
 )
-def test_from_torch__rotation_traced_on_padding__gives_the_same_outputs_for_other_tokens(
+def test_rotary_embedding_traced_on_padding_works_for_other_tokens(
     frequencies: Tensor, options: dict[str, Any], added: int | None
 ) -> None:
     torch.manual_seed(2)
@@ -175,7 +175,7 @@ def test_from_torch__rotation_traced_on_padding__gives_the_same_outputs_for_othe
         assert parse_architecture(architecture).parameters == sum(one.numel() for one in model.parameters()) + added
 
 
-def test_from_torch__scaled_rotation_in_many_layers__shares_its_matrices() -> None:
+def test_scaled_rotary_embedding_shares_its_matrices_across_layers() -> None:
     model = Rotated(lambda x: rotate(x, SLOW / 4), layers=3)
     assert list_ops(from_torch(model, torch.zeros(1, 8, dtype=torch.int64))[0]).count("Rotary") == len(SLOW)
 
@@ -191,7 +191,7 @@ class OffsetNorm(Norm):
         return (1 + self.weight) * x * torch.rsqrt(x.pow(2).mean(-1, keepdim=True) + self.epsilon)
 
 
-def test_from_torch__norm_with_an_offset__is_one_op() -> None:
+def test_norm_with_an_offset_becomes_one_op() -> None:
     model, x = nn.Sequential(OffsetNorm()), torch.randn(3, 2, WIDTH)
     architecture, parameters = from_torch(model, x)
     assert list_ops(architecture) == ["RMSNorm"]
@@ -227,7 +227,7 @@ FAMILIES = {
 @pytest.mark.skipif("PUBLIC_MODELS" not in os.environ, reason="`python -m tools.models` installs transformers")
 @pytest.mark.parametrize("family", FAMILIES)
 @pytest.mark.parametrize("length", [24, 300])
-def test_from_torch__model_of_transformers__is_taken_as_it_is(family: str, length: int, tmp_path: Path) -> None:
+def test_transformers_model_converts_without_changes(family: str, length: int, tmp_path: Path) -> None:
     from transformers import AutoConfig, AutoModelForCausalLM
 
     name, options, takes_checkpoints = FAMILIES[family]

@@ -33,7 +33,7 @@ def count_days(moments: list[datetime]) -> list[float]:
 
 
 @pytest.mark.parametrize("seed", range(40))
-def test_load_table__written_by_pandas_in_any_dialect__has_the_frames_values(tmp_path: Path, seed: int) -> None:
+def test_pandas_csv_in_any_dialect_loads_with_the_same_values(tmp_path: Path, seed: int) -> None:
     random = np.random.default_rng(seed)
     rows = int(random.choice([30, 300, 1_500]))
     frame = pd.DataFrame(
@@ -70,14 +70,14 @@ def test_load_table__written_by_pandas_in_any_dialect__has_the_frames_values(tmp
         "%Y-%m-%dT%H:%M:%S.000000000Z", "%Y年%m月%d日 %H:%M", "%d%b%Y %H:%M",
     ],
 )  # fmt: skip
-def test_load_table__notations_of_a_moment__are_the_same_days(tmp_path: Path, form: str) -> None:
+def test_datetime_notations_parse_to_the_same_days(tmp_path: Path, form: str) -> None:
     table = read_column(tmp_path, [*(moment.strftime(form) for moment in MOMENTS), "N/A"])
     np.testing.assert_allclose(table.columns["x"], [*count_days(MOMENTS), np.nan], rtol=1e-12)
     assert ("two-digit years read as 1969 to 2068" in table.notes) == ("%y" in form)
 
 
 @pytest.mark.parametrize("form", ["%Y-%m-%dT%H:%M:%S%z", "%m/%d/%Y %I:%M %p %z", "%d %b %Y %H:%M %Z"])
-def test_load_table__time_zones__become_utc(tmp_path: Path, form: str) -> None:
+def test_time_zones_are_converted_to_utc(tmp_path: Path, form: str) -> None:
     zones = [timezone(timedelta(minutes=minutes)) for minutes in (-480, 0, 330)] * 100
     cells = [one.replace(tzinfo=UTC).astimezone(zone).strftime(form) for one, zone in zip(MOMENTS, zones, strict=True)]
     np.testing.assert_allclose(read_column(tmp_path, cells).columns["x"], count_days(MOMENTS), rtol=1e-12)
@@ -96,7 +96,7 @@ def test_load_table__time_zones__become_utc(tmp_path: Path, form: str) -> None:
         (["12:00 AM", "12:30 PM", "1:05 pm", "23:59"], [0, 45_000, 47_100, 86_340]),
     ],
 )
-def test_load_table__notations_of_numbers__are_their_values(tmp_path: Path, cells: list[str], values: list) -> None:
+def test_number_notations_parse_to_their_values(tmp_path: Path, cells: list[str], values: list) -> None:
     np.testing.assert_array_equal(read_column(tmp_path, cells).columns["x"], values)
 
 
@@ -113,7 +113,7 @@ def test_load_table__notations_of_numbers__are_their_values(tmp_path: Path, cell
         ["0", "1", "2", "1", "0", "3+"] * 5,
     ],
 )
-def test_load_table__cells_that_resemble_something_else__stay_text(tmp_path: Path, cells: list[str]) -> None:
+def test_cells_that_only_resemble_another_type_stay_text(tmp_path: Path, cells: list[str]) -> None:
     assert read_column(tmp_path, cells).columns["x"].tolist() == cells
 
 
@@ -131,7 +131,7 @@ def test_load_table__cells_that_resemble_something_else__stay_text(tmp_path: Pat
         (["1"] * 5_000 + ["", "1 kg"], "line 5003: '1 kg' is not a number"),
     ],
 )
-def test_load_table__ambiguous_cells__are_refused_unless_dropped(tmp_path: Path, cells: list[str], why: str) -> None:
+def test_ambiguous_cells_are_rejected_unless_dropped(tmp_path: Path, cells: list[str], why: str) -> None:
     with pytest.raises(Invalid, match=why):
         read_column(tmp_path, cells)
     assert list(load_table(tmp_path / "table.csv", "y", dropped=["X"]).columns) == ["y"]
@@ -150,9 +150,7 @@ def test_load_table__ambiguous_cells__are_refused_unless_dropped(tmp_path: Path,
         ('1, "cosy,2', "1,flat,2"),
     ],
 )
-def test_load_table__unclosed_quote__is_refused_with_its_line(
-    tmp_path: Path, rows: int, first: str, later: str
-) -> None:
+def test_unclosed_quote_is_reported_with_its_line_number(tmp_path: Path, rows: int, first: str, later: str) -> None:
     lines = ["x,note,y", *["1,flat,2"] * rows, first, *["1,flat,2"] * 3, later, "1,flat,2"]
     with pytest.raises(Invalid, match=f"line {rows + 2}: a quote is not closed"):
         load_table(write(tmp_path, "\n".join(lines)), "y")
@@ -172,37 +170,35 @@ def test_load_table__unclosed_quote__is_refused_with_its_line(
         ('x,t,y\n1,"a, b",2\n5,d,None\n3,c,4\n', "without target"),
     ],
 )
-def test_load_table__irregular_layouts__give_the_rows_and_a_note(
-    tmp_path: Path, content: str, note: str | None
-) -> None:
+def test_irregular_layouts_load_with_a_note(tmp_path: Path, content: str, note: str | None) -> None:
     table = load_table(write(tmp_path, content), "y")
     assert {name: one.tolist() for name, one in table.columns.items()} == {"x": [1, 3], "t": ["a, b", "c"], "y": [2, 4]}
     assert note in table.notes if note else not table.notes
 
 
-def test_load_table__last_row_of_a_category_named_average__is_kept(tmp_path: Path) -> None:
+def test_last_row_is_kept_if_average_is_a_category(tmp_path: Path) -> None:
     assert len(load_table(write(tmp_path, "quality,y\naverage,1\ngood,2\naverage,3\n"), "y").columns["y"]) == 3
 
 
-def test_load_table__mistake_below_multi_line_cells__is_refused_with_its_line(tmp_path: Path) -> None:
+def test_error_below_multiline_cells_has_the_right_line_number(tmp_path: Path) -> None:
     with pytest.raises(Invalid, match="line 21: 'x'"):
         load_table(write(tmp_path, "t,y\n" + '"a\nb",1\n' * 9 + "\nc,x\n"), "y")
 
 
-def test_load_table__long_header_with_odd_names__finds_the_target_as_spelled(tmp_path: Path) -> None:
+def test_target_is_found_as_spelled_in_a_long_header_with_odd_names(tmp_path: Path) -> None:
     header = ",".join(f"measurement {number}" for number in range(500))
     table = load_table(write(tmp_path, f'{header},"価格\n（円）\x07"\n' + "1," * 500 + "2\n"), "価格\n（円）")
     assert (len(table.columns), table.target) == (501, "価格 (円)")
 
 
-def test_load_table__dropped_or_forced_columns__follow_the_request(tmp_path: Path) -> None:
+def test_columns_are_dropped_or_typed_as_requested(tmp_path: Path) -> None:
     path = write(tmp_path, "a,a,id,y\n1,2,007,1\n3,4,9007199254740993,2\n")
     assert load_table(path, "y", dropped=["a"], texts=["id"]).columns["id"].tolist() == ["007", "9007199254740993"]
     with pytest.raises(Invalid, match="'y' is needed"):
         load_table(path, "y", dropped=["a", "y"])
 
 
-def test_load_rows__single_ambiguous_row__follows_the_training_table(tmp_path: Path) -> None:
+def test_single_ambiguous_row_is_parsed_like_the_training_table(tmp_path: Path) -> None:
     trained = load_table(write(tmp_path, "n;day;y\n1,5;13/02/2024;1\n"), "y")
     path = write(tmp_path, "code;junk;day;N\n007;x;02/01/2000;1.234\n")
     rows = load_rows(path, {"n": "number", "day": "date", "code": "text"}, decimal=trained.decimal, dates=trained.dates)
@@ -218,16 +214,16 @@ def test_load_rows__single_ambiguous_row__follows_the_training_table(tmp_path: P
         ("x\nTRUE\nfalse\n", [1, 0]),
     ],
 )
-def test_load_rows__empty_or_odd_rows__are_all_kept(tmp_path: Path, content: str, values: list[float]) -> None:
+def test_empty_and_irregular_rows_are_all_kept(tmp_path: Path, content: str, values: list[float]) -> None:
     np.testing.assert_array_equal(load_rows(write(tmp_path, content), {"x": "number"})["x"], values)
 
 
-def test_encode_texts__missing_value__is_minus_one() -> None:
+def test_missing_category_is_encoded_as_minus_one() -> None:
     codes, labels = encode_texts(np.array(["b", None, "a", "b"], object))
     assert (codes.tolist(), labels) == ([1, -1, 0, 1], ["a", "b"])
 
 
-def test_parsers_of_earlier_releases__cells_and_bytes__give_the_same_values() -> None:
+def test_parsers_of_earlier_releases_give_the_same_values() -> None:
     columns, notes = parse_csv(b"a;y\n1,5;u\n2;\n", "y", decimal=None)
     assert (columns["a"].tolist(), columns["y"].tolist(), notes) == (
         [1.5],

@@ -45,7 +45,7 @@ def fill(folder: Path, *names: str) -> Path:
     ],
     ids=lambda value: getattr(value, "mode", value if isinstance(value, str) else ""),
 )
-def test_load_table__any_mode__is_the_same_picture(tmp_path: Path, image: Image.Image, ending: str, expected) -> None:
+def test_every_image_mode_loads_as_the_same_picture(tmp_path: Path, image: Image.Image, ending: str, expected) -> None:
     found = show(tmp_path, image, ending, **(LOSSLESS if ending == "JPG" else {}))
     np.testing.assert_allclose(found, np.asarray(expected), atol=12 if image.mode == "LAB" else 3)
 
@@ -56,7 +56,7 @@ def test_load_table__any_mode__is_the_same_picture(tmp_path: Path, image: Image.
     [(2, TURNS.FLIP_LEFT_RIGHT), (3, TURNS.ROTATE_180), (4, TURNS.FLIP_TOP_BOTTOM), (5, TURNS.TRANSPOSE),
      (6, TURNS.ROTATE_90), (7, TURNS.TRANSVERSE), (8, TURNS.ROTATE_270)],
 )  # fmt: skip
-def test_load_table__exif_orientation__is_applied(tmp_path: Path, ending: str, orientation: int, stored) -> None:
+def test_exif_orientation_is_applied(tmp_path: Path, ending: str, orientation: int, stored) -> None:
     exif = Image.Exif()
     exif[ORIENTATION] = orientation
     options = {"jpg": LOSSLESS, "webp": {"lossless": True}}.get(ending, {})
@@ -65,7 +65,7 @@ def test_load_table__exif_orientation__is_applied(tmp_path: Path, ending: str, o
 
 @pytest.mark.parametrize("mode", ["LA", "RGBA"])
 @pytest.mark.parametrize("ink, expected", [(0, 255 - LEVELS), (255, LEVELS)])
-def test_load_table__ink_on_transparent__stays_visible(tmp_path: Path, mode: str, ink: int, expected) -> None:
+def test_drawing_on_a_transparent_background_stays_visible(tmp_path: Path, mode: str, ink: int, expected) -> None:
     image = Image.merge("LA", [Image.new("L", GREY.size, ink), GREY]).convert(mode)
     np.testing.assert_array_equal(show(tmp_path, image, "png"), expected)
 
@@ -74,28 +74,28 @@ def test_load_table__ink_on_transparent__stays_visible(tmp_path: Path, mode: str
     "image, ending",
     [(COLOUR.quantize(), "png"), (COLOUR.quantize(), "gif"), (COLOUR, "png"), (GREY, "png")],
 )
-def test_load_table__transparent_colour__is_white(tmp_path: Path, image: Image.Image, ending: str) -> None:
+def test_transparent_colour_becomes_white(tmp_path: Path, image: Image.Image, ending: str) -> None:
     expected = np.array(GREY if image is GREY else COLOUR)
     expected[:8, :8] = 255
     np.testing.assert_array_equal(show(tmp_path, image, ending, transparency=image.getpixel((0, 0))), expected)
 
 
-def test_load_table__animation__is_its_first_frame(tmp_path: Path) -> None:
+def test_animation_loads_as_its_first_frame(tmp_path: Path) -> None:
     np.testing.assert_array_equal(show(tmp_path, COLOUR, "png", save_all=True, append_images=[GREY]), COLOUR)
     assert "several frames" in load_table(tmp_path, None).notes["converted"]
 
 
-def test_load_table__floats_without_a_usual_range__are_refused(tmp_path: Path) -> None:
+def test_float_images_with_an_unusual_range_are_rejected(tmp_path: Path) -> None:
     with pytest.raises(Invalid, match="no usual range"):
         show(tmp_path, Image.fromarray(LEVELS.astype(np.float32) - 1_000), "tiff")
 
 
-def test_load_table__16_bits_with_the_values_of_8__are_refused_as_blank(tmp_path: Path) -> None:
+def test_16_bit_images_with_8_bit_values_are_rejected_as_blank(tmp_path: Path) -> None:
     with pytest.raises(Invalid, match="all images are blank"):
         show(tmp_path, Image.fromarray(LEVELS.astype(np.uint16)), "png")
 
 
-def test_load_table__first_image_is_tiny_and_grey__decides_nothing(tmp_path: Path) -> None:
+def test_tiny_grey_first_image_does_not_determine_size_or_channels(tmp_path: Path) -> None:
     fill(tmp_path, "a/1.png", "b/2.png")
     GREY.resize((2, 9)).save(tmp_path / "a" / "0.png")
     table = load_table(tmp_path, None)
@@ -114,7 +114,7 @@ def test_load_table__first_image_is_tiny_and_grey__decides_nothing(tmp_path: Pat
         (["cat/1.png", "dog/1.png", "cover.png"], ["cat", "dog"], "without class"),
     ],
 )
-def test_load_table__folder_layouts__give_the_classes(tmp_path: Path, names: list, classes: list, note: str) -> None:
+def test_classes_are_derived_from_the_folder_layout(tmp_path: Path, names: list, classes: list, note: str) -> None:
     table = load_table(fill(tmp_path, *names), None)
     assert table.columns["class"].tolist() == classes
     assert note in table.notes
@@ -129,19 +129,19 @@ def test_load_table__folder_layouts__give_the_classes(tmp_path: Path, names: lis
         (["train/cat/1.png", "extra/cat/1.png"], "'train' looks like a split"),
     ],
 )
-def test_load_table__folders_that_are_no_classes__are_refused(tmp_path: Path, names: list[str], why: str) -> None:
+def test_folders_that_are_not_classes_are_rejected(tmp_path: Path, names: list[str], why: str) -> None:
     with pytest.raises(Invalid, match=why):
         load_table(fill(tmp_path, *names), None)
 
 
-def test_load_table__linked_class_and_a_loop__reads_each_image_once(tmp_path: Path) -> None:
+def test_each_image_is_read_once_despite_symlinks_and_loops(tmp_path: Path) -> None:
     fill(tmp_path, "data/cat/1.png", "elsewhere/1.png")
     (tmp_path / "data" / "dog").symlink_to(tmp_path / "elsewhere")
     (tmp_path / "data" / "cat" / "loop").symlink_to(tmp_path / "data")
     assert load_table(tmp_path / "data", None).columns["class"].tolist() == ["cat", "dog"]
 
 
-def test_load__damaged_image__is_reported_in_training_and_refused_in_prediction(tmp_path: Path) -> None:
+def test_corrupt_image_is_reported_in_training_and_rejected_in_prediction(tmp_path: Path) -> None:
     fill(tmp_path, "a/1.png", "b/1.png")
     (tmp_path / "b" / "2.png").write_bytes((tmp_path / "b" / "1.png").read_bytes()[:60])
     assert load_table(tmp_path, None).notes["unreadable"] == "1 files left out: b/2.png"
@@ -149,7 +149,7 @@ def test_load__damaged_image__is_reported_in_training_and_refused_in_prediction(
         load_images(tmp_path, (4, 4), "L")
 
 
-def test_load_images__flat_folder__has_the_pixels_of_training(tmp_path: Path) -> None:
+def test_flat_folder_loads_with_the_same_pixels_as_in_training(tmp_path: Path) -> None:
     (tmp_path / "a").mkdir()
     for name in ("2.jpg", "1.png"):
         GREY.resize((900, 600)).save(tmp_path / "a" / name)

@@ -78,7 +78,7 @@ def assert_is_frame(columns) -> None:
 
 
 @pytest.mark.parametrize("name", WRITERS)
-def test_load__any_format__gives_the_frame(tmp_path: Path, name: str) -> None:
+def test_every_file_format_loads_as_the_same_table(tmp_path: Path, name: str) -> None:
     WRITERS[name](tmp_path / name)
     table = load_table(tmp_path / name, "y")
     assert_is_frame(table.columns)
@@ -87,7 +87,7 @@ def test_load__any_format__gives_the_frame(tmp_path: Path, name: str) -> None:
 
 
 @pytest.mark.parametrize("name", [name for name in WRITERS if name != "parts"])
-def test_load_table__damaged_file__is_read_or_refused_without_a_crash(tmp_path: Path, name: str) -> None:
+def test_corrupt_file_is_read_or_rejected_without_a_crash(tmp_path: Path, name: str) -> None:
     WRITERS[name](tmp_path / name)
     content = (tmp_path / name).read_bytes()
     for position in np.random.default_rng(1).integers(len(content), size=6):
@@ -108,7 +108,7 @@ def test_load_table__damaged_file__is_read_or_refused_without_a_crash(tmp_path: 
         pa.table(FRAME),
     ],
 )
-def test_load_rows__table_in_memory__gives_the_frame(source) -> None:
+def test_in_memory_table_loads_with_the_same_values(source) -> None:
     assert_is_frame(load_rows(source, KINDS))
 
 
@@ -124,7 +124,7 @@ def test_load_rows__table_in_memory__gives_the_frame(source) -> None:
         ([[1, 2], [3, 4]], "number", [[1, 2], [3, 4]]),
     ],
 )
-def test_load_rows__mixed_python_values__take_the_given_kind(values: list, kind, expected: list) -> None:
+def test_mixed_python_values_are_converted_to_the_given_column_type(values: list, kind, expected: list) -> None:
     np.testing.assert_array_equal(load_rows({"x": values}, {"x": kind})["x"], expected)
 
 
@@ -138,7 +138,7 @@ def test_load_rows__mixed_python_values__take_the_given_kind(values: list, kind,
         ([1], "expected a path"),
     ],
 )
-def test_load_rows__wrong_source__is_refused(source, why: str) -> None:
+def test_invalid_row_source_is_rejected(source, why: str) -> None:
     with pytest.raises(Invalid, match=why):
         load_rows(source, {"x": "number"})
 
@@ -187,7 +187,7 @@ ARROW_CASES = [
 
 @pytest.mark.parametrize("write", [parquet.write_table, feather.write_feather])
 @pytest.mark.parametrize("column, expected", ARROW_CASES, ids=[str(column.type) for column, _ in ARROW_CASES])
-def test_load_table__arrow_type__keeps_its_values(tmp_path: Path, write, column: pa.Array, expected: list) -> None:
+def test_arrow_types_keep_their_values(tmp_path: Path, write, column: pa.Array, expected: list) -> None:
     write(pa.table({"x": pa.concat_arrays([column, column[:1]]), "y": [*range(len(column)), None]}), tmp_path / "t")
     np.testing.assert_array_equal(load_table(tmp_path / "t", "y").columns["x"], expected)
 
@@ -205,7 +205,7 @@ def test_load_table__arrow_type__keeps_its_values(tmp_path: Path, write, column:
     ],
     ids=lambda column: str(column.type)[:12],
 )
-def test_load_table__unsupported_type__is_named(tmp_path: Path, column: pa.Array) -> None:
+def test_unsupported_column_type_is_named_in_the_error(tmp_path: Path, column: pa.Array) -> None:
     feather.write_feather(pa.table({"x": column, "y": [1, 2]}), tmp_path / "t")
     assert load_table(tmp_path / "t", "y").notes["unsupported, so left out"].startswith("x (")
     assert not load_table(tmp_path / "t", "y", dropped=["x"]).notes
@@ -213,7 +213,7 @@ def test_load_table__unsupported_type__is_named(tmp_path: Path, column: pa.Array
         load_table(tmp_path / "t", "x")
 
 
-def test_load_table__struct__becomes_a_column_for_each_field(tmp_path: Path) -> None:
+def test_struct_is_flattened_into_one_column_per_field(tmp_path: Path) -> None:
     parquet.write_table(pa.table({"s": [{"a": 1, "b": {"c": "u"}}, None], "y": [1, 2]}), tmp_path / "t")
     columns = load_table(tmp_path / "t", "y").columns
     np.testing.assert_array_equal(columns["s.a"], [1, np.nan])
@@ -224,7 +224,7 @@ def test_load_table__struct__becomes_a_column_for_each_field(tmp_path: Path) -> 
 @pytest.mark.parametrize(
     "frame", [FRAME.sort_values("y"), FRAME.set_index("built"), FRAME.set_index(["area", "built"], append=True)]
 )
-def test_load_table__index_of_pandas__is_left_out_unless_kept(tmp_path: Path, frame: pd.DataFrame) -> None:
+def test_pandas_index_is_dropped_unless_requested(tmp_path: Path, frame: pd.DataFrame) -> None:
     frame.to_parquet(tmp_path / "t")
     table = load_table(tmp_path / "t", "y")
     assert list(table.columns) == list(frame.columns)
@@ -232,7 +232,7 @@ def test_load_table__index_of_pandas__is_left_out_unless_kept(tmp_path: Path, fr
     assert "built" in load_table(tmp_path / "t", "y", kept=["built"]).columns
 
 
-def test_load_table__too_many_cells__are_sampled_from_the_whole_file(tmp_path: Path) -> None:
+def test_oversized_table_is_sampled_from_the_whole_file(tmp_path: Path) -> None:
     rows = MAX_CELLS // 100 * 5 // 4
     zeros = pa.array(np.zeros(rows, np.int8))
     parquet.write_table(pa.table({"y": np.arange(rows), **{f"x{one}": zeros for one in range(99)}}), tmp_path / "t")
@@ -241,7 +241,7 @@ def test_load_table__too_many_cells__are_sampled_from_the_whole_file(tmp_path: P
     np.testing.assert_allclose([len(table.columns["y"]), table.columns["y"].mean()], [0.8 * rows, rows / 2], rtol=0.01)
 
 
-def test_load_table__workbook_with_several_sheets__reads_the_one_with_the_target(tmp_path: Path) -> None:
+def test_workbook_sheet_with_the_target_column_is_selected(tmp_path: Path) -> None:
     workbook = openpyxl.Workbook()
     workbook.active.append(["Read me"])
     workbook.create_sheet("old").append(["y"])
@@ -284,13 +284,13 @@ def write_parts(path: Path) -> None:
         (lambda path: parquet.write_table(pa.table([[1], [2]], names=["y", "y"]), path), "'y' appears twice"),
     ],
 )
-def test_load_table__not_one_table__is_refused_with_the_cause(tmp_path: Path, write, why: str) -> None:
+def test_source_that_is_not_a_single_table_is_rejected_with_the_cause(tmp_path: Path, write, why: str) -> None:
     write(tmp_path / "t")
     with pytest.raises(Invalid, match=why):
         load_table(tmp_path / "t", "y")
 
 
-def test_read_unpacked__small_file_that_unpacks_beyond_the_limit__is_refused(tmp_path: Path) -> None:
+def test_decompression_bomb_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "t.gz").write_bytes(gzip.compress(bytes(10_000)))
     with pytest.raises(Invalid, match="unpacked file is too large"):
         read_unpacked(tmp_path / "t.gz", max_bytes=9_999)

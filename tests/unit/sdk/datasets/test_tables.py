@@ -40,7 +40,7 @@ def read(folder: Path, content: str | bytes, target: str = "price", **options: s
     return build_features(load_table(path, target, **options))
 
 
-def test_read__plain_table__is_numbers_around_zero(tmp_path: Path) -> None:
+def test_plain_table_is_standardized_and_one_hot_encoded(tmp_path: Path) -> None:
     found = read(tmp_path, PLAIN)
     assert found.inputs.shape == (ROWS, 4)  # the size and three one-hot areas
     np.testing.assert_allclose([found.targets.mean(), found.targets.std()], [0, 1], atol=1e-5)
@@ -62,7 +62,7 @@ def test_read__plain_table__is_numbers_around_zero(tmp_path: Path) -> None:
     ],
     ids=["German Excel", "sep", "title", "total", "old Mac", "case", "quoted", "tabs"],
 )  # fmt: skip
-def test_read__ways_to_save_it__are_the_same_table(tmp_path: Path, change) -> None:
+def test_table_reads_the_same_however_it_was_saved(tmp_path: Path, change) -> None:
     found, plain = read(tmp_path, change(PLAIN)), read(tmp_path, PLAIN)
     np.testing.assert_array_equal(found.inputs, plain.inputs)
     np.testing.assert_array_equal(found.targets, plain.targets)
@@ -83,18 +83,18 @@ def test_read__ways_to_save_it__are_the_same_table(tmp_path: Path, change) -> No
         ("a,price\n7,1\n7,2\n7,3\n", "no column is left"),
     ],
 )
-def test_read__two_meanings_or_none__are_refused_with_the_line(tmp_path: Path, content: str, why: str) -> None:
+def test_ambiguous_or_invalid_values_are_rejected_with_the_line_number(tmp_path: Path, content: str, why: str) -> None:
     with pytest.raises(Invalid, match=why):
         read(tmp_path, content)
 
 
-def test_read__two_meanings__are_settled_by_an_option(tmp_path: Path) -> None:
+def test_ambiguous_values_are_resolved_by_an_option(tmp_path: Path) -> None:
     content = "a;price\n1.234;1\n2.345;2\n3.456;4\n"
     scales = [read(tmp_path, content, decimal=mark).meanings["a"] for mark in ".,"]
     assert scales == ["(value − 2.345) / 0.907128", "(value − 2345) / 907.128"]
 
 
-def test_read__missing_values_and_useless_columns__are_told(tmp_path: Path) -> None:
+def test_missing_values_and_useless_columns_are_reported(tmp_path: Path) -> None:
     rows = "".join(
         f"{number % 7 or ''},same,note {number},2024-01-{number % 28 + 1:02},{number or ''}\n" for number in range(60)
     )
@@ -107,7 +107,7 @@ def test_read__missing_values_and_useless_columns__are_told(tmp_path: Path) -> N
     assert found.inputs.shape == (59, 2)  # a and the date
 
 
-def test_read__parquet_and_arrays__are_the_same_table(tmp_path: Path) -> None:
+def test_parquet_and_arrays_read_as_the_same_table(tmp_path: Path) -> None:
     plain = read(tmp_path, PLAIN)
     columns = {"size": SIZES, "area": AREAS, "price": PRICES}
     parquet.write_table(pa.table(columns), tmp_path / "houses.parquet")
@@ -116,7 +116,7 @@ def test_read__parquet_and_arrays__are_the_same_table(tmp_path: Path) -> None:
         np.testing.assert_array_equal(build_features(load_table(tmp_path / name, "price")).inputs, plain.inputs)
 
 
-def test_init__table__can_be_published_and_its_script_makes_a_better_model(tmp_path: Path) -> None:
+def test_table_project_is_publishable_and_its_script_trains_a_better_model(tmp_path: Path) -> None:
     (tmp_path / "houses.csv").write_text(PLAIN)
     ended = CliRunner().invoke(
         init, [str(tmp_path / "new"), "--data", str(tmp_path / "houses.csv"), "--target", "price"]
@@ -140,7 +140,7 @@ def test_init__table__can_be_published_and_its_script_makes_a_better_model(tmp_p
     assert compute_gain(champion, challenger, k=0, alpha_ppm=Ppm(10_000)).lower_bound > 0
 
 
-def test_init__folder_of_images__has_a_class_for_each_folder(tmp_path: Path) -> None:
+def test_image_project_has_one_class_per_folder(tmp_path: Path) -> None:
     for name, grey in (("dark", 40), ("light", 200)):
         (tmp_path / "images" / name).mkdir(parents=True)
         for number in range(128):

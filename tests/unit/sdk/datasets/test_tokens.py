@@ -41,7 +41,7 @@ def load(folder: Path, content: bytes, tokenizer: Tokenizer | None) -> Corpus:
 
 
 @pytest.mark.parametrize("family", ["GPT-2", "prefix space", "Llama", "BERT"])
-def test_load_tokens__tokenizer_that_pads_and_truncates__encodes_the_whole_text(tmp_path: Path, family: str) -> None:
+def test_whole_text_is_encoded_despite_tokenizer_padding_and_truncation(tmp_path: Path, family: str) -> None:
     tokenizer = build_tokenizer(family)
     expected = tokenizer.encode(TEXT, add_special_tokens=False).ids
     tokenizer.enable_padding(length=128)
@@ -57,12 +57,12 @@ def test_load_tokens__tokenizer_that_pads_and_truncates__encodes_the_whole_text(
 
 
 @pytest.mark.parametrize("shift", range(3))
-def test_load_tokens__run_without_spaces_across_a_window__loses_and_repeats_nothing(tmp_path: Path, shift: int) -> None:
+def test_unspaced_text_across_a_window_boundary_is_neither_lost_nor_repeated(tmp_path: Path, shift: int) -> None:
     text, tokenizer = "T" * shift + "=" * (WINDOW + 5_000), build_tokenizer("GPT-2")
     assert tokenizer.decode(load(tmp_path, text.encode(), tokenizer).tokens.tolist()) == text
 
 
-def test_load_tokens__dropout__is_turned_off(tmp_path: Path) -> None:
+def test_tokenizer_dropout_is_disabled(tmp_path: Path) -> None:
     tokenizer = build_tokenizer("GPT-2")
     expected = tokenizer.encode(TEXT[:500]).ids
     tokenizer.model.dropout = 0.5
@@ -70,24 +70,24 @@ def test_load_tokens__dropout__is_turned_off(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("family", ["Llama", "BERT"])
-def test_load_tokens__text_in_another_script__is_refused(tmp_path: Path, family: str) -> None:
+def test_text_in_a_script_unknown_to_the_tokenizer_is_rejected(tmp_path: Path, family: str) -> None:
     with pytest.raises(Invalid, match=r"loses \d+% of the text"):
         load(tmp_path, "The quick лиса".encode() * 9, build_tokenizer(family))
 
 
-def test_load_tokens__ids_with_gaps__fit_the_vocabulary(tmp_path: Path) -> None:
+def test_non_contiguous_token_ids_fit_the_vocabulary(tmp_path: Path) -> None:
     tokenizer = Tokenizer(models.WordLevel({"a": 0, "b": 9}, "a"))
     assert load(tmp_path, b"b", tokenizer).vocabulary == 10
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-be", "utf-32", "cp1252"])
-def test_load_tokens__any_encoding__gives_the_bytes_of_utf8(tmp_path: Path, encoding: str) -> None:
+def test_text_in_any_encoding_loads_as_utf8_bytes(tmp_path: Path, encoding: str) -> None:
     corpus = load(tmp_path, gzip.compress("The föx\r\n".encode(encoding)), None)
     assert corpus.tokens.tobytes() == "The föx\r\n".encode()
     assert ("encoding" in corpus.notes) == (encoding == "cp1252")
 
 
 @pytest.mark.parametrize("content, why", [(b"", "an empty file"), (b"%PDF-1.7", "a PDF"), (b"\x89PNG\0\0", "an image")])
-def test_load_tokens__not_a_text__is_refused(tmp_path: Path, content: bytes, why: str) -> None:
+def test_non_text_file_is_rejected(tmp_path: Path, content: bytes, why: str) -> None:
     with pytest.raises(Invalid, match=why):
         load(tmp_path, content, None)

@@ -43,7 +43,7 @@ PROJECT = Project(
         (-1_000, -1_499, Outcome.WORSE),
     ],
 )
-def test_trial__scores_at_a_limit__get_the_contracts_outcome(
+def test_boundary_scores_get_the_same_outcome_as_in_the_contract(
     challenger: int, lower_bound: int, outcome: Outcome
 ) -> None:
     scores = Scores(Code.VALID, Micro(0), Micro(challenger), Micro(lower_bound))
@@ -51,7 +51,7 @@ def test_trial__scores_at_a_limit__get_the_contracts_outcome(
     assert (trial.outcome, trial.is_promoted) == (outcome, outcome is Outcome.IMPROVED)
 
 
-def test_trial__no_scores__says_why() -> None:
+def test_trial_without_scores_reports_the_reason() -> None:
     trial = build_trial(Scores(Code.INVALID, Micro(0), Micro(0), Micro(0)), Reason.NOT_FINITE, PROJECT)
     assert (trial.outcome, trial.reason) == (Outcome.INVALID, Reason.NOT_FINITE)
 
@@ -62,7 +62,7 @@ def build_run(score: int) -> ModelRun:
 
 
 @pytest.mark.parametrize(("score", "chance"), [(-500_000, 1.0), (-1_000_000, 0.0), (-1_500_000, 0.0)])
-async def test_draw_often__model_of_a_known_score__has_its_chance(score: int, chance: float) -> None:
+async def test_promotion_chance_follows_from_a_known_score(score: int, chance: float) -> None:
     async def run(job: ScoringJob) -> ModelRun:
         return build_run(score if job.parameters == b"challenger" else -1_000_000)
 
@@ -73,7 +73,7 @@ async def test_draw_often__model_of_a_known_score__has_its_chance(score: int, ch
     assert trial.is_promoted is (chance == 1.0)
 
 
-async def test_draw_often__no_score_on_one_seed__is_what_the_trial_says() -> None:
+async def test_scoring_failure_on_one_seed_becomes_the_trial_result() -> None:
     seeds = set[bytes]()
 
     async def run(job: ScoringJob) -> ModelRun:
@@ -88,5 +88,5 @@ async def test_draw_often__no_score_on_one_seed__is_what_the_trial_says() -> Non
     assert (result.code, result.reason, pairs) == (Code.INVALID, Reason.UNSTABLE, [])
 
 
-def test_k__submissions_wait__counts_them() -> None:
+def test_pending_submissions_count_as_earlier_tasks() -> None:
     assert count_earlier_tasks(PROJECT) == 6

@@ -28,7 +28,7 @@ ARTEFACTS = Artefacts(SQUARE, square_parameters(noise=0.5), holdout_evaluator(),
     ],
     ids=["rows", "codec", "range", "one class"],
 )
-async def test_score_test_set__unusable_file_or_baseline__names_the_cause(
+async def test_unusable_test_set_or_baseline_is_rejected_with_the_cause(
     changes: dict[str, bytes], test_set: bytes, message: str
 ) -> None:
     with pytest.raises(Invalid, match=message):

@@ -32,7 +32,7 @@ def measure(artefacts: Artefacts) -> Recall:
     return recall
 
 
-def test_recall__rows_as_they_are__are_worth_knowing_and_refused() -> None:
+def test_unaugmented_rows_that_reward_memorization_are_rejected() -> None:
     recall = measure(build_noise([]))
     assert recall.seen_score == 1_000_000
     assert 400_000 < recall.other_score < 600_000
@@ -40,12 +40,12 @@ def test_recall__rows_as_they_are__are_worth_knowing_and_refused() -> None:
         validate_memorization(recall)
 
 
-def test_recall__rows_changed_by_the_seed__are_hardly_worth_it() -> None:
+def test_augmented_rows_barely_reward_memorization() -> None:
     recall = measure(build_noise([{"change": "noise", "std": 3.0}]))
     assert recall.gain < 150_000
 
 
-def test_recall__smooth_function__is_found_without_knowing_its_rows() -> None:
+def test_smooth_function_is_learned_without_memorization() -> None:
     data = build_squares()
     recall = measure(replace(ARTEFACTS, evaluator=data_evaluator(data), data=data))
     assert recall.other_score > 990_000
@@ -53,5 +53,5 @@ def test_recall__smooth_function__is_found_without_knowing_its_rows() -> None:
     validate_memorization(recall)
 
 
-def test_recall__no_data_set__is_not_asked() -> None:
+def test_memorization_is_not_measured_without_a_data_set() -> None:
     assert measure_memorization(ARTEFACTS, rounds=16) is None

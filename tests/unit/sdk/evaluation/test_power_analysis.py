@@ -27,13 +27,13 @@ CHAMPION, NEIGHBOUR = Pool.of([build_run(RANDOM, SHARED)]), build_run(RANDOM, SH
 MEAN = float(CHAMPION.scores.mean())
 
 
-def test_lift__any_score__is_reached_by_losses_too() -> None:
+def test_lifting_to_a_target_score_also_adjusts_the_losses() -> None:
     lifted = Pool.of([NEIGHBOUR]).lift(-0.5e6, ZERO)
     assert lifted.scores.mean() == pytest.approx(-0.5e6, abs=1)
     assert lifted.losses.mean() == pytest.approx(0.5e9, rel=1e-5)
 
 
-def test_estimate_chance__better_challenger__is_promoted_more_often() -> None:
+def test_better_challenger_has_a_higher_promotion_chance() -> None:
     chances = [
         estimate_promotion_probability(CHAMPION, Pool.of([NEIGHBOUR]).lift(MEAN + gain, ZERO), RULE)
         for gain in (0, 2e4, 1e5)
@@ -44,7 +44,7 @@ def test_estimate_chance__better_challenger__is_promoted_more_often() -> None:
 
 
 @pytest.mark.parametrize("raw", [evaluator(metric="mse"), PYTHON_EVALUATOR], ids=["declared", "code"])
-def test_advise__losses__terms_find_what_they_promise(raw: bytes) -> None:
+def test_advised_terms_detect_the_promised_gain(raw: bytes) -> None:
     advice = advise(raw, CHAMPION, CHAMPION, NEIGHBOUR, RULE)
     assert advice.found_gain is not None
     assert advice.min_gain is not None
@@ -54,14 +54,14 @@ def test_advise__losses__terms_find_what_they_promise(raw: bytes) -> None:
     assert advice.loss_range == 8
 
 
-def test_advise__best_model_already__finds_no_gain() -> None:
+def test_advice_finds_no_gain_if_the_model_is_already_optimal() -> None:
     perfect = ModelRun((ZERO,) * ROUNDS, np.zeros(ROUNDS * SAMPLES, np.int64))
     advice = advise(evaluator(metric="mse"), Pool.of([perfect]), Pool.of([perfect]), None, RULE)
     assert (advice.found_gain, advice.min_gain, advice.rounds, advice.samples) == (None,) * 4
     assert (advice.skew, advice.loss_range) == (0.0, None)
 
 
-def test_measure_skew__rare_bad_rounds__are_far_from_normal() -> None:
+def test_rare_bad_rounds_give_a_high_skew() -> None:
     scores = tuple(Micro(-1_000 if number % 16 == 0 else number % 3) for number in range(64))
     pool = Pool.of([ModelRun(scores, None, Micro(1))])
     assert measure_skew(pool) < -3

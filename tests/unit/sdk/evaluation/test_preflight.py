@@ -54,7 +54,7 @@ async def try_with(run: Callable[[ScoringJob, int], ModelRun]) -> Preflight:
     return await run_evaluator_preflight(ARTEFACTS, TERMS, open_with(run))
 
 
-async def test_try__repeats_itself__shows_the_range_of_scores() -> None:
+async def test_preflight_of_a_deterministic_evaluator_reports_the_score_range() -> None:
     seeds: list[int] = []
 
     def run(job: ScoringJob, process: int) -> ModelRun:
@@ -67,7 +67,7 @@ async def test_try__repeats_itself__shows_the_range_of_scores() -> None:
     assert tried.paid_for_nothing == ()
 
 
-async def test_try__constant_model_is_better_than_the_initial_one__is_named() -> None:
+async def test_constant_model_that_beats_the_baseline_is_reported() -> None:
     def run(job: ScoringJob, process: int) -> ModelRun:
         run = score_by_seed(job, process)
         if job.parameters != CONSTANT:
@@ -86,12 +86,12 @@ async def test_try__constant_model_is_better_than_the_initial_one__is_named() ->
     ],
     ids=["scores anything", "scores NaN", "scores all models alike"],
 )
-async def test_try__score_says_nothing_of_the_model__is_refused(run: Callable[[ScoringJob, int], ModelRun]) -> None:
+async def test_evaluator_whose_score_ignores_the_model_is_rejected(run: Callable[[ScoringJob, int], ModelRun]) -> None:
     with pytest.raises(Invalid, match=r"^bad_evaluator:"):
         await try_with(run)
 
 
-async def test_try__rare_data_without_a_score__is_found() -> None:
+async def test_rare_unscorable_data_is_detected() -> None:
     drawn: list[int] = []
 
     def run(job: ScoringJob, process: int) -> ModelRun:
@@ -112,7 +112,9 @@ async def test_try__rare_data_without_a_score__is_found() -> None:
         lambda run: replace(run, losses=None),
     ],
 )
-async def test_try__another_process_finds_something_else__is_refused(change: Callable[[ModelRun], ModelRun]) -> None:
+async def test_evaluator_with_different_results_in_another_process_is_rejected(
+    change: Callable[[ModelRun], ModelRun],
+) -> None:
     def run(job: ScoringJob, process: int) -> ModelRun:
         return change(score_by_seed(job, process)) if process else score_by_seed(job, process)
 
@@ -120,13 +122,13 @@ async def test_try__another_process_finds_something_else__is_refused(change: Cal
         await try_with(run)
 
 
-async def test_try__attempt_is_too_short__says_how_many_blocks_it_needs() -> None:
+async def test_too_short_attempt_error_gives_the_required_blocks() -> None:
     with pytest.raises(Invalid, match=r"^bad_terms: attempt_blocks in terms.toml") as caught:
         await run_evaluator_preflight(ARTEFACTS, replace(TERMS, attempt_blocks=1), open_with(score_by_seed))
     assert caught.value.details["needed_blocks"] == 6
 
 
-async def test_try__model_takes_minutes__is_scored_once_beside_one_other(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_slow_model_is_scored_once_with_a_single_comparison_model(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(preflight, "SLOW_SECONDS", -1.0)
     scored: list[int] = []
 
@@ -139,7 +141,7 @@ async def test_try__model_takes_minutes__is_scored_once_beside_one_other(monkeyp
     assert (tried.drawings, [*tried.untrained], scored) == (1, [NEIGHBOUR], [0, 0])
 
 
-async def test_try__evaluator_never_ends__says_so_before_anybody_pays() -> None:
+async def test_hanging_evaluator_is_reported_before_any_payment() -> None:
     def run(job: ScoringJob, _process: int) -> ModelRun:
         parse_parameters(job.parameters, TENSORS)
         raise Retry(Reason.TIMEOUT, "the evaluator used up its processor time")

@@ -28,7 +28,7 @@ def build_credit(noise: float, metric: str) -> Artefacts:
 
 
 @pytest.mark.parametrize(("metric", "name"), [("accuracy", "accuracy"), ("mse", "R²")])
-def test_find_reversal__noise_drowns_a_column__reports_both_differences(metric: str, name: str) -> None:
+def test_ranking_reversal_from_a_noisy_column_reports_both_differences(metric: str, name: str) -> None:
     reversal = find_reversal(build_credit(1.0, metric), rounds=32)
     assert reversal is not None
     assert reversal.metric == name
@@ -36,5 +36,5 @@ def test_find_reversal__noise_drowns_a_column__reports_both_differences(metric: 
 
 
 @pytest.mark.parametrize("noise", [0.0, 0.05])
-def test_find_reversal__little_or_no_noise__finds_none(noise: float) -> None:
+def test_no_ranking_reversal_is_found_with_little_or_no_noise(noise: float) -> None:
     assert find_reversal(build_credit(noise, "accuracy"), rounds=32) is None

@@ -43,7 +43,9 @@ def check(declared: bytes, data: bytes = b"") -> None:
         ("(x>0)+(x>999999)", "accuracy", r"target=\[2\.0\] x=\[1000000\.0\]"),
     ],
 )
-def test_check__one_integer_of_a_million_has_no_target__is_named(target: str, metric: str, sample: str | None) -> None:
+def test_one_input_in_a_million_with_an_invalid_target_is_reported(
+    target: str, metric: str, sample: str | None
+) -> None:
     declared = declare(target, metric=metric)
     if sample is None:
         check(declared)
@@ -52,7 +54,7 @@ def test_check__one_integer_of_a_million_has_no_target__is_named(target: str, me
         check(declared)
 
 
-def test_check__row_without_a_target__is_named() -> None:
+def test_row_with_an_undefined_target_is_reported() -> None:
     data = build_squares(rows=5_001)  # the middle row has x = 0
     check(data_evaluator(data, rows=5_001), data)
     with pytest.raises(Invalid, match="row=2500"):
@@ -60,7 +62,7 @@ def test_check__row_without_a_target__is_named() -> None:
 
 
 @pytest.mark.parametrize("changes", [{"target": "x*0"}, {"target": "x<0", "high": 9, "metric": "auroc"}])
-def test_drawings__round_has_no_score__is_refused_with_its_seed(changes: dict[str, Any]) -> None:
+def test_unscorable_round_is_rejected_with_its_seed(changes: dict[str, Any]) -> None:
     parsed = parse_architecture(LINEAR)
     evaluator = prepare_evaluator(parsed, declare(**{"metric": "r2", **changes}), b"", MIN_ROUNDS)
     with pytest.raises(Invalid, match=r"undefined .*seed=[0-9a-f]{64} round=0"):

@@ -9,14 +9,14 @@ from zarathustra.core.errors import Invalid
 from zarathustra.sdk.files.arrays import encode_data_set
 
 
-def test_encode__transposed_images__keep_their_values() -> None:
+def test_transposed_images_keep_their_values() -> None:
     images = np.arange(24, dtype=np.float32).reshape(2, 3, 4)
     found = load(encode_data_set({"image": images.transpose(0, 2, 1), "label": np.arange(4)[::2]}))
     np.testing.assert_array_equal(found["image"], images.transpose(0, 2, 1))
     np.testing.assert_array_equal(found["label"], [0, 2])
 
 
-def test_encode__other_dtypes__are_cast_where_no_value_changes() -> None:
+def test_other_dtypes_are_cast_if_lossless() -> None:
     arrays = {"a": np.array([0.5]), "b": np.array([-1], np.int32), "c": torch.tensor([True]), "d": np.array([2**40])}
     found = load(encode_data_set(arrays))
     assert {name: (values.dtype, values.item()) for name, values in found.items()} == {
@@ -29,6 +29,6 @@ def test_encode__other_dtypes__are_cast_where_no_value_changes() -> None:
         encode_data_set({"a": np.array([0.1])})
 
 
-def test_encode__texts__are_refused() -> None:
+def test_string_arrays_are_rejected() -> None:
     with pytest.raises(Invalid, match="not numeric"):
         encode_data_set({"a": np.array(["x"])})

@@ -132,7 +132,7 @@ COMPUTED: Mapping[str, Callable[[], nn.Module]] = {
 
 
 @pytest.mark.parametrize("kind", READABLE)
-def test_fit__state_of_the_trained_original__is_that_model(kind: str) -> None:
+def test_state_dict_of_the_trained_original_loads_as_the_same_model(kind: str) -> None:
     torch.manual_seed(0)
     module = READABLE[kind]()
     converted, trained = from_torch(module, X), train(module)
@@ -141,7 +141,7 @@ def test_fit__state_of_the_trained_original__is_that_model(kind: str) -> None:
 
 
 @pytest.mark.parametrize("kind", COMPUTED)
-def test_fit__tensor_that_the_conversion_computed__is_refused_and_the_advice_works(kind: str) -> None:
+def test_checkpoint_needing_derived_tensors_is_rejected_with_working_advice(kind: str) -> None:
     torch.manual_seed(0)
     module = COMPUTED[kind]()
     converted, trained = from_torch(module, X), train(module)
@@ -154,12 +154,12 @@ def test_fit__tensor_that_the_conversion_computed__is_refused_and_the_advice_wor
     assert_same_model(converted, own, trained)
 
 
-def test_fit__tensors_without_a_layer_name__are_transposed_too() -> None:
+def test_tensors_without_a_layer_name_are_also_transposed() -> None:
     trained = train(Conv1D())
     assert_same_model(from_torch(Conv1D(), X), trained.state_dict(), trained)
 
 
-def test_fit__names_longer_than_an_id__are_matched_by_their_end() -> None:
+def test_names_longer_than_a_node_id_are_matched_by_suffix() -> None:
     name = "a_block_with_a_very_long_name_" * 3
     module = Net(lambda self, x: getattr(self, name)(x), **{name: nn.Sequential(Conv1D(), Conv1D())})
     trained = train(module)
@@ -167,7 +167,7 @@ def test_fit__names_longer_than_an_id__are_matched_by_their_end() -> None:
 
 
 @pytest.mark.parametrize("adapter", ["default", "my_task"])
-def test_fit__adapter_as_peft_saves_it__is_that_model(adapter: str, tmp_path: Path) -> None:
+def test_peft_adapter_checkpoint_loads_as_the_same_model(adapter: str, tmp_path: Path) -> None:
     module = Net(lambda self, x: self.v(self.q(x)), q=build_lora(adapter), v=build_lora(adapter))
     converted, trained = from_adapted(module, X), train(module)
     state = {name.replace(f".{adapter}.", "."): one for name, one in trained.state_dict().items() if "lora" in name}
@@ -178,7 +178,7 @@ def test_fit__adapter_as_peft_saves_it__is_that_model(adapter: str, tmp_path: Pa
     assert_same_model(converted, trained.state_dict(), trained)
 
 
-def test_from_adapted__trainable_tensors_that_the_conversion_computes__are_not_frozen() -> None:
+def test_trainable_tensors_derived_during_conversion_are_not_frozen() -> None:
     module = nn.Sequential(build_fused(linear), nn.BatchNorm1d(5), linear()).requires_grad_(False)
     module.get_submodule("0.1.c_attn").requires_grad_(True)
     module[1].requires_grad_(True)
@@ -203,20 +203,20 @@ RANDOM_STATE = {"torch": torch.get_rng_state(), "numpy": np.random.RandomState(0
         lambda state: {"state_dict": {f"net.{name}": one for name, one in state.items()} | {"priors": torch.ones(3)}},
     ],
 )
-def test_fit__checkpoint_with_extra_entries__is_its_model(wrap: Callable[[State], object], tmp_path: Path) -> None:
+def test_extra_checkpoint_entries_are_ignored(wrap: Callable[[State], object], tmp_path: Path) -> None:
     trained = train(TWO_LAYERS)
     torch.save(wrap(trained.state_dict()), tmp_path / "last.pt")
     assert_same_model(from_torch(TWO_LAYERS, X), tmp_path / "last.pt", trained)
 
 
 @pytest.mark.parametrize("name", ["0.bias", "3.weight", "0.lora_A.weight", "scale", "metric_head.weight"])
-def test_fit__model_with_a_tensor_that_the_architecture_lacks__is_refused_by_its_name(name: str) -> None:
+def test_tensor_missing_from_the_architecture_is_rejected_by_name(name: str) -> None:
     extra = torch.ones((3, 3) if name.endswith("weight") else (WIDTH,))
     with pytest.raises(Invalid, match=f"architecture lacks.*{name}"):
         assert_same_model(from_torch(TWO_LAYERS, X), TWO_LAYERS.state_dict() | {name: extra}, TWO_LAYERS)
 
 
-def test_fit__tied_weights__are_read_under_either_name_and_must_agree() -> None:
+def test_tied_weights_load_under_either_name_and_must_agree() -> None:
     module = build_tied()
     converted, state = from_torch(module, X), module.state_dict()
     assert_same_model(converted, {"2.weight": state["2.weight"]}, module)
@@ -234,7 +234,7 @@ class Touch:
         return open, (str(self.path), "w")
 
 
-def test_read__checkpoint_that_names_a_function__does_not_call_it(tmp_path: Path) -> None:
+def test_function_referenced_by_a_checkpoint_is_not_called(tmp_path: Path) -> None:
     torch.save({"model": TWO_LAYERS.state_dict(), "note": Touch(tmp_path / "called")}, tmp_path / "last.pt")
     assert_same_model(from_torch(TWO_LAYERS, X), tmp_path / "last.pt", TWO_LAYERS)
     assert not (tmp_path / "called").exists()

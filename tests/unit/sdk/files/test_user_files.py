@@ -18,13 +18,13 @@ def refused(path: Path) -> Invalid:
     return caught.value
 
 
-def test_read__safetensors__is_the_content(tmp_path: Path) -> None:
+def test_safetensors_file_is_read_unchanged(tmp_path: Path) -> None:
     path = tmp_path / "model.safetensors"
     path.write_bytes(square_parameters())
     assert read_parameters(path) == square_parameters()
 
 
-def test_read__three_gibibytes__is_refused_unread(tmp_path: Path) -> None:
+def test_three_gib_file_is_rejected_without_being_read(tmp_path: Path) -> None:
     path = tmp_path / "huge.safetensors"
     with path.open("wb") as file:
         file.truncate(3 << 30)  # sparse, but reading it would take gigabytes of memory
@@ -46,20 +46,20 @@ def test_read__three_gibibytes__is_refused_unread(tmp_path: Path) -> None:
         (bytes(99), "empty"),
     ],
 )
-def test_read__no_model__is_called_by_its_name(tmp_path: Path, content: bytes, name: str) -> None:
+def test_error_for_a_non_model_file_names_its_type(tmp_path: Path, content: bytes, name: str) -> None:
     (tmp_path / "model.safetensors").write_bytes(content)
     error = refused(tmp_path / "model.safetensors")
     assert error.reason is Reason.BAD_HEADER
     assert name in error.message
 
 
-def test_read__name_that_windows_has_lengthened__is_asked_about(tmp_path: Path) -> None:
+def test_file_with_an_extra_txt_extension_is_suggested(tmp_path: Path) -> None:
     (tmp_path / "terms.toml.txt").touch()
     with pytest.raises(Invalid, match=r"did you mean 'terms\.toml\.txt'"):
         read_text(tmp_path / "terms.toml", max_bytes=99)
 
 
-def test_read__no_plain_file__is_unreadable(tmp_path: Path) -> None:
+def test_non_regular_file_is_unreadable(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe")  # reading it would block until a writer appears
     for path in (tmp_path, tmp_path / "none", tmp_path / "pipe"):
         assert refused(path).reason is Reason.UNREADABLE

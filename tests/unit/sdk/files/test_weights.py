@@ -71,13 +71,13 @@ def save_in_parts(path: Path) -> None:
     ],
     ids=["torch", "old torch", "checkpoint", "lightning", "numpy", "packed numpy", "compiled", "save_model", "parts"],
 )
-def test_read__each_way_to_save__is_the_same_model(tmp_path: Path, save: Save) -> None:
+def test_every_save_format_loads_as_the_same_model(tmp_path: Path, save: Save) -> None:
     path = tmp_path / "model.npz"  # NumPy would append .npz to any other name
     save(path)
     require_same(read_parameters(path))
 
 
-def test_read__checkpoint_with_an_optimizer__is_its_model(tmp_path: Path) -> None:
+def test_model_is_extracted_from_a_checkpoint_with_an_optimizer(tmp_path: Path) -> None:
     trained = copy.deepcopy(MODULE).eval()
     optimizer = torch.optim.Adam(trained.parameters(), lr=0.0)
     trained(torch.ones(3, 1)).sum().backward()
@@ -86,13 +86,13 @@ def test_read__checkpoint_with_an_optimizer__is_its_model(tmp_path: Path) -> Non
     require_same(read_parameters(tmp_path / "last.ckpt"))
 
 
-def test_read__two_models__are_named_and_none_is_taken(tmp_path: Path) -> None:
+def test_file_with_two_models_is_rejected_and_names_both(tmp_path: Path) -> None:
     torch.save({"model": STATE, "ema": STATE}, tmp_path / "model.pt")
     with pytest.raises(Invalid, match="several models, 'model', 'ema'"):
         read_parameters(tmp_path / "model.pt")
 
 
-def test_read__whole_module__is_refused_unrun(tmp_path: Path) -> None:
+def test_pickled_module_is_rejected_without_being_executed(tmp_path: Path) -> None:
     torch.save(MODULE, tmp_path / "model.pt")
     with pytest.raises(Invalid, match=r"torch\.save\(model\.state_dict\(\)") as caught:
         read_parameters(tmp_path / "model.pt")
@@ -100,7 +100,7 @@ def test_read__whole_module__is_refused_unrun(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("path", sorted(ROOT.glob("examples/*/*.safetensors")), ids=lambda path: path.parent.name)
-def test_read__what_operators_take__stays_as_it_is(path: Path) -> None:
+def test_valid_safetensors_file_is_read_unchanged(path: Path) -> None:
     assert read_parameters(path) == path.read_bytes()
 
 
@@ -124,11 +124,11 @@ class Wrapped(torch.nn.Module):
     ],
     ids=["built", "parallel", "compiled", "averaged", "part", "double", "transposed", "big-endian"],
 )
-def test_encode__each_way_to_hold_a_model__is_the_same(model: Any) -> None:
+def test_every_in_memory_model_form_encodes_the_same(model: Any) -> None:
     require_same(encode_model(model))
 
 
-def test_encode__module_with_a_base__has_what_is_trained() -> None:
+def test_module_with_a_base_encodes_only_trained_tensors() -> None:
     folder = ROOT / "examples" / "adapter"
     document = (folder / "architecture.json").read_bytes()
     module = build_module(document, (folder / "base.safetensors").read_bytes())
@@ -136,13 +136,13 @@ def test_encode__module_with_a_base__has_what_is_trained() -> None:
 
 
 @pytest.mark.parametrize("dtype", [torch.float16, torch.bfloat16])
-def test_encode__halves__are_exact(dtype: torch.dtype) -> None:
+def test_half_precision_tensors_are_encoded_exactly(dtype: torch.dtype) -> None:
     halves = {name: values.to(dtype) for name, values in STATE.items() if values.is_floating_point()}
     for name, values in parse(encode_model(halves)).items():
         np.testing.assert_array_equal(values, halves[name].float().numpy())
 
 
-def test_fit__names_with_dots__are_those_that_from_torch_gave() -> None:
+def test_dotted_names_are_mapped_to_the_from_torch_names() -> None:
     parsed = parse_architecture(
         architecture(
             [

@@ -54,16 +54,16 @@ def assert_same_outputs(parsed: Architecture) -> bytes:
     return exported
 
 
-def test_exporters__table_of_ops__each_has_an_exporter_and_a_case() -> None:
+def test_every_op_has_an_exporter_and_a_test_case() -> None:
     assert EXPORTERS.keys() >= OPERATIONS.keys() == {case.op for case in CASES}
 
 
 @pytest.mark.parametrize("case", [*CASES, *CORNERS], ids=str)
-def test_export_network__op__equals_the_exact_engine(case: Case) -> None:
+def test_exported_op_matches_the_exact_engine(case: Case) -> None:
     assert_same_outputs(build_architecture(case))
 
 
-def test_export_network__tied_weights_and_two_outputs__stores_the_weights_once() -> None:
+def test_tied_weights_are_exported_once_for_two_outputs() -> None:
     nodes = [
         node("tokens", "Embedding", "x", num_embeddings=500, embedding_dim=32),
         node("y", "Linear", "tokens", in_features=32, out_features=500, bias=False) | {"weights": "tokens"},

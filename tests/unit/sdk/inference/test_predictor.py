@@ -112,12 +112,12 @@ def assert_onnx_agrees(predictor: Predictor, feed: dict[str, Any], expected: Pre
 @pytest.mark.parametrize(
     ("target", "outputs"), [(PRICE, 1), (GRADE, 3), (Target("sold out", ("no", "yes")), 1)], ids=["number", "3", "2"]
 )
-def test_to_onnx__table_with_gaps_and_other_spellings__equals_predict(target: Target, outputs: int) -> None:
+def test_onnx_matches_predict_on_missing_values_and_variant_spellings(target: Target, outputs: int) -> None:
     predictor, frame = build_predictor(replace(HOUSES, target=target), outputs=outputs), draw_houses()
     assert_onnx_agrees(predictor, to_feed(frame), predictor.predict(frame))
 
 
-def test_to_onnx__raw_table_with_many_categories__finds_the_codes_of_predict() -> None:
+def test_onnx_matches_predict_on_a_raw_table_with_many_categories() -> None:
     streets = tuple(f"street {number}" for number in range(300))
     columns = (RawColumn("area", (*streets, *AREAS)), RawColumn("vector", index=1))
     predictor, areas = build_predictor(RawPreprocessing(columns, Target("price"))), [*streets, *SPELLINGS[:-8]]
@@ -126,14 +126,14 @@ def test_to_onnx__raw_table_with_many_categories__finds_the_codes_of_predict() -
     np.testing.assert_allclose(prices, predictor.predict(feed).values, rtol=1e-4)
 
 
-def test_to_onnx__array_column_and_infinities__equals_predict() -> None:
+def test_onnx_matches_predict_on_array_columns_and_infinities() -> None:
     columns = tuple(NumberColumn("vector", 0.5, index, 2.0, 3.0, index=index) for index in (0, 2, 3))
     predictor = build_predictor(TablePreprocessing(columns, PRICE))
     vectors = np.random.default_rng(2).choice([-20, -1, 0, 2.5, np.nan, np.inf, -np.inf], (50, 5))
     assert_onnx_agrees(predictor, {"vector": vectors}, predictor.predict({"vector": vectors}))
 
 
-def test_to_onnx__column_named_like_an_output__keeps_its_name() -> None:
+def test_column_named_like_an_output_keeps_its_name_in_onnx() -> None:
     predictor = build_predictor(TablePreprocessing((NumberColumn("probabilities", 0, 0, 1, 10),), GRADE))
     session = InferenceSession(predictor.to_onnx())
     assert [one.name for one in session.get_inputs()] == ["probabilities"]
@@ -144,7 +144,7 @@ def test_to_onnx__column_named_like_an_output__keeps_its_name() -> None:
     ("shape", "channels_last", "raw"),
     [((1, 5, 7), False, (5, 7)), ((3, 5, 7), True, (5, 7, 3)), ((3, 5, 7), False, ())],
 )
-def test_images__files_pixels_and_onnx__agree(
+def test_image_files_pixel_arrays_and_onnx_give_the_same_predictions(
     tmp_path: Path, shape: tuple[int, int, int], channels_last: bool, raw: tuple[int, ...]
 ) -> None:
     predictor = build_predictor(ImagePreprocessing("image", shape, 0, 255, channels_last, GRADE))
@@ -165,7 +165,7 @@ def test_images__files_pixels_and_onnx__agree(
     assert_onnx_agrees(predictor, {"image": pixels.astype(np.float32)}, predictions)
 
 
-def test_predict__image_file_for_a_model_of_other_pixels__is_refused(tmp_path: Path) -> None:
+def test_image_file_is_rejected_if_the_model_expects_another_pixel_range(tmp_path: Path) -> None:
     Image.new("L", (8, 8)).save(tmp_path / "digit.png")
     predictor = build_predictor(ImagePreprocessing("image", (1, 8, 8), 0, 16, False, GRADE))
     with pytest.raises(Invalid, match="trained on arrays from 0 to 16"):
@@ -185,7 +185,7 @@ def test_predict__image_file_for_a_model_of_other_pixels__is_refused(tmp_path: P
     ids=["csv", "other order and more columns", "european", "gzip", "parquet", "jsonl"],
 )
 @pytest.mark.parametrize("rows", [1, 60])
-def test_predict__each_format__gives_the_same_rows_in_order(
+def test_every_input_format_gives_the_same_rows_in_order(
     tmp_path: Path, write: Callable[[pd.DataFrame, Path], object], rows: int
 ) -> None:
     predictor, frame = build_predictor(HOUSES), draw_houses()
@@ -195,7 +195,7 @@ def test_predict__each_format__gives_the_same_rows_in_order(
     np.testing.assert_array_equal(predictor.predict(tmp_path / "rows").values, predictor.predict(frame).values[:rows])
 
 
-def test_predict__row_without_any_value__is_kept_and_imputed(tmp_path: Path) -> None:
+def test_empty_row_is_kept_and_imputed(tmp_path: Path) -> None:
     (tmp_path / "rows.csv").write_text("size (m²),area,serial,sold,garden\n,,,,\n90,Mars,1000000000,2024-02-04,no\n")
     predictions = build_predictor(HOUSES).predict(tmp_path / "rows.csv")
     assert predictions.values.tolist() == [predictions.values[1]] * 2
@@ -211,12 +211,12 @@ def test_predict__row_without_any_value__is_kept_and_imputed(tmp_path: Path) -> 
         (lambda frame: 7, "DataFrame"),
     ],
 )
-def test_predict__bad_rows__names_the_cause(change: Callable[[pd.DataFrame], object], cause: str) -> None:
+def test_invalid_rows_are_rejected_with_the_cause(change: Callable[[pd.DataFrame], object], cause: str) -> None:
     with pytest.raises(Invalid, match=cause):
         build_predictor(HOUSES).predict(change(draw_houses()))
 
 
-def test_predictor__preprocessing_of_another_architecture__is_refused() -> None:
+def test_preprocessing_for_another_architecture_is_rejected() -> None:
     predictor = build_predictor(HOUSES)
     with pytest.raises(Invalid, match="does not take the input"):
         replace(predictor, preprocessing=replace(HOUSES, columns=HOUSES.columns[1:]))
@@ -224,7 +224,7 @@ def test_predictor__preprocessing_of_another_architecture__is_refused() -> None:
         replace(predictor, preprocessing=replace(HOUSES, target=GRADE))
 
 
-def test_load_predictor__pulled_adapter_without_preprocessing__exports_the_bare_network(tmp_path: Path) -> None:
+def test_pulled_adapter_without_preprocessing_exports_the_bare_network(tmp_path: Path) -> None:
     files = {"champion": build_adapter(1.0), "initial": build_adapter(0.0), "base": BASE}
     for name, content in files.items():
         (tmp_path / f"{name}.safetensors").write_bytes(content)
@@ -239,7 +239,7 @@ def test_load_predictor__pulled_adapter_without_preprocessing__exports_the_bare_
         predictor.predict({"x": x})
 
 
-def test_predictor__language_model__exports_logits_and_refuses_rows() -> None:
+def test_language_model_exports_logits_and_rejects_table_rows() -> None:
     job = language_job()
     parsed = parse_architecture(job.architecture)
     text = TextPreprocessing(LENGTH, VOCABULARY, has_tokenizer=False)

@@ -12,19 +12,19 @@ from zarathustra.sdk.network.config import Network, NetworkFile, dump_network, l
 
 
 @pytest.mark.parametrize(("own", "gateways"), [("http://a", ()), ("", ("http://a", "http://b")), ("http://a", ("b",))])
-def test_network_file__any_ipfs_nodes__comes_back(tmp_path: Path, own: str, gateways: tuple[str, ...]) -> None:
+def test_network_file_round_trips_with_any_ipfs_nodes(tmp_path: Path, own: str, gateways: tuple[str, ...]) -> None:
     file = NetworkFile(("http://node",), own, build_record(), gateways)
     save_network(file, tmp_path / "network.json")
     assert load_network_file(tmp_path / "network.json") == file
 
 
-def test_network_file__no_ipfs_node__is_refused(tmp_path: Path) -> None:
+def test_network_file_without_an_ipfs_node_is_rejected(tmp_path: Path) -> None:
     save_network(NetworkFile(("http://node",), "", build_record()), tmp_path / "network.json")
     with pytest.raises(Invalid, match="lacks ipfs_api_url or ipfs_gateway_urls"):
         load_network_file(tmp_path / "network.json")
 
 
-def test_network_file__engines__are_those_of_the_processor_unless_it_names_others(tmp_path: Path) -> None:
+def test_network_file_engines_default_to_cpu(tmp_path: Path) -> None:
     path = tmp_path / "network.json"
     save_network(NetworkFile(("http://node",), "http://a", build_record(), engines=("cpu", "cuda")), path)
     assert load_network_file(path).network.engines == ("cpu", "cuda")
@@ -38,7 +38,7 @@ def test_network_file__engines__are_those_of_the_processor_unless_it_names_other
             load_network_file(path)
 
 
-def test_network_file__formats_and_upload_url__are_optional(tmp_path: Path) -> None:
+def test_formats_and_upload_url_are_optional(tmp_path: Path) -> None:
     path, file = tmp_path / "network.json", NetworkFile(("http://node",), "http://a", build_record())
     assert not {"formats", "upload_url"} & json.loads(dump_network(file)).keys()
     save_network(replace(file, formats=("evaluator/2",), upload_url="https://upload"), path)
@@ -49,7 +49,7 @@ def test_network_file__formats_and_upload_url__are_optional(tmp_path: Path) -> N
         load_network_file(path)
 
 
-def test_network_file__of_a_later_release__is_read_and_written_as_it_was(tmp_path: Path) -> None:
+def test_network_file_from_a_later_release_round_trips(tmp_path: Path) -> None:
     path = tmp_path / "network.json"
     document = json.loads(
         dump_network(NetworkFile(("http://node",), "http://a", build_record(), engines=("exact", "exact-2")))
@@ -60,7 +60,7 @@ def test_network_file__of_a_later_release__is_read_and_written_as_it_was(tmp_pat
     assert json.loads(path.read_text()) == document
 
 
-def test_is_local__one_node_elsewhere__is_not() -> None:
+def test_network_with_one_remote_node_is_not_local() -> None:
     network = Network(("http://127.0.0.1:8545",), "", DEPLOYMENT, ("http://localhost:5001",))
     assert network.is_local
     assert not replace(network, rpc_urls=(*network.rpc_urls, "https://rpc.example.org/key")).is_local

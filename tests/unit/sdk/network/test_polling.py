@@ -18,7 +18,7 @@ from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
 
 
-def test_wait__node_does_not_answer_for_minutes__goes_on_until_the_result() -> None:
+def test_waiting_survives_a_node_outage_of_several_minutes() -> None:
     node = ContractNode()
     store_project(node)
     answer, failures = node.rpc.answers["eth_getBlockByNumber"], [Retry(Reason.RPC_UNREACHABLE, "ask node")] * 500

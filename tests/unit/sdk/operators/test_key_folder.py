@@ -28,11 +28,11 @@ def folder(tmp_path: Path) -> KeyFolder:
     return keys
 
 
-def test_operator_id__keystore_names_no_address__is_that_of_its_key(folder: KeyFolder) -> None:
+def test_operator_id_is_derived_from_the_key_if_the_keystore_has_no_address(folder: KeyFolder) -> None:
     assert folder.operator_id == OperatorId(compute_address(EcdsaSecretKey.from_int(5)))
 
 
-def test_voting_key__keystore_names_none__is_that_of_its_key(folder: KeyFolder) -> None:
+def test_voting_key_is_derived_if_the_keystore_has_no_pubkey(folder: KeyFolder) -> None:
     key = BlsSecretKey.from_int(5)
     save_bls_keystore(folder.voting_file, key, PASSWORD, cost=KeystoreCost.DEVELOPMENT)
     content = json.loads(folder.voting_file.read_text())
@@ -41,13 +41,13 @@ def test_voting_key__keystore_names_none__is_that_of_its_key(folder: KeyFolder) 
     assert folder.voting_key.hex() == named
 
 
-def test_load_next_signing_key__disk_was_full__works_once_there_is_room(folder: KeyFolder) -> None:
+def test_next_signing_key_can_be_loaded_after_a_full_disk_is_cleared(folder: KeyFolder) -> None:
     with limit_files(100), pytest.raises(Invalid, match=r"^bad_setting:"):
         folder.load_next_signing_key()
     assert folder.load_next_signing_key() == folder.load_next_signing_key()
 
 
-def test_create_keys__disk_was_full__leaves_an_empty_folder(tmp_path: Path) -> None:
+def test_key_creation_on_a_full_disk_leaves_an_empty_folder(tmp_path: Path) -> None:
     with limit_files(100), pytest.raises(Invalid, match=r"^bad_setting:"):  # enough for the password, but not for a key
         create_keys(tmp_path)
     assert list(tmp_path.iterdir()) == []

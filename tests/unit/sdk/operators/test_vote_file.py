@@ -16,7 +16,7 @@ KEY, OTHER_KEY = (load_backend("fast").public_key(keys.bls) for keys in (KEYS, m
 VOTES = [(make_vote(), INPUT_HASH), (make_vote(attempt=1, approved=False), INPUT_HASH)]
 
 
-def test_votes__exported_and_imported__none_can_be_contradicted(tmp_path: Path) -> None:
+def test_imported_votes_prevent_conflicting_votes(tmp_path: Path) -> None:
     with open_log(tmp_path / "old") as old, open_log(tmp_path / "new") as new:
         old.learn(VOTES)
         new.learn(parse_votes(dump_votes(KEY, old.list_votes()), KEY))
@@ -26,13 +26,13 @@ def test_votes__exported_and_imported__none_can_be_contradicted(tmp_path: Path) 
     assert refused.value.reason is Reason.ALREADY_VOTED
 
 
-def test_parse__another_key_s_votes__are_refused() -> None:
+def test_votes_of_another_key_are_rejected() -> None:
     with pytest.raises(Invalid, match=r"^bad_key:"):
         parse_votes(dump_votes(KEY, VOTES), OTHER_KEY)
 
 
 @pytest.mark.parametrize("change", [{"attempt": 256}, {"approved": 2}, {"task_id": "0x12"}, {"input_hash": None}])
-def test_parse__one_vote_is_damaged__nothing_is_taken(change: dict[str, object]) -> None:
+def test_one_corrupt_vote_rejects_the_whole_file(change: dict[str, object]) -> None:
     document = json.loads(dump_votes(KEY, VOTES))
     document["votes"][1] |= change
     with pytest.raises(Invalid, match=r"^unparsable:"):

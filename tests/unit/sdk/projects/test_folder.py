@@ -17,7 +17,7 @@ from zarathustra.sdk.templates.folders import create_project
 DROP_BOX = "https://drop.example.org"
 
 
-def test_create__names_a_drop_box__can_be_published_with_it(tmp_path: Path) -> None:
+def test_new_project_with_an_upload_service_is_publishable(tmp_path: Path) -> None:
     create_project(tmp_path / "new", drop_box=DROP_BOX)
     artefacts = load_artefacts(tmp_path / "new")
     check_artefacts(artefacts, rounds=32)
@@ -30,12 +30,14 @@ def test_create__names_a_drop_box__can_be_published_with_it(tmp_path: Path) -> N
     ("engines", "expected"),
     [(("cpu", "exact", "float32"), "float32"), (("cpu", "exact"), "exact"), (("cpu",), "cpu"), (None, "exact")],
 )
-def test_create__network__uses_its_best_engine(tmp_path: Path, engines: tuple[str, ...] | None, expected: str) -> None:
+def test_new_project_uses_the_best_engine_of_the_network(
+    tmp_path: Path, engines: tuple[str, ...] | None, expected: str
+) -> None:
     create_project(tmp_path, engines=engines) if engines else create_project(tmp_path)
     assert parse_architecture(load_artefacts(tmp_path).architecture).engine == expected
 
 
-def test_load__base_beside_the_architecture__belongs_to_the_artefacts(tmp_path: Path) -> None:
+def test_base_file_next_to_the_architecture_is_loaded_as_an_artefact(tmp_path: Path) -> None:
     create_project(tmp_path / "new")
     base = (tmp_path / "new" / INITIAL).read_bytes()
     (tmp_path / "new" / BASE).write_bytes(base)
@@ -43,7 +45,7 @@ def test_load__base_beside_the_architecture__belongs_to_the_artefacts(tmp_path: 
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-def test_load__files_that_windows_saved__are_those_that_operators_take(tmp_path: Path, encoding: str) -> None:
+def test_files_saved_on_windows_load_in_the_form_operators_accept(tmp_path: Path, encoding: str) -> None:
     create_project(tmp_path / "new", drop_box="HTTPS://drop.example.org")
     clean = load_artefacts(tmp_path / "new")
     for path in (tmp_path / "new").glob("*.json"):
@@ -53,14 +55,14 @@ def test_load__files_that_windows_saved__are_those_that_operators_take(tmp_path:
     assert parse_metadata(found.metadata).drop_box == DROP_BOX
 
 
-def test_load__comma_too_many__is_refused_with_file_and_place(tmp_path: Path) -> None:
+def test_extra_comma_is_reported_with_file_and_position(tmp_path: Path) -> None:
     create_project(tmp_path / "new")
     (tmp_path / "new" / METADATA).write_text('{"format": "metadata/1",\n "title": "x",\n}')
     with pytest.raises(Invalid, match=r"line 2, column 14: .*remove it .*metadata\.json"):
         load_artefacts(tmp_path / "new")
 
 
-def test_load__data_set_of_doubles__is_cast_and_named_anew(tmp_path: Path) -> None:
+def test_float64_data_set_is_cast_and_its_reference_updated(tmp_path: Path) -> None:
     create_project(tmp_path / "new")
     arrays = {"x": np.arange(8_192.0).reshape(-1, 1) / 4_096, "y": np.arange(8_192, dtype=np.int32)}
     data = save(arrays)
@@ -71,13 +73,13 @@ def test_load__data_set_of_doubles__is_cast_and_named_anew(tmp_path: Path) -> No
     assert {name: values.dtype for name, values in load(artefacts.data).items()} == {"x": np.float32, "y": np.int64}
 
 
-def test_create__folder_that_macos_has_shown__is_empty(tmp_path: Path) -> None:
+def test_folder_with_only_macos_metadata_counts_as_empty(tmp_path: Path) -> None:
     (tmp_path / ".DS_Store").touch()
     create_project(tmp_path)
 
 
 @pytest.mark.parametrize("address", ["drop.example.org", "ftp://drop.example.org", "https://a b"])
-def test_create__drop_box_is_no_web_address__writes_nothing(tmp_path: Path, address: str) -> None:
+def test_invalid_upload_service_url_creates_no_files(tmp_path: Path, address: str) -> None:
     with pytest.raises(Invalid):
         create_project(tmp_path / "new", drop_box=address)
     assert not (tmp_path / "new").exists()

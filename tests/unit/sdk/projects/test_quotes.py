@@ -10,23 +10,23 @@ from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
 from zarathustra.sdk.projects.quotes import COMPETITION_GAS, PUBLISH_GAS, SUBMIT_GAS, Quote, validate_funds
 
 
-def test_gas__measured_calls__are_covered() -> None:
+def test_gas_estimates_cover_the_measured_calls() -> None:
     measured = json.loads((ROOT / "contracts" / "snapshots" / "settlement.json").read_text())
     assert int(measured["createProject, which opens the baseline"]) < PUBLISH_GAS
     assert int(measured["commit"]) + int(measured["reveal, which opens the task"]) < SUBMIT_GAS
 
 
-def test_gas__publishing_a_competition__is_covered() -> None:
+def test_gas_estimate_covers_publishing_a_competition() -> None:
     measured = json.loads((ROOT / "contracts" / "snapshots" / "settlement.json").read_text())
     calls = ("createGatedProject, which opens the baseline", "Holdout.open")
     assert sum(int(measured[call]) for call in calls) < PUBLISH_GAS + COMPETITION_GAS
 
 
-def test_funds__one_wei_short__is_refused() -> None:
+def test_balance_one_wei_short_is_rejected() -> None:
     validate_funds(Quote(ZERO_ADDRESS, payment=Wei(10), gas_cost=Wei(5), balance=Wei(15)))
     with pytest.raises(Invalid, match=r"^low_balance:"):
         validate_funds(Quote(ZERO_ADDRESS, payment=Wei(10), gas_cost=Wei(5), balance=Wei(14)))
 
 
-def test_funds__payment_in_a_token__needs_coins_for_gas_only() -> None:
+def test_token_payment_needs_eth_only_for_gas() -> None:
     validate_funds(Quote(Address(b"\x01" * 20), payment=Wei(10), gas_cost=Wei(5), balance=Wei(5)))

@@ -29,7 +29,7 @@ CONSTANT = evaluator(format=EVALUATOR_3)
 
 @pytest.mark.parametrize("has_code", [False, True])
 @pytest.mark.parametrize("formats", [(), (EVALUATOR_3,)])
-def test_create_project__constant_level_only_where_enabled(
+def test_new_project_uses_a_constant_significance_level_only_if_enabled(
     tmp_path: Path, has_code: bool, formats: tuple[str, ...]
 ) -> None:
     create_project(tmp_path, has_code=has_code, formats=formats)
@@ -38,17 +38,17 @@ def test_create_project__constant_level_only_where_enabled(
     assert project.terms.reward_rule is RewardRule.LINEAR
 
 
-def test_default_terms__gain_in_slices__earns_less_than_whole() -> None:
+def test_splitting_a_gain_earns_less_under_the_default_terms() -> None:
     whole, halves, twentieths = (earn(np.random.default_rng(0), TERMS, slices) for slices in (1, 2, 20))
     assert whole > halves > twentieths > 0
 
 
-def test_default_terms__gate_is_added__refused_before_the_contract_would() -> None:
+def test_gate_with_default_terms_is_rejected_before_reaching_the_contract() -> None:
     with pytest.raises(Invalid, match='gate: needs reward_rule = "fixed"'):
         validate_terms(replace(TERMS, gate=Address(b"\1" * 20)), ANY_LIMITS, Wei(1))
 
 
-async def test_evaluate__after_junk_entries__only_the_falling_level_raises_the_bar() -> None:
+async def test_junk_entries_raise_the_bar_only_with_a_decaying_significance_level() -> None:
     runs = dict(zip((b"old", b"new"), map(build_run, draw_errors(np.random.default_rng(0), 0.05)), strict=True))
 
     async def score(job: ScoringJob) -> ModelRun:
@@ -65,7 +65,7 @@ async def test_evaluate__after_junk_entries__only_the_falling_level_raises_the_b
     assert await bound(CONSTANT, 0) > await bound(evaluator(format=EVALUATOR_3, level=1e-6), 0)
 
 
-def test_validate_level__reward_above_1000_fees__demands_a_lower_level() -> None:
+def test_reward_above_1000_fees_requires_a_lower_significance_level() -> None:
     validate_level(CONSTANT, FIXED)
     larger = replace(FIXED, max_reward=Wei(FIXED.max_reward + 1))
     steep = replace(larger, reward_rule=RewardRule.LINEAR, reward_rate=larger.max_reward)
@@ -76,6 +76,6 @@ def test_validate_level__reward_above_1000_fees__demands_a_lower_level() -> None
         validate_level(evaluator(), terms)
 
 
-def test_validate_level__alpha_ppm_is_set__says_that_it_has_no_effect() -> None:
+def test_alpha_ppm_setting_is_reported_as_having_no_effect() -> None:
     with pytest.raises(Invalid, match="alpha_ppm has no effect"):
         validate_level(CONSTANT, replace(TERMS, alpha_ppm=Ppm(100)))

@@ -35,11 +35,11 @@ def refuse(text: str) -> str:
     return caught.value.message
 
 
-def test_terms__of_the_scaffold__are_accepted() -> None:
+def test_scaffolded_terms_are_accepted() -> None:
     validate_terms(load_terms(FOLDER, LIMITS), LIMITS, Wei(1))
 
 
-def test_terms__units_and_rules__are_read() -> None:
+def test_units_and_rules_are_parsed() -> None:
     terms = parse_terms(LEAST + 'reward_rule = "linear"\nreward_rate = 7\nmin_gain = 0.02', LIMITS)
     assert (terms.pool, terms.bond, terms.reward_rate) == (10**18, 20 * 10**9, 7)
     assert (terms.reward_rule, terms.min_gain) == (RewardRule.LINEAR, Decimal("0.02") * 10**6)
@@ -63,22 +63,22 @@ def test_terms__units_and_rules__are_read() -> None:
         ("rounds = ", "not TOML"),
     ],
 )
-def test_terms__wrong_value__is_refused_by_name(text: str, names: str) -> None:
+def test_invalid_value_is_rejected_by_name(text: str, names: str) -> None:
     assert names in refuse(text)
 
 
 @pytest.mark.parametrize("date", ["2027-02-01", '"2027-02-01"', "2027-02-01T00:00:00Z", "2027-01-31 19:00:00-05:00"])
-def test_terms__deadline__is_in_utc_unless_it_has_an_offset(date: str) -> None:
+def test_deadline_is_utc_unless_it_has_an_offset(date: str) -> None:
     assert parse_terms(f"{LEAST}deadline = {date}", LIMITS).deadline == 1_801_440_000
 
 
-def test_terms__numbers_and_flags_in_quotes__are_what_they_say() -> None:
+def test_quoted_numbers_and_booleans_are_parsed() -> None:
     terms = parse_terms(LEAST + 'rounds = "64"\nmin_gain = "0.02"\nowner_pays_misses = "True"', LIMITS)
     assert (terms.rounds, terms.min_gain, terms.owner_pays_misses) == (64, 20_000, True)
 
 
 @pytest.mark.parametrize("amount", ["6", '"6"'])
-def test_terms__amount_without_a_unit__counts_in_a_token_or_from_a_fee_on(amount: str) -> None:
+def test_unitless_amount_is_accepted_only_for_tokens_or_if_it_covers_a_fee(amount: str) -> None:
     limits = replace(LIMITS, coin_min_fee=Wei(10**14))
     with pytest.raises(Invalid, match='pool: 6 is less than any fee; name a unit, as in "6 ETH"'):
         parse_terms(LEAST.replace('"1 ETH"', amount, 1), limits)
@@ -88,18 +88,18 @@ def test_terms__amount_without_a_unit__counts_in_a_token_or_from_a_fee_on(amount
     assert parse_terms(LEAST.replace('"1 ETH"', str(10**18), 1), limits).pool == 10**18
 
 
-def test_terms__rate_without_a_unit__counts_if_some_gain_is_worth_a_fee() -> None:
+def test_unitless_reward_rate_is_accepted_only_if_a_gain_can_cover_a_fee() -> None:
     limits = replace(LIMITS, coin_min_fee=Wei(10**14))
     assert parse_terms(LEAST + "reward_rate = 1000000", limits).reward_rate == 10**6
     with pytest.raises(Invalid, match="reward_rate: 2 "):
         parse_terms(LEAST + "reward_rate = 2", limits)
 
 
-def test_terms__required_names_missing__are_all_told() -> None:
+def test_all_missing_required_keys_are_reported() -> None:
     with pytest.raises(Invalid, match="bond and fee missing"):
         parse_terms("pool = 1\nbudget = 1\nmax_reward = 1", LIMITS)
 
 
-def test_problems__several__are_told_together() -> None:
+def test_several_problems_are_reported_together() -> None:
     terms = replace(parse_terms(LEAST, LIMITS), bond=Wei(1), rounds=1)
     assert [problem.split(":")[0] for problem in find_problems(terms, LIMITS, Wei(1))] == ["bond", "rounds"]

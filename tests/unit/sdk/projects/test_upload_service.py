@@ -27,7 +27,7 @@ class AwayStore:
         raise Retry(Reason.UNAVAILABLE, "fetch took too long", max_bytes=max_bytes)
 
 
-async def test_find_drop_box__no_node_serves_the_metadata__is_no_missing_drop_box() -> None:
+async def test_unavailable_metadata_is_not_mistaken_for_a_missing_upload_service() -> None:
     node = ContractNode()
     store_project(node)
     market, tasks = MarketReader(node.rpc, DEPLOYMENT), ChainTaskReader(node.rpc, DEPLOYMENT)
@@ -36,7 +36,7 @@ async def test_find_drop_box__no_node_serves_the_metadata__is_no_missing_drop_bo
         await find_project_upload_service(reader, PROJECT)
 
 
-def test_validate_upload__may_outlast_the_time_to_reveal__is_refused() -> None:
+def test_upload_that_may_miss_the_reveal_deadline_is_rejected() -> None:
     fitting = int(50 * BLOCK_SECONDS) * BYTES_PER_SECOND
     validate_upload(fitting, 50)
     with pytest.raises(Invalid) as caught:

@@ -18,7 +18,7 @@ JOURNAL = "31337-dc386479e8d2437bba2da6cd9e5b567da01d8914991b34a3403b94dea9e2806
 
 
 @pytest.mark.parametrize(("deadline", "is_begun"), [(0, True), (1_800_000_000, False)])
-def test_payment__begun_by_release_0_2_0__is_found_for_the_same_project_only(
+def test_payment_started_by_release_0_2_0_is_found_only_for_the_same_project(
     deadline: int, is_begun: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))

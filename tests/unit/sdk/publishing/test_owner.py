@@ -28,7 +28,7 @@ def classify(classes: object) -> Artefacts:
     return replace(ARTEFACTS, evaluator=data_evaluator(data, metric="accuracy"), data=data)
 
 
-def test_check__named_files__are_accepted() -> None:
+def test_files_referenced_by_the_project_are_accepted() -> None:
     check_artefacts(ADAPTER, rounds=16)
     check_artefacts(replace(ARTEFACTS, evaluator=data_evaluator(DATA), data=DATA), rounds=16)
     check_artefacts(replace(ARTEFACTS, evaluator=python_data_evaluator(DATA), data=DATA), rounds=16)
@@ -62,24 +62,24 @@ def test_check__named_files__are_accepted() -> None:
         "one_row_between_classes",
     ],
 )
-def test_check__named_file_does_not_fit__is_refused(artefacts: Artefacts) -> None:
+def test_mismatched_referenced_file_is_rejected(artefacts: Artefacts) -> None:
     with pytest.raises(Invalid, match=r"^bad_data:"):
         check_artefacts(artefacts, rounds=16)
 
 
-def test_check__causal_model_on_exact__is_refused_with_the_fix() -> None:
+def test_causal_model_on_the_exact_engine_is_rejected_with_a_fix() -> None:
     language = (ROOT / "examples" / "language" / "architecture.json").read_bytes()
     with pytest.raises(Invalid, match=r'see later tokens.*set "engine": "float32".*node=block1_mixed'):
         check_artefacts(replace(ARTEFACTS, architecture=language.replace(b'"float32"', b'"exact"')), rounds=16)
 
 
-def test_warn_of_engine__unscaled_table__names_the_fix() -> None:
+def test_engine_warning_for_an_unscaled_table_suggests_a_fix() -> None:
     table = replace(ARTEFACTS, data=save({"x": np.float32([[600_000, 0.1]])}))
     assert "use the engine float32" in check_engine_rounding(table)
     assert check_engine_rounding(replace(ARTEFACTS, data=DATA)) == check_engine_rounding(ARTEFACTS) == ""
 
 
-def test_validate_engine__gpu__needs_operators_and_a_tolerance_of_its_own() -> None:
+def test_gpu_engine_requires_operators_and_its_own_tolerance() -> None:
     terms = Terms(Wei(1), Wei(1), Wei(1), Wei(1), Wei(1))
     network = Network((), "", DEPLOYMENT, engines=("exact",))
     on_gpu = replace(

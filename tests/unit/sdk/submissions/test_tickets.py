@@ -38,7 +38,7 @@ def list_open(folder: TicketFolder, ticket: Ticket = TICKET) -> list[Ticket]:
     return [ticket for _path, ticket in folder.list_open(deployment, ticket.contributor).tickets]
 
 
-def test_create__new_ticket__is_there_for_its_owner_only(tmp_path: Path) -> None:
+def test_new_ticket_is_readable_only_by_its_owner(tmp_path: Path) -> None:
     folder = TicketFolder(tmp_path / "a" / "tickets")
     path = folder.create(TICKET)
     assert load_ticket(path) == TICKET
@@ -47,7 +47,7 @@ def test_create__new_ticket__is_there_for_its_owner_only(tmp_path: Path) -> None
     assert os.listdir(path.parent) == [path.name]
 
 
-def test_create__ticket_is_kept_already__is_refused_and_unchanged(tmp_path: Path) -> None:
+def test_existing_ticket_is_not_overwritten(tmp_path: Path) -> None:
     folder = TicketFolder(tmp_path)
     path = folder.create(TICKET)
     content = path.read_bytes()
@@ -57,20 +57,20 @@ def test_create__ticket_is_kept_already__is_refused_and_unchanged(tmp_path: Path
     assert os.listdir(tmp_path) == [path.name]
 
 
-def test_create__same_file_again_with_another_salt__has_a_ticket_of_its_own(tmp_path: Path) -> None:
+def test_same_file_with_another_salt_gets_its_own_ticket(tmp_path: Path) -> None:
     folder = TicketFolder(tmp_path)
     other = replace(TICKET, salt=b"\x44" * 32)
     assert folder.create(TICKET) != folder.create(other)
     assert set(list_open(folder)) == {TICKET, other}
 
 
-def test_create__disk_has_no_room_for_the_parameters__leaves_nothing(tmp_path: Path) -> None:
+def test_full_disk_leaves_no_partial_ticket(tmp_path: Path) -> None:
     with limit_files(4_096), pytest.raises(Invalid, match=r"^bad_ticket:"):
         TicketFolder(tmp_path).create(TICKET, bytes(10_000))
     assert os.listdir(tmp_path) == []
 
 
-def test_folder__is_a_file__is_refused_and_not_taken_for_empty(tmp_path: Path) -> None:
+def test_ticket_folder_that_is_a_file_is_an_error_not_an_empty_list(tmp_path: Path) -> None:
     (tmp_path / "tickets").write_text("")
     folder = TicketFolder(tmp_path / "tickets")
     for use in (folder.create, lambda _ticket: list_open(folder)):
@@ -78,7 +78,7 @@ def test_folder__is_a_file__is_refused_and_not_taken_for_empty(tmp_path: Path) -
             use(TICKET)
 
 
-def test_list_open__other_accounts_and_networks__are_left_out(tmp_path: Path) -> None:
+def test_open_tickets_exclude_other_accounts_and_networks(tmp_path: Path) -> None:
     folder = TicketFolder(tmp_path)
     others = (
         replace(TICKET, chain_id=1),
@@ -90,7 +90,7 @@ def test_list_open__other_accounts_and_networks__are_left_out(tmp_path: Path) ->
     assert list_open(folder) == [TICKET]
 
 
-def test_list_open__damaged_file__does_not_hide_the_others(tmp_path: Path) -> None:
+def test_corrupt_ticket_does_not_hide_the_others(tmp_path: Path) -> None:
     folder = TicketFolder(tmp_path)
     folder.create(TICKET)
     damaged = tmp_path / f"{TICKET.chain_id}-1-damaged.json"
@@ -100,7 +100,7 @@ def test_list_open__damaged_file__does_not_hide_the_others(tmp_path: Path) -> No
     assert failure.details["path"] == damaged
 
 
-def test_finish__final_submission__is_put_away_once(tmp_path: Path) -> None:
+def test_finishing_a_ticket_archives_it_idempotently(tmp_path: Path) -> None:
     folder = TicketFolder(tmp_path)
     path = folder.create(TICKET)
     folder.finish(path)
@@ -109,7 +109,7 @@ def test_finish__final_submission__is_put_away_once(tmp_path: Path) -> None:
     assert load_ticket(tmp_path / "finished" / path.name) == TICKET
 
 
-def test_finish__folder_cannot_be_written__is_refused_and_the_ticket_stays(tmp_path: Path) -> None:
+def test_finishing_in_an_unwritable_folder_fails_and_keeps_the_ticket(tmp_path: Path) -> None:
     folder = TicketFolder(tmp_path)
     path = folder.create(TICKET)
     (tmp_path / "finished").write_text("")
@@ -142,14 +142,14 @@ def changed(**changes: object) -> str:
         (changed(drawn_at="9"), "drawn_at"),
     ],
 )
-def test_parse__malformed__says_what_is_wrong(text: str, word: str) -> None:
+def test_malformed_ticket_error_names_the_problem(text: str, word: str) -> None:
     with pytest.raises(Invalid) as caught:
         parse_ticket(text)
     assert caught.value.reason is Reason.BAD_TICKET
     assert word in caught.value.message
 
 
-def test_load__no_text_too_long_missing_or_a_folder__is_refused(tmp_path: Path) -> None:
+def test_binary_oversized_missing_or_directory_ticket_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "binary").write_bytes(b"\xff\xfe")
     (tmp_path / "long").write_bytes(b" " * (MAX_TICKET_BYTES + 1))
     for path in (tmp_path / "binary", tmp_path / "long", tmp_path / "none.json", tmp_path):

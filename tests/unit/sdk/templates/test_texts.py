@@ -31,7 +31,7 @@ def write(folder: Path, name: str, content: str | bytes) -> Path:
     return folder / name
 
 
-def test_build_text_start__bytes__is_a_project_that_scores_bits_a_byte(tmp_path: Path) -> None:
+def test_byte_level_text_project_is_scored_in_bits_per_byte(tmp_path: Path) -> None:
     start = build_text_start(write(tmp_path, "counting.txt", TEXT), None)
     artefacts = start.artefacts
 
@@ -47,7 +47,7 @@ def test_build_text_start__bytes__is_a_project_that_scores_bits_a_byte(tmp_path:
 
 
 @pytest.mark.skipif(find_spec("tokenizers") is None, reason="`python -m tools.models` installs tokenizers")
-def test_build_text_start__tokenizer__travels_with_the_data(tmp_path: Path) -> None:
+def test_tokenizer_is_bundled_with_the_data(tmp_path: Path) -> None:
     rules = json.dumps(RULES)
     start = build_text_start(write(tmp_path, "a.txt", TEXT), write(tmp_path, "tokenizer.json", rules))
 
@@ -67,7 +67,7 @@ def test_build_text_start__tokenizer__travels_with_the_data(tmp_path: Path) -> N
     ],
     ids=["short", "settings", "sentencepiece"],
 )
-def test_build_text_start__what_does_not_fit__has_its_reason(
+def test_unsuitable_text_project_input_is_rejected_with_a_reason(
     text: str | bytes, rules: str | bytes | None, reason: Reason, message: str, tmp_path: Path
 ) -> None:
     if rules is not None:

@@ -35,7 +35,7 @@ class FailingTable(DictTable):
         super().put(task_id, state)
 
 
-def test_put__before_save__is_seen_and_not_stored() -> None:
+def test_unsaved_state_is_visible_but_not_stored() -> None:
     stored = DictTable()
     stored.put(A.task.task_id, A)
     table = BatchedTable(stored)
@@ -49,7 +49,7 @@ def test_put__before_save__is_seen_and_not_stored() -> None:
     assert stored.list_tasks() == table.list_tasks() == [B.task.task_id]
 
 
-def test_forget_changes__partitions_moved__what_was_stored_is_seen_again() -> None:
+def test_discarding_changes_restores_the_stored_view() -> None:
     stored = DictTable()
     table = BatchedTable(stored)
     table.put(A.task.task_id, A)
@@ -59,7 +59,7 @@ def test_forget_changes__partitions_moved__what_was_stored_is_seen_again() -> No
     assert stored.list_tasks() == []
 
 
-def test_save__one_state_cannot_be_stored__stays_changed_until_it_can() -> None:
+def test_state_that_fails_to_save_stays_dirty_until_saved() -> None:
     stored = FailingTable()
     stored.broken = A.task.task_id
     table = BatchedTable(stored)

@@ -7,7 +7,7 @@ from zarathustra.core.types import OperatorId
 OPERATOR = OperatorId(b"\x0a" * 20)
 
 
-def test_changelog__of_an_operator__is_laid_out_as_its_sources_and_keeps_states_for_ever() -> None:
+def test_changelog_has_the_source_topic_layout_and_unlimited_retention() -> None:
     layout = load_catalogue().profiles[Profile.TEST]
     catalogue = changelog_catalogue(OPERATOR, layout)
     (topic,) = catalogue.topics

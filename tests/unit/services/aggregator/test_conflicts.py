@@ -56,7 +56,7 @@ async def scene() -> AsyncIterator[Scene]:
 # ---- timing
 
 
-async def test_file__our_turn__files_at_once_with_slot_and_header(scene: Scene) -> None:
+async def test_conflict_is_filed_at_once_on_our_turn_with_slot_and_header(scene: Scene) -> None:
     await scene.file()
 
     assert scene.sender.proven == [FOUND]
@@ -65,7 +65,7 @@ async def test_file__our_turn__files_at_once_with_slot_and_header(scene: Scene) 
     assert scene.count_ending("filed") == 1
 
 
-async def test_file__not_our_turn__waits_and_takes_over(scene: Scene) -> None:
+async def test_filing_out_of_turn_waits_and_then_takes_over(scene: Scene) -> None:
     await scene.driver.mine_to(AFTER_OURS)
     filing = asyncio.create_task(scene.file())
     for waited in range(TAKEOVER_BLOCKS):
@@ -77,7 +77,7 @@ async def test_file__not_our_turn__waits_and_takes_over(scene: Scene) -> None:
     assert scene.sender.proven == [FOUND]
 
 
-async def test_file__another_aggregator_files_while_we_wait__nothing_is_sent(scene: Scene) -> None:
+async def test_nothing_is_sent_if_another_aggregator_files_first(scene: Scene) -> None:
     await scene.driver.mine_to(AFTER_OURS)
     filing = asyncio.create_task(scene.file())
     await let_others_run()
@@ -89,7 +89,7 @@ async def test_file__another_aggregator_files_while_we_wait__nothing_is_sent(sce
     assert scene.count_ending("not_needed") == 1
 
 
-async def test_file__task_is_settled_already__files_all_the_same(scene: Scene) -> None:
+async def test_conflict_is_filed_even_if_the_task_is_settled(scene: Scene) -> None:
     scene.driver.chain.close_task(TASK.task_id)
     assert scene.driver.chain.get_task(TASK.task_id).status is TaskStatus.SETTLED
     await scene.file()
@@ -99,7 +99,7 @@ async def test_file__task_is_settled_already__files_all_the_same(scene: Scene) -
 # ---- no duplicates, and no proofs for another input
 
 
-async def test_file__handled_again_after_a_crash__is_sent_once(scene: Scene) -> None:
+async def test_conflict_redelivered_after_a_crash_is_filed_once(scene: Scene) -> None:
     await scene.file()
     await scene.file()
 
@@ -107,14 +107,14 @@ async def test_file__handled_again_after_a_crash__is_sent_once(scene: Scene) -> 
     assert (scene.count_ending("filed"), scene.count_ending("not_needed")) == (1, 1)
 
 
-async def test_file__second_conflict_of_the_operator_in_the_task__is_not_sent(scene: Scene) -> None:
+async def test_second_conflict_of_an_operator_in_one_task_is_not_filed(scene: Scene) -> None:
     await scene.file()
     await scene.file(replace(FOUND, first=FOUND.second, second=FOUND.first))
 
     assert scene.sender.proven == [FOUND]
 
 
-async def test_file__two_operators__each_is_filed(scene: Scene) -> None:
+async def test_conflicts_of_two_operators_are_both_filed(scene: Scene) -> None:
     other = sign_conflict(TASK, 1)
     await scene.file()
     await scene.file(other)
@@ -123,7 +123,7 @@ async def test_file__two_operators__each_is_filed(scene: Scene) -> None:
 
 
 @pytest.mark.parametrize("names", [["first"], ["second"], ["first", "second"]], ids="".join)
-async def test_file__a_vote_is_on_another_input__nothing_is_sent(scene: Scene, names: list[str]) -> None:
+async def test_conflict_with_a_vote_on_another_input_is_not_filed(scene: Scene, names: list[str]) -> None:
     votes = {name: getattr(FOUND, name) for name in names}
     other = {name: replace(vote.evaluation, input_hash=b"\x1f" * 32) for name, vote in votes.items()}
     await scene.file(replace(FOUND, **{name: replace(vote, evaluation=other[name]) for name, vote in votes.items()}))
@@ -132,7 +132,7 @@ async def test_file__a_vote_is_on_another_input__nothing_is_sent(scene: Scene, n
     assert scene.count_ending("wrong_input") == 1
 
 
-async def test_file__seed_block_is_reorganised_while_it_waits__nothing_is_sent(scene: Scene) -> None:
+async def test_conflict_is_not_filed_if_the_seed_block_is_reorged_while_waiting(scene: Scene) -> None:
     await scene.driver.mine_to(AFTER_OURS)
     filing = asyncio.create_task(scene.file())
     await let_others_run()
@@ -147,7 +147,7 @@ async def test_file__seed_block_is_reorganised_while_it_waits__nothing_is_sent(s
 # ---- failures
 
 
-async def test_file__contract_refuses__is_counted_and_the_next_one_is_filed(scene: Scene) -> None:
+async def test_reverted_filing_is_counted_and_the_next_conflict_is_filed(scene: Scene) -> None:
     scene.sender.refusal = Invalid(Reason.REVERTED, "send", error="BadAggregateSignature")
     await scene.file()
     assert scene.count_ending("reverted") == 1
@@ -158,13 +158,13 @@ async def test_file__contract_refuses__is_counted_and_the_next_one_is_filed(scen
     assert scene.sender.proven == [other]
 
 
-async def test_file__operator_is_not_in_the_tasks_set__nothing_is_sent(scene: Scene) -> None:
+async def test_conflict_of_an_operator_outside_the_task_set_is_not_filed(scene: Scene) -> None:
     await scene.file(replace(FOUND, operator=OperatorId(b"\x99" * 20)))
     assert scene.sender.proven == []
     assert scene.count_ending("unknown_operator") == 1
 
 
-async def test_file__node_is_unreachable__raises_retry_and_is_filed_later(scene: Scene) -> None:
+async def test_unreachable_node_raises_retry_and_the_conflict_is_filed_later(scene: Scene) -> None:
     scene.driver.chain.is_reachable = False
     with pytest.raises(Retry):
         await scene.file()
@@ -173,7 +173,7 @@ async def test_file__node_is_unreachable__raises_retry_and_is_filed_later(scene:
     assert scene.sender.proven == [FOUND]
 
 
-async def test_file__task_was_reorganised_away__is_refused(scene: Scene) -> None:
+async def test_conflict_for_a_reorged_task_is_rejected(scene: Scene) -> None:
     scene.driver.chain.remove_task(TASK.task_id)
     with pytest.raises(Invalid, match=r"^unknown_task:"):
         await scene.file()

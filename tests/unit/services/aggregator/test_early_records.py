@@ -40,15 +40,13 @@ def patience(driver: ChainDriver) -> EarlyRecordPolicy:
     )
 
 
-async def test_is_ahead__sender_was_waited_for_in_vain__its_next_record_waits_too(patience: EarlyRecordPolicy) -> None:
+async def test_expired_record_does_not_stop_the_senders_next_one_from_waiting(patience: EarlyRecordPolicy) -> None:
     """An honest operator may have voted on a task that a reorg removed."""
     assert not await patience.is_ahead(OLD, FIRST)
     assert await patience.is_ahead(YOUNG, FIRST)
 
 
-async def test_is_ahead__many_records_in_vain__counts_anew_in_each_block(
-    driver: ChainDriver, patience: EarlyRecordPolicy
-) -> None:
+async def test_early_record_rate_limit_resets_in_each_block(driver: ChainDriver, patience: EarlyRecordPolicy) -> None:
     for _ in range(2):
         for number in range(MAX_IN_BLOCK):
             patience.check(FIRST, number)
@@ -60,7 +58,7 @@ async def test_is_ahead__many_records_in_vain__counts_anew_in_each_block(
         await driver.mine()
 
 
-async def test_is_ahead__our_node_is_far_behind__waits_for_everything(
+async def test_every_record_waits_while_our_node_is_far_behind(
     driver: ChainDriver, patience: EarlyRecordPolicy
 ) -> None:
     driver.chain.head_time_s = (CLOCK.now_ms() - FAR_BEHIND_MS) // 1_000 - 1
@@ -70,7 +68,7 @@ async def test_is_ahead__our_node_is_far_behind__waits_for_everything(
 
 
 @pytest.mark.parametrize(("behind_s", "expected"), [(0, False), (1, True)])
-async def test_is_far_behind__head_is_a_minute_older__only_beyond_it(
+async def test_node_is_far_behind_only_if_its_head_lags_by_over_a_minute(
     driver: ChainDriver, patience: EarlyRecordPolicy, behind_s: int, expected: bool
 ) -> None:
     driver.chain.head_time_s = (CLOCK.now_ms() - FAR_BEHIND_MS) // 1_000 - behind_s

@@ -99,7 +99,7 @@ async def world() -> World:
     return world
 
 
-async def test_handle__send_fails__nothing_is_saved_and_the_same_record_is_sent_again() -> None:
+async def test_failed_send_saves_nothing_and_the_record_is_resent() -> None:
     world = World(ALL, send_failures=[Retry(Reason.BUS_UNREACHABLE, "send")])
 
     await world.loop.handle(DELIVERY)
@@ -108,7 +108,7 @@ async def test_handle__send_fails__nothing_is_saved_and_the_same_record_is_sent_
     assert [record.topic for record in world.sent] == [Topic.CERTIFICATES]
 
 
-async def test_handle__infrastructure_fails_for_a_while__record_is_not_given_up() -> None:
+async def test_record_is_not_dropped_during_a_temporary_outage() -> None:
     world = World(ALL, intake_failures=[Retry(Reason.RPC_UNREACHABLE, "read task")])
 
     await world.loop.handle(DELIVERY)
@@ -116,7 +116,7 @@ async def test_handle__infrastructure_fails_for_a_while__record_is_not_given_up(
     assert len(world.sent) == 1
 
 
-async def test_handle__our_node_cannot_judge_a_record_yet__those_behind_it_are_folded_first() -> None:
+async def test_early_record_does_not_block_later_records() -> None:
     early = TooEarly(Reason.UNKNOWN_TASK, "read task")
     world, folded = World(ALL, intake_failures=[early]), list[int]()
     for number in range(2):
@@ -130,7 +130,7 @@ async def test_handle__our_node_cannot_judge_a_record_yet__those_behind_it_are_f
     assert (folded, world.loop.list_deferred()) == ([1, 0], [])
 
 
-async def test_handle__all_places_of_early_records_are_taken__the_next_one_waits_in_the_line() -> None:
+async def test_next_early_record_blocks_when_the_buffer_is_full() -> None:
     world, folded = World(ALL, intake_failures=[TooEarly(Reason.UNKNOWN_TASK, "")] * (MAX_EARLY + 1)), list[int]()
     for _ in range(MAX_EARLY):
         await world.loop.handle(DELIVERY)
@@ -138,7 +138,7 @@ async def test_handle__all_places_of_early_records_are_taken__the_next_one_waits
     assert (folded, len(world.loop.list_deferred())) == ([1], MAX_EARLY)
 
 
-async def test_handle__invalid_record__goes_to_the_dead_letters_untouched() -> None:
+async def test_invalid_record_goes_to_the_dead_letter_queue_unchanged() -> None:
     world = World(ALL, intake_failures=[Invalid(Reason.BAD_ENVELOPE, "open envelope")])
 
     await world.loop.handle(DELIVERY)
@@ -150,7 +150,7 @@ async def test_handle__invalid_record__goes_to_the_dead_letters_untouched() -> N
     assert world.table.list_tasks() == []
 
 
-async def test_handle__flood_of_invalid_records__few_dead_letters_are_written() -> None:
+async def test_flood_of_invalid_records_writes_few_dead_letters() -> None:
     """Each dead letter is flushed before the next record is handled, so a flood of them would delay the votes."""
     count = 10 * MAX_PER_SENDER
     world = World(ALL, intake_failures=[Invalid(Reason.UNKNOWN_OPERATOR, "read sender")] * count)
@@ -161,20 +161,20 @@ async def test_handle__flood_of_invalid_records__few_dead_letters_are_written() 
     assert len(world.sent) == MAX_PER_SENDER + 1  # the certificate
 
 
-async def test_handle__bug__propagates() -> None:
+async def test_unexpected_exception_propagates() -> None:
     world = World(ALL, intake_failures=[ZeroDivisionError()])
 
     with pytest.raises(ZeroDivisionError):
         await world.loop.handle(DELIVERY)
 
 
-async def test_handle__same_record_twice__changes_nothing(world: World) -> None:
+async def test_duplicate_record_changes_nothing(world: World) -> None:
     await world.loop.handle(DELIVERY)
 
     assert world.diary == ["send", "save"]
 
 
-async def test_tick__only_time_passed__writes_nothing() -> None:
+async def test_tick_writes_nothing_if_only_time_has_passed() -> None:
     world = World(ALL[:3])
     await world.loop.handle(DELIVERY)
     world.task = LATER
@@ -184,7 +184,7 @@ async def test_tick__only_time_passed__writes_nothing() -> None:
     assert world.diary == ["save"]
 
 
-async def test_tick__lost_verification__is_asked_for_again() -> None:
+async def test_lost_signature_verification_is_requested_again() -> None:
     """Simulates a crash after the state was saved, but before its votes' signatures were verified."""
     world = World(ALL[:2])
     await world.loop.handle(DELIVERY)
@@ -198,7 +198,7 @@ async def test_tick__lost_verification__is_asked_for_again() -> None:
     assert len(world.sent) == 1
 
 
-async def test_run_timer__new_block__ticks() -> None:
+async def test_new_block_triggers_a_tick() -> None:
     """Without the timer, a quorum that lacks some operators would wait for their votes forever."""
     world, stop = World(ALL[:4]), asyncio.Event()
     await world.loop.handle(DELIVERY)
@@ -212,7 +212,7 @@ async def test_run_timer__new_block__ticks() -> None:
         await within(running)
 
 
-async def test_tick__node_does_not_answer__next_tick_asks_again() -> None:
+async def test_unanswered_node_request_is_retried_on_the_next_tick() -> None:
     world = World(ALL[:2])
     await world.loop.handle(DELIVERY)
     world.send_failures = [Retry(Reason.BUS_UNREACHABLE, "send")]
@@ -226,7 +226,7 @@ async def test_tick__node_does_not_answer__next_tick_asks_again() -> None:
     assert len(world.sent) == 1
 
 
-async def test_tick__task_reorganised_away__is_forgotten_after_a_while(world: World) -> None:
+async def test_reorged_task_is_evicted_after_a_delay(world: World) -> None:
     world.task = None
 
     await world.loop.tick(BlockNumber(FIRST_BLOCK + 1))
@@ -236,7 +236,7 @@ async def test_tick__task_reorganised_away__is_forgotten_after_a_while(world: Wo
     assert world.table.list_tasks() == []
 
 
-async def test_tick__node_refuses_to_read_the_task__its_state_stays_as_it_is(world: World) -> None:
+async def test_state_is_unchanged_if_the_node_rejects_the_task_read(world: World) -> None:
     before = world.table.get(TASK.task_id)
 
     async def refuse(_task_id: TaskId) -> TaskRead:
@@ -247,13 +247,13 @@ async def test_tick__node_refuses_to_read_the_task__its_state_stays_as_it_is(wor
     assert world.table.get(TASK.task_id) == before
 
 
-async def test_tick__entry_of_a_later_release__is_no_task(world: World) -> None:
+async def test_table_entry_from_a_later_release_is_not_treated_as_a_task(world: World) -> None:
     world.table.put(TaskId(b"later"), world.table.get(TASK.task_id))
     await world.loop.tick(LATER.block)
     assert len(world.reads) == 1
 
 
-async def test_tick__later_release_wrote_a_state__ends_the_service_with_the_way_back(world: World) -> None:
+async def test_state_written_by_a_later_release_stops_the_service(world: World) -> None:
 
     def refuse(_task_id: TaskId) -> TaskState:
         raise Invalid(Reason.BAD_SETTING, "a later release wrote the aggregator's state")
@@ -263,7 +263,7 @@ async def test_tick__later_release_wrote_a_state__ends_the_service_with_the_way_
         await world.loop.tick(LATER.block)
 
 
-async def test_tick__task_final_for_long__is_forgotten_and_late_votes_do_not_restore_it(world: World) -> None:
+async def test_old_final_task_is_evicted_and_late_votes_do_not_restore_it(world: World) -> None:
     settled = build_task(status=TaskStatus.SETTLED)
     for block in (110, 110 + RULES.forget_blocks):
         world.task = TaskRead(settled, OPERATORS, BlockNumber(block))
@@ -275,26 +275,26 @@ async def test_tick__task_final_for_long__is_forgotten_and_late_votes_do_not_res
     assert world.table.list_tasks() == []
 
 
-async def test_tick__task_is_final__read_less_and_less_often_until_it_is_forgotten(world: World) -> None:
+async def test_final_task_is_polled_with_backoff_until_evicted(world: World) -> None:
     settled = build_task(status=TaskStatus.SETTLED)
     reads = await _tick_blocks(world, settled, range(110, 111 + RULES.forget_blocks))
     assert reads == [110, 111, 112, 114, 118, 126, 142, 174]
     assert world.table.list_tasks() == []
 
 
-async def test_tick__settlement_is_undone__task_is_read_at_each_block_again(world: World) -> None:
+async def test_task_is_polled_every_block_again_after_its_settlement_is_undone(world: World) -> None:
     await _tick_blocks(world, build_task(status=TaskStatus.SETTLED), range(110, 113))
     assert await _tick_blocks(world, TASK, range(113, 118)) == [114, 115, 116, 117]
 
 
-async def test_handle__record_shows_that_a_settlement_is_undone__task_is_read_at_the_next_block(world: World) -> None:
+async def test_record_implying_an_undone_settlement_triggers_a_read_next_block(world: World) -> None:
     assert (await _tick_blocks(world, build_task(status=TaskStatus.SETTLED), range(110, 128)))[-1] == 126
     world.changes = [replace(READ, block=BlockNumber(127))]
     await world.loop.handle(DELIVERY)
     assert await _tick_blocks(world, TASK, range(128, 130)) == [128, 129]
 
 
-async def test_tick__task_forgotten_while_it_is_read__is_not_restored(world: World) -> None:
+async def test_task_evicted_during_a_read_is_not_restored(world: World) -> None:
 
     async def forget_and_read(task_id: TaskId) -> TaskRead:
         world.table.put(task_id, None)
@@ -306,7 +306,7 @@ async def test_tick__task_forgotten_while_it_is_read__is_not_restored(world: Wor
     assert world.table.list_tasks() == []
 
 
-async def test_tick__task_forgotten_and_reorganised_away_while_it_is_read__stays_forgotten() -> None:
+async def test_task_evicted_and_reorged_during_a_read_stays_evicted() -> None:
     world = World([READ])
     await world.loop.handle(DELIVERY)
 
@@ -319,7 +319,7 @@ async def test_tick__task_forgotten_and_reorganised_away_while_it_is_read__stays
     assert world.table.list_tasks() == []
 
 
-async def test_tick__several_tasks__are_read_together() -> None:
+async def test_several_tasks_are_read_together() -> None:
     """Reading a thousand tasks sequentially would take longer than a block."""
     world = World(ALL)
     tasks = [build_task(name=number) for number in range(5)]
@@ -335,7 +335,7 @@ async def test_tick__several_tasks__are_read_together() -> None:
     await within(loop.tick(BlockNumber(FIRST_BLOCK)))
 
 
-async def test_handle__another_record_is_being_folded__waits_for_it() -> None:
+async def test_record_waits_while_another_is_being_processed() -> None:
     """Both records update the same state, so interleaving them would lose one update."""
     world = World(ALL)
     gate, sends = asyncio.Event(), [0]

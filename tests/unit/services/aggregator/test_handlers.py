@@ -54,14 +54,14 @@ def good(slot: int) -> BlsSignature:
     return sign_attestation(VOTE, slot).signature
 
 
-async def test_perform__good_signatures__all_are_good(interpreter: Interpreter) -> None:
+async def test_valid_signatures_all_pass_verification(interpreter: Interpreter) -> None:
     outcome = await interpreter.perform(VerifySignatures(VOTE, signers(good(0), good(1), good(2))))
 
     everyone = frozenset(operator.operator_id for operator in OPERATORS.operators)
     assert outcome.changes == (SignaturesVerified(VOTE, everyone, frozenset()),)
 
 
-async def test_perform__two_bad_signatures_that_cancel__both_are_named(interpreter: Interpreter) -> None:
+async def test_two_bad_signatures_that_cancel_out_are_both_reported(interpreter: Interpreter) -> None:
     """The plain aggregate of the two verifies, so only the random weights expose them."""
     shift = G2Point.hash_to_curve(b"shift", b"tag")
     first = G2Point.from_compressed_bytes(good(0)) + shift
@@ -77,7 +77,7 @@ async def test_perform__two_bad_signatures_that_cancel__both_are_named(interpret
     assert verified.good == {OPERATORS.operators[2].operator_id}
 
 
-async def test_perform__issue__aggregate_verifies_in_our_envelope(interpreter: Interpreter) -> None:
+async def test_issued_certificate_has_a_valid_aggregate_signature_and_our_envelope(interpreter: Interpreter) -> None:
     effect = IssueCertificate(VOTE, PROPOSAL, SetVersion(1), signers(good(0), good(1)))
 
     outcome = await interpreter.perform(effect)
@@ -92,16 +92,14 @@ async def test_perform__issue__aggregate_verifies_in_our_envelope(interpreter: I
     assert again.records == outcome.records
 
 
-async def test_perform__stall__is_published(interpreter: Interpreter) -> None:
+async def test_stall_is_published(interpreter: Interpreter) -> None:
     outcome = await interpreter.perform(ReportStall(TASK.task_id, Attempt(1), Reason.QUORUM_UNREACHABLE))
 
     (record,) = outcome.records
     assert read_message(deliver(record), DOMAIN)[1] == TaskStalled(TASK.task_id, Attempt(1), "quorum_unreachable")
 
 
-async def test_perform__conflict__evidence_is_published_in_our_envelope(
-    interpreter: Interpreter, metrics: Metrics
-) -> None:
+async def test_conflict_evidence_is_published_in_our_envelope(interpreter: Interpreter, metrics: Metrics) -> None:
     found = sign_conflict(TASK, 2)
 
     outcome = await interpreter.perform(ReportConflict(found))
@@ -113,7 +111,7 @@ async def test_perform__conflict__evidence_is_published_in_our_envelope(
     assert count(metrics, "conflicts_total") == 2
 
 
-async def test_perform__blame__is_counted_by_operator_and_fault(interpreter: Interpreter, metrics: Metrics) -> None:
+async def test_blame_is_counted_by_operator_and_fault(interpreter: Interpreter, metrics: Metrics) -> None:
     culprit = OPERATORS.operators[1].operator_id
 
     await interpreter.perform(OperatorBlamed(TASK.task_id, Attempt(0), culprit, Fault.BAD_SIGNATURE))

@@ -62,19 +62,19 @@ def build_tasks(chain: FakeChain, driver: ChainDriver) -> Tasks:
     return Tasks(ChainView(chain, driver.clock, driver.build_seeds(confirmations=1)), driver.clock)
 
 
-async def test_read__proposal_of_the_performer__is_accepted(intake: Intake) -> None:
+async def test_proposal_from_the_performer_is_accepted(intake: Intake) -> None:
     changes = await intake.read(deliver_message(Topic.EVALUATIONS, PROPOSAL, slot=PERFORMER.slot))
 
     assert isinstance(changes[0], TaskRead)
     assert changes[1:] == (EvaluationAccepted(PROPOSAL),)
 
 
-async def test_read__attestation_and_abstention__are_accepted(intake: Intake) -> None:
+async def test_attestation_and_abstention_are_accepted(intake: Intake) -> None:
     for message, change in ((ATTESTATION, AttestationAccepted), (ABSTENTION, AbstentionAccepted)):
         assert (await intake.read(deliver_message(Topic.ATTESTATIONS, message, slot=0)))[1:] == (change(message),)
 
 
-async def test_read__value_changed_in_transit__bad_envelope(intake: Intake) -> None:
+async def test_value_tampered_in_transit_is_a_bad_envelope(intake: Intake) -> None:
     delivery = deliver_message(Topic.ATTESTATIONS, ATTESTATION, slot=0)
     changed = replace(delivery, record=replace(delivery.record, value=delivery.record.value + b"\x00"))
 
@@ -82,16 +82,14 @@ async def test_read__value_changed_in_transit__bad_envelope(intake: Intake) -> N
         await intake.read(changed)
 
 
-async def test_read__no_sender_is_named__bad_envelope(intake: Intake) -> None:
+async def test_record_without_a_sender_is_a_bad_envelope(intake: Intake) -> None:
     delivery = deliver_message(Topic.ATTESTATIONS, ATTESTATION, slot=0)
     headers = {name: value for name, value in delivery.record.headers.items() if name != Header.OPERATOR}
     with pytest.raises(Invalid, match="bad_envelope"):
         await intake.read(replace(delivery, record=replace(delivery.record, headers=headers)))
 
 
-async def test_read__node_does_not_answer_for_the_task__record_is_not_given_up(
-    intake: Intake, chain: FakeChain
-) -> None:
+async def test_record_is_not_dropped_if_the_task_read_gets_no_response(intake: Intake, chain: FakeChain) -> None:
     chain.unreadable.add(TASK.task_id)
     with pytest.raises(Retry, match="rpc_error"):
         await intake.read(deliver_message(Topic.ATTESTATIONS, ATTESTATION, slot=0))
@@ -109,14 +107,14 @@ ABSTENTION = Abstained(TASK.task_id, ATTESTATION.attempt, ATTESTATION.evaluation
     ],
     ids=["attestation", "abstention", "proposal"],
 )
-async def test_read__message_in_the_name_of_another__bad_envelope(
+async def test_message_impersonating_another_operator_is_a_bad_envelope(
     intake: Intake, topic: Topic, message: Message, sender: int
 ) -> None:
     with pytest.raises(Invalid, match=r"^bad_envelope:"):
         await intake.read(deliver_message(topic, message, slot=sender))
 
 
-async def test_read__sender_joined_a_later_set__unknown_operator(intake: Intake, chain: FakeChain) -> None:
+async def test_sender_that_joined_a_later_set_is_an_unknown_operator(intake: Intake, chain: FakeChain) -> None:
     member = replace(OPERATORS.operators[0], slot=Slot(3), operator_id=NEWCOMER.operator_id)
     chain.seal(OperatorSet(SetVersion(OPERATORS.version + 1), (*OPERATORS.operators, member)))
     message = replace(ATTESTATION, operator=NEWCOMER.operator_id)
@@ -124,7 +122,7 @@ async def test_read__sender_joined_a_later_set__unknown_operator(intake: Intake,
         await intake.read(deliver(build_record(Topic.ATTESTATIONS, message, signer=NEWCOMER, time_ms=0)))
 
 
-async def test_read__sender_not_in_the_set__unknown_operator(intake: Intake) -> None:
+async def test_sender_outside_the_set_is_an_unknown_operator(intake: Intake) -> None:
     message = replace(ATTESTATION, operator=NEWCOMER.operator_id)
     record = build_record(Topic.ATTESTATIONS, message, signer=NEWCOMER, time_ms=0)
     assert verify_envelope(record.topic, record.value, record.headers, DOMAIN) == NEWCOMER.operator_id
@@ -133,7 +131,7 @@ async def test_read__sender_not_in_the_set__unknown_operator(intake: Intake) -> 
         await intake.read(deliver(record))
 
 
-async def test_read__stranger_names_made_up_tasks__refused_without_a_wait_or_a_read(
+async def test_fake_tasks_from_a_non_operator_are_rejected_without_waiting_or_rpc(
     intake: Intake, chain: FakeChain
 ) -> None:
     for number in range(20):
@@ -144,9 +142,7 @@ async def test_read__stranger_names_made_up_tasks__refused_without_a_wait_or_a_r
     assert chain.task_reads == 0
 
 
-async def test_read__operator_names_many_made_up_tasks__few_wait_and_the_node_is_asked_for_few(
-    intake: Intake, chain: FakeChain
-) -> None:
+async def test_fake_tasks_from_an_operator_cause_few_waits_and_rpc_calls(intake: Intake, chain: FakeChain) -> None:
     for number in range(2 * MAX_IN_BLOCK):
         message = replace(ATTESTATION, task_id=name_task(("made up", number)))
         delivery = deliver_message(Topic.ATTESTATIONS, message, slot=0, time_ms=CLOCK.now_ms())
@@ -159,9 +155,7 @@ async def test_read__operator_names_many_made_up_tasks__few_wait_and_the_node_is
     assert await intake.read(deliver_message(Topic.ATTESTATIONS, other, slot=1))
 
 
-async def test_read__operator_repeats_votes_on_many_tasks__only_the_first_few_on_each_are_read(
-    intake: Intake, chain: FakeChain
-) -> None:
+async def test_repeated_votes_are_rate_limited_per_task(intake: Intake, chain: FakeChain) -> None:
     tasks = [chain.put_task(build_task(name=number)) for number in range(MAX_IN_BLOCK)]
     for attempt in range(MAX_ON_TASK):
         votes = [replace(ATTESTATION, task_id=task.task_id, attempt=attempt) for task in tasks]
@@ -175,7 +169,7 @@ async def test_read__operator_repeats_votes_on_many_tasks__only_the_first_few_on
             await intake.read(delivery)
 
 
-async def test_read__forged_records_name_an_operator__take_nothing_of_its_share(intake: Intake) -> None:
+async def test_forged_records_do_not_use_up_an_operators_rate_limit(intake: Intake) -> None:
     vote = deliver_message(Topic.ATTESTATIONS, ATTESTATION, slot=0)
     forged = replace(vote, record=replace(vote.record, value=vote.record.value + b"\x00"))
     for _ in range(MAX_IN_BLOCK + 1):
@@ -184,7 +178,9 @@ async def test_read__forged_records_name_an_operator__take_nothing_of_its_share(
     assert await intake.read(vote)
 
 
-async def test_read__sender_joined_while_our_node_was_far_behind__waits(intake: Intake, chain: FakeChain) -> None:
+async def test_record_waits_if_its_sender_joined_while_our_node_was_far_behind(
+    intake: Intake, chain: FakeChain
+) -> None:
     message = replace(ATTESTATION, operator=NEWCOMER.operator_id)
     record = build_record(Topic.ATTESTATIONS, message, signer=NEWCOMER, time_ms=0)
     chain.head_time_s = (CLOCK.now_ms() - FAR_BEHIND_MS) // 1_000 - 1
@@ -194,16 +190,14 @@ async def test_read__sender_joined_while_our_node_was_far_behind__waits(intake: 
         await intake.read(deliver(replace(record, value=bytes(MAX_RECORD_BYTES)), time_ms=CLOCK.now_ms()))
 
 
-async def test_read__stranger_dates_a_record_in_the_future__refused_without_a_wait(
-    intake: Intake, chain: FakeChain
-) -> None:
+async def test_future_dated_record_from_a_non_operator_is_rejected_at_once(intake: Intake, chain: FakeChain) -> None:
     chain.head_time_s = CLOCK.now_ms() // 1_000
     record = build_record(Topic.ATTESTATIONS, ATTESTATION, signer=NEWCOMER, time_ms=0)
     with pytest.raises(Invalid, match="unknown_operator"):
         await intake.read(deliver(record, time_ms=CLOCK.now_ms() + 3_600_000))
 
 
-async def test_read__attestation_on_the_evaluations_topic__unknown_type(intake: Intake) -> None:
+async def test_attestation_on_the_evaluations_topic_is_an_unknown_type(intake: Intake) -> None:
     with pytest.raises(Invalid, match=r"^unknown_type:"):
         await intake.read(deliver_message(Topic.EVALUATIONS, ATTESTATION, slot=0))
 
@@ -218,7 +212,7 @@ async def test_read__attestation_on_the_evaluations_topic__unknown_type(intake: 
         (-MAX_CLOCK_SKEW_MS - 1, Invalid),
     ],
 )
-async def test_read__unknown_task__is_waited_for_only_while_the_record_is_young(
+async def test_record_waits_for_an_unknown_task_only_while_it_is_recent(
     intake: Intake, chain: FakeChain, age_ms: int, expected: type[Exception]
 ) -> None:
     chain.remove_task(TASK.task_id)
@@ -228,7 +222,7 @@ async def test_read__unknown_task__is_waited_for_only_while_the_record_is_young(
 
 
 @pytest.mark.parametrize(("behind_ms", "expected"), [(0, TooEarly), (PATIENCE_MS, Invalid)])
-async def test_read__our_node_is_an_hour_behind__waits_until_its_head_is_younger_than_the_record(
+async def test_record_waits_until_a_lagging_node_has_passed_its_timestamp(
     intake: Intake, chain: FakeChain, behind_ms: int, expected: type[Exception]
 ) -> None:
     chain.remove_task(TASK.task_id)
@@ -240,7 +234,7 @@ async def test_read__our_node_is_an_hour_behind__waits_until_its_head_is_younger
 
 
 @pytest.mark.parametrize(("age_ms", "expected"), [(0, Retry), (PATIENCE_MS, Invalid)])
-async def test_read__no_seed_block__is_waited_for_only_while_the_record_is_young(
+async def test_record_waits_for_the_seed_block_only_while_it_is_recent(
     intake: Intake, chain: FakeChain, age_ms: int, expected: type[Exception]
 ) -> None:
     chain.reorganise(chain.head - TASK.seed_block + 1, mined=0)
@@ -260,13 +254,13 @@ FORGERIES = {
 
 
 @pytest.mark.parametrize("reason", FORGERIES)
-async def test_read__proposal_is_wrong_in_one_point__has_its_reason(intake: Intake, reason: str) -> None:
+async def test_each_proposal_defect_is_rejected_with_its_own_reason(intake: Intake, reason: str) -> None:
     slot = OTHER if reason == "wrong_performer" else PERFORMER.slot
     with pytest.raises(Invalid, match=f"^{reason}:"):
         await intake.read(deliver_message(Topic.EVALUATIONS, FORGERIES[reason], slot=slot))
 
 
-async def test_tasks__many_records_in_a_block__task_is_read_once(chain: FakeChain) -> None:
+async def test_task_is_read_once_per_block_for_many_records(chain: FakeChain) -> None:
     async with running_clock(chain) as driver:
         tasks = build_tasks(chain, driver)
         first = await tasks.read(TASK.task_id)
@@ -280,7 +274,7 @@ async def test_tasks__many_records_in_a_block__task_is_read_once(chain: FakeChai
 
 
 @pytest.mark.parametrize("task", ["removed by a reorganisation", "in its next attempt"])
-async def test_read__stranger_repeats_an_operator_s_vote__its_next_one_counts(intake, task):
+async def test_replayed_vote_does_not_block_the_operators_next_vote(intake, task):
     is_next = task == "in its next attempt"
     repeated = replace(ATTESTATION, **({"attempt": 1} if is_next else {"task_id": name_task(task)}))
     for _ in range(2 * MAX_IN_BLOCK):

@@ -87,7 +87,7 @@ async def post(
     return [read_message(deliver(record), DOMAIN)[1] for record in records]
 
 
-async def test_on_certificate__our_turn__posts_at_once(poster: Poster, sender: FakeSender) -> None:
+async def test_certificate_is_posted_at_once_on_our_turn(poster: Poster, sender: FakeSender) -> None:
     (posted,) = await post(poster)
 
     assert sender.posted == [CERTIFICATE]
@@ -95,7 +95,7 @@ async def test_on_certificate__our_turn__posts_at_once(poster: Poster, sender: F
     assert posted.gas_used == 215_000
 
 
-async def test_on_certificate__our_address_is_not_in_the_tasks_set__is_told_and_nothing_is_sent(
+async def test_posting_fails_if_our_address_is_not_in_the_task_set(
     driver: ChainDriver,
 ) -> None:
     sender = FakeSender(driver.chain, OperatorId(b"\x5e" * 20))
@@ -105,14 +105,14 @@ async def test_on_certificate__our_address_is_not_in_the_tasks_set__is_told_and_
 
 
 @pytest.mark.parametrize("message", [CERTIFICATE, sign_conflict(TASK, 2)], ids=["certificate", "conflict"])
-async def test_on_certificate__sent_by_another_operator__is_not_posted_or_filed(
+async def test_certificate_from_another_operator_is_not_posted_or_filed(
     poster: Poster, sender: FakeSender, message: CertificateIssued | ConflictFound
 ) -> None:
     assert await post(poster, message, slot=1) == []
     assert (sender.posted, sender.proven) == ([], [])
 
 
-async def test_on_certificate__not_our_turn__waits_and_takes_over(
+async def test_posting_out_of_turn_waits_and_then_takes_over(
     poster: Poster, sender: FakeSender, driver: ChainDriver
 ) -> None:
     await driver.mine_to(AFTER_OURS)
@@ -126,7 +126,7 @@ async def test_on_certificate__not_our_turn__waits_and_takes_over(
     assert sender.posted == [CERTIFICATE]
 
 
-async def test_on_certificate__our_turn_comes__posts_before_the_takeover(
+async def test_certificate_is_posted_when_our_turn_comes_before_the_takeover(
     poster: Poster, sender: FakeSender, driver: ChainDriver
 ) -> None:
     await driver.mine_to(OUR_TURN + 3 * TURN_BLOCKS - 1)
@@ -139,7 +139,7 @@ async def test_on_certificate__our_turn_comes__posts_before_the_takeover(
     assert sender.posted == [CERTIFICATE]
 
 
-async def test_on_certificate__settled_while_waiting__posts_nothing(
+async def test_nothing_is_posted_if_the_task_settles_while_waiting(
     poster: Poster, sender: FakeSender, driver: ChainDriver
 ) -> None:
     await driver.mine_to(AFTER_OURS)
@@ -152,7 +152,7 @@ async def test_on_certificate__settled_while_waiting__posts_nothing(
     assert sender.posted == []
 
 
-async def test_on_certificate__rejection_of_a_past_attempt__posts_nothing(
+async def test_rejection_of_a_past_attempt_is_not_posted(
     poster: Poster, sender: FakeSender, driver: ChainDriver
 ) -> None:
     # The transaction would be mined in the first block of the next attempt.
@@ -162,7 +162,7 @@ async def test_on_certificate__rejection_of_a_past_attempt__posts_nothing(
     assert sender.posted == []
 
 
-async def test_on_certificate__others_send_ours_again__copies_neither_wait_nor_cost_reads(
+async def test_replayed_copies_of_our_certificate_cause_no_waits_or_reads(
     poster: Poster, sender: FakeSender, driver: ChainDriver
 ) -> None:
     """Otherwise the copies would fill all of the loop's slots and block other certificates until our turn."""
@@ -181,7 +181,7 @@ async def test_on_certificate__others_send_ours_again__copies_neither_wait_nor_c
     assert driver.chain.task_reads > reads
 
 
-async def test_on_certificate__conflict_that_we_found__is_filed(poster: Poster, sender: FakeSender) -> None:
+async def test_conflict_that_we_detected_is_filed(poster: Poster, sender: FakeSender) -> None:
     found = sign_conflict(TASK, 2)
     assert await post(poster, found) == []
     assert (sender.proven, sender.posted) == ([found], [])
@@ -195,19 +195,19 @@ class OvertakenSender(FakeSender):
         raise REVERTED
 
 
-async def test_on_certificate__refused_because_another_was_faster__reports_nothing(driver: ChainDriver) -> None:
+async def test_revert_after_losing_the_race_is_not_reported(driver: ChainDriver) -> None:
     poster = build_poster(OvertakenSender(driver.chain, signer_of(US).operator_id), driver)
 
     assert await post(poster) == []
 
 
-async def test_on_certificate__refused_and_still_open__reports_a_stall(poster: Poster, sender: FakeSender) -> None:
+async def test_revert_on_a_task_that_is_still_open_reports_a_stall(poster: Poster, sender: FakeSender) -> None:
     sender.refusal = REVERTED
 
     assert await post(poster) == [TaskStalled(TASK.task_id, CERTIFICATE.proposal.evaluation.attempt, "reverted")]
 
 
-async def test_on_certificate__handled_again_after_a_crash__reports_what_the_chain_says(
+async def test_certificate_redelivered_after_a_crash_reports_the_on_chain_result(
     poster: Poster, chain: FakeChain, sender: FakeSender
 ) -> None:
     (posted,) = await post(poster)

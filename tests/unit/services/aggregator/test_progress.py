@@ -14,7 +14,7 @@ def fold(progress: Progress, *offsets: Any) -> list[Any]:
     return progress.take_acknowledgements()
 
 
-def test_progress__fetched_record_is_lost__is_lag_and_holds_back_later_ones() -> None:
+def test_lost_fetched_record_counts_as_lag_and_holds_back_later_ones() -> None:
     progress = Progress()
     progress.note_fetched(PARTITION, [0, 1])
     progress.note_fetched(PARTITION, [4])
@@ -22,14 +22,14 @@ def test_progress__fetched_record_is_lost__is_lag_and_holds_back_later_ones() ->
     assert fold(progress, 1) == [1, 4]
 
 
-def test_progress__record_ends_after_a_rebalance__is_not_acknowledged() -> None:
+def test_record_finished_after_a_rebalance_is_not_acknowledged() -> None:
     progress = Progress()
     progress.note_fetched(PARTITION, [0, 1])
     progress.clear()
     assert fold(progress, 1) == []
 
 
-def test_progress__log_became_shorter__forgets_its_old_end() -> None:
+def test_old_end_offset_is_dropped_when_the_log_is_truncated() -> None:
     progress = Progress()
     progress.note_fetched(PARTITION, [7, 8])
     progress.mark_processed(PARTITION, 7, 7)
@@ -37,7 +37,7 @@ def test_progress__log_became_shorter__forgets_its_old_end() -> None:
     assert (fold(progress, 0), progress.count_unprocessed(PARTITION)) == ([0], 0)
 
 
-def test_progress__late_commit_covers_fetched_records__waits_only_for_the_others() -> None:
+def test_fetched_records_covered_by_a_late_commit_are_no_longer_pending() -> None:
     progress = Progress()
     progress.note_fetched(PARTITION, [0, 1, 2])
     progress.note_committed(PARTITION, 2)

@@ -191,7 +191,7 @@ def play(folder: Path, act: Callable[[Scene], Awaitable[None]]) -> Scene:
 # ---- storing and acknowledging
 
 
-def test_run__record_changes_a_state__is_acknowledged_once_the_state_is_stored(tmp_path: Path) -> None:
+def test_record_is_acknowledged_only_after_its_state_is_stored(tmp_path: Path) -> None:
     async def act(scene: Scene) -> None:
         scene.deliver(7)
         scene.deliver(8)
@@ -206,7 +206,7 @@ def test_run__record_changes_a_state__is_acknowledged_once_the_state_is_stored(t
     assert scene.kafka.changelog_task(TASK.task_id) == TASK
 
 
-def test_run__record_is_early__it_and_those_behind_it_are_acknowledged_once_it_is_folded(tmp_path: Path) -> None:
+def test_early_record_delays_acknowledgements_until_it_is_processed(tmp_path: Path) -> None:
     """With an earlier acknowledgement, a crash would lose the record."""
 
     async def act(scene: Scene) -> None:
@@ -226,7 +226,7 @@ def test_run__record_is_early__it_and_those_behind_it_are_acknowledged_once_it_i
     play(tmp_path, act)
 
 
-def test_run__partition_with_an_early_record_is_revoked__it_is_forgotten(tmp_path: Path) -> None:
+def test_early_record_is_dropped_when_its_partition_is_revoked(tmp_path: Path) -> None:
     async def act(scene: Scene) -> None:
         scene.failure = TooEarly(Reason.UNKNOWN_TASK, "read task")
         scene.deliver()
@@ -239,7 +239,7 @@ def test_run__partition_with_an_early_record_is_revoked__it_is_forgotten(tmp_pat
     play(tmp_path, act)
 
 
-def test_run__stopped_and_started_again__goes_on_with_the_stored_state(tmp_path: Path) -> None:
+def test_restart_resumes_from_the_stored_state(tmp_path: Path) -> None:
     async def act(scene: Scene) -> None:
         scene.deliver()
         await let_others_run()
@@ -253,7 +253,7 @@ def test_run__stopped_and_started_again__goes_on_with_the_stored_state(tmp_path:
     play(tmp_path, act_later)
 
 
-def test_run__task_is_final_for_long__its_state_is_deleted(tmp_path: Path) -> None:
+def test_state_of_an_old_final_task_is_deleted(tmp_path: Path) -> None:
     async def act(scene: Scene) -> None:
         scene.deliver()
         await asyncio.sleep(SAVE_SECONDS + 1)
@@ -270,7 +270,7 @@ def test_run__task_is_final_for_long__its_state_is_deleted(tmp_path: Path) -> No
     play(tmp_path, act)
 
 
-def test_run__partition_is_revoked_before_a_save__the_next_owner_gets_its_records(tmp_path: Path) -> None:
+def test_unsaved_records_of_a_revoked_partition_go_to_the_next_owner(tmp_path: Path) -> None:
     async def act(scene: Scene) -> None:
         scene.deliver()
         await let_others_run()
@@ -279,7 +279,7 @@ def test_run__partition_is_revoked_before_a_save__the_next_owner_gets_its_record
     assert play(tmp_path, act).kafka.diary == ["flushed", "stopped"]
 
 
-def test_run__partition_moved_and_nobody_told_us__its_state_is_not_written(tmp_path: Path) -> None:
+def test_state_of_a_silently_reassigned_partition_is_not_written(tmp_path: Path) -> None:
     async def act(scene: Scene) -> None:
         scene.deliver()
         scene.kafka.owned = {HOME + 1}
@@ -288,7 +288,7 @@ def test_run__partition_moved_and_nobody_told_us__its_state_is_not_written(tmp_p
     assert play(tmp_path, act).kafka.stored == {}
 
 
-def test_run__replicas_share_the_partitions_anew__nothing_is_read_or_stored_meanwhile(tmp_path: Path) -> None:
+def test_nothing_is_read_or_stored_during_a_rebalance(tmp_path: Path) -> None:
     async def act(scene: Scene) -> None:
         scene.deliver()
         await asyncio.sleep(SAVE_SECONDS + 1)
@@ -306,7 +306,7 @@ def test_run__replicas_share_the_partitions_anew__nothing_is_read_or_stored_mean
     play(tmp_path, act)
 
 
-def test_run__another_replica_has_its_instance_id__goes_on_without(tmp_path: Path) -> None:
+def test_group_instance_id_is_dropped_if_another_replica_uses_it(tmp_path: Path) -> None:
     """Otherwise the two replicas would evict each other from the group on every heartbeat."""
 
     async def act(scene: Scene) -> None:
@@ -323,7 +323,7 @@ def test_run__another_replica_has_its_instance_id__goes_on_without(tmp_path: Pat
 # ---- record delivery
 
 
-def test_run__record_of_kafka__is_delivered_as_ours(tmp_path: Path) -> None:
+def test_kafka_message_is_converted_to_a_delivery(tmp_path: Path) -> None:
     async def act(scene: Scene) -> None:
         scene.deliver()
         scene.deliver(8, key=None, value=None, headers=[("id", None)])
@@ -337,7 +337,7 @@ def test_run__record_of_kafka__is_delivered_as_ours(tmp_path: Path) -> None:
     assert bare.record.headers == {}
 
 
-def test_run__record_is_on_another_partition_than_its_tasks__is_a_dead_letter(tmp_path: Path) -> None:
+def test_record_on_the_wrong_partition_for_its_task_is_dead_lettered(tmp_path: Path) -> None:
     async def act(scene: Scene) -> None:
         scene.deliver(partition=HOME + 1)
         await let_others_run()
@@ -346,7 +346,7 @@ def test_run__record_is_on_another_partition_than_its_tasks__is_a_dead_letter(tm
     assert (len(scene.letters), scene.seen) == (1, [])
 
 
-def test_run__partitions_are_not_known_yet__record_waits(tmp_path: Path) -> None:
+def test_record_waits_until_the_partitions_are_known(tmp_path: Path) -> None:
     async def act(scene: Scene) -> None:
         scene.kafka.is_known = False
         scene.deliver()
@@ -362,7 +362,7 @@ def test_run__partitions_are_not_known_yet__record_waits(tmp_path: Path) -> None
 # ---- health checks and fatal errors
 
 
-def test_check_progress__records_wait__is_false_unless_the_fold_tries_them(tmp_path: Path) -> None:
+def test_progress_check_fails_if_pending_records_are_not_being_attempted(tmp_path: Path) -> None:
     async def act(scene: Scene) -> None:
         assert await scene.fold.check_progress()
         scene.kafka.unfetched = 1
@@ -384,7 +384,7 @@ def test_check_progress__records_wait__is_false_unless_the_fold_tries_them(tmp_p
     play(tmp_path, act)
 
 
-def test_run__bug_in_the_fold__ends_it_and_leaves_the_record_unacknowledged(tmp_path: Path) -> None:
+def test_processing_bug_stops_the_stream_without_acknowledging_the_record(tmp_path: Path) -> None:
     scenes = []
 
     async def act(scene: Scene) -> None:
@@ -405,9 +405,7 @@ def test_run__bug_in_the_fold__ends_it_and_leaves_the_record_unacknowledged(tmp_
     [(ZeroDivisionError(), True), (ConsistencyError(), False), (Exception("Corruption: no CURRENT"), False)],
     ids=["bug", "ahead of its changelog", "damaged"],
 )
-def test_run__faust_stops_by_itself__ends_with_its_reason_and_a_bad_table_goes(
-    tmp_path: Path, reason: Exception, is_kept: bool
-) -> None:
+def test_faust_crash_is_raised_and_a_corrupt_table_is_deleted(tmp_path: Path, reason: Exception, is_kept: bool) -> None:
     async def act(scene: Scene) -> None:
         scene.app.crash_reason = reason
         scene.app.ended.set()
@@ -419,7 +417,7 @@ def test_run__faust_stops_by_itself__ends_with_its_reason_and_a_bad_table_goes(
     assert any(tmp_path.rglob("*.db")) == is_kept
 
 
-def test_run__kafka_does_not_answer_at_the_end__ends_in_time_and_can_start_again(tmp_path: Path) -> None:
+def test_shutdown_with_unresponsive_kafka_is_timely_and_allows_a_restart(tmp_path: Path) -> None:
     async def act(scene: Scene) -> None:
         scene.deliver()
         scene.kafka.answers.clear()
@@ -435,7 +433,7 @@ def test_run__kafka_does_not_answer_at_the_end__ends_in_time_and_can_start_again
 # ---- Faust configuration
 
 
-def test_is_recovered__faust_has_not_started_or_reads_its_changelog__is_false(tmp_path: Path) -> None:
+def test_stream_is_not_recovered_until_faust_has_replayed_the_changelog(tmp_path: Path) -> None:
     async def act(scene: Scene) -> None:
         assert scene.fold.is_recovered
         scene.app.tables.recovery.completed.clear()
@@ -447,7 +445,7 @@ def test_is_recovered__faust_has_not_started_or_reads_its_changelog__is_false(tm
     assert not scene.fold.is_recovered
 
 
-def test_app__what_the_service_does_itself__is_not_left_to_faust(tmp_path: Path) -> None:
+def test_faust_features_that_the_service_handles_itself_are_disabled(tmp_path: Path) -> None:
     settings = Scene(tmp_path).app.conf
     left = ("web_enabled", "autodiscover", "topic_allow_declare", "stream_wait_empty")
     assert [name for name in left if getattr(settings, name)] == []
@@ -471,6 +469,8 @@ LOGIN = {"protocol": Protocol.SASL_PLAINTEXT, "username": "us", "password": "sec
     ],
     ids=["plain", "tls", "password", "token"],
 )
-def test_app__each_login__is_passed_on(tmp_path: Path, access: dict[str, Any], credentials: type | None) -> None:
+def test_every_kafka_credential_type_is_passed_to_faust(
+    tmp_path: Path, access: dict[str, Any], credentials: type | None
+) -> None:
     found = Scene(tmp_path, BusAccess("kafka:9092", **access)).app.conf.broker_credentials
     assert found is None if credentials is None else isinstance(found, credentials)

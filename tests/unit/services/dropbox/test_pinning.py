@@ -64,7 +64,7 @@ class World:
             raise Retry(Reason.UNAVAILABLE, "ask the own node")
 
 
-async def test_pin_revealed__good_and_bad_reveals__pins_what_is_here() -> None:
+async def test_only_revealed_files_present_in_the_store_are_pinned() -> None:
     world = World(reveals=[(11, "no CID"), (12, "bafkreibnoelefnzgwbcacyt4vh52ymxvzbjq7mmqhtcnwarfq4lzegsiqe")])
     revealed = await world.reveal(b"revealed", block=13)
     hidden = await world.store.add(b"hidden", is_pinned=False)
@@ -73,7 +73,7 @@ async def test_pin_revealed__good_and_bad_reveals__pins_what_is_here() -> None:
     assert not world.store.is_pinned(hidden)
 
 
-async def test_pin_revealed__store_was_away__nothing_is_forgotten() -> None:
+async def test_reveal_is_pinned_after_a_store_outage() -> None:
     world = World(is_store_up=False)
     revealed = await world.reveal(b"revealed", block=DEPLOYED_AT)
     pinner = world.build_pinner()
@@ -84,7 +84,7 @@ async def test_pin_revealed__store_was_away__nothing_is_forgotten() -> None:
     assert world.store.is_pinned(revealed)
 
 
-async def test_pin_revealed__block_is_replaced_or_file_is_late__looks_again() -> None:
+async def test_recent_blocks_are_rescanned_for_reorgs_and_late_files() -> None:
     world = World()
     pinner = world.build_pinner()
     await pinner.pin_revealed()
@@ -93,7 +93,7 @@ async def test_pin_revealed__block_is_replaced_or_file_is_late__looks_again() ->
     assert world.store.is_pinned(late)
 
 
-async def test_pin_revealed__store_goes_away_in_the_middle__is_pinned_in_the_next_pass() -> None:
+async def test_pinning_interrupted_by_a_store_outage_finishes_in_the_next_pass() -> None:
     """An unreachable store looks like a missing file, and the reveal may be too old to be scanned again."""
     world = World(store=FalteringStore())
     revealed = await world.reveal(b"revealed", block=DEPLOYED_AT)
@@ -104,7 +104,7 @@ async def test_pin_revealed__store_goes_away_in_the_middle__is_pinned_in_the_nex
     assert world.store.is_pinned(revealed)
 
 
-async def test_pin_revealed__file_never_comes__is_looked_for_less_and_less() -> None:
+async def test_missing_file_is_retried_with_backoff() -> None:
     store = FalteringStore(failures=10**6)
     world = World(store=store)
     await world.reveal(b"elsewhere", block=DEPLOYED_AT)
@@ -114,7 +114,7 @@ async def test_pin_revealed__file_never_comes__is_looked_for_less_and_less() -> 
     assert store.asked == 1 + LAST_PASSES.bit_length()
 
 
-async def test_pin_revealed__four_weeks_after_the_project__pin_is_removed_even_after_a_restart() -> None:
+async def test_pin_is_removed_four_weeks_after_the_project_ends_despite_a_restart() -> None:
     world = World()
     revealed = await world.reveal(b"revealed", block=13)
     for later, is_kept in ((0, True), (KEPT_BLOCKS - 1, True), (KEPT_BLOCKS, False)):
@@ -123,7 +123,7 @@ async def test_pin_revealed__four_weeks_after_the_project__pin_is_removed_even_a
         assert world.store.is_pinned(revealed) == is_kept
 
 
-async def test_pin_revealed__same_model_in_a_later_project__stays_until_that_one_has_ended() -> None:
+async def test_model_reused_in_a_later_project_stays_pinned_until_that_one_ends() -> None:
     world = World()
     revealed = await world.reveal(b"revealed", block=13)
     pinner = world.build_pinner()

@@ -65,7 +65,7 @@ class FakeEvaluate:
         return self.end
 
 
-async def test_answer__same_request_twice__is_evaluated_once() -> None:
+async def test_duplicate_request_is_evaluated_once() -> None:
     fake = FakeEvaluate()
     queue = EvaluationQueue(fake, max_waiting=2)
     first, second = await asyncio.gather(queue.answer(send()), queue.answer(send()))
@@ -73,7 +73,7 @@ async def test_answer__same_request_twice__is_evaluated_once() -> None:
     assert fake.calls == 1
 
 
-async def test_answer__clients_share_a_run__it_has_their_best_priority_and_ends_with_the_last() -> None:
+async def test_shared_run_has_its_clients_top_priority_and_is_cancelled_when_all_leave() -> None:
     fake = FakeEvaluate()
     fake.gate.clear()
     queue = EvaluationQueue(fake, max_waiting=0)
@@ -88,7 +88,7 @@ async def test_answer__clients_share_a_run__it_has_their_best_priority_and_ends_
     assert (decode_result(await queue.answer(send())), fake.calls) == (VALID, 2)
 
 
-def test_answer__client_times_out_and_asks_again__joins_the_long_evaluation() -> None:
+def test_client_that_retries_after_a_timeout_joins_the_running_evaluation() -> None:
     async def ask_twice() -> int:
         fake = FakeEvaluate()
         fake.gate.clear()
@@ -103,7 +103,7 @@ def test_answer__client_times_out_and_asks_again__joins_the_long_evaluation() ->
     assert simulate(ask_twice()) == 1
 
 
-async def test_answer__same_input_hash_other_bytes__is_evaluated_again() -> None:
+async def test_request_with_the_same_input_hash_but_other_bytes_is_evaluated_again() -> None:
     fake = FakeEvaluate()
     queue = EvaluationQueue(fake, max_waiting=2)
     await queue.answer(send())
@@ -114,9 +114,7 @@ async def test_answer__same_input_hash_other_bytes__is_evaluated_again() -> None
 @pytest.mark.parametrize(
     ("reason", "calls"), [(Reason.TIMEOUT, 1), (Reason.MEMORY, 1), (Reason.CRASH, 1), (Reason.SANDBOX_UNAVAILABLE, 2)]
 )
-async def test_answer__machine_cannot_finish__costs_the_same_bytes_once_unless_there_was_no_worker(
-    reason: Reason, calls: int
-) -> None:
+async def test_timeouts_and_crashes_are_cached_but_an_unavailable_sandbox_is_not(reason: Reason, calls: int) -> None:
     fake = FakeEvaluate(Retry(reason, "test"))
     queue = EvaluationQueue(fake, max_waiting=2)
     for _ in range(2):
@@ -125,7 +123,7 @@ async def test_answer__machine_cannot_finish__costs_the_same_bytes_once_unless_t
     assert fake.calls == calls
 
 
-async def test_answer__full__is_busy_and_reads_nothing() -> None:
+async def test_full_queue_reports_busy_without_reading_the_body() -> None:
     fake = FakeEvaluate()
     fake.gate.clear()
     queue = EvaluationQueue(fake, max_waiting=1)
@@ -144,7 +142,7 @@ async def test_answer__full__is_busy_and_reads_nothing() -> None:
     assert queue.pending == 0
 
 
-async def test_answer__two_bodies_arrive_for_one_place__the_later_one_is_busy() -> None:
+async def test_second_of_two_requests_for_the_last_slot_gets_busy() -> None:
     fake = FakeEvaluate()
     fake.gate.clear()
     queue = EvaluationQueue(fake, max_waiting=0)
@@ -166,7 +164,7 @@ async def test_answer__two_bodies_arrive_for_one_place__the_later_one_is_busy() 
     assert isinstance(results[1], Retry)
 
 
-async def test_answer__bad_body__releases_its_place() -> None:
+async def test_invalid_request_body_releases_its_slot() -> None:
     queue = EvaluationQueue(FakeEvaluate(), max_waiting=0)
 
     for _ in range(3):
@@ -175,7 +173,7 @@ async def test_answer__bad_body__releases_its_place() -> None:
     assert queue.pending == 0
 
 
-async def test_answer__idle_clients__keep_nobody_out() -> None:
+async def test_idle_clients_do_not_block_other_requests() -> None:
     queue = EvaluationQueue(FakeEvaluate(), max_waiting=0)
     idle = [asyncio.create_task(queue.answer(never_arrive())) for _ in range(MAX_ARRIVING - 1)]
     await let_others_run()
@@ -183,7 +181,7 @@ async def test_answer__idle_clients__keep_nobody_out() -> None:
     await cancel_all(idle)
 
 
-async def test_answer__more_idle_clients_than_the_bound__others_wait_for_the_first_to_end() -> None:
+async def test_request_waits_for_a_slot_when_idle_clients_reach_the_limit() -> None:
     """Idle clients reconnect as soon as they time out, so a client that was rejected would never get a slot."""
     queue = EvaluationQueue(FakeEvaluate(), max_waiting=0)
     idle = [asyncio.create_task(queue.answer(never_arrive())) for _ in range(MAX_ARRIVING)]
@@ -197,7 +195,7 @@ async def test_answer__more_idle_clients_than_the_bound__others_wait_for_the_fir
     await cancel_all(idle)
 
 
-async def test_answer__bytes_that_wait_fill_the_memory__the_next_is_busy_until_they_are_gone() -> None:
+async def test_queue_reports_busy_while_waiting_requests_fill_the_memory_limit() -> None:
     queue = EvaluationQueue(FakeEvaluate(), max_waiting=0)
 
     async def stop_after(size: int) -> AsyncIterator[bytes]:
@@ -212,7 +210,7 @@ async def test_answer__bytes_that_wait_fill_the_memory__the_next_is_busy_until_t
     assert decode_result(await queue.answer(send())) == VALID
 
 
-async def test_answer__one_byte_over_the_limit__is_oversize() -> None:
+async def test_request_one_byte_over_the_limit_is_rejected_as_oversize() -> None:
     queue = EvaluationQueue(FakeEvaluate(), max_waiting=1)
     with pytest.raises(Invalid, match=r"^oversize:"):
         await queue.answer(arrive(bytes(MAX_REQUEST_BYTES), b"x"))
@@ -224,7 +222,7 @@ async def cancel_all(tasks: list[asyncio.Task[bytes]]) -> None:
     await asyncio.gather(*tasks, return_exceptions=True)
 
 
-async def test_answer__more_results_than_the_bound__forgets_the_one_that_was_asked_for_longest_ago() -> None:
+async def test_full_result_cache_evicts_the_least_recently_used_entry() -> None:
     fake = FakeEvaluate()
     queue = EvaluationQueue(fake, max_waiting=0)
 

@@ -23,7 +23,7 @@ def make_event() -> ChainEvent:
     return make_block(make_header(7), (258,)).events[0]
 
 
-def test_event_record__event__keyed_by_project_and_read_back() -> None:
+def test_event_record_is_keyed_by_project_and_round_trips() -> None:
     record = build_event_record(TimedRecord(make_event(), 1_700_000_000))
     assert record.topic == Topic.CHAIN_EVENTS
     assert record.key == b"\x00\x00\x00\x00\x00\x00\x01\x02"
@@ -35,7 +35,7 @@ def test_event_record__event__keyed_by_project_and_read_back() -> None:
     assert read_chain_event(Delivery(record, 0, 0, 0)) == make_event()
 
 
-def test_event_record__retraction__same_key_other_id() -> None:
+def test_retraction_has_the_same_key_as_its_event_but_another_id() -> None:
     event, retracted = (
         build_event_record(TimedRecord(record, 1)) for record in (make_event(), Retracted(make_event()))
     )
@@ -62,12 +62,12 @@ def store(records: Sequence[Record], state: dict[bytes, bytes]) -> None:
             del state[record.key]
 
 
-def test_checkpoint__a_week_without_a_final_block__one_small_record() -> None:
+def test_checkpoint_is_one_small_record_after_a_week_without_finality() -> None:
     (record,) = CheckpointRecords(DEPLOYMENT.chain_id).build(make_checkpoint(50_400))
     assert record.count_bytes() < 8_192
 
 
-def test_checkpoint__more_events_than_one_record_holds__comes_back_from_parts_that_mostly_stay() -> None:
+def test_large_checkpoint_is_sharded_and_only_changed_shards_are_rewritten() -> None:
     state: dict[bytes, bytes] = {}
     records = CheckpointRecords(DEPLOYMENT.chain_id)
     older, newer = make_checkpoint(200, events=10), make_checkpoint(201, events=10)
@@ -82,7 +82,7 @@ def test_checkpoint__more_events_than_one_record_holds__comes_back_from_parts_th
     assert len(second) == 3  # the new last part, the index, and the old part's tombstone
 
 
-def test_checkpoint__becomes_small_again__no_part_is_left() -> None:
+def test_checkpoint_that_shrinks_leaves_no_shards_behind() -> None:
     state: dict[bytes, bytes] = {}
     records = CheckpointRecords(DEPLOYMENT.chain_id)
     store(records.build(make_checkpoint(200, events=10)), state)
@@ -90,7 +90,7 @@ def test_checkpoint__becomes_small_again__no_part_is_left() -> None:
     assert list(state) == [checkpoint_key(DEPLOYMENT.chain_id)]
 
 
-def test_checkpoint__a_part_is_missing__unparsable() -> None:
+def test_checkpoint_with_a_missing_shard_is_unparsable() -> None:
     state: dict[bytes, bytes] = {}
     records = CheckpointRecords(DEPLOYMENT.chain_id)
     store(records.build(make_checkpoint(200, events=10))[1:], state)
@@ -98,7 +98,7 @@ def test_checkpoint__a_part_is_missing__unparsable() -> None:
         records.restore(state)
 
 
-def test_checkpoint__restored__replaces_its_own_parts_and_no_record_of_another_chain() -> None:
+def test_restored_checkpoint_replaces_its_own_shards_but_not_those_of_other_chains() -> None:
     state: dict[bytes, bytes] = {}
     store(CheckpointRecords(1).build(make_checkpoint(200, events=10)), state)
     others = dict(state)
@@ -110,7 +110,7 @@ def test_checkpoint__restored__replaces_its_own_parts_and_no_record_of_another_c
     assert records.restore(state) == make_checkpoint(3)
 
 
-def test_restore__checkpoint_of_a_later_release__is_refused_with_the_way_back() -> None:
+def test_checkpoint_from_a_newer_release_is_rejected_with_recovery_steps() -> None:
     (record,) = CheckpointRecords(DEPLOYMENT.chain_id).build(make_checkpoint(3))
     later = checkpoint_pb2.Checkpoint.FromString(record.value)
     later.version = 1

@@ -69,7 +69,7 @@ async def take_turns(replica: Replica, count: int = 4) -> None:
         await replica.run_once(wait_s=0.001)
 
 
-async def test_replica__two_replicas__one_indexes() -> None:
+async def test_only_one_of_two_replicas_indexes() -> None:
     fleet = Fleet()
     fleet.chain.mine([1])
     first_consumer, second_consumer = fleet.make_consumer(), fleet.make_consumer()
@@ -81,7 +81,7 @@ async def test_replica__two_replicas__one_indexes() -> None:
     assert fleet.list_events() == [1]
 
 
-async def test_replica__active_one_crashes__other_continues_from_its_checkpoint() -> None:
+async def test_standby_resumes_from_the_checkpoint_when_the_active_replica_crashes() -> None:
     fleet = Fleet()
     fleet.chain.mine([1])
     consumers = [fleet.make_consumer(), fleet.make_consumer()]
@@ -98,7 +98,7 @@ async def test_replica__active_one_crashes__other_continues_from_its_checkpoint(
     assert types.count(b"Retracted") == 1
 
 
-async def test_replica__restart__reads_its_checkpoint_back_and_repeats_at_most_the_pending_records() -> None:
+async def test_restarted_replica_loads_its_checkpoint_and_repeats_only_pending_records() -> None:
     fleet = Fleet()
     fleet.chain.mine([1])
     for project in (2, 3):
@@ -120,7 +120,7 @@ assert checkpoint_key(1) != checkpoint_key(DEPLOYMENT.chain_id)
     ],
     ids=["of another chain", "not readable"],
 )
-async def test_replica__no_checkpoint_of_its_own__starts_from_the_deployment(records: list[Record]) -> None:
+async def test_replica_without_a_checkpoint_starts_at_the_deployment_block(records: list[Record]) -> None:
     fleet = Fleet()
     fleet.chain.mine([1])
     await fleet.broker.producer().send(records)
@@ -153,7 +153,7 @@ class FreezingChain(EventChain):
 
 
 @pytest.mark.parametrize("call", ["fetch_latest", "fetch_final", "fetch_headers", "fetch_blocks"])
-async def test_replica__frozen_while_another_takes_over__neither_publishes_nor_overwrites(call: str) -> None:
+async def test_frozen_replica_neither_publishes_nor_overwrites_after_a_takeover(call: str) -> None:
     fleet, chain = Fleet(), FreezingChain(call)
     chain.mine([7])
     frozen_consumer, consumer = fleet.make_consumer(), fleet.make_consumer()
@@ -174,7 +174,7 @@ async def test_replica__frozen_while_another_takes_over__neither_publishes_nor_o
     assert fleet.list_events() == [1]
 
 
-async def test_replica__revoked_during_a_turn__stands_by_before_the_partition_leaves() -> None:
+async def test_active_replica_goes_to_standby_before_its_partition_is_revoked() -> None:
     fleet = Fleet()
     consumer = fleet.make_consumer()
     replica = fleet.make_replica(consumer)
@@ -185,7 +185,7 @@ async def test_replica__revoked_during_a_turn__stands_by_before_the_partition_le
         assert not replica.is_active
 
 
-async def test_replica__node_fails__not_ready_until_it_answers() -> None:
+async def test_replica_is_not_ready_while_the_rpc_node_fails() -> None:
     fleet, runtime = Fleet(), Runtime("indexer")
     health = runtime.health
     fleet.chain.visible = 0
@@ -201,7 +201,7 @@ async def test_replica__node_fails__not_ready_until_it_answers() -> None:
         await running
 
 
-def test_replica__long_chain_and_then_silence__catches_up_at_once_and_then_asks_at_each_poll() -> None:
+def test_replica_catches_up_at_once_and_then_polls_once_per_interval() -> None:
     class Asked(EventChain):
         times = 0
 
@@ -229,7 +229,7 @@ def test_replica__long_chain_and_then_silence__catches_up_at_once_and_then_asks_
     simulate(play())
 
 
-def test_replica__another_takes_the_lease__stands_by_and_is_ready_all_the_time() -> None:
+def test_replica_that_loses_the_lease_goes_to_standby_and_stays_ready() -> None:
     async def play() -> None:
         fleet, runtime = Fleet(), Runtime("indexer")
         consumer = fleet.make_consumer()

@@ -16,7 +16,7 @@ from services.notifier.announce import refuse_private_addresses, split_long_text
         ("socket.connect", "/run/docker.sock"),
     ],
 )
-def test_refuse_private_addresses__not_public__raises(event: str, address: Any) -> None:
+def test_connection_to_a_non_public_address_is_blocked(event: str, address: Any) -> None:
     with pytest.raises(PermissionError):
         refuse_private_addresses(event, (None, address))
 
@@ -24,7 +24,7 @@ def test_refuse_private_addresses__not_public__raises(event: str, address: Any) 
 @pytest.mark.parametrize(
     ("event", "arguments"), [("socket.connect", (None, ("8.8.8.8", 443))), ("open", ("/etc/hosts", "r", 0))]
 )
-def test_refuse_private_addresses__public_or_no_connection__does_nothing(
+def test_address_guard_allows_public_addresses_and_ignores_other_audit_events(
     event: str, arguments: tuple[Any, ...]
 ) -> None:
     refuse_private_addresses(event, arguments)
@@ -39,7 +39,7 @@ def test_refuse_private_addresses__public_or_no_connection__does_nothing(
         ("tgram://123456789:abcdefg_hijklmnop/12315544/", 3_000),
     ],
 )
-def test_split_long_texts__longest_digest__each_part_is_as_long_as_the_service_takes(url: str, longest: int) -> None:
+def test_longest_digest_is_split_to_fit_the_services_length_limit(url: str, longest: int) -> None:
     (service,) = apprise.Apprise(split_long_texts(url))
     parts = [part["body"] for part in service._apply_overflow("x" * 3_000)]
     assert (max(map(len, parts)), sum(map(len, parts))) == (longest, 3_000)

@@ -93,7 +93,7 @@ def hear(
     dispatcher.hear(Notification(f"{name or kind}/{is_retracted}", kind, is_retracted, {"is": repr(fact)}), fact, at)
 
 
-async def test_hear__settled__is_told_in_words_with_the_link(desk: Desk) -> None:
+async def test_settlement_is_sent_as_readable_text_with_a_link(desk: Desk) -> None:
     with desk.open() as (dispatcher, courier):
         hear(dispatcher, SETTLED)
         await courier.send_due("team")
@@ -102,7 +102,7 @@ async def test_hear__settled__is_told_in_words_with_the_link(desk: Desk) -> None
     assert text.endswith("\nhttp://portal/projects/1/submissions/2")
 
 
-async def test_hear__same_fact_after_a_restart__is_told_once(desk: Desk) -> None:
+async def test_event_redelivered_after_a_restart_is_sent_once(desk: Desk) -> None:
     for _ in range(3):
         with desk.open() as (dispatcher, courier):
             hear(dispatcher, SETTLED)
@@ -111,7 +111,7 @@ async def test_hear__same_fact_after_a_restart__is_told_once(desk: Desk) -> None
     assert len(desk.told) == 1
 
 
-async def test_hear__facts_that_name_a_task__reach_its_contributor(desk: Desk) -> None:
+async def test_task_events_are_sent_to_the_tasks_contributor(desk: Desk) -> None:
     desk.rule = Rule("mine", "team", NAMES, contributors=frozenset({ALICE}))
     opened = EXAMPLES["TaskOpened"]
     place = opened.fact.project_id, opened.fact.submission_index
@@ -129,7 +129,7 @@ async def test_hear__facts_that_name_a_task__reach_its_contributor(desk: Desk) -
     assert f"Submission {place[1]} of project {place[0]}" in failed
 
 
-async def test_hear__task_without_a_verdict__author_is_told_at_once_to_prepay_another(desk: Desk) -> None:
+async def test_author_is_prompted_at_once_to_prepay_when_a_task_has_no_verdict(desk: Desk) -> None:
     desk.rule = Rule("mine", "team", TOLD_NAMES, contributors=frozenset({ALICE}), digest_minutes=60)
     with desk.open() as (dispatcher, courier):
         hear(dispatcher, COMMITTED)
@@ -139,7 +139,7 @@ async def test_hear__task_without_a_verdict__author_is_told_at_once_to_prepay_an
     assert "prepay a further task" in text
 
 
-async def test_hear__history_of_an_old_network__is_not_told(desk: Desk) -> None:
+async def test_historical_events_are_not_sent(desk: Desk) -> None:
     with desk.open() as (dispatcher, courier):
         hear(dispatcher, SETTLED, at=NOW_MS - PATIENCE_MS - 1)
         await courier.send_due("team")
@@ -149,7 +149,7 @@ async def test_hear__history_of_an_old_network__is_not_told(desk: Desk) -> None:
     assert len(desk.told) == 1
 
 
-async def test_hear__no_portal__has_no_link(desk: Desk) -> None:
+async def test_message_has_no_link_without_a_portal(desk: Desk) -> None:
     desk.portal_url = ""
     with desk.open() as (dispatcher, courier):
         hear(dispatcher, events.ProjectClosed(PROJECT))
@@ -157,7 +157,7 @@ async def test_hear__no_portal__has_no_link(desk: Desk) -> None:
     assert desk.told == ["Project 1 is closed."]
 
 
-async def test_send__retraction_of_what_was_not_told_yet__comes_after_it(desk: Desk) -> None:
+async def test_retraction_is_sent_after_the_pending_message_it_retracts(desk: Desk) -> None:
     with desk.open() as (dispatcher, courier):
         desk.is_up = False
         hear(dispatcher, SETTLED)
@@ -173,7 +173,7 @@ async def test_send__retraction_of_what_was_not_told_yet__comes_after_it(desk: D
     assert second == f"No longer true, because the chain was reorganised: {first}"
 
 
-async def test_send__channel_is_away__is_tried_for_a_day_and_not_at_every_turn(desk: Desk) -> None:
+async def test_unreachable_channel_is_retried_with_backoff_for_a_day(desk: Desk) -> None:
     desk.is_up = False
     with desk.open() as (dispatcher, courier):
         hear(dispatcher, SETTLED)
@@ -190,7 +190,7 @@ async def test_send__channel_is_away__is_tried_for_a_day_and_not_at_every_turn(d
     assert desk.told == []
 
 
-async def test_send_due__channel_takes_its_time__each_message_is_a_turn(desk: Desk) -> None:
+async def test_slow_channel_updates_the_liveness_timestamp_for_each_message(desk: Desk) -> None:
     """Otherwise a slow chat service would fail the liveness check and get the whole notifier restarted."""
     desk.answer_ms = 60_000
     desk.channel = Channel("team", Secret("https://example.org/"), Secret("whsec_"))
@@ -202,7 +202,7 @@ async def test_send_due__channel_takes_its_time__each_message_is_a_turn(desk: De
     assert desk.now_ms - 1_000 * turn_s == desk.answer_ms
 
 
-def test_build_jobs__job_runs__sends_at_each_turn_and_forgets_after_a_month(desk: Desk) -> None:
+def test_delivery_job_sends_on_each_poll_and_forgets_messages_after_a_month(desk: Desk) -> None:
     async def play() -> None:
         with desk.open() as (dispatcher, courier):
             [job] = courier.build_jobs().values()
@@ -220,7 +220,7 @@ def test_build_jobs__job_runs__sends_at_each_turn_and_forgets_after_a_month(desk
     simulate(play())
 
 
-async def test_send__digest_for_a_program__is_a_message_for_each_fact(desk: Desk) -> None:
+async def test_digest_for_a_webhook_sends_one_message_per_event(desk: Desk) -> None:
     desk.rule = Rule("digest", "team", NAMES, digest_minutes=60)
     desk.channel = Channel("team", Secret("https://example.org/"), Secret("whsec_"))
     with desk.open() as (dispatcher, courier):
@@ -231,7 +231,7 @@ async def test_send__digest_for_a_program__is_a_message_for_each_fact(desk: Desk
     assert len(desk.told) == 2
 
 
-async def test_send__digest__is_one_message(desk: Desk) -> None:
+async def test_digest_is_sent_as_one_message(desk: Desk) -> None:
     desk.rule = Rule("digest", "team", NAMES, digest_minutes=60)
     with desk.open() as (dispatcher, courier):
         hear(dispatcher, COMMITTED)
@@ -245,7 +245,7 @@ async def test_send__digest__is_one_message(desk: Desk) -> None:
     assert "5 (smallest unit) of its bond" in text
 
 
-async def test_send__digest_with_messages_of_a_whole_day__gives_up_only_the_old_ones(desk: Desk) -> None:
+async def test_failing_digest_drops_only_messages_older_than_a_day(desk: Desk) -> None:
     desk.rule = Rule("digest", "team", NAMES, digest_minutes=60)
     desk.is_up = False
     with desk.open() as (dispatcher, courier):
@@ -264,7 +264,7 @@ async def test_send__digest_with_messages_of_a_whole_day__gives_up_only_the_old_
 
 
 @pytest.mark.parametrize("name", sorted(NAMES))
-async def test_hear__every_fact_with_words__can_be_told(desk: Desk, name: str) -> None:
+async def test_every_event_with_a_template_is_rendered_and_sent(desk: Desk, name: str) -> None:
     example = EXAMPLES[name]
     fact = example.fact if isinstance(example, ChainEvent) else example
     with desk.open() as (dispatcher, courier):
@@ -274,7 +274,7 @@ async def test_hear__every_fact_with_words__can_be_told(desk: Desk, name: str) -
     assert "{" not in text
 
 
-async def test_send_due__disk_is_full__tells_nothing_rather_than_the_same_again_and_again(desk: Desk) -> None:
+async def test_full_disk_stops_delivery_instead_of_sending_duplicates(desk: Desk) -> None:
     with desk.open() as (dispatcher, courier):
         hear(dispatcher, SETTLED)
         with limit_files(100):
@@ -296,7 +296,7 @@ async def test_send_due__disk_is_full__tells_nothing_rather_than_the_same_again_
         ({"digest_minutes": 24 * 60}, {"quiet_hours": (22 * 60, 23 * 60)}, 47),
     ],
 )
-def test_hear__two_rules_for_one_channel__the_earlier_time_counts(
+def test_earlier_due_time_wins_when_two_rules_share_a_channel(
     tmp_path: Path, step: int, slow: dict[str, Any], other: dict[str, Any], minutes: int
 ) -> None:
     """The expected delays are relative to NOW_MS, which is 22:13 UTC."""

@@ -46,11 +46,11 @@ AMOUNT = Wei(5 * 10**18)
     ],
     ids=lambda value: type(value).__name__,
 )
-def test_describe__fact__is_said_in_words(fact: Fact | TaskStalled, subject: Subject, text: str) -> None:
+def test_event_is_described_in_readable_text(fact: Fact | TaskStalled, subject: Subject, text: str) -> None:
     assert describe(fact, subject, TOKEN, is_retracted=False) == text
 
 
-def test_describe__operator__is_named_by_its_address() -> None:
+def test_operator_is_identified_by_its_address() -> None:
     slashed = EXAMPLES["OperatorSlashed"].fact  # type: ignore[union-attr]
     text = describe(slashed, Subject(), None, is_retracted=False)  # type: ignore[arg-type]
     assert text.lower() == f"operator 0x{'01' * 20} was slashed."
@@ -65,5 +65,5 @@ def test_describe__operator__is_named_by_its_address() -> None:
         (SUBMISSION, "projects/1/submissions/2"),
     ],
 )
-def test_build_link__subject__is_its_page(subject: Subject, page: str) -> None:
+def test_link_points_to_the_page_of_the_events_subject(subject: Subject, page: str) -> None:
     assert build_link("http://portal/", subject) == f"http://portal/{page}"

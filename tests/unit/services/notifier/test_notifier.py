@@ -104,7 +104,7 @@ async def tell(site: Site, value: ChainEvent | Retracted | Message) -> None:
 
 
 @pytest.mark.parametrize("name", sorted(EVENTS))
-async def test_tell__every_fact__is_logged_and_sent_if_people_act_on_it(name: str) -> None:
+async def test_every_chain_event_is_logged_and_actionable_ones_are_sent(name: str) -> None:
     site, event = open_site(), EVENTS[name]
     await tell(site, event)
     is_told = type(event.fact) in TOLD_FACTS
@@ -114,27 +114,27 @@ async def test_tell__every_fact__is_logged_and_sent_if_people_act_on_it(name: st
 
 
 @pytest.mark.parametrize("name", sorted(kind.__name__ for kind in get_args(messages.Message)), ids=str)
-async def test_tell__every_message__is_logged_and_sent_if_people_act_on_it(name: str) -> None:
+async def test_every_operator_message_is_logged_and_actionable_ones_are_sent(name: str) -> None:
     site = open_site()
     await tell(site, EXAMPLES[name])
     assert [one.type for one in site.receiver.taken] == ([name] if name == "TaskStalled" else [])
     assert count(site.metrics, "notifications_total", channel="log", type=name) == 1
 
 
-async def test_tell__strangers_message__is_logged_and_not_sent() -> None:
+async def test_message_from_an_untrusted_operator_is_logged_but_not_sent() -> None:
     site = open_site(trusted=None)
     await tell(site, TaskStalled(TASK, Attempt(0), Reason.QUORUM_UNREACHABLE.code))
     assert site.receiver.taken == []
     assert count(site.metrics, "notifications_total", channel="log", type="TaskStalled") == 1
 
 
-async def test_tell__no_webhook__only_logs() -> None:
+async def test_notifier_without_a_webhook_only_logs() -> None:
     site = open_site(has_webhook=False)
     await tell(site, event_of(SETTLED))
     assert count(site.metrics, "notifications_total", channel="log", type="SubmissionSettled") == 1
 
 
-async def test_tell__fact__is_readable_json() -> None:
+async def test_event_is_sent_as_readable_json() -> None:
     site = open_site()
     await tell(site, event_of(SETTLED))
     (notification,) = site.receiver.taken
@@ -150,7 +150,7 @@ async def test_tell__fact__is_readable_json() -> None:
     json.dumps(dataclasses.asdict(notification))
 
 
-async def test_tell__retraction__is_marked_and_has_another_id() -> None:
+async def test_retraction_is_flagged_and_has_its_own_id() -> None:
     site, event = open_site(), event_of(SETTLED)
     await tell(site, event)
     await tell(site, Retracted(event))
@@ -160,7 +160,7 @@ async def test_tell__retraction__is_marked_and_has_another_id() -> None:
     assert told.id != retracted.id
 
 
-async def test_tell__same_record_twice__has_the_same_id() -> None:
+async def test_redelivered_record_keeps_its_notification_id() -> None:
     site = open_site()
     for _ in range(2):
         await tell(site, event_of(SETTLED))
@@ -170,7 +170,7 @@ async def test_tell__same_record_twice__has_the_same_id() -> None:
 
 
 @pytest.mark.parametrize("header", [b"", b"\xff\xfe", b"a\r\nwebhook-id: b", b"x" * 10_000])
-async def test_on_certificate__copy_with_a_forged_id__is_told_once_with_the_id_of_its_content(header: bytes) -> None:
+async def test_copy_with_a_forged_id_header_is_deduplicated_by_content(header: bytes) -> None:
     """Headers are not signed, so an attacker could reuse an ID header to suppress a real notification."""
     site = open_site()
     stalled = TaskStalled(TASK, Attempt(0), Reason.QUORUM_UNREACHABLE.code)
@@ -181,7 +181,7 @@ async def test_on_certificate__copy_with_a_forged_id__is_told_once_with_the_id_o
     assert [one.id for one in site.receiver.taken] == [honest.record.headers[Header.ID].decode()]
 
 
-async def test_tell__receiver_is_down__raises_retry_and_is_sent_later() -> None:
+async def test_notification_is_retried_when_the_receiver_is_down() -> None:
     site = open_site()
     site.receiver.is_up = False
     with pytest.raises(Retry, match=r"^webhook_failed:"):
@@ -195,7 +195,7 @@ async def test_tell__receiver_is_down__raises_retry_and_is_sent_later() -> None:
 @pytest.mark.parametrize(
     ("header", "time_ms"), [(b"5", 5), (b"9" * 15, 10**15 - 1), (b"9" * 16, 0), (b"-5", 0), (b"soon", 0), (b"", 0)]
 )
-async def test_hear__time_of_the_record__is_long_ago_if_it_is_no_time(header: bytes, time_ms: int) -> None:
+async def test_invalid_time_header_is_read_as_zero(header: bytes, time_ms: int) -> None:
     heard: list[tuple[str, int]] = []
     notifier = Notifier(
         None,
@@ -212,7 +212,7 @@ async def test_hear__time_of_the_record__is_long_ago_if_it_is_no_time(header: by
     assert heard == [("SubmissionSettled", time_ms)]
 
 
-async def test_tell__fact_with_nested_values__its_log_line_has_the_plain_ones() -> None:
+async def test_log_line_omits_the_nested_fields_of_an_event() -> None:
     log = io.StringIO()
     configure_logging("notifier", stream=log)
     for name in ("ProjectCreated", "CertificateIssued"):
@@ -223,7 +223,7 @@ async def test_tell__fact_with_nested_values__its_log_line_has_the_plain_ones() 
     assert issued.keys().isdisjoint({"proposal", "signature"})
 
 
-async def test_on_certificate__bad_envelope__is_refused() -> None:
+async def test_certificate_with_an_invalid_envelope_is_rejected() -> None:
     site = open_site()
     delivery = certificate_delivery(TaskStalled(TASK, Attempt(0), "x"))
     tampered = replace(delivery, record=replace(delivery.record, value=delivery.record.value + b"\x00"))
@@ -232,7 +232,7 @@ async def test_on_certificate__bad_envelope__is_refused() -> None:
     assert site.receiver.taken == []
 
 
-async def test_on_chain_event__operators_message__is_refused() -> None:
+async def test_operator_message_is_rejected_by_the_chain_event_handler() -> None:
     site = open_site()
     with pytest.raises(Invalid, match=r"^unknown_type:"):
         await within(site.notifier.on_chain_event(certificate_delivery(TaskStalled(TASK, Attempt(0), "x"))))
@@ -248,12 +248,12 @@ def settings_with(**extra: str) -> Settings:
     return load_settings(Settings, {**ENVIRON, **extra})
 
 
-async def test_open_webhook__no_url__delivers_nowhere() -> None:
+async def test_webhook_is_disabled_without_a_url() -> None:
     async with open_webhook(settings_with()) as deliver_to:
         assert deliver_to is None
 
 
-async def test_open_webhook__url_and_secret__delivers_there() -> None:
+async def test_webhook_with_a_url_and_secret_delivers_to_that_url() -> None:
     settings = settings_with(WEBHOOK_URL="https://example.org/hook", WEBHOOK_SECRET=GOOD_SECRET)
     assert await open_it(settings) is not None
 
@@ -271,7 +271,7 @@ async def test_open_webhook__url_and_secret__delivers_there() -> None:
     ],
     ids=["none", "no prefix", "only base64", "too short", "no base64", "no ascii", "more than base64"],
 )
-async def test_open_webhook__secret_is_missing_or_wrong__is_refused_and_not_shown(extra: dict[str, str]) -> None:
+async def test_missing_or_invalid_webhook_secret_is_rejected_without_leaking_it(extra: dict[str, str]) -> None:
     with pytest.raises(Invalid) as caught:
         await open_it(settings_with(WEBHOOK_URL="http://127.0.0.1:1/", **extra))
     assert caught.value.reason is Reason.BAD_SETTING
@@ -279,7 +279,7 @@ async def test_open_webhook__secret_is_missing_or_wrong__is_refused_and_not_show
 
 
 @pytest.mark.parametrize("url", ["not a url", "ftp://example.org/x", "http://", "http://[", "//example.org"])
-async def test_open_webhook__url_is_malformed__is_refused(url: str) -> None:
+async def test_malformed_webhook_url_is_rejected(url: str) -> None:
     """A bad URL must fail at startup. Otherwise it would look like a receiver that never responds."""
     with pytest.raises(Invalid, match=r"^bad_setting:"):
         await open_it(settings_with(WEBHOOK_URL=url, WEBHOOK_SECRET=GOOD_SECRET))
@@ -291,7 +291,7 @@ async def open_it(settings: Settings) -> Any:
 
 
 @pytest.mark.parametrize(("age_ms", "told"), [(TELLING_MS - 60_000, 1), (TELLING_MS + 60_000, 0)])
-async def test_tell__record_comes_again_after_long__webhook_gets_only_what_is_new(age_ms: int, told: int) -> None:
+async def test_old_record_is_not_sent_to_the_webhook(age_ms: int, told: int) -> None:
     """A consumer group that was down for a week rereads the topic, and receivers do not remember every ID."""
     site, delivery = open_site(), event_delivery(event_of(SETTLED))
     headers = {**delivery.record.headers, Header.TIME: str(now_ms() - age_ms).encode()}

@@ -26,7 +26,7 @@ def outbox(tmp_path: Path) -> Iterator[Outbox]:
         yield Outbox(connection)
 
 
-def test_put_back__again_and_again__delay_doubles_up_to_an_hour(outbox: Outbox) -> None:
+def test_retry_delay_doubles_up_to_an_hour(outbox: Outbox) -> None:
     now_ms, delays = NOW_MS, list[int]()
     outbox.add("team", build("one"), due_ms=now_ms)
     for _ in range(11):
@@ -38,7 +38,7 @@ def test_put_back__again_and_again__delay_doubles_up_to_an_hour(outbox: Outbox) 
     assert delays[-1] == HOUR_MS
 
 
-def test_put_back__messages_of_one_digest__wait_as_long_as_the_one_that_was_tried_most(outbox: Outbox) -> None:
+def test_requeued_digest_uses_the_delay_of_its_most_retried_message(outbox: Outbox) -> None:
     outbox.add("team", build("old"), due_ms=NOW_MS)
     outbox.put_back(outbox.list_due("team", NOW_MS), NOW_MS)
     now_ms = NOW_MS + FIRST_DELAY_MS
@@ -49,7 +49,7 @@ def test_put_back__messages_of_one_digest__wait_as_long_as_the_one_that_was_trie
 
 
 @pytest.mark.parametrize(("later_ms", "count"), [(KEEP_MS, 0), (KEEP_MS + 1, 1)])
-def test_forget_old__message_was_told_long_ago__may_be_told_again(outbox: Outbox, later_ms: int, count: int) -> None:
+def test_message_sent_long_ago_is_forgotten_and_can_be_sent_again(outbox: Outbox, later_ms: int, count: int) -> None:
     outbox.add("team", build("one"), due_ms=NOW_MS)
     outbox.end(outbox.list_due("team", NOW_MS))
     outbox.delete_expired(NOW_MS + later_ms)
@@ -57,7 +57,7 @@ def test_forget_old__message_was_told_long_ago__may_be_told_again(outbox: Outbox
     assert len(outbox.list_due("team", NOW_MS)) == count
 
 
-async def test_outbox__disk_is_full__says_so_and_goes_on_once_there_is_room(tmp_path: Path) -> None:
+async def test_outbox_reports_a_full_disk_and_recovers_once_space_is_free(tmp_path: Path) -> None:
     path = tmp_path / "outbox.sqlite"
     with closing(open_file(path)) as connection:
         outbox, probe = Outbox(connection), probe_file(connection)
@@ -74,7 +74,7 @@ async def test_outbox__disk_is_full__says_so_and_goes_on_once_there_is_room(tmp_
         open_file(tmp_path / "new.sqlite")
 
 
-def test_open_file__format_of_a_later_release__is_refused_with_the_way_back(tmp_path: Path) -> None:
+def test_outbox_from_a_newer_release_is_rejected_with_recovery_steps(tmp_path: Path) -> None:
     path = tmp_path / "outbox.sqlite"
     with closing(open_file(path)) as connection:
         connection.execute(f"PRAGMA user_version = {VERSION + 1}")
@@ -83,7 +83,7 @@ def test_open_file__format_of_a_later_release__is_refused_with_the_way_back(tmp_
     assert caught.value.reason is Reason.BAD_SETTING
 
 
-def test_list_due__file_from_before_there_were_versions__is_told(tmp_path: Path) -> None:
+def test_unversioned_outbox_file_keeps_its_due_messages(tmp_path: Path) -> None:
     path = tmp_path / "outbox.sqlite"
     with closing(open_file(path)) as connection:
         Outbox(connection).add("team", build("one"), due_ms=NOW_MS)
@@ -92,7 +92,7 @@ def test_list_due__file_from_before_there_were_versions__is_told(tmp_path: Path)
         assert [one.text for one in Outbox(connection).list_due("team", NOW_MS)] == ["one"]
 
 
-def test_list_due__a_later_release_added_to_columns_and_notifications__is_told(tmp_path: Path) -> None:
+def test_outbox_ignores_columns_and_fields_added_by_a_newer_release(tmp_path: Path) -> None:
     with closing(open_file(tmp_path / "outbox.sqlite")) as connection:
         outbox = Outbox(connection)
         connection.execute("ALTER TABLE messages ADD COLUMN language TEXT")
@@ -101,12 +101,12 @@ def test_list_due__a_later_release_added_to_columns_and_notifications__is_told(t
         assert [one.notification for one in outbox.list_due("team", NOW_MS)] == [build("one").notification]
 
 
-def test_open_file__folder_is_missing__is_a_wrong_setting(tmp_path: Path) -> None:
+def test_missing_outbox_folder_is_a_configuration_error(tmp_path: Path) -> None:
     with pytest.raises(Invalid, match=r"^bad_setting:"):
         open_file(tmp_path / "none" / "outbox.sqlite")
 
 
-def test_outbox__four_times_as_many_wait_or_were_told__a_look_costs_the_same(tmp_path: Path) -> None:
+def test_polling_cost_does_not_grow_with_the_size_of_the_outbox(tmp_path: Path) -> None:
     """The outbox is polled on the event loop every two seconds, a hundred messages at a time, so it must be cheap."""
     few, many = (count_steps(tmp_path / f"{waiting}.sqlite", waiting) for waiting in (500, 2_000))
     assert many < 2 * few

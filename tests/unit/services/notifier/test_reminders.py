@@ -91,7 +91,7 @@ def end_claim(number: int, author: Address, outcome: Outcome, *, is_winner: bool
     return events.ClaimEnded(PROJECT, number, author, outcome, is_winner, Wei(0 if is_winner else 10**17))
 
 
-def test_remind__test_set_is_never_released__reminds_the_owner_less_and_less_often(site: Site) -> None:
+def test_owner_is_reminded_of_an_unreleased_test_set_at_growing_intervals(site: Site) -> None:
     assert site.take(RELEASE_FROM - 1) == []
     assert site.take(RELEASE_FROM) == [("owner", "ReleaseDue")]
     assert "`zarathustra project release-test-set 1`" in site.texts[0]
@@ -99,14 +99,14 @@ def test_remind__test_set_is_never_released__reminds_the_owner_less_and_less_oft
 
 
 @pytest.mark.parametrize("fact", [RELEASED, events.ProjectClosed(PROJECT), events.ProjectSuspended(PROJECT)], ids=repr)
-def test_remind__released_or_called_off__stops_until_that_is_retracted(site: Site, fact: Fact) -> None:
+def test_release_or_cancellation_stops_reminders_until_it_is_retracted(site: Site, fact: Fact) -> None:
     site.hear(fact, at=RELEASE_FROM)
     assert site.take(RELEASE_FROM + 1) == []
     site.hear(fact, at=RELEASE_FROM, is_retracted=True)
     assert site.take(RELEASE_FROM + 2) == [("owner", "ReleaseDue")]
 
 
-def test_remind__restarts_and_redelivery__send_a_reminder_once_and_only_after_catching_up(tmp_path: Path) -> None:
+def test_reminder_is_sent_once_after_catch_up_despite_restarts_and_redelivery(tmp_path: Path) -> None:
     site = Site(tmp_path / "outbox.sqlite")
     with site.open():
         site.open_competition()
@@ -119,7 +119,7 @@ def test_remind__restarts_and_redelivery__send_a_reminder_once_and_only_after_ca
         assert site.take(site.now_s + HOUR_S) == []
 
 
-def test_remind__old_events_still_arrive__waits_for_the_rest(site: Site) -> None:
+def test_reminders_wait_while_old_events_are_still_arriving(site: Site) -> None:
     site.now_s = RELEASE_FROM + 5 * DAY_S
     site.hear(events.ProjectClosed(ProjectId(2)), at=DEADLINE)
     assert site.take(site.now_s) == []
@@ -127,7 +127,7 @@ def test_remind__old_events_still_arrive__waits_for_the_rest(site: Site) -> None
     assert site.take(site.now_s + HOUR_S) == []
 
 
-def test_remind__claim_period__tells_all_entrants_then_those_who_have_not_claimed(tmp_path: Path) -> None:
+def test_claim_reminders_go_to_all_entrants_then_to_those_without_a_claim(tmp_path: Path) -> None:
     site = Site(tmp_path / "outbox.sqlite", Rule("", "", TOLD_NAMES))
     with site.open():
         site.open_competition()
@@ -140,7 +140,7 @@ def test_remind__claim_period__tells_all_entrants_then_those_who_have_not_claime
         assert "ends at 2027-02-04 01:00 UTC" in site.texts[0]
 
 
-def test_remind__claims_end_one_by_one__each_turn_goes_to_the_best_claim(site: Site) -> None:
+def test_best_remaining_claimant_is_notified_when_its_turn_starts(site: Site) -> None:
     site.hear(RELEASED, at=RELEASE_FROM)
     for claim in ((1, ALICE, 5), (2, BOB, 5), (3, CAROL, 9)):
         site.claim(*claim)
@@ -159,14 +159,14 @@ def test_remind__claims_end_one_by_one__each_turn_goes_to_the_best_claim(site: S
     assert site.take(site.now_s) == []
 
 
-def test_remind__claimant_has_entered_already__is_not_reminded(site: Site) -> None:
+def test_claimant_that_already_entered_is_not_reminded(site: Site) -> None:
     site.hear(RELEASED, at=RELEASE_FROM)
     site.claim(1, ALICE, 5)
     site.hear(events.ClaimEntered(PROJECT, 1, INDEX), at=CLAIMS_UNTIL + 1)
     assert site.take(CLAIMS_UNTIL + HOUR_S) == []
 
 
-def test_remind__daily_digest__leaves_half_of_the_turn(tmp_path: Path) -> None:
+def test_daily_digest_delays_a_turn_reminder_by_only_half_the_turn(tmp_path: Path) -> None:
     site = Site(tmp_path / "outbox.sqlite", Rule("", "", REMINDER_NAMES, digest_minutes=24 * 60))
     with site.open():
         site.open_competition()
@@ -176,7 +176,7 @@ def test_remind__daily_digest__leaves_half_of_the_turn(tmp_path: Path) -> None:
         assert site.take(CLAIMS_UNTIL + 13 * HOUR_S) == [("alice", "TurnStarted")]
 
 
-def test_hear__events_of_a_claim__reach_its_author_alone(tmp_path: Path) -> None:
+def test_claim_events_are_sent_only_to_the_claimant(tmp_path: Path) -> None:
     site = Site(tmp_path / "outbox.sqlite", Rule("", "", TOLD_NAMES))
     with site.open():
         site.open_competition()

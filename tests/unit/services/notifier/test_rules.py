@@ -27,11 +27,11 @@ def load(tmp_path: Path, text: str) -> Rule:
     return rules.rules["one"]
 
 
-def test_words__every_fact_that_people_act_on__has_some() -> None:
+def test_every_actionable_event_has_a_message_template() -> None:
     assert set(WORDS) >= TOLD_FACTS
 
 
-def test_load__only_a_channel__covers_what_people_act_on(tmp_path: Path) -> None:
+def test_rule_with_only_a_channel_matches_the_actionable_events(tmp_path: Path) -> None:
     rule = load(tmp_path, CHANNEL + RULE)
     assert rule.covers("SubmissionSettled", Subject(ProjectId(1), 2, ALICE))
     assert not rule.covers("SubmissionCommitted", Subject(ProjectId(1), 2, ALICE))
@@ -45,25 +45,27 @@ def test_load__only_a_channel__covers_what_people_act_on(tmp_path: Path) -> None
         (f'operators = ["0x{ALICE.hex()}"]', Subject(operators=frozenset({ALICE, BOB})), Subject(contributor=ALICE)),
     ],
 )
-def test_covers__condition__must_hold(tmp_path: Path, condition: str, covered: Subject, other: Subject) -> None:
+def test_rule_matches_only_subjects_that_meet_its_filter(
+    tmp_path: Path, condition: str, covered: Subject, other: Subject
+) -> None:
     rule = load(tmp_path, f"{CHANNEL}{RULE}{condition}")
     assert rule.covers("SubmissionSettled", covered)
     assert not rule.covers("SubmissionSettled", other)
     assert not rule.covers("SubmissionSettled", Subject())
 
 
-def test_due__fact_is_heard_within_a_minute__is_told_when_the_quiet_hours_end(tmp_path: Path) -> None:
+def test_quiet_hours_end_exactly_at_the_configured_time(tmp_path: Path) -> None:
     rule = load(tmp_path, f'{CHANNEL}{RULE}quiet_hours = "00:00-07:00"')
     end_ms = MIDNIGHT_MS + 7 * HOUR_MS
     assert [rule.compute_due_ms(end_ms + moment_ms) for moment_ms in (-1, 0, 1)] == [end_ms, end_ms, end_ms + 1]
 
 
-def test_load__times__are_minutes_of_a_day(tmp_path: Path) -> None:
+def test_times_are_parsed_as_minutes_of_the_day(tmp_path: Path) -> None:
     rule = load(tmp_path, f'{CHANNEL}{RULE}quiet_hours = "22:30-07:15"\ndigest_minutes = 1440')
     assert (rule.quiet_hours, rule.digest_minutes) == ((22 * 60 + 30, 7 * 60 + 15), 24 * 60)
 
 
-def test_load__url_in_a_file__is_read_beside_the_rules(tmp_path: Path) -> None:
+def test_url_file_is_read_relative_to_the_rules_file(tmp_path: Path) -> None:
     (tmp_path / "secret").write_text(TOKEN + "\n")
     load(tmp_path, f'[channels.team]\nurl_file = "secret"\n{RULE}')
 
@@ -82,7 +84,7 @@ def test_load__url_in_a_file__is_read_beside_the_rules(tmp_path: Path) -> None:
         ("22:00-07:00", 60, 21 * 60 + 30, 31 * 60),
     ],
 )
-def test_due__quiet_hours_and_digest__wait_for_their_end(
+def test_messages_wait_for_the_end_of_quiet_hours_and_digest_periods(
     tmp_path: Path, quiet_hours: str, digest_minutes: int, heard_minute: int, due_minute: int
 ) -> None:
     quiet = f'quiet_hours = "{quiet_hours}"\n' if quiet_hours else ""
@@ -123,7 +125,7 @@ def test_due__quiet_hours_and_digest__wait_for_their_end(
         ('[channels.team]\nurl_file = "none"\n' + RULE, "channels.team.url_file"),
     ],
 )
-def test_load__wrong_file__names_the_place_and_no_token(tmp_path: Path, text: str, word: str) -> None:
+def test_invalid_rules_file_error_names_the_key_and_leaks_no_token(tmp_path: Path, text: str, word: str) -> None:
     with pytest.raises(Invalid) as caught:
         load(tmp_path, text)
     assert caught.value.reason is Reason.BAD_SETTING

@@ -23,7 +23,7 @@ def take(name: str) -> events.Fact:
     return example.fact
 
 
-def test_find__baseline_of_a_project__is_its_owner_s_and_paid_in_its_token(subjects: Subjects) -> None:
+def test_baseline_is_attributed_to_the_project_owner_and_uses_the_projects_token(subjects: Subjects) -> None:
     created = take("ProjectCreated")
     assert isinstance(created, events.ProjectCreated)
     paid = events.BondSlashed(created.project_id, SubmissionIndex(BASELINE), Wei(5))
@@ -35,7 +35,7 @@ def test_find__baseline_of_a_project__is_its_owner_s_and_paid_in_its_token(subje
     assert subjects.find_token(created.project_id) == created.params.token
 
 
-def test_learn__a_later_release_added_columns__goes_on() -> None:
+def test_columns_added_by_a_newer_release_are_tolerated() -> None:
     connection = sqlite3.connect(":memory:")
     subjects = Subjects(connection)
     for table in ("projects", "submissions", "tasks"):
@@ -49,7 +49,7 @@ def test_learn__a_later_release_added_columns__goes_on() -> None:
     assert subjects.find(events.TaskExpired(opened.task_id)).project_id == opened.project_id
 
 
-def test_find__fact_of_a_task__is_about_its_submission_once_the_task_is_known(subjects: Subjects) -> None:
+def test_task_event_resolves_to_its_submission_once_the_task_is_known(subjects: Subjects) -> None:
     opened, rejected = take("TaskOpened"), take("TaskRejected")
     assert isinstance(opened, events.TaskOpened)
     assert isinstance(rejected, events.TaskRejected)
@@ -61,6 +61,6 @@ def test_find__fact_of_a_task__is_about_its_submission_once_the_task_is_known(su
     assert subjects.find(rejected) == Subject(opened.project_id, opened.submission_index, operators=performer)
 
 
-def test_find__fact_of_the_whole_network__is_about_nobody(subjects: Subjects) -> None:
+def test_network_wide_event_has_no_subject(subjects: Subjects) -> None:
     assert subjects.find(take("Paused")) == Subject()
     assert subjects.find(take("ProjectClosed")) == Subject(ProjectId(1))

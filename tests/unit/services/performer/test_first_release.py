@@ -30,7 +30,7 @@ SHARED_WEIGHTS = json.dumps(json.loads(PINNED_SQUARE) | {"nodes": NODES}).encode
     ],
     ids=["cpu", "python", "data", "exact", "shared weights", "int32 data", "token stream", "later key"],
 )
-async def test_needs_second_release__project__is_true_for_what_it_added(
+async def test_project_needs_the_second_release_only_if_it_uses_its_new_features(
     architecture: bytes, raw_evaluator: bytes, expected: bool
 ) -> None:
     store = MemoryStore()

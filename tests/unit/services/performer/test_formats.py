@@ -59,7 +59,7 @@ async def is_evaluated(artefacts: Artefacts, enabled: tuple[str, ...], *, is_old
         (Artefacts(architecture=b"malformed"), (), True, 0, True),
     ],
 )
-async def test_require_enabled__task__is_evaluated_unless_an_earlier_release_would_reject_its_score(
+async def test_task_is_evaluated_unless_an_older_release_would_reject_its_score(
     artefacts: Artefacts, enabled: tuple[str, ...], is_old: bool, index: int, expected: bool
 ) -> None:
     assert await is_evaluated(artefacts, enabled, is_old=is_old, index=index) is expected

@@ -128,7 +128,7 @@ async def scene() -> AsyncIterator[Scene]:
 
 
 @pytest.mark.parametrize("is_member", [True, False], ids=["in turn", "in no set"])
-async def test_keep__own_turn_or_in_no_set__advances_at_the_next_block(scene: Scene, is_member: bool) -> None:
+async def test_keeper_on_duty_or_outside_the_set_advances_at_the_next_block(scene: Scene, is_member: bool) -> None:
     scene.chain.pending_steps[PROJECT] = 1
     site = await scene.start(scene.get_in_turn() if is_member else STRANGER)
     site.keeper.poke(PROJECT)
@@ -138,7 +138,7 @@ async def test_keep__own_turn_or_in_no_set__advances_at_the_next_block(scene: Sc
 
 
 @pytest.mark.parametrize("rank", [1, 2])
-async def test_keep__others_come_first_and_do_nothing__acts_one_block_later_for_each(scene: Scene, rank: int) -> None:
+async def test_keeper_waits_one_block_for_each_idle_keeper_ranked_before_it(scene: Scene, rank: int) -> None:
     scene.chain.pending_steps[PROJECT] = 1
     site = await scene.start(scene.list_by_rank()[rank])
     site.keeper.poke(PROJECT)
@@ -148,7 +148,7 @@ async def test_keep__others_come_first_and_do_nothing__acts_one_block_later_for_
     assert site.sender.advanced == [PROJECT]
 
 
-async def test_keep__every_operator_keeps__one_transaction_is_sent(scene: Scene) -> None:
+async def test_only_one_transaction_is_sent_when_every_operator_runs_a_keeper(scene: Scene) -> None:
     scene.chain.pending_steps[PROJECT] = 1
     sites = [await scene.start(keys) for keys in reversed(scene.list_by_rank())]
     for site in sites:
@@ -157,7 +157,7 @@ async def test_keep__every_operator_keeps__one_transaction_is_sent(scene: Scene)
     assert [len(site.sender.advanced) for site in sites] == [0, 0, 1]
 
 
-async def test_keep__turn_moves_on__next_operator_acts_at_once(scene: Scene) -> None:
+async def test_next_operator_acts_at_once_when_keeper_duty_rotates(scene: Scene) -> None:
     await scene.driver.mine(TURN_BLOCKS)
     scene.chain.pending_steps[PROJECT] = 1
     site = await scene.start(scene.get_in_turn())
@@ -170,7 +170,7 @@ async def test_keep__turn_moves_on__next_operator_acts_at_once(scene: Scene) -> 
 # ---- due work
 
 
-async def test_keep__nothing_to_do__sends_nothing_and_forgets_the_project(scene: Scene) -> None:
+async def test_project_with_nothing_to_do_is_dropped_without_a_transaction(scene: Scene) -> None:
     site = await scene.start(scene.get_in_turn())
     site.keeper.poke(PROJECT)
     await scene.driver.mine()
@@ -179,7 +179,7 @@ async def test_keep__nothing_to_do__sends_nothing_and_forgets_the_project(scene:
     assert site.sender.advanced == []  # until the next poke
 
 
-async def test_keep__submission_was_revealed_or_ended__project_is_advanced_without_a_sweep(scene: Scene) -> None:
+async def test_project_is_advanced_without_a_sweep_after_a_submission_is_revealed_or_ends(scene: Scene) -> None:
     site = await scene.start(STRANGER)
     await scene.driver.mine(2)
     scene.chain.pending_steps[PROJECT] = 1
@@ -188,7 +188,7 @@ async def test_keep__submission_was_revealed_or_ended__project_is_advanced_witho
     assert site.sender.advanced == [PROJECT]
 
 
-async def test_keep__project_moved_while_our_node_was_out__is_advanced_without_a_sweep(scene: Scene) -> None:
+async def test_project_that_changed_during_an_rpc_outage_is_advanced_without_a_sweep(scene: Scene) -> None:
     site = await scene.start(STRANGER)
     await scene.driver.mine(2)
     scene.chain.pending_steps[PROJECT] = 1
@@ -200,7 +200,7 @@ async def test_keep__project_moved_while_our_node_was_out__is_advanced_without_a
     assert site.sender.advanced == [PROJECT]
 
 
-async def test_keep__many_projects_due__their_transactions_are_in_flight_together(scene: Scene) -> None:
+async def test_transactions_for_many_due_projects_are_sent_concurrently(scene: Scene) -> None:
     site = await scene.start(STRANGER)
     site.sender.mined = scene.driver.clock.wait_for_next
     projects = [ProjectId(number) for number in range(1, 31)]
@@ -211,7 +211,7 @@ async def test_keep__many_projects_due__their_transactions_are_in_flight_togethe
     assert sorted(site.sender.advanced) == projects
 
 
-async def test_keep__too_much_for_one_transaction__continues_until_nothing_is_left(scene: Scene) -> None:
+async def test_keeper_continues_when_the_work_exceeds_one_transaction(scene: Scene) -> None:
     scene.chain.pending_steps[PROJECT] = 2 * MAX_STEPS + 1
     site = await scene.start(scene.get_in_turn())
     site.keeper.poke(PROJECT)
@@ -220,9 +220,7 @@ async def test_keep__too_much_for_one_transaction__continues_until_nothing_is_le
 
 
 @pytest.mark.parametrize("reason", [Reason.NO_EFFECT, Reason.GAS_CAP])
-async def test_keep__transactions_achieve_nothing__delay_doubles_until_the_queue_moves(
-    scene: Scene, reason: Reason
-) -> None:
+async def test_keeper_backs_off_exponentially_until_the_queue_makes_progress(scene: Scene, reason: Reason) -> None:
     blocks = list[int]()
 
     async def waste() -> None:
@@ -240,7 +238,7 @@ async def test_keep__transactions_achieve_nothing__delay_doubles_until_the_queue
     assert len(blocks) > 3
 
 
-async def test_keep__poked_again__wait_counts_from_the_first_poke(scene: Scene) -> None:
+async def test_repeated_pokes_do_not_restart_the_keepers_delay(scene: Scene) -> None:
     scene.chain.pending_steps[PROJECT] = 1
     site = await scene.start(scene.list_by_rank()[2])
     for _ in range(3):
@@ -249,7 +247,7 @@ async def test_keep__poked_again__wait_counts_from_the_first_poke(scene: Scene) 
     assert site.sender.advanced == [PROJECT]
 
 
-async def test_sweep__no_poke__finds_every_project(scene: Scene) -> None:
+async def test_sweep_finds_every_project_without_a_poke(scene: Scene) -> None:
     scene.chain.project_count = 3
     scene.chain.pending_steps = {ProjectId(2): 1, ProjectId(3): 1}
     site = await scene.start(scene.get_in_turn())
@@ -257,7 +255,7 @@ async def test_sweep__no_poke__finds_every_project(scene: Scene) -> None:
     assert sorted(site.sender.advanced) == [2, 3]
 
 
-async def test_sweep__done__repeats_after_its_interval(scene: Scene) -> None:
+async def test_sweep_repeats_after_its_interval(scene: Scene) -> None:
     scene.chain.project_count = 1
     site = await scene.start(STRANGER)
     await scene.driver.mine(2)
@@ -268,7 +266,7 @@ async def test_sweep__done__repeats_after_its_interval(scene: Scene) -> None:
     assert site.sender.advanced == [PROJECT]
 
 
-async def test_sweep__many_tasks_and_projects_where_nothing_is_due__few_are_read_again(scene: Scene) -> None:
+async def test_sweep_rereads_few_tasks_and_projects_when_nothing_is_due(scene: Scene) -> None:
     """Untrusted users control the number of tasks and projects, so idle ones must be cheap."""
     scene.chain.project_count = 50
     for number in range(50):
@@ -283,7 +281,7 @@ async def test_sweep__many_tasks_and_projects_where_nothing_is_due__few_are_read
 # ---- overdue tasks
 
 
-async def test_sweep__task_past_its_deadline__is_expired(scene: Scene) -> None:
+async def test_sweep_expires_a_task_past_its_deadline(scene: Scene) -> None:
     task = await scene.open_overdue_task()
     site = await scene.start(scene.get_in_turn())
     await scene.driver.mine()
@@ -291,7 +289,7 @@ async def test_sweep__task_past_its_deadline__is_expired(scene: Scene) -> None:
     assert count(site.metrics, "keeper_transactions_total", call="expireTask") == 1
 
 
-async def test_sweep__owner_withholds_its_baseline__nobody_pays_for_its_end_until_the_files_are_there(
+async def test_overdue_baseline_task_is_not_expired_until_its_files_are_available(
     scene: Scene,
 ) -> None:
     task = await open_task(scene.chain, MemoryStore(), number=BASELINE_INDEX)
@@ -312,7 +310,7 @@ class SilentStore(MemoryStore):
         raise AssertionError(cid, max_bytes)
 
 
-def test_sweep__files_of_many_baselines_never_come__other_projects_wait_for_a_few_of_them() -> None:
+def test_many_unavailable_baselines_delay_other_projects_by_only_one_timeout() -> None:
     async def play() -> float:
         async with open_scene() as scene:
             scene.files = SilentStore()
@@ -330,7 +328,7 @@ def test_sweep__files_of_many_baselines_never_come__other_projects_wait_for_a_fe
     assert simulate(play()) == pytest.approx(FILES_SECONDS, abs=1)
 
 
-async def test_sweep__task_is_overdue_and_every_operator_keeps__one_expires_it(scene: Scene) -> None:
+async def test_only_one_of_many_keepers_expires_an_overdue_task(scene: Scene) -> None:
     """All keepers sweep in the same block, long after the deadline."""
     await scene.open_overdue_task()
     sites = [await scene.start(keys) for keys in reversed(scene.list_by_rank())]
@@ -339,7 +337,7 @@ async def test_sweep__task_is_overdue_and_every_operator_keeps__one_expires_it(s
 
 
 @pytest.mark.parametrize("rank", [1, 2])
-async def test_sweep__task_is_overdue_and_others_come_first__expired_later_by_rank(scene: Scene, rank: int) -> None:
+async def test_lower_ranked_keeper_expires_an_overdue_task_later(scene: Scene, rank: int) -> None:
     task = await scene.open_overdue_task()
     site = await scene.start(scene.list_by_rank()[rank])
     await scene.driver.mine(rank * RANK_BLOCKS)
@@ -349,7 +347,7 @@ async def test_sweep__task_is_overdue_and_others_come_first__expired_later_by_ra
 
 
 @pytest.mark.parametrize(("blocks", "is_expired"), [(1, True), (2, False)])
-async def test_sweep__task_reaches_its_deadline__is_expired_in_that_block_and_not_before(
+async def test_task_is_expired_in_its_deadline_block_and_not_before(
     scene: Scene, blocks: int, is_expired: bool
 ) -> None:
     """The deadline block belongs to no attempt."""
@@ -361,7 +359,7 @@ async def test_sweep__task_reaches_its_deadline__is_expired_in_that_block_and_no
     assert count(site.metrics, "keeper_failures_total", reason="reverted") == 0  # no transaction was tried too early
 
 
-async def test_sweep__expired_task__its_project_is_advanced(scene: Scene) -> None:
+async def test_project_is_advanced_after_its_task_expires(scene: Scene) -> None:
     await scene.open_overdue_task()
     scene.chain.pending_steps[PROJECT] = 1
     site = await scene.start(STRANGER)
@@ -369,7 +367,7 @@ async def test_sweep__expired_task__its_project_is_advanced(scene: Scene) -> Non
     assert site.sender.advanced == [PROJECT]
 
 
-async def test_sweep__one_task_cannot_be_read__the_others_are_expired(scene: Scene) -> None:
+async def test_unreadable_task_does_not_stop_others_from_being_expired(scene: Scene) -> None:
     broken = await scene.open_overdue_task(number=1)
     task = await scene.open_overdue_task(number=2)
     scene.chain.unreadable.add(broken.task_id)
@@ -394,7 +392,7 @@ HALVED = replace(SECOND, stake=Wei(SECOND.stake // 2))
     [(FIRST, HALVED, THIRD), (FIRST, THIRD), seal_operators(*KEYS, STRANGER).operators],
     ids=["stake", "left", "joined"],
 )
-async def test_sweep__a_seal_would_change_the_set__one_keeper_seals(scene: Scene, coming: tuple[Operator, ...]) -> None:
+async def test_only_one_keeper_seals_a_changed_operator_set(scene: Scene, coming: tuple[Operator, ...]) -> None:
     scene.chain.coming = coming
     sites = [await scene.start(keys) for keys in reversed(scene.list_by_rank())]
     await scene.driver.mine(len(KEYS) + 1)
@@ -402,7 +400,7 @@ async def test_sweep__a_seal_would_change_the_set__one_keeper_seals(scene: Scene
     assert count(sites[-1].metrics, "keeper_transactions_total", call="sealOperatorSet") == 1
 
 
-async def test_sweep__it_is_too_early_for_a_seal__sealed_once_it_is_time(scene: Scene) -> None:
+async def test_operator_set_is_sealed_only_once_the_seal_is_due(scene: Scene) -> None:
     scene.chain.coming = None
     site = await scene.start(STRANGER, sweep_blocks=1)
     await scene.driver.mine(2)
@@ -412,7 +410,7 @@ async def test_sweep__it_is_too_early_for_a_seal__sealed_once_it_is_time(scene: 
     assert site.sender.seals == 1
 
 
-async def test_sweep__too_few_would_stay__no_seal(scene: Scene) -> None:
+async def test_operator_set_is_not_sealed_if_too_few_operators_would_remain(scene: Scene) -> None:
     scene.chain.min_operators = len(KEYS)
     scene.chain.coming = (FIRST, THIRD)
     site = await scene.start(scene.get_in_turn(), sweep_blocks=1)
@@ -421,7 +419,7 @@ async def test_sweep__too_few_would_stay__no_seal(scene: Scene) -> None:
 
 
 @pytest.mark.parametrize("is_jailed", [False, True], ids=["all stay", "one is jailed"])
-async def test_renew_set__set_changed_since_the_sweep__sealed_only_if_enough_stay(
+async def test_set_that_changed_since_the_sweep_is_sealed_only_if_enough_operators_remain(
     scene: Scene, *, is_jailed: bool
 ) -> None:
     """Sealing too small a set would stop tasks from opening until another operator joins."""
@@ -436,7 +434,7 @@ async def test_renew_set__set_changed_since_the_sweep__sealed_only_if_enough_sta
     assert site.sender.seals == (0 if is_jailed else 1)
 
 
-async def test_sweep__set_is_as_sealed__no_seal(scene: Scene) -> None:
+async def test_unchanged_operator_set_is_not_sealed_again(scene: Scene) -> None:
     site = await scene.start(scene.get_in_turn(), sweep_blocks=1)
     await scene.driver.mine(3)
     assert site.sender.seals == 0
@@ -468,7 +466,7 @@ DUE: dict[str, tuple[str, Callable[[Scene], object]]] = {
 
 @pytest.mark.parametrize("cause", DUE)
 @pytest.mark.parametrize("rank", [0, 1, 2])
-async def test_sweep__something_is_due__sent_by_rank_and_not_before(scene: Scene, rank: int, cause: str) -> None:
+async def test_due_call_is_sent_only_after_the_delay_for_the_keepers_rank(scene: Scene, rank: int, cause: str) -> None:
     call, prepare = DUE[cause]
     prepare(scene)
     site = await scene.start(scene.list_by_rank()[rank], sweep_blocks=1)
@@ -480,7 +478,7 @@ async def test_sweep__something_is_due__sent_by_rank_and_not_before(scene: Scene
 
 
 @pytest.mark.parametrize("cause", DUE)
-async def test_sweep__something_is_due_and_every_operator_keeps__one_sends_it(scene: Scene, cause: str) -> None:
+async def test_only_one_of_many_keepers_sends_a_due_call(scene: Scene, cause: str) -> None:
     call, prepare = DUE[cause]
     prepare(scene)
     sites = [await scene.start(keys, sweep_blocks=1) for keys in reversed(scene.list_by_rank())]
@@ -489,7 +487,7 @@ async def test_sweep__something_is_due_and_every_operator_keeps__one_sends_it(sc
     assert all(count(site.metrics, "keeper_failures_total", reason="reverted") == 0 for site in sites)
 
 
-async def test_sweep__one_release_fails__the_others_are_released(scene: Scene) -> None:
+async def test_failed_reward_release_does_not_block_the_others(scene: Scene) -> None:
     """Simulates a reorg after the keeper's read, so that the contract has a later release block."""
     scene.withhold(until=scene.chain.head + 1, project_id=ProjectId(1))
     scene.chain.refused_calls.add(("release", ProjectId(1)))
@@ -501,14 +499,14 @@ async def test_sweep__one_release_fails__the_others_are_released(scene: Scene) -
 
 
 @pytest.mark.parametrize("status", [ProjectStatus.BASELINE, ProjectStatus.CLOSED, ProjectStatus.CANCELLED])
-async def test_sweep__project_cannot_be_closed__nothing_is_sent(scene: Scene, status: ProjectStatus) -> None:
+async def test_no_transaction_is_sent_for_a_project_that_cannot_be_closed(scene: Scene, status: ProjectStatus) -> None:
     scene.put_project(build_stored_project(status, open_until=0, pool_free=1))
     site = await scene.start(STRANGER, sweep_blocks=1)
     await scene.driver.mine(3)
     assert site.sender.ended == []
 
 
-async def test_sweep__suspended_project_has_a_pending_submission__closed_only_after_it(scene: Scene) -> None:
+async def test_suspended_project_is_closed_only_after_its_pending_submission(scene: Scene) -> None:
     scene.put_project(build_stored_project(ProjectStatus.SUSPENDED, open_until=0, pending=1))
     site = await scene.start(STRANGER, sweep_blocks=1)
     await scene.driver.mine(2)
@@ -528,7 +526,9 @@ async def test_sweep__suspended_project_has_a_pending_submission__closed_only_af
     ],
     ids=["submission_pending", "nothing_left", "never_opened"],
 )
-async def test_sweep__escrow_cannot_be_credited__nothing_is_sent(scene: Scene, project: StoredProject) -> None:
+async def test_no_transaction_is_sent_for_an_escrow_that_cannot_be_credited(
+    scene: Scene, project: StoredProject
+) -> None:
     scene.put_project(project)
     site = await scene.start(STRANGER, sweep_blocks=1)
     await scene.driver.mine(3)
@@ -539,7 +539,7 @@ async def test_sweep__escrow_cannot_be_credited__nothing_is_sent(scene: Scene, p
 # ---- failures
 
 
-async def test_keep__node_becomes_unreachable__is_counted_and_project_is_advanced_later(scene: Scene) -> None:
+async def test_rpc_outage_is_counted_and_the_project_is_advanced_later(scene: Scene) -> None:
     scene.chain.project_count = 1
     scene.chain.pending_steps[PROJECT] = 1
     site = await scene.start(STRANGER)
@@ -551,7 +551,7 @@ async def test_keep__node_becomes_unreachable__is_counted_and_project_is_advance
     assert site.sender.advanced == [PROJECT]
 
 
-async def test_keep__transaction_fails__is_tried_again_at_the_next_block(scene: Scene) -> None:
+async def test_failed_transaction_is_retried_at_the_next_block(scene: Scene) -> None:
     scene.chain.pending_steps[PROJECT] = 1
     site = await scene.start(STRANGER)
     site.sender.is_reachable = False
@@ -565,7 +565,7 @@ async def test_keep__transaction_fails__is_tried_again_at_the_next_block(scene: 
 # ---- stopping
 
 
-async def test_run__stop__ends_without_another_transaction(scene: Scene) -> None:
+async def test_keeper_stops_without_sending_another_transaction(scene: Scene) -> None:
     scene.chain.pending_steps[PROJECT] = 1
     site = await scene.start(STRANGER)
     site.keeper.poke(PROJECT)

@@ -256,7 +256,7 @@ def opening_of(task: Task) -> TaskOpened:
 # ---- contents of a proposal
 
 
-async def test_perform__own_attempt__proposes_a_signed_evaluation_with_its_report(scene: Scene) -> None:
+async def test_performer_proposes_a_signed_evaluation_with_its_report(scene: Scene) -> None:
     task, site = await scene.propose()
 
     (proposal,) = list_proposals(site)
@@ -272,19 +272,19 @@ async def test_perform__own_attempt__proposes_a_signed_evaluation_with_its_repor
     await until(lambda: count(site.metrics, "evaluations_total", code="VALID", reason="") == 1)
 
 
-async def test_perform__own_attempt__pins_inputs_before_it_proposes(scene: Scene) -> None:
+async def test_performer_pins_the_inputs_before_proposing(scene: Scene) -> None:
     _, site = await scene.propose()
     assert site.pinned_when_sent == [True]
     assert site.node.is_pinned(list_proposals(site)[0].proof_of_task)
 
 
-async def test_perform__week_after_the_project__all_that_was_pinned_may_go(scene: Scene) -> None:
+async def test_pins_are_released_a_week_after_the_project_ends(scene: Scene) -> None:
     task, site = await scene.propose()
     last = max((await scene.chain.fetch_stored_project(task.project_id)).open_until, task.deadline) + 50_400
     assert [await site.node.release(format_pin_name(DOMAIN.chain_id, head)) for head in (last - 1, last)] == [0, 5]
 
 
-async def test_release_pins__node_is_away__is_asked_again_after_a_day(
+async def test_pin_release_is_retried_after_a_day_if_the_ipfs_node_is_down(
     scene: Scene, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     asked: list[str] = []
@@ -302,7 +302,7 @@ async def test_release_pins__node_is_away__is_asked_again_after_a_day(
     assert asked == [format_pin_name(1, block) for block in (first, first + RELEASE_BLOCKS)]
 
 
-async def test_perform__artefacts_name_a_base_and_a_data_set__pins_those_too(scene: Scene) -> None:
+async def test_referenced_base_model_and_data_set_are_pinned_too(scene: Scene) -> None:
     """Otherwise an owner could unpin these files and take the contributors' work without paying."""
     cids = await scene.files.add(b"base"), await scene.files.add(b"rows")
     named = Artefacts(architecture=freeze(SQUARE, b"base", "h"), evaluator=data_evaluator(b"rows"))
@@ -311,7 +311,7 @@ async def test_perform__artefacts_name_a_base_and_a_data_set__pins_those_too(sce
 
 
 @pytest.mark.parametrize(("quality", "is_pinned"), [(500_001, True), (400_000, False)])
-async def test_perform__challenger_cannot_become_champion__is_kept_for_the_votes_only(
+async def test_challenger_that_cannot_win_is_cached_for_voting_but_not_pinned(
     scene: Scene, quality: int, is_pinned: bool
 ) -> None:
     task, site = await scene.propose(Artefacts(challenger=make_model(quality)))
@@ -319,7 +319,7 @@ async def test_perform__challenger_cannot_become_champion__is_kept_for_the_votes
     assert await site.node.prepare(task.input.challenger_cid, max_bytes=100) > 0
 
 
-async def test_perform__store_has_little_room__pins_nothing_and_proposes(
+async def test_performer_proposes_without_pinning_when_storage_is_low(
     scene: Scene, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise pins for untrusted projects could fill the store and block every task."""
@@ -334,7 +334,7 @@ async def test_perform__store_has_little_room__pins_nothing_and_proposes(
     assert count(site.metrics, "unpinned_tasks_total") == 1
 
 
-async def test_perform__wrong_challenger__proposes_invalid_with_the_reason(scene: Scene) -> None:
+async def test_invalid_challenger_is_proposed_as_invalid_with_the_reason(scene: Scene) -> None:
     _, site = await scene.propose(Artefacts(challenger=BROKEN_MODEL))
     assert list_proposals(site)[0].evaluation.code is Code.INVALID
     await until(lambda: count(site.metrics, "evaluations_total", code="INVALID", reason="bad_header") == 1)
@@ -343,7 +343,7 @@ async def test_perform__wrong_challenger__proposes_invalid_with_the_reason(scene
 # ---- evaluating on request
 
 
-async def test_execute__own_attempt__evaluates_what_it_proposes_and_sends_nothing(scene: Scene) -> None:
+async def test_execute_returns_the_proposed_evaluation_without_publishing_it(scene: Scene) -> None:
     task, site = await scene.open_attempt()
     evaluated = await within(site.performer.execute(task.task_id))
     assert site.producer.records == []
@@ -352,7 +352,7 @@ async def test_execute__own_attempt__evaluates_what_it_proposes_and_sends_nothin
     assert (proposal.evaluation, proposal.proof_of_task) == (evaluated.evaluation, evaluated.proof_of_task)
 
 
-async def test_execute__not_ours_too_early_or_final__is_refused(scene: Scene) -> None:
+async def test_execute_rejects_a_task_that_is_not_ours_too_early_or_final(scene: Scene) -> None:
     early = await scene.open_task(number=2)
     with pytest.raises(Retry, match="no_seed"):
         await scene.open_site(KEYS[0]).performer.execute(early.task_id)
@@ -371,7 +371,7 @@ async def test_execute__not_ours_too_early_or_final__is_refused(scene: Scene) ->
 # ---- timing of proposals
 
 
-async def test_perform__task_without_votes__each_performer_proposes_once_in_each_of_its_attempts(scene: Scene) -> None:
+async def test_each_performer_proposes_once_per_own_attempt_while_nobody_votes(scene: Scene) -> None:
     task, sites = await scene.open_everywhere()
     await scene.driver.mine_to(task.deadline + 1)
     await within(asyncio.gather(*scene.running))
@@ -381,7 +381,7 @@ async def test_perform__task_without_votes__each_performer_proposes_once_in_each
     assert [one for one in proposed if one[0] < task.max_attempts] == expected
 
 
-async def test_perform__before_the_seed_is_deep_enough__proposes_nothing(scene: Scene) -> None:
+async def test_nothing_is_proposed_before_the_seed_has_enough_confirmations(scene: Scene) -> None:
     task, sites = await scene.open_everywhere()
     await scene.driver.mine_to(task.seed_block + CONFIRMATIONS - 1)
     assert sum(len(site.producer.records) for site in sites) == 0
@@ -389,7 +389,7 @@ async def test_perform__before_the_seed_is_deep_enough__proposes_nothing(scene: 
     await until(lambda: sum(len(site.producer.records) for site in sites) == 1)
 
 
-async def test_perform__attempt_is_rejected__next_performer_proposes_at_once(scene: Scene) -> None:
+async def test_next_performer_proposes_at_once_after_a_rejected_attempt(scene: Scene) -> None:
     task, site = await scene.open_attempt(attempt=1)
     scene.start(site.performer.perform(task.task_id))
     await let_others_run()
@@ -403,7 +403,7 @@ async def test_perform__attempt_is_rejected__next_performer_proposes_at_once(sce
     assert scene.chain.head < attempt_end(task, Attempt(0))
 
 
-async def test_perform__every_attempt_is_rejected__proposes_in_its_next_attempt(scene: Scene) -> None:
+async def test_performer_proposes_in_its_next_attempt_when_every_attempt_is_rejected(scene: Scene) -> None:
     task, site = await scene.propose(max_attempts=6)
     for _ in KEYS:
         scene.chain.mine()
@@ -413,7 +413,7 @@ async def test_perform__every_attempt_is_rejected__proposes_in_its_next_attempt(
     assert list_attempts(site) == [0, 3]
 
 
-async def test_perform__restarted__proposes_the_same_bytes_again(scene: Scene) -> None:
+async def test_restarted_performer_proposes_the_same_bytes(scene: Scene) -> None:
     task = await scene.open_task()
     await scene.mine_to_seed(task)
     sites = [scene.find_site(task) for _ in range(2)]
@@ -424,7 +424,7 @@ async def test_perform__restarted__proposes_the_same_bytes_again(scene: Scene) -
     assert sites[0].producer.records == sites[1].producer.records
 
 
-async def test_perform__seed_block_is_reorganised__proposes_again_for_the_new_seed(scene: Scene) -> None:
+async def test_performer_proposes_again_after_a_reorg_of_the_seed_block(scene: Scene) -> None:
     task, sites = await scene.open_everywhere()
     await scene.mine_to_seed(task)
     before = scene.chain.get_input_hash(task)
@@ -438,7 +438,7 @@ async def test_perform__seed_block_is_reorganised__proposes_again_for_the_new_se
     assert hashes == {before, after}
 
 
-async def test_perform__opening_block_is_reorganised_while_it_waits__proposes_for_the_new_input(scene: Scene) -> None:
+async def test_performer_uses_the_new_input_after_a_reorg_of_the_opening_block(scene: Scene) -> None:
     """After a reorg the same task may have another champion, so the copy read before the wait is stale."""
     task, sites = await scene.open_everywhere()
     await let_others_run()
@@ -450,7 +450,7 @@ async def test_perform__opening_block_is_reorganised_while_it_waits__proposes_fo
     assert {proposal.evaluation.input_hash for site in sites for proposal in list_proposals(site)} == {expected}
 
 
-async def test_perform__task_comes_twice__is_followed_once(scene: Scene) -> None:
+async def test_duplicate_task_is_tracked_once(scene: Scene) -> None:
     task, site = await scene.propose()
     await within(site.performer.perform(task.task_id))  # returns at once
     await scene.driver.mine()
@@ -470,7 +470,7 @@ async def follow_slowly(scene: Scene, site: Site, task: Task) -> list[Priority]:
 
 @pytest.mark.parametrize("status", [TaskStatus.SETTLED, TaskStatus.EXPIRED])
 @pytest.mark.parametrize(("attempt", "priority"), [(0, Priority.PROPOSAL), (1, Priority.EARLY)])
-async def test_perform__seed_is_known__evaluates_at_once_until_the_task_is_final(
+async def test_evaluation_starts_once_the_seed_is_known_and_runs_until_the_task_is_final(
     scene: Scene, attempt: int, priority: Priority, status: TaskStatus
 ) -> None:
     task, site = await scene.open_attempt(attempt=attempt)
@@ -483,14 +483,14 @@ async def test_perform__seed_is_known__evaluates_at_once_until_the_task_is_final
     assert (waiting, site.producer.records) == ([], [])
 
 
-async def test_perform__own_attempt_ends_first__evaluation_goes_on_for_our_validator(scene: Scene) -> None:
+async def test_evaluation_continues_for_our_validator_after_our_attempt_ends(scene: Scene) -> None:
     task, site = await scene.open_attempt()
     waiting = await follow_slowly(scene, site, task)
     await scene.driver.mine_to(attempt_end(task, Attempt(0)) + 3)
     assert (waiting, len(scene.evaluator.requests)) == ([Priority.PROPOSAL], 1)
 
 
-async def test_perform__task_pays_too_little_or_we_cannot_attest__evaluates_nothing(scene: Scene) -> None:
+async def test_task_is_not_evaluated_if_it_pays_too_little_or_we_cannot_attest(scene: Scene) -> None:
     scene.pay(COIN, FEE)
     task, site = await scene.open_attempt(attempt=1, floors=FeeFloors({COIN: Wei(FEE + 1)}))
     assert await follow_slowly(scene, site, task) == []
@@ -506,7 +506,7 @@ async def test_perform__task_pays_too_little_or_we_cannot_attest__evaluates_noth
     ],
     ids=["python", "settled since", "bit-exact"],
 )
-async def test_perform__earlier_task_expired__inexact_project_comes_last_and_is_not_evaluated_early(
+async def test_non_bit_exact_project_gets_low_priority_after_an_expired_task(
     scene: Scene, artefacts: Artefacts, statuses: list[TaskStatus], expected: Priority
 ) -> None:
     site = scene.open_site(KEYS[0])
@@ -537,7 +537,7 @@ async def test_perform__earlier_task_expired__inexact_project_comes_last_and_is_
         (TOKEN, COIN, FEE + 1),
     ],
 )
-async def test_perform__fee_is_not_below_the_floor_of_its_token__proposes(
+async def test_task_that_pays_the_minimum_fee_for_its_token_gets_a_proposal(
     scene: Scene, token: Address, priced: Address, floor: int
 ) -> None:
     scene.pay(token, FEE)
@@ -549,9 +549,7 @@ async def test_perform__fee_is_not_below_the_floor_of_its_token__proposes(
 
 
 @pytest.mark.parametrize("token", [COIN, TOKEN], ids=["coin", "token"])
-async def test_perform__fee_is_below_the_floor__attempt_is_left_out_and_noted_once(
-    scene: Scene, token: Address
-) -> None:
+async def test_attempt_below_the_minimum_fee_is_skipped_and_reported_once(scene: Scene, token: Address) -> None:
     scene.pay(token, FEE)
     task, site = await scene.open_attempt(floors=FeeFloors({token: Wei(FEE + 1)}))
     scene.start(site.performer.perform(task.task_id))
@@ -561,7 +559,7 @@ async def test_perform__fee_is_below_the_floor__attempt_is_left_out_and_noted_on
     assert count(site.metrics, "failures_total", reason="low_fee") == 1
 
 
-async def test_perform__first_performer_leaves_its_attempt_out__the_next_one_proposes(scene: Scene) -> None:
+async def test_next_performer_proposes_when_the_first_skips_its_attempt(scene: Scene) -> None:
     scene.pay(COIN, FEE)
     task = await scene.open_task()
     await scene.mine_to_seed(task)
@@ -576,7 +574,7 @@ async def test_perform__first_performer_leaves_its_attempt_out__the_next_one_pro
 
 
 @pytest.mark.parametrize("status", [TaskStatus.SETTLED, TaskStatus.EXPIRED])
-async def test_perform__task_becomes_final__ends(scene: Scene, status: TaskStatus) -> None:
+async def test_performer_stops_when_the_task_becomes_final(scene: Scene, status: TaskStatus) -> None:
     task = await scene.open_task()
     site = scene.open_site(KEYS[0])
     following = scene.start(site.performer.perform(task.task_id))
@@ -587,7 +585,7 @@ async def test_perform__task_becomes_final__ends(scene: Scene, status: TaskStatu
     assert count(site.metrics, "followed_tasks") == 0
 
 
-async def test_perform__deadline_passes__ends(scene: Scene) -> None:
+async def test_performer_stops_when_the_deadline_passes(scene: Scene) -> None:
     task = await scene.open_task()
     following = scene.start(scene.open_site(KEYS[0]).performer.perform(task.task_id))
     await scene.driver.mine_to(task.deadline - 1)
@@ -596,7 +594,7 @@ async def test_perform__deadline_passes__ends(scene: Scene) -> None:
     await within(following)
 
 
-async def test_perform__task_is_unknown__raises_retry(scene: Scene) -> None:
+async def test_unknown_task_raises_retry(scene: Scene) -> None:
     """Our node may lag behind the indexer's node, so the record is retried, and eventually dead-lettered."""
     site = scene.open_site(KEYS[0])
     with pytest.raises(Retry, match=r"^unknown_task:"):
@@ -605,7 +603,7 @@ async def test_perform__task_is_unknown__raises_retry(scene: Scene) -> None:
 
 
 @pytest.mark.parametrize("has_seed", [True, False])
-async def test_perform__task_is_reorganised_away__raises_retry_at_the_next_block(scene: Scene, has_seed: bool) -> None:
+async def test_task_removed_by_a_reorg_raises_retry_at_the_next_block(scene: Scene, has_seed: bool) -> None:
     task = await scene.open_task()
     following = scene.start(scene.open_site(KEYS[0]).performer.perform(task.task_id))
     await (scene.mine_to_seed(task) if has_seed else let_others_run())
@@ -617,9 +615,7 @@ async def test_perform__task_is_reorganised_away__raises_retry_at_the_next_block
 
 
 @pytest.mark.parametrize("part", ["rpc", "bus"])
-async def test_perform__node_or_bus_becomes_unreachable__raises_retry_and_the_proposal_is_sent_later(
-    scene: Scene, part: str
-) -> None:
+async def test_rpc_or_bus_outage_raises_retry_and_the_proposal_is_sent_later(scene: Scene, part: str) -> None:
     task, site = await scene.open_attempt()
     broken = scene.chain if part == "rpc" else site.producer
     broken.is_reachable = False
@@ -632,7 +628,7 @@ async def test_perform__node_or_bus_becomes_unreachable__raises_retry_and_the_pr
 # ---- unavailable artefacts
 
 
-async def test_perform__store_is_unreachable__tries_again_each_block(scene: Scene) -> None:
+async def test_unreachable_store_is_retried_every_block(scene: Scene) -> None:
     task, site = await scene.open_attempt()
     scene.artefacts.is_reachable = False
     scene.start(site.performer.perform(task.task_id))
@@ -645,7 +641,7 @@ async def test_perform__store_is_unreachable__tries_again_each_block(scene: Scen
     assert list_proposals(site)[0].evaluation.code is Code.VALID
 
 
-async def test_perform__machine_does_not_finish__proposes_unfinished_in_the_last_time_only(scene: Scene) -> None:
+async def test_evaluation_that_cannot_finish_is_proposed_as_unfinished_only_late_in_the_task(scene: Scene) -> None:
     def fail() -> None:
         raise Retry(Reason.MEMORY, "too large for this machine")
 
@@ -661,7 +657,7 @@ async def test_perform__machine_does_not_finish__proposes_unfinished_in_the_last
     assert list_proposals(sites[0]) == []
 
 
-async def test_perform__evaluator_stays_busy__leaves_the_attempt_when_it_ends(scene: Scene) -> None:
+async def test_performer_gives_up_at_the_end_of_the_attempt_if_the_evaluator_stays_busy(scene: Scene) -> None:
     task, site = await scene.open_attempt()
     scene.evaluator.busy = 10**9
     scene.start(site.performer.perform(task.task_id))
@@ -672,7 +668,7 @@ async def test_perform__evaluator_stays_busy__leaves_the_attempt_when_it_ends(sc
     assert list_attempts(site) == []
 
 
-async def test_perform__challenger_stays_unavailable__proposes_unavailable_from_the_middle_on(scene: Scene) -> None:
+async def test_missing_challenger_is_proposed_as_unavailable_from_mid_attempt(scene: Scene) -> None:
     task, site = await scene.open_attempt(attempt_blocks=20)
     scene.artefacts.missing.add(task.input.challenger_cid)
     scene.start(site.performer.perform(task.task_id))
@@ -684,7 +680,7 @@ async def test_perform__challenger_stays_unavailable__proposes_unavailable_from_
     assert list_proposals(site)[0].evaluation.code is Code.UNAVAILABLE
 
 
-async def test_perform__search_for_the_challenger_ends_late__proposes_unavailable_at_once(scene: Scene) -> None:
+async def test_unavailable_is_proposed_at_once_when_the_challenger_fetch_fails_late(scene: Scene) -> None:
     """A file that is served slowly takes minutes to time out."""
     task, site = await scene.open_attempt(attempt_blocks=20)
     cid, ended = task.input.challenger_cid, asyncio.Event()
@@ -698,7 +694,7 @@ async def test_perform__search_for_the_challenger_ends_late__proposes_unavailabl
     assert list_proposals(site)[0].evaluation.code is Code.UNAVAILABLE
 
 
-async def test_perform__challenger_vanishes_before_it_is_pinned__is_not_proposed(scene: Scene) -> None:
+async def test_challenger_that_disappears_before_pinning_is_not_proposed(scene: Scene) -> None:
     """If a contributor serves the model only to the performer, attesters need the performer's copy to check it."""
     task, site = await scene.open_attempt(attempt_blocks=20)
     scene.evaluator.on_evaluated = lambda: scene.artefacts.missing.add(task.input.challenger_cid)
@@ -708,7 +704,7 @@ async def test_perform__challenger_vanishes_before_it_is_pinned__is_not_proposed
     assert count(site.metrics, "failures_total", reason="unavailable") == 1
 
 
-async def test_perform__wrong_owner_artefact__is_proposed_even_if_it_cannot_be_pinned(scene: Scene) -> None:
+async def test_invalid_owner_artefact_is_proposed_even_if_it_cannot_be_pinned(scene: Scene) -> None:
     task = await scene.open_task()
     task = scene.chain.put_task(change_input(task, evaluator_cid=Cid("bafkno-such-thing")))
     await scene.mine_to_seed(task)
@@ -721,12 +717,12 @@ async def test_perform__wrong_owner_artefact__is_proposed_even_if_it_cannot_be_p
 # ---- chain events
 
 
-async def test_on_chain_event__irrelevant_fact__does_nothing(scene: Scene) -> None:
+async def test_irrelevant_chain_event_is_ignored(scene: Scene) -> None:
     site = scene.open_site(KEYS[0])
     assert await within(site.performer.on_chain_event(deliver(event_of(ProjectClosed(ProjectId(9)))))) == ()
 
 
-async def test_on_chain_event__opening_retracted__is_counted_with_its_reason(scene: Scene) -> None:
+async def test_retracted_task_opening_is_counted_with_its_reason(scene: Scene) -> None:
     task = await scene.open_task()
     site = scene.open_site(KEYS[0])
     record = event_of(opening_of(task), is_retracted=True)
@@ -734,7 +730,7 @@ async def test_on_chain_event__opening_retracted__is_counted_with_its_reason(sce
     assert count(site.metrics, "failures_total", reason="retracted") == 1
 
 
-async def test_on_chain_event__malformed__is_refused(scene: Scene) -> None:
+async def test_malformed_chain_event_is_rejected(scene: Scene) -> None:
     record = replace(event_of(ProjectClosed(ProjectId(9))), value=b"\xff\xff")
     with pytest.raises(Invalid):
         await within(scene.open_site(KEYS[0]).performer.on_chain_event(deliver(record)))
@@ -743,7 +739,7 @@ async def test_on_chain_event__malformed__is_refused(scene: Scene) -> None:
 # ---- sweep
 
 
-async def test_sweep__node_is_unreachable__continues_when_it_is_reachable_again(scene: Scene) -> None:
+async def test_sweep_resumes_after_an_rpc_outage(scene: Scene) -> None:
     _, site = await scene.open_attempt()
     scene.chain.is_reachable = False
     scene.start(site.performer.sweep(asyncio.Event(), every_seconds=0))
@@ -752,7 +748,7 @@ async def test_sweep__node_is_unreachable__continues_when_it_is_reachable_again(
     await until(lambda: len(site.producer.records) == 1)
 
 
-async def test_sweep__one_task_cannot_be_read__others_are_performed(scene: Scene) -> None:
+async def test_unreadable_task_does_not_block_the_others(scene: Scene) -> None:
     tasks = [await scene.open_task(number=number) for number in (1, 2)]
     await scene.mine_to_seed(tasks[1])
     site = scene.find_site(tasks[1])
@@ -762,7 +758,7 @@ async def test_sweep__one_task_cannot_be_read__others_are_performed(scene: Scene
     assert count(site.metrics, "failures_total", reason="rpc_error") > 0
 
 
-async def test_sweep__stop__ends_when_all_that_it_started_has_ended(scene: Scene) -> None:
+async def test_stopped_sweep_waits_for_everything_it_started(scene: Scene) -> None:
     await scene.open_task()
     site, stop = scene.open_site(KEYS[0]), asyncio.Event()
 
@@ -776,7 +772,7 @@ async def test_sweep__stop__ends_when_all_that_it_started_has_ended(scene: Scene
     assert count(site.metrics, "followed_tasks") == 0
 
 
-async def test_sweep__bug_in_a_task__reaches_the_service(scene: Scene) -> None:
+async def test_unexpected_error_in_a_task_propagates_to_the_service(scene: Scene) -> None:
     def fail() -> None:
         raise ZeroDivisionError
 
@@ -786,7 +782,7 @@ async def test_sweep__bug_in_a_task__reaches_the_service(scene: Scene) -> None:
         await within(site.performer.sweep(asyncio.Event(), every_seconds=0))
 
 
-async def test_sweep__two_replicas__each_task_is_evaluated_by_the_owner_of_its_project(scene: Scene) -> None:
+async def test_each_task_is_evaluated_by_the_replica_assigned_to_its_project(scene: Scene) -> None:
     first = await scene.open_task(max_attempts=1)
     tasks = [
         scene.chain.put_task(replace(first, task_id=TaskId(bytes([number]) * 32), project_id=ProjectId(number)))
@@ -816,7 +812,7 @@ def put_foreign_tasks(scene: Scene, task: Task, count: int, *, fee: Wei = FEE, o
     return tasks
 
 
-async def test_sweep__one_owner_has_more_tasks_than_its_share__others_are_still_followed(scene: Scene) -> None:
+async def test_owner_over_its_task_quota_does_not_block_other_owners(scene: Scene) -> None:
     """The limit also applies to tasks that arrive on the bus, since untrusted users can open any number."""
     first = await scene.open_task(number=1)
     tasks = put_foreign_tasks(scene, first, MAX_FOLLOWED_OF_OWNER + 40)
@@ -833,7 +829,7 @@ async def test_sweep__one_owner_has_more_tasks_than_its_share__others_are_still_
     await until(lambda: count(site.metrics, "followed_tasks") == MAX_FOLLOWED_OF_OWNER + 1)
 
 
-async def test_sweep__many_accounts_hold_all_places__who_pays_more_is_evaluated(scene: Scene) -> None:
+async def test_higher_paying_task_is_evaluated_when_many_accounts_fill_all_slots(scene: Scene) -> None:
     floors = FeeFloors({COIN: Wei(1)})
     scene.pay(COIN, Wei(FEE + 1))
     honest, site = await scene.open_attempt(floors=floors, places=Places(limit=3, share=1))
@@ -845,7 +841,7 @@ async def test_sweep__many_accounts_hold_all_places__who_pays_more_is_evaluated(
     assert count(site.metrics, "followed_tasks") == 3
 
 
-async def test_sweep__owners_withhold_their_files__others_get_their_places(scene: Scene) -> None:
+async def test_tasks_with_withheld_files_lose_their_slots_to_others(scene: Scene) -> None:
     """A task with withheld files loses its slot despite a higher fee, because it can never pay that fee."""
     scene.pay(COIN, FEE)
     honest, site = await scene.open_attempt(floors=FeeFloors({COIN: Wei(1)}), places=Places(limit=1, share=1))
@@ -861,7 +857,7 @@ async def test_sweep__owners_withhold_their_files__others_get_their_places(scene
     await until(lambda: [one.evaluation.task_id for one in list_proposals(site)] == [honest.task_id])
 
 
-async def test_sweep__tasks_pay_too_little__take_no_place_and_are_noted_once(scene: Scene) -> None:
+async def test_underpaying_tasks_take_no_slot_and_are_reported_once(scene: Scene) -> None:
     task = await scene.open_task()
     scene.pay(COIN, FEE)
     put_foreign_tasks(scene, task, 20, fee=Wei(FEE - 1))
@@ -873,7 +869,7 @@ async def test_sweep__tasks_pay_too_little__take_no_place_and_are_noted_once(sce
     assert count(site.metrics, "failures_total", reason="low_fee") == 20
 
 
-async def test_sweep__project_pays_more_on_another_branch__its_task_is_followed_after_all(scene: Scene) -> None:
+async def test_skipped_task_is_picked_up_when_a_reorg_raises_its_fee(scene: Scene) -> None:
     scene.pay(COIN, Wei(FEE - 1))
     await scene.open_task()
     site = scene.open_site(KEYS[0], FeeFloors({COIN: FEE}))
@@ -884,7 +880,7 @@ async def test_sweep__project_pays_more_on_another_branch__its_task_is_followed_
     await until(lambda: count(site.metrics, "followed_tasks") == 1)
 
 
-async def test_perform__nothing_happens_to_many_tasks__they_are_not_read_at_every_block(scene: Scene) -> None:
+async def test_idle_tasks_are_not_reread_at_every_block(scene: Scene) -> None:
     first = await scene.open_task(attempt_blocks=100)
     site = scene.open_site(KEYS[0])
     for task in put_foreign_tasks(scene, first, 50):
@@ -896,14 +892,14 @@ async def test_perform__nothing_happens_to_many_tasks__they_are_not_read_at_ever
     assert scene.chain.task_reads == before
 
 
-async def test_on_chain_event__task_stays_open__record_is_done_and_the_task_is_followed(scene: Scene) -> None:
+async def test_record_is_acknowledged_while_its_open_task_is_still_tracked(scene: Scene) -> None:
     """Otherwise open tasks would use up the limit on in-flight records and block all later records."""
     task, site = await scene.open_attempt()
     assert await within(site.performer.on_chain_event(deliver(event_of(opening_of(task))))) == ()
     await until(lambda: len(site.producer.records) == 1)
 
 
-async def test_on_chain_event__node_does_not_know_the_task_yet__record_is_put_back(scene: Scene) -> None:
+async def test_record_is_requeued_if_the_rpc_node_does_not_know_the_task_yet(scene: Scene) -> None:
     task = await scene.open_task()
     scene.chain.remove_task(task.task_id)
     with pytest.raises(Retry, match="unknown_task"):

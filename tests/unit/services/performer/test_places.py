@@ -15,21 +15,21 @@ def stay() -> None:
     raise AssertionError("no task that pays more came")
 
 
-def test_has_room__owner_holds_its_share__another_owner_still_has_room() -> None:
+def test_owner_at_its_quota_leaves_slots_for_other_owners() -> None:
     places, alices = Places(limit=3, share=2), build_origin(ALICE)
     with places.hold(TASKS[0], alices, stay), places.hold(TASKS[1], alices, stay):
         assert not places.has_room(ALICE, price=9)
         assert places.has_room(BOB, price=1)
 
 
-def test_has_room__all_places_are_taken__only_for_what_pays_more_than_the_cheapest() -> None:
+def test_only_a_task_that_outbids_the_cheapest_is_admitted_when_slots_are_full() -> None:
     places = Places(limit=2, share=2)
     with places.hold(TASKS[0], build_origin(ALICE, price=3), stay), places.hold(TASKS[1], build_origin(BOB), stay):
         assert [places.has_room(CAROL, price) for price in (1, 2)] == [False, True]
     assert places.has_room(CAROL, price=0)
 
 
-def test_hold__all_places_are_taken__the_cheapest_task_leaves() -> None:
+def test_cheapest_task_is_evicted_when_slots_are_full() -> None:
     places, left = Places(limit=2, share=1), list[Address]()
     with (
         places.hold(TASKS[0], build_origin(ALICE, price=1), lambda: left.append(ALICE)),
@@ -42,7 +42,7 @@ def test_hold__all_places_are_taken__the_cheapest_task_leaves() -> None:
     assert len(places) == 0
 
 
-def test_lower__task_pays_nobody__every_other_one_can_have_its_place() -> None:
+def test_demoted_task_can_be_evicted_by_any_other_task() -> None:
     places = Places(limit=1, share=1)
     with places.hold(TASKS[0], build_origin(ALICE, price=9), stay):
         places.lower(TASKS[0])

@@ -16,14 +16,14 @@ from zarathustra.runtime.settings import load_settings
     ],
     ids=["no key", "key alone", "both"],
 )
-def test_settings__keepers_key_without_its_password__is_refused(given: dict[str, str], is_told: bool) -> None:
+def test_keeper_key_without_a_password_is_rejected(given: dict[str, str], is_told: bool) -> None:
     with pytest.raises(Invalid) as caught:  # always raises, as required settings are missing
         load_settings(Settings, given)
     assert ("KEEPER_KEY_FILE needs KEEPER_KEY_PASSWORD" in str(caught.value)) is is_told
 
 
 @pytest.mark.parametrize(("formats", "is_told"), [("evaluator/2,exact,evaluator/3", False), ("evaluator2", True)])
-def test_settings__misspelt_format__is_refused(formats: str, is_told: bool) -> None:
+def test_misspelled_format_is_rejected(formats: str, is_told: bool) -> None:
     with pytest.raises(Invalid) as caught:
         load_settings(Settings, {"FORMATS": formats})
     assert ("FORMATS has" in str(caught.value)) is is_told

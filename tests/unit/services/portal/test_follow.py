@@ -73,7 +73,7 @@ async def scene(tmp_path: Path) -> AsyncIterator[Scene]:
         yield Scene(database)
 
 
-async def test_follower__vote_comes_before_its_task__waits_for_it(scene: Scene) -> None:
+async def test_vote_that_arrives_before_its_task_waits_for_it(scene: Scene) -> None:
     async with scene.open_consumer() as consumer:
         follower = scene.follow(consumer)
         scene.mine(*BEGINNING)
@@ -85,7 +85,7 @@ async def test_follower__vote_comes_before_its_task__waits_for_it(scene: Scene) 
         assert (await scene.count_votes(), follower.count_behind()) == (1, 0)
 
 
-async def test_follower__vote_of_a_stranger__is_left_out(scene: Scene) -> None:
+async def test_vote_from_an_unknown_operator_is_ignored(scene: Scene) -> None:
     async with scene.open_consumer() as consumer:
         follower = scene.follow(consumer)
         scene.mine(*BEGINNING, *SUBMISSION)
@@ -98,7 +98,7 @@ async def test_follower__vote_of_a_stranger__is_left_out(scene: Scene) -> None:
         )
 
 
-async def test_follower__vote_dated_in_the_future__holds_up_nothing(scene: Scene) -> None:
+async def test_future_dated_vote_does_not_block_other_records(scene: Scene) -> None:
     async with scene.open_consumer() as consumer:
         scene.now_ms = 10 * PATIENCE_MS
         scene.abstain(STRANGER)
@@ -108,7 +108,7 @@ async def test_follower__vote_dated_in_the_future__holds_up_nothing(scene: Scene
         assert follower.count_behind() == 0
 
 
-async def test_follower__malformed_records__do_not_stop_the_others(scene: Scene) -> None:
+async def test_malformed_records_do_not_block_the_others(scene: Scene) -> None:
     for topic in TOPICS:
         scene.broker.append(Record(topic, b"key", b"\xff"))
     scene.chain.mine(register())
@@ -120,7 +120,7 @@ async def test_follower__malformed_records__do_not_stop_the_others(scene: Scene)
     assert all((await read_answers(scene.database)).values())
 
 
-async def test_follower__ended_before_it_kept_its_offsets__next_one_repeats_without_a_trace(scene: Scene) -> None:
+async def test_replay_after_uncommitted_offsets_is_idempotent(scene: Scene) -> None:
     scene.mine(*BEGINNING, *SUBMISSION)
     answers = []
     for _ in range(2):
@@ -130,7 +130,7 @@ async def test_follower__ended_before_it_kept_its_offsets__next_one_repeats_with
     assert answers[0] == answers[1]
 
 
-async def test_follower__starts_again__reads_only_what_it_had_not_taken(scene: Scene) -> None:
+async def test_restarted_follower_reads_only_unprocessed_records(scene: Scene) -> None:
     scene.mine(*BEGINNING)
     scene.abstain(OPERATOR)  # waits for its task
     async with scene.open_consumer() as consumer:

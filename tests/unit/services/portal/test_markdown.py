@@ -12,7 +12,7 @@ CARAT, CUT = "carat: (value − 0.79794) / 0.474007", "cut: 1 for Fair, then for
 PRICE = "price: (value − 3932.8) / 3989.4"
 
 
-def test_markdown__ordinary_text__is_rendered_below_the_pages_headings() -> None:
+def test_markdown_is_rendered_below_the_pages_heading_levels() -> None:
     html = render_markdown("# Goal\n**Cheap** `x`\n### Data\n|a|\n|-|\n|1|\n\n[bank.com](https://example.org/a)")
     for part in ("<h3>Goal</h3>", "<strong>Cheap</strong> <code>x</code>", "<h4>Data</h4>", "<td>1</td>"):
         assert part in html
@@ -35,14 +35,14 @@ def test_markdown__ordinary_text__is_rendered_below_the_pages_headings() -> None
         "abc&#x202e;def",
     ],
 )
-def test_markdown__hostile_text__leaves_no_active_markup(text: str) -> None:
+def test_malicious_markdown_leaves_no_active_markup(text: str) -> None:
     html = render_markdown(text)
     tags = {tag.removesuffix(' tabindex="0"') for tag in re.findall(r"</?([^>]*)>", html)}
     assert tags <= {"p", "pre", "code", "table", "thead", "tbody", "tr", "th", "td"}
     assert "\u202e" not in html
 
 
-def test_markdown__remote_image__becomes_a_link_without_other_attributes() -> None:
+def test_remote_image_becomes_a_link_without_other_attributes() -> None:
     html = render_markdown('![plot](https://example.org/a.png "x\\" onload=\\"alert(1)")')
     assert re.findall(r" ([a-z]+)=", html) == ["href", "rel"]
     assert "<img" not in html
@@ -57,11 +57,11 @@ def test_markdown__remote_image__becomes_a_link_without_other_attributes() -> No
     ],
     ids=["table", "references", "quotes"],
 )
-def test_markdown__text_that_expands__has_a_bounded_size(text: str) -> None:
+def test_rendered_size_of_expanding_markdown_is_bounded(text: str) -> None:
     assert len(render_markdown(text)) <= MAX_HTML
 
 
-def test_summary__markdown__is_the_first_paragraph_as_plain_text() -> None:
+def test_summary_is_the_first_paragraph_as_plain_text() -> None:
     assert summarize_markdown("# Goal\nPredict **the**\n[price](https://example.org).\n\nMore") == "Predict the price."
 
 
@@ -77,7 +77,7 @@ def test_summary__markdown__is_the_first_paragraph_as_plain_text() -> None:
     ],
     ids=["table", "own text", "images", "many classes", "cut off", "prose"],
 )
-def test_description__of_version_0_2_0__opens_with_the_problem(description: str, shown: str) -> None:
+def test_description_from_version_0_2_0_starts_with_the_problem_statement(description: str, shown: str) -> None:
     text = write_description(parse_description(description))
     assert text.startswith(shown)
     assert "(value" not in text

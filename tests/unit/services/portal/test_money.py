@@ -36,13 +36,11 @@ def settle(outcome: Outcome, index: int = 1) -> events.SubmissionSettled:
         ([events.ToppedUp(ProjectId(1), Wei(1), Wei(5))], 105),
     ],
 )
-def test_money__evaluation_ends__owner_pays_what_the_outcome_table_says(
-    seen: Sequence[events.Fact], budget: int
-) -> None:
+def test_owner_pays_according_to_the_outcome_table(seen: Sequence[events.Fact], budget: int) -> None:
     assert fold_money(STAGE.money, TERMS, seen).budget == str(budget)
 
 
-def test_money__reward_is_withheld_then_paid__leaves_the_pool_once() -> None:
+def test_reward_that_is_withheld_then_paid_is_deducted_from_the_pool_once() -> None:
     withheld = fold_money(STAGE.money, TERMS, [events.RewardWithheld(*PLACE, Wei(500), BlockNumber(9))])
     assert (withheld.pool, withheld.paid) == ("500", "0")
     assert fold_money(withheld, TERMS, [events.RewardPaid(*PLACE, OWNER, Wei(500))]) == Money("500", "100", "500")
@@ -53,7 +51,7 @@ def test_money__reward_is_withheld_then_paid__leaves_the_pool_once() -> None:
     ("outcome", "returned", "lost"),
     [("IMPROVED", "30", 0), ("WORSE", None, 30), ("UNAVAILABLE", None, 10), ("EXPIRED", "20", 10), (None, None, 0)],
 )
-def test_lost__bond_of_an_outcome__is_what_did_not_come_back(
+def test_loss_is_the_part_of_the_bond_that_was_not_refunded(
     outcome: str | None, returned: str | None, lost: int
 ) -> None:
     entered = Submission(1, 1, "0x", "FINAL", outcome, to_time(0))

@@ -43,22 +43,22 @@ WINNER = replace(
         (None, "–"),
     ],
 )
-def test_show_amount__coin__is_in_eth(amount: str | None, text: str) -> None:
+def test_native_currency_is_shown_in_eth(amount: str | None, text: str) -> None:
     assert format_token_amount(amount) == text
 
 
-def test_show_amount__token__is_written_as_the_token_says_and_fits_a_table() -> None:
+def test_token_amount_uses_the_tokens_units_and_fits_a_table() -> None:
     token = "0x" + "ab" * 20
     assert format_token_amount("1000", token) == "1,000 units of 0xabab…abab"
     assert format_token_amount(f"123{18 * '0'}", token) == "1.23 × 10²⁰ units of 0xabab…abab"
     assert format_token_amount(f"123{18 * '0'}", token, Token("DAI", 18)) == "123 DAI"
 
 
-def test_show_score__negative__has_a_real_minus() -> None:
+def test_negative_score_uses_the_unicode_minus_sign() -> None:
     assert (format_raw_score(-1_500_000), format_raw_score(None)) == ("−1.5000", "–")
 
 
-def test_show_seconds__long_and_short__has_two_units() -> None:
+def test_duration_is_shown_in_at_most_two_units() -> None:
     assert [format_duration(seconds) for seconds in (0, 59, 60, 61, 3_700, 90_000)] == [
         "0 s",
         "59 s",
@@ -69,7 +69,7 @@ def test_show_seconds__long_and_short__has_two_units() -> None:
     ]
 
 
-def test_build_plot__champion_changes__steps_up_where_it_settled() -> None:
+def test_plot_steps_up_where_a_new_champion_was_settled() -> None:
     plot = build_plot([BASELINE, WINNER], [], START + timedelta(hours=2), width=1_000, height=300)
     first, second = plot.champions
     assert second.y < first.y  # SVG's y axis points down
@@ -77,7 +77,7 @@ def test_build_plot__champion_changes__steps_up_where_it_settled() -> None:
 
 
 @pytest.mark.parametrize("metric", [Metric("R²"), Metric("MAE", -80_000)])
-def test_build_plot__champions_far_apart__each_is_at_its_true_value(metric: Metric) -> None:
+def test_champions_with_distant_scores_are_plotted_at_their_true_values(metric: Metric) -> None:
     scores = (-1_410_000, -30_000, 840_000, 988_000, 993_000)
     champions = [replace(WINNER, index=index, challenger_score=score) for index, score in enumerate(scores)]
     plot = build_plot(champions, [], START, width=1_000, height=300, metric=metric)
@@ -87,19 +87,19 @@ def test_build_plot__champions_far_apart__each_is_at_its_true_value(metric: Metr
     assert read_off == pytest.approx([metric.to_value(score) for score in scores], abs=(high - low) / 1_000)
 
 
-def test_build_plot__far_worse_submission__is_marked_as_off_the_scale() -> None:
+def test_far_worse_submission_is_marked_as_off_the_scale() -> None:
     far = replace(WINNER, index=2, challenger_score=-(10**9))
     plot = build_plot([BASELINE, WINNER], [far], START + timedelta(hours=2), width=1_000, height=300)
     assert plot.others[0].off_scale == -1
     assert plot.others[0].y > plot.scores[0].at  # below the axis, so that it cannot be read as a value
 
 
-def test_build_plot__nothing_is_scored__draws_nothing() -> None:
+def test_plot_is_empty_without_scores() -> None:
     assert build_plot([replace(BASELINE, challenger_score=None)], [], START, width=1_000, height=300) is None
 
 
 @pytest.mark.parametrize("scores", [[0], [-(10**9), 10**9], [993_900, 791_100], [-1_485_800], [5, 6]])
-def test_choose_marks__any_scores__enclose_them_in_few_steps(scores: list[int]) -> None:
+def test_axis_ticks_enclose_the_scores_in_a_few_steps(scores: list[int]) -> None:
     marks = choose_ticks(scores)
     assert marks[0] <= min(scores) <= max(scores) <= marks[-1]
     assert 3 <= len(marks) <= 8
@@ -115,18 +115,20 @@ def test_choose_marks__any_scores__enclose_them_in_few_steps(scores: list[int]) 
         ("", ()),
     ],
 )
-def test_find_origin__owners_address__adds_one_place_to_the_policy(address: str, origins: tuple[str, ...]) -> None:
+def test_owners_url_adds_at_most_one_origin_to_the_content_security_policy(
+    address: str, origins: tuple[str, ...]
+) -> None:
     assert find_origin(address) == origins
 
 
-def test_wallet__bundle__is_built_from_its_sources() -> None:
+def test_wallet_bundle_matches_its_sources() -> None:
     sources = HERE.parent / "wallet"
     names = (*sorted(path.name for path in sources.glob("*.js")), "package.json", "package-lock.json")
     digest = hashlib.sha256(b"".join((sources / name).read_bytes() for name in names)).hexdigest()
     assert digest in read_static("wallet.js").partition(b"\n")[0].decode()
 
 
-def test_pages__commands__exist() -> None:
+def test_cli_commands_shown_on_pages_exist() -> None:
     pages = "".join(path.read_text() for path in (HERE / "templates").iterdir())
     commands = re.findall(r"<code>zarathustra ([a-z]+ [a-z][a-z-]*)", pages)
     assert commands

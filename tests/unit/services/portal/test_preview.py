@@ -34,7 +34,7 @@ def preview(inputs: Array, preprocessing: Preprocessing | None = None) -> Previe
     )
 
 
-def test_preview__table__has_types_distributions_and_missing_values() -> None:
+def test_table_preview_shows_types_distributions_and_missing_values() -> None:
     columns = (RawColumn("legs"), RawColumn("fur", ("short", "long" * 20)), RawColumn("born", date_order="ymd"))
     rows = np.tile([[2, 0, 0], [4, 1, 31], [4, 1, 366], [np.nan, 7, 31]], (250, 1))
     pet, legs, fur, born = preview(rows, RawPreprocessing(columns, PETS)).columns
@@ -45,7 +45,7 @@ def test_preview__table__has_types_distributions_and_missing_values() -> None:
     assert born.statistics == {"Min": "2000-01-01", "Median": "2000-02-01", "Max": "2001-01-01"}
 
 
-def test_preview__images__are_drawn_with_their_classes() -> None:
+def test_image_preview_shows_images_with_their_classes() -> None:
     images = np.zeros((1_000, 1, 4, 4))
     images[1] = 0.5
     found = preview(images, ImagePreprocessing("photo", (1, 4, 4), 0, 1, False, PETS))
@@ -54,19 +54,19 @@ def test_preview__images__are_drawn_with_their_classes() -> None:
     assert found.captions[:4] == ("cat", "cat", "cat", "dog")
 
 
-def test_preview__generated_data__shows_the_recipe_and_examples() -> None:
+def test_generated_data_preview_shows_the_recipe_and_examples() -> None:
     found = build_preview(Job(Output.PREVIEW, SQUARE, evaluator()))
     assert found.recipe == (("x", "uniform between -2 and 2"), ("target", "x*x"))
     squares, inputs = (np.array(column.cells, float) for column in found.columns)
     assert squares == pytest.approx(inputs**2, rel=1e-5)
 
 
-def test_preview__python_evaluator__is_shown_but_not_run() -> None:
+def test_python_evaluator_is_shown_but_not_run() -> None:
     source = "raise SystemExit\ndef evaluate(model, rng):\n    return 0.0\n"
     assert build_preview(Job(Output.PREVIEW, SQUARE, source.encode())).source == source
 
 
-def test_preview__wide_table_whose_preprocessing_does_not_fit__is_bounded_and_unnamed() -> None:
+def test_wide_table_with_mismatched_preprocessing_is_truncated_and_gets_generic_names() -> None:
     rows = np.tile([np.inf, 3e38, -3e38, 0], (300, 250)).T
     found = preview(rows, RawPreprocessing((RawColumn("legs"),), PETS))
     assert (len(found.columns), found.omitted_columns) == (MAX_COLUMNS, 301 - MAX_COLUMNS)

@@ -36,7 +36,7 @@ def build_project() -> Project:
 
 
 @pytest.mark.parametrize("gain", [-900_000, -500, 0, 50, 900_000])
-def test_verdict__any_gain__lies_in_the_picture_between_its_limits(gain: int) -> None:
+def test_verdict_chart_shows_any_gain_within_its_confidence_bounds(gain: int) -> None:
     one = replace(CHAMPION, champion_score=0, challenger_score=gain, gain_lower_bound=gain - 20)
     picture = build_verdict(one, STAGE.project.terms, width=360)  # type: ignore[union-attr]
     assert 0 < picture.low.at <= picture.middle <= picture.high.at < 360
@@ -46,7 +46,7 @@ def test_verdict__any_gain__lies_in_the_picture_between_its_limits(gain: int) ->
 
 
 @pytest.mark.parametrize("outcome", ["WORSE", "UNREVEALED"])
-def test_tell_verdict__part_of_the_bond_returned__says_that_only_a_fee_is_lost(outcome: str) -> None:
+def test_verdict_with_a_partial_bond_refund_says_that_only_a_fee_is_lost(outcome: str) -> None:
     def tell(bond_returned: str | None) -> str:
         submission = replace(CHAMPION, index=1, outcome=outcome, bond_returned=bond_returned)
         return describe_verdict(SubmissionStory(submission, "", (), (), None, None), build_project())
@@ -55,14 +55,14 @@ def test_tell_verdict__part_of_the_bond_returned__says_that_only_a_fee_is_lost(o
     assert "one fee is lost" in tell("20")
 
 
-def test_next_step__task_without_a_verdict__tells_the_author_to_prepay() -> None:
+def test_author_is_prompted_to_prepay_when_a_task_has_no_verdict() -> None:
     place = ProjectId(1), SubmissionIndex(1)
     facts = events.SubmissionCommitted(*place, OWNER, bytes(32)), events.SubmissionReopened(*place)
     submission = fold_submission(Dated(fact, BlockNumber(1), 0) for fact in facts)
     assert "prepays" in find_next_step(submission, build_project(), reveals_in_turn=True).text
 
 
-def test_invite__project_that_pays__says_what_to_beat_and_what_it_brings() -> None:
+def test_invitation_shows_the_score_to_beat_and_the_reward() -> None:
     project = build_project()
     assert invite(project) == "Beat the champion's score of 0.9907 by 0.0001 and win 2 ETH."
     assert (
@@ -70,12 +70,12 @@ def test_invite__project_that_pays__says_what_to_beat_and_what_it_brings() -> No
     )
 
 
-def test_badge__hostile_title__is_a_picture_with_text() -> None:
+def test_badge_escapes_a_malicious_title() -> None:
     about = About('</text><script>alert("x")</script>', "", "", (), {}, "")
     picture = ElementTree.fromstring(draw_badge(replace(build_project(), about=about)))  # noqa: S314  (our own output)
     texts = [one.text for one in picture.iter("{http://www.w3.org/2000/svg}text")]
     assert texts == ['</text><script>alert("x")</scri…', "score 0.9907", "prize 2 ETH"]
 
 
-def test_prose__command_between_backticks__is_code_and_the_rest_is_text() -> None:
+def test_text_between_backticks_is_rendered_as_code() -> None:
     assert format_message_html("run `a <b>` now <i>") == "run <code>a &lt;b&gt;</code> now &lt;i&gt;"

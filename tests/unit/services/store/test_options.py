@@ -24,22 +24,22 @@ def read(**query: str) -> Options:
 
 
 @pytest.mark.parametrize(("text", "number"), [("0", 0), ("7", 7), ("1" * MAX_DIGITS, int("1" * MAX_DIGITS))])
-def test_take_integer__digits__are_a_number(text: str, number: int) -> None:
+def test_digits_are_parsed_as_an_integer(text: str, number: int) -> None:
     assert read(offset=text).take_integer("offset", default=0) == number
 
 
 @pytest.mark.parametrize("text", ["", "-1", "one", "\u0663", "\u00b2", "1" * (MAX_DIGITS + 1), "--0", "1.0"])
-def test_take_integer__anything_else__is_refused(text: str) -> None:
+def test_integer_option_rejects_anything_but_digits(text: str) -> None:
     with pytest.raises(Invalid, match=r"^bad_argument:"):
         read(offset=text).take_integer("offset", default=0)
 
 
 @pytest.mark.parametrize(("text", "flag"), [("True", True), ("1", True), ("f", False), ("0", False)])
-def test_take_flag__known_word__is_its_value(text: str, flag: bool) -> None:
+def test_known_flag_values_are_parsed(text: str, flag: bool) -> None:
     assert read(pin=text).take_flag("pin", default=not flag) == flag
 
 
-def test_options__missing__have_their_defaults() -> None:
+def test_missing_options_use_their_defaults() -> None:
     options = read(offline="true", encoding="json", timeout="5s")  # as every client sends them
     assert (options.take_flag("pin", default=True), options.take_integer("length", default=-1)) == (True, -1)
     assert options.take_choice("type", {"all": 1}, default="all") == 1
@@ -58,7 +58,7 @@ REFUSED: dict[str, Callable[[Options], object]] = {
 
 
 @pytest.mark.parametrize("take", REFUSED.values(), ids=REFUSED)
-def test_options__value_that_is_not_implemented__is_refused_by_name(take: Callable[[Options], object]) -> None:
+def test_unsupported_option_value_is_rejected_by_name(take: Callable[[Options], object]) -> None:
     with pytest.raises(Invalid, match="option") as caught:
         take(read(option="2" if take is REFUSED["no truth value"] else "true"))
     assert caught.value.reason is Reason.BAD_ARGUMENT

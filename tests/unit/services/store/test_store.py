@@ -26,7 +26,7 @@ class FakeSpace:
 
 
 @pytest.mark.parametrize(("is_full", "waiting"), [(False, {}), (True, {"space": "store_full"})])
-async def test_watch_space__room_left__decides_readiness(is_full: bool, waiting: dict[str, str]) -> None:
+async def test_store_is_ready_only_while_it_has_free_space(is_full: bool, waiting: dict[str, str]) -> None:
     runtime = Runtime("store")
     runtime.health.wait_for("space", "starting")
     # Setting `stop` from the disk-reading thread is safe here, because nothing waits on the event yet.
@@ -39,7 +39,7 @@ async def test_watch_space__room_left__decides_readiness(is_full: bool, waiting:
     [(False, 10, 3600), (False, 9, SHORT_KEEP_SECONDS), (True, 100, SHORT_KEEP_SECONDS)],
 )
 @pytest.mark.parametrize("unit", [1, SHORT_BYTES // 10])
-def test_choose_keep_seconds__little_room__is_short(is_full, left, expected, unit):
+def test_retention_is_shortened_when_space_is_low(is_full, left, expected, unit):
     quota = 100 * unit
     space = cast(Space, FakeSpace(is_full, asyncio.Event(), quota - left * unit, quota))
     assert choose_keep_seconds(space, 3600) == expected

@@ -19,7 +19,7 @@ EVALUATION = make_evaluation(SENDER)
 ANSWER = Record(Topic.ATTESTATIONS, b"task", b"vote")
 
 
-def test_decisions__proposal_comes_again__gets_its_answer_a_few_times() -> None:
+def test_repeated_proposal_gets_the_cached_response_a_limited_number_of_times() -> None:
     decisions = Decisions()
     assert decisions.find_cached_response(EVALUATION) is None
     with decisions.deciding(EVALUATION) as answer:
@@ -29,14 +29,14 @@ def test_decisions__proposal_comes_again__gets_its_answer_a_few_times() -> None:
     assert answers == [(ANSWER,)] * MAX_REPEATS + [()]
 
 
-def test_decisions__no_answer_was_found__the_proposal_is_decided_again() -> None:
+def test_proposal_is_decided_again_after_a_failed_decision() -> None:
     decisions = Decisions()
     with pytest.raises(Invalid), decisions.deciding(EVALUATION):
         raise Invalid(Reason.ALREADY_VOTED, "no vote")
     assert decisions.find_cached_response(EVALUATION) is None
 
 
-def test_decisions__more_than_the_bound__only_the_oldest_is_forgotten() -> None:
+def test_full_decision_cache_evicts_only_the_oldest_entry() -> None:
     decisions = Decisions()
     evaluations = [replace(EVALUATION, task_id=TaskId(n.to_bytes(32, "big"))) for n in range(MAX_DECISIONS + 1)]
     for evaluation in evaluations[:-1]:
@@ -48,7 +48,7 @@ def test_decisions__more_than_the_bound__only_the_oldest_is_forgotten() -> None:
     assert [decisions.find_cached_response(evaluations[index]) for index in (0, 1, -1)] == [None, (ANSWER,), (ANSWER,)]
 
 
-def test_decisions__forgotten_while_it_is_made__leaves_the_later_one_alone() -> None:
+def test_finishing_an_evicted_decision_keeps_the_newer_one() -> None:
     """An evicted proposal may be decided again, and finishing the first decision must not discard the second."""
     decisions = Decisions()
     with decisions.deciding(EVALUATION), decisions.deciding(EVALUATION) as later:
@@ -56,7 +56,7 @@ def test_decisions__forgotten_while_it_is_made__leaves_the_later_one_alone() -> 
     assert decisions.find_cached_response(EVALUATION) == (ANSWER,)
 
 
-def test_check_place__performer_holds_all_of_its_own__waits_until_one_is_free() -> None:
+def test_performer_that_fills_its_slots_waits_for_a_free_one() -> None:
     decisions = Decisions()
     with ExitStack() as held:
         for _ in range(MAX_PLACES):

@@ -125,9 +125,7 @@ def forge_own_attempt(evaluation: Evaluation, report: Cid, number: int) -> Recor
 @pytest.mark.parametrize(
     "forge", [forge_early, forge_unknown_task, forge_variants_of_an_unknown_task, forge_as_stranger]
 )
-async def test_flood__hundreds_of_false_records_a_block__honest_proposal_is_voted_on_at_once(
-    line: Line, forge: Forge
-) -> None:
+async def test_honest_proposal_gets_a_vote_at_once_during_a_flood_of_forged_records(line: Line, forge: Forge) -> None:
     task = await line.scene.open_task()
     honest, report = await line.scene.evaluate(task)
     records = [forge(honest, report, number) for number in range(FLOOD)]
@@ -146,7 +144,7 @@ async def test_flood__hundreds_of_false_records_a_block__honest_proposal_is_vote
     assert line.count(RETRY) < FLOOD
 
 
-async def test_flood__performer_withholds_many_reports__proposal_of_another_is_voted_on_at_once(tmp_path: Path) -> None:
+async def test_performer_that_withholds_many_reports_does_not_delay_other_proposals(tmp_path: Path) -> None:
     async with open_line(tmp_path, replace(SETTINGS, max_in_flight=MAX_PLACES + 1)) as line:
         scene, chain = line.scene, line.scene.chain
         others = [await open_task(chain, scene.files, number=number) for number in range(2, 4 * MAX_PLACES)]
@@ -161,7 +159,7 @@ async def test_flood__performer_withholds_many_reports__proposal_of_another_is_v
         await until(lambda: len(line.votes) == 1)
 
 
-async def test_flood__performer_proposes_hundreds_of_times__is_evaluated_once(line: Line) -> None:
+async def test_hundreds_of_proposals_from_one_performer_cause_one_evaluation(line: Line) -> None:
     task = await line.scene.open_task()
     honest, report = await line.scene.evaluate(task)
     line.broker.append(seal(honest, report))
@@ -172,7 +170,7 @@ async def test_flood__performer_proposes_hundreds_of_times__is_evaluated_once(li
     assert len(line.site.evaluator.requests) == 1
 
 
-async def test_flood__one_proposal_hundreds_of_times__is_evaluated_once_and_answered_a_few_times(line: Line) -> None:
+async def test_replayed_proposal_is_evaluated_once_and_gets_few_responses(line: Line) -> None:
     task = await line.scene.open_task()
     record = await line.scene.propose(task)
     for _ in range(FLOOD):
@@ -185,9 +183,7 @@ async def test_flood__one_proposal_hundreds_of_times__is_evaluated_once_and_answ
 
 
 @pytest.mark.parametrize(("forge", "reads"), [(forge_as_stranger, 0), (forge_early, 1)], ids=["stranger", "operator"])
-async def test_flood__one_task__is_read_once_a_block_and_never_for_strangers(
-    line: Line, forge: Forge, reads: int
-) -> None:
+async def test_task_is_read_once_per_block_and_never_for_unknown_senders(line: Line, forge: Forge, reads: int) -> None:
     honest, report = await line.scene.evaluate(await line.scene.open_task())
     before = line.scene.chain.task_reads
     for number in range(FLOOD):
@@ -196,7 +192,7 @@ async def test_flood__one_task__is_read_once_a_block_and_never_for_strangers(
     assert line.scene.chain.task_reads == before + reads
 
 
-async def test_flood__operator_invents_tasks__node_is_asked_for_a_few_in_each_block(line: Line) -> None:
+async def test_rpc_lookups_for_made_up_tasks_are_limited_per_block(line: Line) -> None:
     task = await line.scene.open_task()
     honest, report = await line.scene.evaluate(task)
     for _ in range(2):
@@ -210,7 +206,7 @@ async def test_flood__operator_invents_tasks__node_is_asked_for_a_few_in_each_bl
     assert len(await line.site.validator.on_evaluation(deliver(seal(honest, report)))) == 1
 
 
-async def test_early__our_node_is_behind__is_put_back_and_voted_on_later(line: Line) -> None:
+async def test_proposal_is_requeued_and_voted_on_later_when_our_node_lags(line: Line) -> None:
     task = await line.scene.open_task()
     next_attempt = await line.scene.propose(task, attempt=1)
     line.broker.append(next_attempt)

@@ -54,7 +54,7 @@ def find_counts(site: Site, keys: OperatorKeys = OTHER) -> dict[str, float]:
         (FLOAT32, 100_000, "none", "optional"),  # that release rejects engines it does not know
     ],
 )
-async def test_on_attestation__own_copied_or_no_proof__is_counted_once(
+async def test_valid_copied_or_missing_proof_is_counted_once(
     scene: Scene, artefacts: Artefacts, drift: int, whose: str, result: str, is_first: bool
 ) -> None:
     proposal, site = await scene.propose(await scene.open_task(artefacts), drift=drift), scene.open_site(US)
@@ -68,7 +68,7 @@ async def test_on_attestation__own_copied_or_no_proof__is_counted_once(
     assert find_counts(site) == {result: 1}
 
 
-async def test_on_attestation__forged_in_another_name__counts_against_nobody(scene: Scene) -> None:
+async def test_forged_attestation_counts_against_no_operator(scene: Scene) -> None:
     proposal, site = await scene.propose(await scene.open_task()), scene.open_site(US)
     honest = await scene.vote(scene.open_site(OTHER), proposal)
     await scene.vote(site, proposal)
@@ -78,7 +78,7 @@ async def test_on_attestation__forged_in_another_name__counts_against_nobody(sce
     assert [find_counts(site, keys) for keys in (OTHER, THIRD, STRANGER)] == [{"valid": 1}, {}, {}]
 
 
-async def test_vote__result_is_not_bit_exact__has_no_proof_and_expects_none(scene: Scene) -> None:
+async def test_result_that_is_not_bit_exact_neither_has_nor_requires_a_proof(scene: Scene) -> None:
     proposal = await scene.propose(await scene.open_task(Artefacts(evaluator=PYTHON_EVALUATOR)))
     site, honest = scene.open_site(US), await scene.vote(scene.open_site(OTHER), proposal)
     await scene.vote(site, proposal)
@@ -86,6 +86,6 @@ async def test_vote__result_is_not_bit_exact__has_no_proof_and_expects_none(scen
     assert (honest.approved, honest.evaluation_proof, find_counts(site)) == (True, b"", {})
 
 
-def test_compute_proof__known_input__has_the_bytes_that_other_releases_expect() -> None:
+def test_proof_matches_the_test_vector_that_other_releases_expect() -> None:
     proof = compute_proof(OperatorId(b"\x01" * 20), b"\x02" * 32, b"\x03" * 32)
     assert proof.hex() == "25039ea583ec2bf61d2a39318722458f128187efb0d07588ea266e974afb8254"

@@ -52,7 +52,7 @@ class Done:
     seconds: float
 
 
-def test_replicas__one_two_and_three__share_the_evaluations_and_vote_once(tmp_path: Path) -> None:
+def test_replicas_split_the_evaluations_and_vote_once(tmp_path: Path) -> None:
     done = [simulate(work_off(tmp_path / f"votes-{replicas}", replicas)) for replicas in (1, 2, 3)]
     for one in done:
         assert sum(one.evaluations) == TASKS

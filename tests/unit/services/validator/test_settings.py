@@ -23,7 +23,7 @@ SIGNER = {"SIGNER_URLS": "unix:/run/signer"}
 CERTIFICATES = {"SIGNER_CERT_FILE": "tls.crt", "SIGNER_KEY_FILE": "tls.key", "SIGNER_CA_FILE": "ca.crt"}
 
 
-def test_settings__own_key_or_signer__are_enough() -> None:
+def test_local_key_or_remote_signer_is_sufficient() -> None:
     assert load_settings(Settings, ALWAYS | OWN_KEY).voting_key is not None
     assert load_settings(Settings, ALWAYS | SIGNER).voting_key is None
 
@@ -31,19 +31,19 @@ def test_settings__own_key_or_signer__are_enough() -> None:
 @pytest.mark.parametrize(
     "voting", [{}, {"BLS_KEY_FILE": "voting.json"}, OWN_KEY | SIGNER, SIGNER | {"VOTE_LOG_FILE": "votes.sqlite"}]
 )
-def test_settings__neither_or_both__are_refused(voting: Mapping[str, str]) -> None:
+def test_setting_both_or_neither_of_key_and_signer_is_rejected(voting: Mapping[str, str]) -> None:
     with pytest.raises(Invalid, match="SIGNER_URLS"):
         load_settings(Settings, ALWAYS | voting)
 
 
-def test_settings__certificates__are_all_given_or_none() -> None:
+def test_tls_certificates_can_be_all_set_or_all_omitted() -> None:
     paths = [Path(name) for name in CERTIFICATES.values()]
     assert load_settings(Settings, ALWAYS | SIGNER | CERTIFICATES).certificates == Certificates(*paths)
     assert load_settings(Settings, ALWAYS | SIGNER).certificates is None
 
 
 @pytest.mark.parametrize("missing", ["SIGNER_CERT_FILE", "SIGNER_KEY_FILE", "SIGNER_CA_FILE"])
-def test_settings__part_of_the_certificates__is_refused(missing: str) -> None:
+def test_incomplete_tls_certificate_settings_are_rejected(missing: str) -> None:
     given = {name: value for name, value in CERTIFICATES.items() if name != missing}
     with pytest.raises(Invalid, match="must be set together"):
         load_settings(Settings, ALWAYS | SIGNER | given)

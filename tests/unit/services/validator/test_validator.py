@@ -85,7 +85,7 @@ def count_recorded(scene: Scene) -> int:
 # ---- approve
 
 
-async def test_vote__honest_proposal__is_approved_and_signed(scene: Scene, task: Task, site: Site) -> None:
+async def test_honest_proposal_is_approved_and_signed(scene: Scene, task: Task, site: Site) -> None:
     evaluation, report = await scene.evaluate(task)
     message = await scene.vote(site, seal(evaluation, report))
     assert (message.task_id, message.attempt, message.approved, message.reason) == (task.task_id, 0, True, "")
@@ -97,11 +97,11 @@ async def test_vote__honest_proposal__is_approved_and_signed(scene: Scene, task:
 
 
 @pytest.mark.parametrize("drift", [-TOLERANCE, TOLERANCE])
-async def test_vote__within_the_tolerance__is_approved(scene: Scene, drift: int, task: Task, site: Site) -> None:
+async def test_scores_within_the_tolerance_are_approved(scene: Scene, drift: int, task: Task, site: Site) -> None:
     assert (await scene.vote(site, await scene.propose(task, drift=drift))).approved
 
 
-async def test_vote__performer_of_the_proposal__attests_too(scene: Scene) -> None:
+async def test_performer_also_attests_to_its_own_proposal(scene: Scene) -> None:
     task = await scene.open_task()
     site = scene.open_site(keys_of(scene.chain.get_performer(task).operator_id))
     assert isinstance(await scene.vote(site, await scene.propose(task)), AttestationSigned)
@@ -110,7 +110,7 @@ async def test_vote__performer_of_the_proposal__attests_too(scene: Scene) -> Non
 @pytest.mark.parametrize(
     "artefacts", [Artefacts(challenger=BROKEN_MODEL), Artefacts(champion=BROKEN_MODEL)], ids=["invalid", "failed"]
 )
-async def test_vote__correct_evaluation_of_a_wrong_model__is_approved(scene: Scene, artefacts: Artefacts) -> None:
+async def test_correct_evaluation_of_an_invalid_model_is_approved(scene: Scene, artefacts: Artefacts) -> None:
     task, site = await scene.open_task(artefacts), scene.open_site()
     assert (await scene.vote(site, await scene.propose(task))).approved
 
@@ -128,7 +128,9 @@ async def test_vote__correct_evaluation_of_a_wrong_model__is_approved(scene: Sce
     ],
     ids=["python", "cpu", "later engine", "later format"],
 )
-async def test_vote__scores_differ_and_are_not_known_to_be_exact__abstains(scene: Scene, artefacts: Artefacts) -> None:
+async def test_validator_abstains_on_a_score_mismatch_unless_scores_are_known_to_be_exact(
+    scene: Scene, artefacts: Artefacts
+) -> None:
     task, site = await scene.open_task(artefacts), scene.open_site()
     assert await abstain(scene, site, seal(*await scene.evaluate(task, drift=100_000))) == "score_mismatch"
 
@@ -137,7 +139,7 @@ async def test_vote__scores_differ_and_are_not_known_to_be_exact__abstains(scene
     ("known", "later", "reason"),
     [(b"report/1", b"report/2", "bad_format"), (b"approximate", b"bootstrap", "score_mismatch")],
 )
-async def test_vote__scores_differ_in_a_later_releases_report__abstains(
+async def test_validator_abstains_on_a_score_mismatch_in_a_report_from_a_newer_release(
     scene: Scene, task: Task, site: Site, known: bytes, later: bytes, reason: str
 ) -> None:
     evaluation, cid = await scene.evaluate(task, drift=100_000)
@@ -145,7 +147,7 @@ async def test_vote__scores_differ_in_a_later_releases_report__abstains(
     assert await abstain(scene, site, seal(replace(evaluation, report_hash=report_hash(report)), report)) == reason
 
 
-async def test_vote__mismatch__project_comes_last_until_we_agree_with_another_operator(scene: Scene) -> None:
+async def test_mismatch_lowers_project_priority_until_we_agree_with_another_operator(scene: Scene) -> None:
     site, gate, priorities = scene.open_site(), asyncio.Event(), list[Priority]()
     site.evaluator.gate, numbers = gate, iter(range(99))
     for drift, is_ours in ((100_000, False), (0, True), (0, False), (0, False)):
@@ -163,7 +165,7 @@ async def test_vote__mismatch__project_comes_last_until_we_agree_with_another_op
 
 
 @pytest.mark.parametrize("status", [TaskStatus.SETTLED, TaskStatus.EXPIRED])
-async def test_vote__task_becomes_final_meanwhile__evaluation_is_cancelled(
+async def test_evaluation_is_cancelled_when_the_task_becomes_final(
     scene: Scene, task: Task, site: Site, status: TaskStatus
 ) -> None:
     site.evaluator.gate = asyncio.Event()
@@ -188,7 +190,7 @@ async def abstain(scene: Scene, site: Site, proposal: Record) -> str:
 
 # The drift has a margin of 1, because means that end in .5 are rounded to even, which can hide a difference of 1.
 @pytest.mark.parametrize("drift", [-TOLERANCE - 2, TOLERANCE + 2, 100_000])
-async def test_vote__beyond_the_tolerance__is_rejected(scene: Scene, drift: int, task: Task, site: Site) -> None:
+async def test_scores_beyond_the_tolerance_are_rejected(scene: Scene, drift: int, task: Task, site: Site) -> None:
     evaluation, report = await scene.evaluate(task, drift=drift)
     message = await scene.vote(site, seal(evaluation, report))
     assert (message.approved, message.reason) == (False, Reason.SCORE_MISMATCH.code)
@@ -196,7 +198,7 @@ async def test_vote__beyond_the_tolerance__is_rejected(scene: Scene, drift: int,
     BLS.verify(BLS.public_key(site.keys.bls), digest, message.signature)
 
 
-async def test_vote__performer_reports_a_good_model_as_invalid__is_rejected(scene: Scene) -> None:
+async def test_proposal_that_calls_a_valid_model_invalid_is_rejected(scene: Scene) -> None:
     task, site = await scene.open_task(), scene.open_site()
     honest, _ = await scene.evaluate(task)
     result = EvaluateResult(Code.INVALID, Reason.BAD_HEADER, (), ())
@@ -214,7 +216,7 @@ async def test_vote__performer_reports_a_good_model_as_invalid__is_rejected(scen
     assert (message.approved, message.reason) == (False, Reason.SCORE_MISMATCH.code)
 
 
-async def test_vote__report_states_other_scores__is_rejected(scene: Scene, task: Task, site: Site) -> None:
+async def test_proposal_whose_report_has_different_scores_is_rejected(scene: Scene, task: Task, site: Site) -> None:
     evaluation, _ = await scene.evaluate(task)
     _, other_report = await scene.evaluate(task, drift=1)
     evaluation = replace(evaluation, report_hash=report_hash(other_report))
@@ -223,7 +225,7 @@ async def test_vote__report_states_other_scores__is_rejected(scene: Scene, task:
     assert site.evaluator.requests == []  # a proposal that contradicts its report needs no evaluation
 
 
-async def test_vote__report_is_malformed__is_rejected(scene: Scene, task: Task, site: Site) -> None:
+async def test_proposal_with_a_malformed_report_is_rejected(scene: Scene, task: Task, site: Site) -> None:
     evaluation, _ = await scene.evaluate(task)
     report = await scene.files.add(b"trust me")
     message = await scene.vote(site, seal(replace(evaluation, report_hash=report_hash(report)), report))
@@ -234,13 +236,15 @@ async def test_vote__report_is_malformed__is_rejected(scene: Scene, task: Task, 
 # ---- no vote at all
 
 
-async def test_check__message_of_another_type__is_refused(scene: Scene, task: Task, site: Site) -> None:
+async def test_message_of_another_type_is_refused(scene: Scene, task: Task, site: Site) -> None:
     message = Abstained(task.task_id, Attempt(0), b"\x01" * 32, KEYS[1].operator_id, "unavailable")
     record = build_record(Topic.EVALUATIONS, message, signer=EcdsaSigner(KEYS[1].ecdsa, DOMAIN), time_ms=1)
     assert await refuse(scene, site, record) is Reason.UNKNOWN_TYPE
 
 
-async def test_check__performer_joined_a_later_set__is_refused(scene: Scene, task: Task, site: Site) -> None:
+async def test_proposal_is_refused_if_its_performer_only_joined_a_later_operator_set(
+    scene: Scene, task: Task, site: Site
+) -> None:
     evaluation, report = await scene.evaluate(task)
     scene.chain.seal(seal_operators(*KEYS, STRANGER, version=2))
     await scene.driver.mine()
@@ -248,7 +252,7 @@ async def test_check__performer_joined_a_later_set__is_refused(scene: Scene, tas
     assert await refuse(scene, site, record) is Reason.UNKNOWN_OPERATOR
 
 
-async def test_check__we_joined_a_later_set__is_refused(scene: Scene) -> None:
+async def test_proposal_is_refused_if_we_only_joined_a_later_operator_set(scene: Scene) -> None:
     """Membership is checked against the task's operator set, and not the latest set."""
     task = await scene.open_task()
     scene.chain.seal(seal_operators(*KEYS, STRANGER, version=2))
@@ -297,13 +301,13 @@ FORGERIES: dict[str, tuple[Callable[[Evaluation, Cid], Record], Reason]] = {
 
 
 @pytest.mark.parametrize("forgery", FORGERIES)
-async def test_check__proposal_is_forged_in_one_point__is_refused(scene: Scene, forgery: str) -> None:
+async def test_proposal_with_one_forged_field_is_refused(scene: Scene, forgery: str) -> None:
     task, site = await scene.open_task(), scene.open_site()
     forge, reason = FORGERIES[forgery]
     assert await refuse(scene, site, forge(*await scene.evaluate(task))) is reason
 
 
-async def test_check__seed_block_was_reorganised__is_refused(scene: Scene, task: Task, site: Site) -> None:
+async def test_proposal_is_refused_after_a_reorg_of_its_seed_block(scene: Scene, task: Task, site: Site) -> None:
     """A vote on an input with another seed could get an honest operator slashed."""
     record = await scene.propose(task)
     await scene.driver.reorganise(CONFIRMATIONS + 1, mined=CONFIRMATIONS + 1)
@@ -312,27 +316,27 @@ async def test_check__seed_block_was_reorganised__is_refused(scene: Scene, task:
 
 
 @pytest.mark.parametrize("end", [lambda task: attempt_end(task, Attempt(0)), lambda task: task.deadline])
-async def test_check__attempt_or_task_is_over_by_time__is_refused(scene: Scene, end: Callable[[Task], int]) -> None:
+async def test_proposal_for_an_expired_attempt_or_task_is_refused(scene: Scene, end: Callable[[Task], int]) -> None:
     task, site = await scene.open_task(), scene.open_site()
     record = await scene.propose(task)
     await scene.driver.mine_to(end(task) + 1)
     assert await refuse(scene, site, record) is Reason.WRONG_ATTEMPT
 
 
-async def test_check__attempt_was_rejected__is_refused(scene: Scene, task: Task, site: Site) -> None:
+async def test_proposal_for_a_rejected_attempt_is_refused(scene: Scene, task: Task, site: Site) -> None:
     record = await scene.propose(task)
     scene.chain.reject_attempt(task.task_id)
     assert await refuse(scene, site, record) is Reason.WRONG_ATTEMPT
 
 
 @pytest.mark.parametrize("status", [TaskStatus.SETTLED, TaskStatus.EXPIRED])
-async def test_check__task_is_final__is_refused(scene: Scene, status: TaskStatus, task: Task, site: Site) -> None:
+async def test_proposal_for_a_final_task_is_refused(scene: Scene, status: TaskStatus, task: Task, site: Site) -> None:
     record = await scene.propose(task)
     scene.chain.close_task(task.task_id, status)
     assert await refuse(scene, site, record) is Reason.TASK_CLOSED
 
 
-async def test_check__next_attempt_by_another_operator__is_refused_at_once(scene: Scene) -> None:
+async def test_proposal_for_the_next_attempt_from_the_wrong_operator_is_refused_at_once(scene: Scene) -> None:
     """Only the next performer's proposal is worth waiting for."""
     task, site = await scene.open_task(), scene.open_site()
     evaluation, report = await scene.evaluate(task, attempt=1)
@@ -354,12 +358,12 @@ async def put_back_many(scene: Scene, site: Site, task: Task, *, attempt: int = 
     return caught.value.reason
 
 
-async def test_check__next_performer_sends_many_early_proposals__the_rest_is_refused(scene: Scene) -> None:
+async def test_excess_early_proposals_from_the_next_performer_are_refused(scene: Scene) -> None:
     task, site = await scene.open_task(), scene.open_site()
     assert await put_back_many(scene, site, task, attempt=1) is Reason.TOO_MANY_RECORDS
 
 
-async def test_check__node_is_out__costs_no_sender_its_share(scene: Scene, task: Task, site: Site) -> None:
+async def test_rpc_outage_does_not_count_against_a_senders_rate_limit(scene: Scene, task: Task, site: Site) -> None:
     """Otherwise an outage of our RPC node would cause honest proposals to be dropped."""
     await scene.vote(site, await scene.propose(task))
     await scene.driver.mine()
@@ -367,7 +371,7 @@ async def test_check__node_is_out__costs_no_sender_its_share(scene: Scene, task:
     assert await put_back_many(scene, site, task) is Reason.RPC_UNREACHABLE
 
 
-async def test_check__task_is_unknown_here__is_tried_again(scene: Scene, task: Task, site: Site) -> None:
+async def test_proposal_for_an_unknown_task_is_retried(scene: Scene, task: Task, site: Site) -> None:
     """Our node may lag behind the performer's node."""
     record = await scene.propose(task)
     scene.chain.remove_task(task.task_id)
@@ -375,14 +379,14 @@ async def test_check__task_is_unknown_here__is_tried_again(scene: Scene, task: T
         await within(site.validator.on_evaluation(deliver(record)))
 
 
-async def test_check__node_is_unreachable__is_tried_again(scene: Scene, task: Task, site: Site) -> None:
+async def test_proposal_is_retried_when_the_rpc_node_is_unreachable(scene: Scene, task: Task, site: Site) -> None:
     record = await scene.propose(task)
     scene.chain.is_reachable = False
     with pytest.raises(Retry, match=r"^rpc_unreachable:"):
         await within(site.validator.on_evaluation(deliver(record)))
 
 
-async def test_check__seed_is_not_deep_enough_here__waits_for_it(scene: Scene) -> None:
+async def test_validator_waits_until_the_seed_has_enough_confirmations(scene: Scene) -> None:
     task = await open_task(scene.chain, scene.files)
     await scene.driver.mine_to(task.seed_block + CONFIRMATIONS - 1)
     site, record = scene.open_site(), await scene.propose(task)
@@ -393,7 +397,7 @@ async def test_check__seed_is_not_deep_enough_here__waits_for_it(scene: Scene) -
     assert (await within(handling)).approved
 
 
-async def test_check__our_branch_changes_while_we_wait_for_the_seed__new_input_is_approved(scene: Scene) -> None:
+async def test_new_input_is_approved_after_a_reorg_while_waiting_for_the_seed(scene: Scene) -> None:
     """The task is read before the wait, so that copy may belong to a branch that was reorged away."""
     task = await open_task(scene.chain, scene.files)
     await scene.driver.mine_to(task.seed_block)
@@ -406,7 +410,9 @@ async def test_check__our_branch_changes_while_we_wait_for_the_seed__new_input_i
     assert (await within(handling)).approved
 
 
-async def test_check__attempt_has_not_begun_here__waits_for_it(scene: Scene, task: Task, site: Site) -> None:
+async def test_validator_waits_for_an_attempt_that_has_not_started_on_its_node(
+    scene: Scene, task: Task, site: Site
+) -> None:
     await scene.driver.mine_to(attempt_end(task, Attempt(0)) - 1)
     record = await scene.propose(task, attempt=1)
     handling = scene.start(site, record)
@@ -416,7 +422,9 @@ async def test_check__attempt_has_not_begun_here__waits_for_it(scene: Scene, tas
     assert (await within(handling)).approved
 
 
-async def test_check__rejection_not_seen_here__waits_for_it(scene: Scene, task: Task, site: Site) -> None:
+async def test_validator_waits_until_it_sees_the_previous_attempts_rejection(
+    scene: Scene, task: Task, site: Site
+) -> None:
     handling = scene.start(site, await scene.propose(task, attempt=1))
     await let_others_run()
     scene.chain.mine()
@@ -425,11 +433,11 @@ async def test_check__rejection_not_seen_here__waits_for_it(scene: Scene, task: 
     assert (await within(handling)).approved
 
 
-async def test_check__attempt_is_two_ahead__is_refused_at_once(scene: Scene, task: Task, site: Site) -> None:
+async def test_proposal_two_attempts_ahead_is_refused_at_once(scene: Scene, task: Task, site: Site) -> None:
     assert await refuse(scene, site, await scene.propose(task, attempt=2)) is Reason.WRONG_ATTEMPT
 
 
-async def test_decide__evaluator_is_busy__comes_back_when_there_is_room(scene: Scene, task: Task, site: Site) -> None:
+async def test_validator_retries_once_the_busy_evaluator_has_capacity(scene: Scene, task: Task, site: Site) -> None:
     site.evaluator.busy = 2
     assert (await scene.vote(site, await scene.propose(task))).approved
     assert site.artefacts.fetched.count(task.input.champion_cid) == 1
@@ -442,17 +450,19 @@ def fail() -> None:
     raise Retry(Reason.TIMEOUT, "too slow for this machine")
 
 
-async def test_decide__performer_did_not_finish_and_neither_do_we__approves(scene: Scene) -> None:
+async def test_unfinished_result_is_approved_if_we_cannot_finish_either(scene: Scene) -> None:
     task, site = await scene.open_task(), scene.open_site()
     site.evaluator.on_evaluated = fail
     assert (await scene.vote(site, await scene.propose(task, code=Code.UNFINISHED))).approved
 
 
-async def test_decide__performer_did_not_finish_but_we_do__abstains(scene: Scene, task: Task, site: Site) -> None:
+async def test_validator_abstains_on_an_unfinished_result_if_it_can_finish(
+    scene: Scene, task: Task, site: Site
+) -> None:
     assert isinstance(await scene.vote(site, await scene.propose(task, code=Code.UNFINISHED)), Abstained)
 
 
-async def test_decide__contracts_do_not_know_unfinished__abstains(scene: Scene) -> None:
+async def test_validator_abstains_if_the_contracts_do_not_support_the_unfinished_code(scene: Scene) -> None:
     """The contracts of release 0.1.0 would revert on a certificate with the code UNFINISHED."""
     task, site = await scene.open_task(), scene.open_site(takes_unfinished=False)
     assert isinstance(await scene.vote(site, await scene.propose(task, code=Code.UNFINISHED)), Abstained)
@@ -474,7 +484,7 @@ async def abstain_at_the_end(scene: Scene, site: Site, task: Task, record: Recor
     return message
 
 
-async def test_decide__store_stays_unreachable__abstains_when_the_attempt_ends(scene: Scene) -> None:
+async def test_validator_abstains_at_the_end_of_the_attempt_if_the_store_stays_unreachable(scene: Scene) -> None:
     task, site = await scene.open_task(), scene.open_site()
     site.artefacts.is_reachable = False
     evaluation, report = await scene.evaluate(task)
@@ -485,7 +495,7 @@ async def test_decide__store_stays_unreachable__abstains_when_the_attempt_ends(s
     assert count(site.metrics, "abstentions_total", reason="unavailable") == 1
 
 
-async def test_decide__evaluator_stays_busy__abstains_when_the_attempt_ends(scene: Scene) -> None:
+async def test_validator_abstains_at_the_end_of_the_attempt_if_the_evaluator_stays_busy(scene: Scene) -> None:
     task, site = await scene.open_task(), scene.open_site()
     site.evaluator.busy = 10**9
     message = await abstain_at_the_end(scene, site, task, await scene.propose(task))
@@ -493,7 +503,7 @@ async def test_decide__evaluator_stays_busy__abstains_when_the_attempt_ends(scen
 
 
 @pytest.mark.parametrize(("code", "reason"), [(Code.VALID, Reason.TIMEOUT), (Code.UNFINISHED, Reason.RPC_ERROR)])
-async def test_decide__only_we_fail_or_not_for_want_of_power__abstains_when_the_attempt_ends(
+async def test_validator_abstains_if_only_it_fails_or_the_cause_is_not_a_resource_limit(
     scene: Scene, code: Code, reason: Reason
 ) -> None:
     def fail_so() -> None:
@@ -507,7 +517,7 @@ async def test_decide__only_we_fail_or_not_for_want_of_power__abstains_when_the_
 
 @pytest.mark.parametrize("attempt", [0, 1])
 @pytest.mark.parametrize("name", ["champion_cid", "challenger_cid"])
-async def test_decide__artefact_comes_late__is_still_approved(scene: Scene, name: str, attempt: int) -> None:
+async def test_proposal_is_approved_when_an_artefact_arrives_late(scene: Scene, name: str, attempt: int) -> None:
     task, site = await scene.open_task(), scene.open_site()
     await scene.driver.mine_to(max(scene.chain.head, attempt_begin(task, Attempt(attempt))))
     site.artefacts.missing.add(getattr(task.input, name))
@@ -519,7 +529,7 @@ async def test_decide__artefact_comes_late__is_still_approved(scene: Scene, name
     assert (await within(handling)).approved
 
 
-async def test_decide__attempt_began_by_a_rejection__abstains_at_its_own_end(scene: Scene) -> None:
+async def test_validator_abstains_at_the_end_of_an_attempt_that_a_rejection_started(scene: Scene) -> None:
     """A rejection moves the attempt's end earlier, so the end that was computed before it is stale."""
     task, site = await scene.open_task(), scene.open_site()
     record = await scene.propose(task, attempt=1)
@@ -538,7 +548,7 @@ async def test_decide__attempt_began_by_a_rejection__abstains_at_its_own_end(sce
 # ---- UNAVAILABLE
 
 
-async def test_decide__both_cannot_fetch_the_challenger__approves_from_the_middle_on(scene: Scene) -> None:
+async def test_unavailable_is_approved_from_mid_attempt_if_we_cannot_fetch_the_model_either(scene: Scene) -> None:
     task, site = await scene.open_task(attempt_blocks=20), scene.open_site()
     site.artefacts.missing.add(task.input.challenger_cid)
     handling = scene.start(site, await scene.propose(task, code=Code.UNAVAILABLE))
@@ -551,7 +561,7 @@ async def test_decide__both_cannot_fetch_the_challenger__approves_from_the_middl
     assert (await within(handling)).approved
 
 
-async def test_decide__search_for_the_challenger_outlasts_the_attempt__approves_in_the_next_one(scene: Scene) -> None:
+async def test_approval_comes_in_the_next_attempt_if_the_challenger_fetch_outlasts_this_one(scene: Scene) -> None:
     task, site, ended = await scene.open_task(attempt_blocks=20), scene.open_site(), asyncio.Event()
     cid = task.input.challenger_cid
     site.artefacts.missing.add(cid)
@@ -564,13 +574,13 @@ async def test_decide__search_for_the_challenger_outlasts_the_attempt__approves_
     assert (await within(handling)).approved
 
 
-async def test_decide__only_we_can_fetch_the_challenger__abstains(scene: Scene, task: Task, site: Site) -> None:
+async def test_validator_abstains_if_only_it_can_fetch_the_challenger(scene: Scene, task: Task, site: Site) -> None:
     message = await scene.vote(site, await scene.propose(task, code=Code.UNAVAILABLE))
     assert isinstance(message, Abstained)
     assert message.reason == Reason.UNAVAILABLE.code
 
 
-async def test_decide__only_the_performer_can_fetch_the_challenger__abstains_when_the_attempt_ends(
+async def test_validator_abstains_at_attempt_end_if_only_the_performer_has_the_challenger(
     scene: Scene,
 ) -> None:
     task, site = await scene.open_task(), scene.open_site()
@@ -579,7 +589,7 @@ async def test_decide__only_the_performer_can_fetch_the_challenger__abstains_whe
     assert message.reason == Reason.UNAVAILABLE.code
 
 
-async def test_decide__proposed_unavailable_and_we_miss_the_champion__abstains(scene: Scene) -> None:
+async def test_validator_abstains_on_an_unavailable_result_if_it_lacks_the_champion(scene: Scene) -> None:
     task, site = await scene.open_task(), scene.open_site()
     site.artefacts.missing.update({task.input.champion_cid, task.input.challenger_cid})
     record = await scene.propose(task, code=Code.UNAVAILABLE)
@@ -590,14 +600,16 @@ async def test_decide__proposed_unavailable_and_we_miss_the_champion__abstains(s
 # ---- one vote for each input
 
 
-async def test_vote__performer_proposes_twice__only_the_first_gets_a_vote(scene: Scene, task: Task, site: Site) -> None:
+async def test_only_the_first_of_two_proposals_from_a_performer_gets_a_vote(
+    scene: Scene, task: Task, site: Site
+) -> None:
     await scene.vote(site, await scene.propose(task))
     with pytest.raises(Invalid, match=r"^already_voted:"):
         await scene.vote(site, await scene.propose(task, drift=1))
     assert count_recorded(scene) == 1
 
 
-async def test_vote__restart_after_an_approval__gives_the_same_vote_whatever_the_evaluator_does(scene: Scene) -> None:
+async def test_approval_is_repeated_after_a_restart_regardless_of_the_evaluator(scene: Scene) -> None:
     task, site = await scene.open_task(), scene.open_site()
     record = await scene.propose(task)
     first = await scene.vote(site, record)
@@ -614,7 +626,7 @@ async def test_vote__restart_after_an_approval__gives_the_same_vote_whatever_the
     assert await voting == replace(first, evaluation_proof=b"")
 
 
-async def test_vote__own_evaluation_changes_after_a_restart__signs_no_second_vote(scene: Scene) -> None:
+async def test_no_second_vote_is_signed_if_our_evaluation_changes_after_a_restart(scene: Scene) -> None:
     task, site = await scene.open_task(), scene.open_site()
     record = await scene.propose(task, drift=1_000)
     assert not (await scene.vote(site, record)).approved
@@ -624,7 +636,7 @@ async def test_vote__own_evaluation_changes_after_a_restart__signs_no_second_vot
         await scene.vote(again, record)
 
 
-async def test_vote__restart_after_a_rejection__signs_it_again(scene: Scene, task: Task, site: Site) -> None:
+async def test_rejection_is_signed_again_after_a_restart(scene: Scene, task: Task, site: Site) -> None:
     record = await scene.propose(task, drift=1_000)
     first = await scene.vote(site, record)
     assert not first.approved
@@ -632,9 +644,7 @@ async def test_vote__restart_after_a_rejection__signs_it_again(scene: Scene, tas
 
 
 @pytest.mark.parametrize("drift", [0, 1_000], ids=["approved", "rejected"])
-async def test_vote__performer_proposes_something_else_after_a_restart__is_refused_without_an_evaluation(
-    scene: Scene, drift: int
-) -> None:
+async def test_conflicting_proposal_after_a_restart_is_refused_without_an_evaluation(scene: Scene, drift: int) -> None:
     task, site = await scene.open_task(), scene.open_site()
     await scene.vote(site, await scene.propose(task, drift=drift))
     again = scene.restart(site)
@@ -644,7 +654,7 @@ async def test_vote__performer_proposes_something_else_after_a_restart__is_refus
     assert len(again.evaluator.requests) == evaluated
 
 
-async def test_vote__next_attempt__gets_a_new_vote(scene: Scene, task: Task, site: Site) -> None:
+async def test_next_attempt_gets_a_new_vote(scene: Scene, task: Task, site: Site) -> None:
     await scene.vote(site, await scene.propose(task, drift=100))
     scene.chain.reject_attempt(task.task_id)
     await scene.driver.mine()
@@ -656,7 +666,7 @@ async def test_vote__next_attempt__gets_a_new_vote(scene: Scene, task: Task, sit
 # ---- validation on request
 
 
-async def test_judge__right_evaluation__is_approved_and_nothing_is_signed(scene: Scene, task: Task, site: Site) -> None:
+async def test_judge_approves_a_correct_evaluation_without_signing(scene: Scene, task: Task, site: Site) -> None:
     evaluation, report = await scene.evaluate(task)
     assert await within(site.validator.judge(evaluation, report)) == APPROVAL
     log, _ = scene.logs[-1]
@@ -666,14 +676,16 @@ async def test_judge__right_evaluation__is_approved_and_nothing_is_signed(scene:
     assert not message.approved
 
 
-async def test_judge__report_hash_of_another_report__is_refused(scene: Scene, task: Task, site: Site) -> None:
+async def test_judge_refuses_a_mismatched_report_hash(scene: Scene, task: Task, site: Site) -> None:
     evaluation, _ = await scene.evaluate(task)
     _, other_report = await scene.evaluate(task, drift=1)
     with pytest.raises(Invalid, match=r"^report_mismatch:"):
         await site.validator.judge(evaluation, other_report)
 
 
-async def test_judge__many_unknown_tasks__leave_the_performer_its_share(scene: Scene, task: Task, site: Site) -> None:
+async def test_judging_unknown_tasks_does_not_count_against_the_performers_rate_limit(
+    scene: Scene, task: Task, site: Site
+) -> None:
     evaluation, report = await scene.evaluate(task)
     for number in range(MAX_IN_BLOCK + 1):
         with pytest.raises(Retry):

@@ -33,7 +33,7 @@ def copy(tmp_path: Path) -> Path:
         ("zarathustra/chain/abi/AvsLogic.json", '"0x60', '"0x61', 1),
     ],
 )
-def test_sealed__a_file_changed__only_what_the_bytecode_depends_on_counts(
+def test_exported_abi_is_stale_only_after_a_change_that_affects_the_bytecode(
     copy: Path, file: str, old: str, new: str, status: int
 ) -> None:
     text = (copy / file).read_text()

@@ -10,13 +10,13 @@ from tools.contracts.slither import SWITCHED_OFF, build_info_of, find_unread, ru
 from tools.contracts.solidity import CONTRACTS, parse_sources
 
 
-def test_configuration__each_switched_off_detector__has_a_reason() -> None:
+def test_every_disabled_detector_has_a_reason() -> None:
     configuration = json.loads((CONTRACTS / "slither.config.json").read_text())
     assert configuration["detectors_to_exclude"].split(",") == sorted(SWITCHED_OFF)
     assert configuration["filter_paths"] == "node_modules"  # none of our own files is filtered
 
 
-def test_answers__each_comment_in_src__gives_a_reason() -> None:
+def test_every_slither_disable_comment_gives_a_reason() -> None:
     mark = "// slither-disable"
     lines = [line for path in CONTRACTS.glob("src/**/*.sol") for line in path.read_text().splitlines() if mark in line]
     assert lines
@@ -27,7 +27,7 @@ def test_answers__each_comment_in_src__gives_a_reason() -> None:
         assert reason.endswith("."), line
 
 
-def test_build_info__parsed_sources__have_no_bytecode_and_the_compiler_s_version(tmp_path: Path) -> None:
+def test_build_info_has_the_compiler_version_and_no_bytecode(tmp_path: Path) -> None:
     contracts = make_contracts(tmp_path, {"src/A.sol": "contract A { function f() external pure {} }"})
     info = build_info_of(parse_sources(contracts))
     answer = info["output"]["contracts"]["src/A.sol"]["A"]
@@ -41,7 +41,7 @@ def test_build_info__parsed_sources__have_no_bytecode_and_the_compiler_s_version
     ("place", "count"),
     [("src/libraries/A.sol#1-3", 1), ("node_modules/@openzeppelin/contracts/utils/A.sol#1-3", 0)],
 )
-def test_find_unread__a_function_that_slither_gave_up_on__counts_if_it_is_ours(place: str, count: int) -> None:
+def test_function_that_slither_cannot_analyze_counts_only_in_our_sources(place: str, count: int) -> None:
     output = f"ERROR:ContractSolcParsing:Impossible to generate IR for A.f ({place}):\n 'NoneType' object\n"
     assert len(find_unread(output)) == count
 
@@ -54,7 +54,7 @@ def test_find_unread__a_function_that_slither_gave_up_on__counts_if_it_is_ours(p
         ("ERROR:ContractSolcParsing:Impossible to generate IR for A.f (src/A.sol#1):", 0, 1),
     ],
 )
-def test_run_slither__what_it_says__decides_the_exit_status(
+def test_slither_findings_and_analysis_errors_set_the_exit_status(
     said: str, status: int, expected: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     contracts = make_contracts(tmp_path / "contracts", {"src/A.sol": "contract A { function f() external pure {} }"})

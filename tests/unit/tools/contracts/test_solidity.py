@@ -9,12 +9,12 @@ from tests.kit.solidity import make_contracts
 from tools.contracts.solidity import CONTRACTS, EVM_VERSION, parse_sources, read_sources
 
 
-def test_settings__evm_version__is_forge_s() -> None:
+def test_evm_version_matches_the_forge_configuration() -> None:
     settings = tomllib.loads((CONTRACTS / "foundry.toml").read_text())["profile"]["default"]
     assert settings["evm_version"] == EVM_VERSION
 
 
-def test_read_sources__ours__every_file_and_what_it_imports() -> None:
+def test_read_sources_returns_all_our_files_and_their_imports() -> None:
     texts = read_sources(CONTRACTS)
     ours = {path.relative_to(CONTRACTS).as_posix() for path in CONTRACTS.glob("src/**/*.sol")}
     assert ours <= texts.keys()
@@ -22,7 +22,7 @@ def test_read_sources__ours__every_file_and_what_it_imports() -> None:
     assert not any(path.startswith("test/") for path in texts)
 
 
-def test_parse_sources__files_that_import_each_other__a_tree_for_each(tmp_path: Path) -> None:
+def test_files_that_import_each_other_each_get_a_syntax_tree(tmp_path: Path) -> None:
     contracts = make_contracts(
         tmp_path,
         {
@@ -37,7 +37,7 @@ def test_parse_sources__files_that_import_each_other__a_tree_for_each(tmp_path: 
     }
 
 
-def test_parse_sources__does_not_compile__raises_with_solc_s_text(tmp_path: Path) -> None:
+def test_compile_error_is_raised_with_the_solc_message(tmp_path: Path) -> None:
     contracts = make_contracts(tmp_path, {"src/A.sol": "contract A { uint256 x = true; }"})
     with pytest.raises(ValueError, match="not implicitly convertible"):
         parse_sources(contracts)

@@ -26,7 +26,7 @@ class Library:
         return number
 
 
-async def test_shared_answers__many_ask_and_one_leaves__the_others_get_one_answer() -> None:
+async def test_concurrent_requests_share_one_result_even_if_one_is_cancelled() -> None:
     library, answers = Library(), SingleFlightCache[str, int](limit=9)
     readers = [asyncio.create_task(answers.get("same", library.find)) for _ in range(5)]
     await let_others_run()
@@ -35,7 +35,7 @@ async def test_shared_answers__many_ask_and_one_leaves__the_others_get_one_answe
     assert await asyncio.gather(*readers[1:]) == [1] * 4
 
 
-async def test_shared_answers__something_changed_meanwhile__later_readers_get_a_new_one() -> None:
+async def test_later_requests_get_a_fresh_result_after_a_change() -> None:
     library, answers = Library(), SingleFlightCache[str, int](limit=9)
     early = asyncio.create_task(answers.get("same", library.find))
     await let_others_run()
@@ -45,7 +45,7 @@ async def test_shared_answers__something_changed_meanwhile__later_readers_get_a_
     assert (await early, await late, await answers.get("same", library.find)) == (1, 2, 2)
 
 
-async def test_shared_answers__failure__is_not_kept() -> None:
+async def test_failure_is_not_cached() -> None:
     library, answers = Library(), SingleFlightCache[str, int](limit=9)
     library.asked = 2
     library.door.set()
@@ -54,7 +54,7 @@ async def test_shared_answers__failure__is_not_kept() -> None:
     assert await answers.get("same", library.find) == 4
 
 
-async def test_shared_answers__too_many_questions__are_forgotten() -> None:
+async def test_entries_are_evicted_when_the_cache_is_over_its_limit() -> None:
     library, answers = Library(), SingleFlightCache[int, int](limit=1)
     library.door.set()
     assert [await answers.get(question, library.find) for question in (1, 2)] == [1, 2]
@@ -62,7 +62,7 @@ async def test_shared_answers__too_many_questions__are_forgotten() -> None:
     assert await answers.get(1, library.find) == 9
 
 
-async def test_take_turns__one_reader_asks_much__another_is_next():
+async def test_client_with_many_requests_does_not_starve_another():
     order, door = [], asyncio.Event()
 
     async def answer(reader):

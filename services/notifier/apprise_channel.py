@@ -12,6 +12,7 @@ from services.notifier.outbox import Message
 from services.notifier.rules import Channel
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.starter_kit.install_source import build_install_hint
 
 TIMEOUT_SECONDS: Final = 60.0
 MAX_TEXT: Final = 3_000  # characters; chat services truncate or reject longer messages
@@ -61,7 +62,7 @@ class AppriseChannel:
     def _check_exit_status(self, status: int | None) -> None:
         place = f"channels.{self._channel.name}.url"
         if status == NO_APPRISE:
-            raise Invalid(Reason.BAD_SETTING, f"{place} needs Apprise: install zarathustra-avs[notifier]")
+            raise Invalid(Reason.BAD_SETTING, f"{place} needs Apprise: {build_install_hint('notifier')}")
         if status == BAD_URL:
             raise Invalid(Reason.BAD_SETTING, f"{place} is not an Apprise URL")  # not shown: it holds a token
         if status:

@@ -7,6 +7,7 @@ from typing import Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.starter_kit.install_source import build_install_hint
 
 # The extra for each import name that can be the first to fail in a command.
 EXTRAS: Final[Mapping[str, str]] = MappingProxyType(
@@ -31,5 +32,5 @@ def require_package(name: str) -> None:
 
 def describe_missing(name: str) -> Invalid:
     """Build the error for a missing package that is listed in EXTRAS."""
-    command = f"pip install 'zarathustra-avs[{EXTRAS[name]}]'"
+    command = build_install_hint(EXTRAS[name])
     return Invalid(Reason.BAD_SETTING, f"{name} is not installed: {command}")

@@ -53,12 +53,13 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
     "crash": "The worker process died during the evaluation, or the model did not respond.",
     "evaluator_busy": "The evaluator service's queue is full. The job will be retried.",
     "evaluator_unreachable": "The evaluator service does not respond.",
-    "no_torch": "This needs PyTorch. Install `zarathustra-avs[evaluation]`.",
-    "no_scipy": "The project's evaluator needs SciPy. Install `zarathustra-avs[solvers]`.",
+    "no_torch": "This needs PyTorch. In a clone of Zarathustra's repository, run `pip install '.[evaluation]'`.",
+    "no_scipy": "The project's evaluator needs SciPy. In a clone of Zarathustra's repository, run "
+    "`pip install '.[solvers]'`.",
     "no_gpu": "The project's engine is `cuda`, but this evaluator service has no GPU enabled. The operator abstains "
     "unless `CUDA` is set.",
-    "too_large": "The project's engine is `exact-large`, which this evaluator service has not enabled. The operator "
-    "abstains unless `LARGE` is set.",
+    "too_large": "The project's engine is `float32-large` or `exact-large`, which this evaluator service has not "
+    "enabled. The operator abstains unless `LARGE` is set.",
     "sandbox_unavailable": "The evaluator service cannot sandbox its worker. See the message and the service's README.",
     "unparsable": "The record does not match its topic's schema.",
     "unknown_type": "The record's `type` header is not a message type of its topic.",

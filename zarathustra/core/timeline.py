@@ -84,7 +84,13 @@ class Situation:
 
 @dataclass(frozen=True)
 class Step:
-    """One stage in a submission's history. It lasts until the next step begins."""
+    """One stage in a submission's history. It lasts until the next step begins.
+
+    Attributes:
+        stage: A string enum of the submission's stages: `committed`, `revealed`, `queued`, `waiting for seed`,
+            `evaluating`, `attested`, `certified`, `posted` or `settled`. Compare it with these strings. It is not
+            `zarathustra.Stage`, which is the stage of an entry in a competition.
+    """
 
     stage: Stage
     text: str

@@ -33,8 +33,8 @@ This is the owner's description. Nobody has checked it, and nothing in it is an 
 
 ## 1. Install
 
-You need Linux on x86-64 and Python 3.11 or later. If `zarathustra --version` already works, run
-`pip install "zarathustra-avs[{extra}]"` to add what the training script needs. Otherwise, run this{where}:
+You need Linux and Python 3.11 to 3.13. Other operating systems are untested. If `zarathustra --version` already works,
+skip the first command: the second adds what the training script needs. Run this{where}:
 
 ```sh
 python3 -m venv .venv && . .venv/bin/activate
@@ -238,7 +238,6 @@ def write_brief(brief: Brief) -> bytes:
         facts="\n".join(f"| {name} | {value} |" for name, value in _list_facts(brief).items()),
         network=(WITH_PORTAL if brief.portal_url else WITHOUT_PORTAL).format(portal_url=brief.portal_url),
         script=SCRIPT,
-        extra=extra,
         where="" if source else "\nin a clone of Zarathustra's Git repository",
         requirement=f"{DISTRIBUTION}[{extra}] @ {source}" if source else f".[{extra}]",
         after=paid if brief.dispute_blocks else "The reward is credited with the verdict.",

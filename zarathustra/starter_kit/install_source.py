@@ -1,23 +1,49 @@
-"""Finds the public Git repository that this package was installed from, for install commands in `brief.md`."""
+"""Builds the pip command that adds an extra. The package is on no index, so the command must name its source."""
 
 import json
+import os
 import re
+import shlex
 from functools import cache
 from importlib.metadata import PackageNotFoundError, distribution
+from pathlib import Path
 from typing import Final
+from urllib.parse import unquote, urlsplit
 
 DISTRIBUTION: Final = "zarathustra-avs"
 # A portal shows the result to everyone, so it must have no credentials, local path or internal host name.
 PUBLIC_SOURCE: Final = re.compile(r"git\+https://(github\.com|gitlab\.com|codeberg\.org)(/[\w.-]+)+@[0-9a-f]{40}")
 
 
-@cache
+def build_install_hint(extra: str, *, is_public: bool = False) -> str:
+    """Return the pip command that adds an extra, from the folder, wheel or Git commit of this installation.
+
+    Set `is_public` for text that is read on other machines, so that it has no local path. If there is no source to
+    name, the command is for a clone, and a remark after it says so.
+    """
+    if source := find_install_source():
+        return f'pip install "{DISTRIBUTION}[{extra}] @ {source}"'
+    origin = json.loads(_read_direct_url())
+    url = urlsplit(origin.get("url", ""))
+    path = Path(unquote(url.path), origin.get("subdirectory", ""))
+    if is_public or url.scheme != "file" or not os.path.exists(path):  # unlike Path.exists, it never raises
+        return f'pip install ".[{extra}]" (in a clone of Zarathustra\'s repository)'
+    editable = "-e " if origin.get("dir_info", {}).get("editable") else ""
+    return f"pip install {editable}{shlex.quote(f'{path}[{extra}]')}"
+
+
 def find_install_source() -> str | None:
     """Return the pip URL of the installed commit, or None unless it came from a well-known Git host."""
+    return parse_install_source(_read_direct_url())
+
+
+@cache
+def _read_direct_url() -> str:
+    """Return the installer's record of where this package came from (PEP 610), as JSON."""
     try:
-        return parse_install_source(distribution(DISTRIBUTION).read_text("direct_url.json") or "{}")
+        return distribution(DISTRIBUTION).read_text("direct_url.json") or "{}"
     except PackageNotFoundError:
-        return None
+        return "{}"
 
 
 def parse_install_source(direct_url: str) -> str | None:

@@ -9,6 +9,7 @@ from zarathustra.formats.evaluators.goals import ERROR_POWERS, NEXT_TOKEN
 from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.preprocessing import RawPreprocessing, list_features, parse_preprocessing
 from zarathustra.formats.python_evaluator import is_python
+from zarathustra.starter_kit.install_source import build_install_hint
 from zarathustra.starter_kit.scripts import Script, Step, write_loss
 
 MAX_ROUNDS: Final = 3_000
@@ -138,7 +139,7 @@ def _build_table_script(table: RawPreprocessing, metric: str, *, rows: int) -> S
     renaming = RENAMING if is_ambiguous or any(map(UNUSABLE_NAME.search, names)) else ""
     loading = TABLE_LOADING.format(codes=".cat.codes" if classes else "", renaming=renaming)
     steps = (
-        Step('This needs LightGBM and pandas: pip install "zarathustra-avs[train]"', TABLE_IMPORTS),
+        Step(f"This needs LightGBM and pandas: {build_install_hint('train', is_public=True)}", TABLE_IMPORTS),
         Step("The target is the last column. LightGBM handles categories and missing values itself.", loading),
         Step(VALIDATE, TABLE_VALIDATION),
         Step(
@@ -155,7 +156,7 @@ def _build_torch_script(architecture: OpenArchitecture, metric: str) -> Script:
     loss = write_loss(metric, outputs, "model(inputs[batch])", "targets[batch]")
     steps = (
         Step(
-            'This needs torch and its ONNX exporter: pip install "zarathustra-avs[torch]"',
+            f"This needs torch and onnxscript: {build_install_hint('torch', is_public=True)}",
             TORCH_IMPORTS,
         ),
         Step("Any model within the project's ceilings will do.", model),

@@ -15,6 +15,7 @@ from zarathustra.formats.evaluators.goals import RMSE, Goal
 from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
 from zarathustra.formats.python_evaluator import is_python
+from zarathustra.starter_kit.install_source import build_install_hint
 from zarathustra.starter_kit.open_training import build_open_script
 from zarathustra.starter_kit.scripts import (
     MODEL,
@@ -29,7 +30,7 @@ from zarathustra.starter_kit.scripts import (
 
 __all__ = ["MODEL", "NOTEBOOK", "SCRIPT", "write_owner_script", "write_training"]
 
-NEEDS_TORCH: Final = 'This needs torch: pip install "zarathustra-avs[evaluation]"'
+NEEDS_TORCH: Final = f"This needs torch: {build_install_hint('evaluation', is_public=True)}"
 
 DECLARED_IMPORTS: Final = """
 import secrets

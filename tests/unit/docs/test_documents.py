@@ -394,4 +394,10 @@ def test_change_checklist_entry_lists_every_affected_file(change: str) -> None:
 
 @pytest.mark.parametrize("change", ["add an op", "add a reason"])
 def test_change_checklist_entry_lists_no_unrelated_file(change: str) -> None:
-    assert read_changes()[change] == find_naming(VOCABULARIES[change])
+    files = {name for name in read_changes()[change] if not name.endswith("/")}  # the importer is a whole folder
+    assert files == find_naming(VOCABULARIES[change])
+
+
+@pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))
+def test_documents_never_install_the_package_from_an_index(document: Path) -> None:
+    assert re.findall(r"install\W+zarathustra-avs", document.read_text(encoding="utf-8"), re.IGNORECASE) == []

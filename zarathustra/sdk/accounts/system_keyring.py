@@ -6,6 +6,7 @@ from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
+from zarathustra.starter_kit.install_source import build_install_hint
 
 SERVICE: Final = "zarathustra"
 
@@ -29,7 +30,7 @@ def save_password(account: Address, password: str) -> None:
         import keyring
         from keyring.errors import KeyringError
     except ImportError as error:
-        raise Invalid(Reason.BAD_SETTING, "cannot use the keyring: install zarathustra-avs[keyring]") from error
+        raise Invalid(Reason.BAD_SETTING, f"cannot use the keyring: {build_install_hint('keyring')}") from error
     try:
         keyring.set_password(SERVICE, format_address(account), password)
     except KeyringError as error:

@@ -25,6 +25,7 @@ from zarathustra.sdk.network.config import Network, load_network
 from zarathustra.sdk.publishing.check_report import CheckReport
 from zarathustra.sdk.publishing.checking import run_checks
 from zarathustra.sdk.publishing.folders import load_project
+from zarathustra.starter_kit.install_source import build_install_hint
 
 
 def create_competition(  # noqa: PLR0913  (the options of `project init`)
@@ -83,7 +84,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         print(zarathustra.create_competition("diamonds", rows, target="price", deadline="30d"))
     """
     if find_spec("sklearn") is None:
-        raise Invalid(Reason.BAD_SETTING, "scikit-learn is not installed: pip install 'zarathustra-avs[data]'")
+        raise Invalid(Reason.BAD_SETTING, f"scikit-learn is not installed: {build_install_hint('data')}")
     from zarathustra.sdk.competitions.creation import init_competition  # needs the extra `data`
 
     options = Options(

@@ -136,7 +136,7 @@ def _is_module(model: Any) -> bool:
 
 
 def _import_torch_converter() -> Any:
-    require_library("onnxscript", source="'zarathustra-avs[torch]'")  # torch's exporter needs it, and onnx
+    require_library("onnxscript", source="onnx onnxscript")  # torch's exporter needs it, and onnx
     from zarathustra.sdk.converters.onnx import torch_modules
 
     return torch_modules

@@ -20,6 +20,7 @@ from zarathustra.sdk.datasets.containers import COMPRESSED_ENDINGS, read_unpacke
 from zarathustra.sdk.datasets.tables.csv_file import convert_to_utf8
 from zarathustra.sdk.datasets.tables.table import refuse
 from zarathustra.sdk.files.user_files import describe_content, read_file
+from zarathustra.starter_kit.install_source import build_install_hint
 
 BYTES: Final = 256  # the vocabulary without a tokenizer
 WINDOW: Final = 1 << 16  # characters encoded at a time: the library needs over a hundred bytes for each
@@ -82,7 +83,7 @@ def load_tokenizer(rules: bytes) -> Any:
     try:
         library = import_module("tokenizers")
     except ImportError as error:
-        message = "tokenizers is not installed: pip install 'zarathustra-avs[data]'"
+        message = f"tokenizers is not installed: {build_install_hint('data')}"
         raise Invalid(Reason.BAD_SETTING, message) from error
     try:
         return library.Tokenizer.from_str(rules.decode())

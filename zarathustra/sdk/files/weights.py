@@ -30,6 +30,7 @@ from zarathustra.formats.tensor_file import Shape, find_shapes, read_tensors
 from zarathustra.sdk.files.arrays import PARAMETERS, decode_arrays, encode_arrays, is_safetensors
 from zarathustra.sdk.files.checkpoints import restore_parameters
 from zarathustra.sdk.files.reading import describe_content, read_file
+from zarathustra.starter_kit.install_source import build_install_hint
 
 PRETRAINED_FILES: Final = ("model.safetensors", "model.safetensors.index.json", "adapter_model.safetensors")
 MAX_DEPTH: Final = 4  # nesting depth at which to look for a checkpoint's state dict
@@ -183,7 +184,7 @@ def _load_torch(content: bytes) -> Mapping[str, Any]:
     try:
         import torch
     except ImportError as error:
-        why = 'reading this file needs torch: pip install "zarathustra-avs[evaluation]"'
+        why = f"reading this file needs torch: {build_install_hint('evaluation')}"
         raise Invalid(Reason.NO_TORCH, why) from error
     try:
         is_archive = content.startswith(b"PK")  # torch cannot list the classes in its old format

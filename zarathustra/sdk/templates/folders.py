@@ -3,6 +3,7 @@
 import json
 import re
 import secrets
+import warnings
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
@@ -67,7 +68,8 @@ def create_project(
 
     The evaluator is a Python file if `has_code` is set, and otherwise JSON. `drop_box` is the URL of the service to
     which contributors upload models. `engines` and `formats` are those that the network's operators have enabled, and
-    `block_seconds` is the chain's block time.
+    `block_seconds` is the chain's block time. Without `engines`, the example uses the legacy engine "exact", with a
+    warning.
 
     With a custom `architecture`, the initial weights are random, and the owner must adapt the evaluator. With a
     `model`, in any form that `import_model` accepts, the project accepts submissions of any architecture. Their inputs
@@ -89,6 +91,9 @@ def create_project(
         raise Invalid(Reason.BAD_SETTING, "an open architecture has no weights to initialize: add --model")
     elif own:
         files[ARCHITECTURE], files[INITIAL] = own, build_random_parameters(own, seed=secrets.randbits(64))
+    elif engines is LEGACY_ENGINES:  # the default; a custom architecture or a model brings its own engine
+        message = 'create_project defaults to the legacy engine "exact": pass engines=["float32"] for a new project'
+        warnings.warn(message, stacklevel=2)
     return write_folder(folder, _add_upload_url(files, drop_box))
 
 

@@ -87,7 +87,7 @@ async def test_send_times_out_when_the_service_does_not_respond() -> None:
 
 
 def test_missing_apprise_error_says_what_to_install() -> None:
-    with pytest.raises(Invalid, match="install zarathustra-avs"):
+    with pytest.raises(Invalid, match=r"pip install .*\[notifier\]"):
         open_channel("json://team", may_be_private=True)._check_exit_status(NO_APPRISE)
 
 

@@ -22,6 +22,7 @@ from zarathustra.sdk.api import Zarathustra, encode_model
 from zarathustra.sdk.competitions.deadlines import parse_deadline
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.starter_kit.install_source import build_install_hint
 
 COUNT_MODULES = "import sys, zarathustra; {}; print(*{{name.split('.')[0] for name in sys.modules}})"
 
@@ -67,7 +68,7 @@ def test_exports_import_without_extras_and_name_the_missing_extra() -> None:
     ended = subprocess.run(  # noqa: S603
         [sys.executable, "-c", WITHOUT_EXTRAS], cwd=ROOT, capture_output=True, text=True, check=False
     )
-    assert "pip install 'zarathustra-avs[data]'" in ended.stderr.splitlines()[-1]
+    assert build_install_hint("data") in ended.stderr.splitlines()[-1]
 
 
 def test_logs_go_to_the_host_application_handlers_not_stdout() -> None:

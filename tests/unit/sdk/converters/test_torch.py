@@ -461,3 +461,16 @@ def refuse(module: nn.Module, example: Any) -> Invalid:
     with pytest.raises(Invalid) as caught:
         from_torch(module, example)
     return caught.value
+
+
+def test_from_torch_warns_when_it_defaults_to_the_legacy_engine() -> None:
+    with pytest.warns(UserWarning, match='from_torch defaults to the legacy engine "exact"') as caught:
+        architecture, _ = from_torch(nn.Linear(2, 1), torch.ones(1, 2))
+    assert json.loads(architecture)["engine"] == "exact"
+    assert caught[0].filename == __file__
+
+
+@pytest.mark.filterwarnings("error::UserWarning")
+@pytest.mark.parametrize("engine", ["exact", "float32"])
+def test_from_torch_does_not_warn_about_a_chosen_engine(engine: str) -> None:
+    from_torch(nn.Linear(2, 1), torch.ones(1, 2), engine=engine)

@@ -83,3 +83,15 @@ def test_invalid_upload_service_url_creates_no_files(tmp_path: Path, address: st
     with pytest.raises(Invalid):
         create_project(tmp_path / "new", drop_box=address)
     assert not (tmp_path / "new").exists()
+
+
+def test_create_project_warns_when_it_defaults_to_the_legacy_engine(tmp_path: Path) -> None:
+    with pytest.warns(UserWarning, match='defaults to the legacy engine "exact"') as caught:
+        create_project(tmp_path)
+    assert caught[0].filename == __file__
+
+
+@pytest.mark.filterwarnings("error::UserWarning")
+def test_create_project_does_not_warn_about_a_chosen_engine(tmp_path: Path) -> None:
+    create_project(tmp_path / "chosen", engines=("exact", "cpu"))
+    create_project(tmp_path / "custom", tmp_path / "chosen" / "architecture.json")

@@ -7,9 +7,10 @@ during the trace and stored as constants. The result is then verified against th
 import copy
 import json
 import warnings
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from functools import wraps
 from math import prod
-from typing import Any
+from typing import Any, ParamSpec, TypeVar
 
 import numpy as np
 import torch
@@ -29,16 +30,33 @@ from zarathustra.sdk.converters.torch.verification import SAMPLES, flatten_outpu
 from zarathustra.store.unixfs import compute_cid
 
 ADVICE = "use a smaller model, smaller inputs (fewer pixels or tokens), or the engine float32-large"
+DEFAULT_ENGINE_WARNING = 'defaults to the legacy engine "exact": pass engine="float32" for a new project'
 
 Document = dict[str, Any]  # an architecture as JSON
+P = ParamSpec("P")
+T = TypeVar("T")
 
 
+def _warn_on_default_engine(convert: Callable[P, T]) -> Callable[P, T]:
+    """Decorator that warns if a call omits `engine`. The function itself cannot tell that from `engine="exact"`."""
+
+    @wraps(convert)
+    def warn_and_convert(*arguments: P.args, **options: P.kwargs) -> T:
+        if "engine" not in options:
+            warnings.warn(f"{convert.__name__} {DEFAULT_ENGINE_WARNING}", stacklevel=2)
+        return convert(*arguments, **options)
+
+    return warn_and_convert
+
+
+@_warn_on_default_engine
 def from_torch(module: nn.Module, example: Tensor | tuple[Tensor, ...], *, engine: str = EXACT) -> tuple[bytes, bytes]:
     """Convert a torch module, in evaluation mode, to an architecture file and a weights file.
 
     `example` is a batch of its input, or a tuple with one batch for each input. Only the first sample is traced. The
     module is not changed. Pass `engine="float32"` for a new project, or "float32-large" for a larger model, which fewer
-    operators support. The default is the legacy engine, which warns if it would round columns of the example to zero.
+    operators support. Without `engine`, it warns and uses the legacy engine "exact". With that engine, it also warns if
+    columns of the example would be rounded to zero.
 
     Raises Invalid(UNKNOWN_OP) for an unsupported op, naming it and its submodule, and Invalid(TOO_EXPENSIVE) if a limit
     is exceeded. Raises Invalid(BAD_SHAPE) if the engine does not reproduce the module's outputs, and Invalid if the
@@ -50,6 +68,7 @@ def from_torch(module: nn.Module, example: Tensor | tuple[Tensor, ...], *, engin
     return architecture, parameters
 
 
+@_warn_on_default_engine
 def from_adapted(
     module: nn.Module, example: Tensor | tuple[Tensor, ...], *, engine: str = EXACT
 ) -> tuple[bytes, bytes, bytes]:
@@ -82,7 +101,7 @@ def _convert(
     batches = example if isinstance(example, tuple) else (example,)
     for batch in filter(Tensor.is_floating_point, batches):
         if warning := describe_small_columns(engine, batch.detach().cpu().float().numpy()):
-            warnings.warn(warning, stacklevel=3)
+            warnings.warn(warning, stacklevel=4)
     examples = [_repeat_first_sample(one) for one in batches]
     original = copy.deepcopy(module).to("cpu", torch.float32).eval()
     with torch.no_grad():

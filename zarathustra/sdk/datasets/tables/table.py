@@ -14,6 +14,7 @@ from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.starter_kit.install_source import build_install_hint
 
 MAX_CELLS: Final = 24_000_000  # more than a training set and a test set can hold; larger tables are sampled
 MAX_NAMES_SHOWN: Final = 20
@@ -145,5 +146,5 @@ def import_optional(module: str, purpose: str) -> Any:
     try:
         return import_module(module)
     except ImportError as error:
-        message = f'{purpose} need more packages: pip install "zarathustra-avs[data]"'
+        message = f"{purpose} need more packages: {build_install_hint('data')}"
         raise Invalid(Reason.BAD_SETTING, message) from error

@@ -38,15 +38,18 @@ ERF_IS_ONE = 6.0  # erf rounds to 1 from this value on
 
 def sqrt(xp: Namespace, x: Array) -> Array:
     """Return the correctly rounded square root of positive numbers up to 2⁹⁰⁰. PyTorch's can be one bit off."""
-    root = xp.sqrt(x)
     if xp is np:
-        return root
+        return xp.sqrt(x)
+    is_tiny = x < 2.0**-900  # scaled up, or the correction below would underflow
+    x = xp.where(is_tiny, x * 2.0**200, x)
+    root = xp.sqrt(x)
     square = root * root
     high = root * SPLITTER
     high = high - (high - root)  # the upper half of the bits: products of halves are exact
     low = root - high
     missing = (high * high - square) + 2 * high * low + low * low
-    return root + (x - square - missing) / (2 * root)
+    root = root + (x - square - missing) / (2 * root)
+    return xp.where(is_tiny, root * 2.0**-100, root)
 
 
 def exp(xp: Namespace, x: Array) -> Array:

@@ -83,7 +83,8 @@ def dump_promises(promises: Promises) -> str:
 
 def _read_api() -> Iterator[str]:
     for name in zarathustra.__all__:
-        yield from _describe(f"zarathustra.{name}", getattr(zarathustra, name))
+        yield f"zarathustra.{name}"
+        yield from _describe(f"api {name}", getattr(zarathustra, name))
 
 
 def _read_modules(offers: Iterable[str]) -> Iterator[str]:

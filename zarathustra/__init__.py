@@ -10,10 +10,11 @@ The names in `__all__` are the public API; `docs/reference/api.md` describes the
 name is imported when it is first used, because services and commands import this package too and need none of them.
 """
 
+from functools import partial
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
-from zarathustra.compat.hooks import install_aliases
+from zarathustra.compat.hooks import keep_old_names
 
 if TYPE_CHECKING:
     from zarathustra.core.competition import Competition, Phase
@@ -113,14 +114,24 @@ _MODULES: Final = {
     "to_torch": "zarathustra.sdk.converters.torch.convert",
 }
 
-install_aliases()
+keep_old_names()
 
 if not TYPE_CHECKING:  # or type checkers would accept any name
 
     def __getattr__(name: str) -> Any:
         if name not in _MODULES:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        return getattr(import_module(_MODULES[name]), name)
+        try:
+            return getattr(import_module(_MODULES[name]), name)
+        except ModuleNotFoundError as error:
+            if str(error.name).partition(".")[0] != "torch":
+                raise
+            return partial(_require_torch, name)  # fails only when called, so that `import *` needs no torch
+
+    def _require_torch(name: str, /, *_arguments: Any, **_options: Any) -> None:
+        from zarathustra.starter_kit.install_source import build_install_hint
+
+        raise ModuleNotFoundError(f"{name} needs torch: {build_install_hint('evaluation')}", name="torch")
 
 
 def __dir__() -> list[str]:

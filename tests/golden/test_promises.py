@@ -17,7 +17,7 @@ def test_public_api_of_earlier_releases_stays_compatible(version: str) -> None:
 
 def test_new_snapshot_has_the_public_api_and_no_internal_module() -> None:
     offers = read_promises().offers
-    assert "zarathustra.ProjectHandle.submit(model)" in offers
+    assert "api ProjectHandle.submit(model)" in offers
     assert [offer for offer in offers if offer.startswith("zarathustra.sdk")] == []
 
 

@@ -6,7 +6,7 @@ follow the hooks, so the wheel also has a `.pyi` stub for each old path of the S
 
 import sys
 import warnings
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from importlib import import_module
 from importlib.abc import Loader, MetaPathFinder
@@ -24,10 +24,15 @@ _LISTED_PACKAGE: Final = "zarathustra.sdk"
 _PATCHED: Final = _MODULES_WITH_OLD_NAMES | _MODULES_WITH_OLD_METHODS | REPLACED_BY_PACKAGE.keys() | {_LISTED_PACKAGE}
 
 
-def install_aliases() -> None:
+def keep_old_names() -> None:
     """Install the import hooks that make the old paths and names work."""
     sys.meta_path.insert(0, _AliasFinder())  # first, or a module of a moved package would be loaded a second time
     sys.path_hooks.append(_AliasLister)
+
+
+def look_into(module: str) -> Callable[[str], Any]:
+    """Return a package's `__getattr__`, which looks up missing attributes in `module`."""
+    return lambda name: getattr(import_module(module), name)
 
 
 class _AliasFinder(MetaPathFinder, Loader):
@@ -61,21 +66,11 @@ class _PatchingLoader(SourceFileLoader):
         get = _get_from_replaced_module if module.__name__ in REPLACED_BY_PACKAGE else _get_renamed
         vars(module)["__getattr__"] = partial(get, module.__name__)
         super().exec_module(module)
-        for old in RENAMED_METHODS:
-            owner, cls, method = old.rsplit(".", 2)
+        for old, new in RENAMED_METHODS.items():
+            owner, class_name, method = old.rsplit(".", 2)
             if owner == module.__name__:
-                setattr(getattr(module, cls), method, _RenamedMethod(old))
-
-
-class _RenamedMethod:
-    """Descriptor that forwards a method's or property's old name to its new one."""
-
-    def __init__(self, old: str) -> None:
-        self._old = old
-
-    def __get__(self, instance: object, owner: type | None = None) -> Any:
-        _warn(self._old, RENAMED_METHODS[self._old])
-        return getattr(owner if instance is None else instance, RENAMED_METHODS[self._old])
+                cls = getattr(module, class_name)
+                setattr(cls, method, vars(cls)[new])
 
 
 class _AliasLister:
@@ -99,7 +94,7 @@ class _AliasLister:
 def _get_from_old_package(package: str, name: str) -> Any:
     if f"{package}.{name}" in MOVED:  # first, because the current package may have a different module of that name
         return import_module(f"{package}.{name}")
-    return getattr(import_module(MOVED[package]), name)
+    return look_into(MOVED[package])(name)
 
 
 def _get_from_replaced_module(package: str, name: str) -> Any:

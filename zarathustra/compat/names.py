@@ -87,8 +87,6 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.cli.output.echo_answer": "zarathustra.cli.output.echo_command_result",
     "zarathustra.cli.output.outlive_output": "zarathustra.cli.output.ignore_output_errors",
     "zarathustra.cli.owner.check.show_models": "zarathustra.cli.owner.check.with_scoring_progress",
-    "zarathustra.compat.hooks.keep_old_names": "zarathustra.compat.hooks.install_aliases",
-    "zarathustra.compat.hooks.look_into": "zarathustra.compat.replaced.look_into",
     "zarathustra.compat.project_folder.fetch_named": "zarathustra.sdk.projects.download.fetch_referenced_file",
     "zarathustra.core.bounded_dict.Newest": "zarathustra.core.bounded_dict.BoundedDict",
     "zarathustra.core.ssrf.may_reach": "zarathustra.core.ssrf.is_allowed_host",

@@ -1,8 +1,7 @@
-"""Released functions that are no longer used, mostly because standard Ethereum libraries now do their job."""
+"""Released functions that are no longer used, because standard Ethereum libraries now do their job."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from importlib import import_module
 from typing import Any
 
 from zarathustra.system.recursion_limit import preserve_recursion_limit
@@ -42,8 +41,3 @@ def read_web3(crypto: dict[str, Any]) -> Sealed:
 def read_eip2335(crypto: dict[str, Any]) -> Sealed:
     """Return the encrypted key in the `crypto` JSON object of an EIP-2335 keystore, without decrypting it."""
     return Sealed({"version": 4, "crypto": crypto})
-
-
-def look_into(module: str) -> Callable[[str], Any]:
-    """Return a package's `__getattr__`, which looks up missing attributes in `module`."""
-    return lambda name: getattr(import_module(module), name)

@@ -71,6 +71,12 @@ def test_exports_import_without_extras_and_name_the_missing_extra() -> None:
     assert build_install_hint("data") in ended.stderr.splitlines()[-1]
 
 
+def test_torch_function_names_its_extra_when_called_without_torch() -> None:
+    program = "import sys; sys.modules['torch'] = None; from zarathustra import from_torch; from_torch(None, None)"
+    ended = subprocess.run([sys.executable, "-c", program], cwd=ROOT, capture_output=True, text=True, check=False)  # noqa: S603
+    assert f"from_torch needs torch: {build_install_hint('evaluation')}" in ended.stderr
+
+
 def test_logs_go_to_the_host_application_handlers_not_stdout() -> None:
     ended = subprocess.run([sys.executable, "-c", LOGGING], cwd=ROOT, capture_output=True, text=True, check=True)  # noqa: S603
     assert (ended.stdout, ended.stderr) == ("", "own zarathustra: Shown (component=test task_id=0x01)\n")

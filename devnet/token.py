@@ -15,7 +15,7 @@ from zarathustra.chain.governing.administration import set_token
 from zarathustra.chain.governing.timelock import OperationState, ScheduledOperation
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.sending.transactions import Sender, Transaction
-from zarathustra.chain.tokens import Token
+from zarathustra.chain.tokens import TokenContract
 from zarathustra.core.types import Address, Wei
 from zarathustra.sdk.administration.calls import execute_call, open_administrator, perform
 from zarathustra.sdk.network.config import NetworkFile
@@ -33,7 +33,7 @@ class DevelopmentToken:
     """The development token's address, and the faucet account that holds its supply."""
 
     address: Address
-    faucet: Token
+    faucet: TokenContract
 
     async def give(self, address: Address, amount: Wei) -> None:
         """Transfer `amount` of the development token to `address`."""
@@ -54,7 +54,7 @@ async def deploy_token(rpc: Rpc, sender: Sender, *, name: str = PLAIN) -> Develo
     arguments = encode_arguments(contract.constructor_inputs, (sender.address, SUPPLY))
     address = compute_contract_address(sender.address, await sender.fetch_next_nonce())
     await sender.send(Transaction(None, contract.bytecode + arguments))
-    return DevelopmentToken(address, Token(rpc, sender, address))
+    return DevelopmentToken(address, TokenContract(rpc, sender, address))
 
 
 async def allow_token(file: NetworkFile, key: EcdsaSecretKey, token: Address, *, poll_seconds: float) -> None:

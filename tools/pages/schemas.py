@@ -406,6 +406,11 @@ def build_network() -> Schema:
                 "description": "the new formats that the operators have enabled; competitions need `evaluator/2`",
             },
             "upload_url": url | {"description": "the operators' upload service, for test sets and winning models"},
+            "tokens": {
+                "type": "object",
+                "additionalProperties": {"type": "string", "pattern": "^0[xX][0-9a-fA-F]{40}$"},
+                "description": "the addresses of ERC-20 tokens by symbol, for amounts such as `5000 USDC`",
+            },
             "deployment": {
                 "anyOf": [{"type": "string"}, document],
                 "description": "the deployment file, or its name, relative to this one",

@@ -44,7 +44,7 @@ _ABI: Final[Abi] = parse_abi(
 )
 
 
-class Token:
+class TokenContract:
     """An ERC-20 token bound to a holder's account. Methods raise as described in `chain.contracts`."""
 
     def __init__(self, rpc: Rpc, sender: Sender, address: Address) -> None:

@@ -80,6 +80,7 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.chain.sealing.Backing": "zarathustra.chain.restaking.backings.Backing",
     "zarathustra.chain.sending.wallet.PersonSender": "zarathustra.chain.sending.wallet.UserAccountSender",
     "zarathustra.chain.stored.WithheldPlace": "zarathustra.chain.stored.WithheldRewardRef",
+    "zarathustra.chain.tokens.Token": "zarathustra.chain.tokens.TokenContract",
     "zarathustra.cli.administrator.calls.read_checked": "zarathustra.cli.administrator.calls.read_verified",
     "zarathustra.cli.context.WholeRange": "zarathustra.cli.context.StrictIntRange",
     "zarathustra.cli.contributor.follow.tell_outcome": "zarathustra.cli.contributor.follow.print_outcome",

@@ -23,7 +23,7 @@ from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.operator_sender import ChainTaskSender, decode_evaluation, encode_evaluation
 from zarathustra.chain.port import Deployment, Receipt, SeedHeader
 from zarathustra.chain.posted import PostedCertificate, fetch_posted
-from zarathustra.chain.tokens import Token
+from zarathustra.chain.tokens import TokenContract
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import (
     OperatorRegistered,
@@ -148,7 +148,7 @@ async def test_token_allowance_and_approval_use_the_senders_account(pool: FakePo
         return "0x" + (9).to_bytes(32).hex()
 
     node = FakeRpc({"eth_getBlockByNumber": lambda _number, _full: header, "eth_call": answer})
-    token = Token(node, sender, STRANGER)
+    token = TokenContract(node, sender, STRANGER)
     assert await token.fetch_allowance(OWNER) == 9
     assert sender.address.hex() in asked[0]
     await within(token.approve(OWNER, Wei(4)))

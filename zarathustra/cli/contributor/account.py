@@ -1,6 +1,6 @@
 """`zarathustra account`: shows an account's balance, credit and payments, and withdraws the credit."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping
 
 import click
 
@@ -8,7 +8,6 @@ from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.cli.context import (
-    ADDRESS,
     Account,
     echo_command_result,
     echo_json,
@@ -17,20 +16,22 @@ from zarathustra.cli.context import (
     signing_options,
 )
 from zarathustra.cli.running import act, read
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import Credited, Withdrawn
-from zarathustra.core.formatting.amounts import format_ether, format_payment
+from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.timeline import Seen
 from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
-from zarathustra.sdk.accounts.credits import fetch_credit
-from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.accounts.amounts import fetch_balances
+from zarathustra.sdk.accounts.credits import fetch_credits, find_credited_tokens
+from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.submissions.contributor import withdraw
 
 token_option = click.option(
     "--token",
-    type=ADDRESS,
+    metavar="TOKEN",
     default=format_address(ZERO_ADDRESS),
-    help="The address of an ERC-20 token. By default, ETH.",
+    help="The symbol or address of an ERC-20 token, such as USDC. By default, ETH.",
 )
 
 
@@ -42,31 +43,73 @@ def account() -> None:
 @account.command()
 @token_option
 @signing_options
-def show(network: Network, account: Account, token: Address, as_json: bool) -> None:
-    """Show your address, your ETH balance, and your credit (the amount that you can withdraw)."""
+def show(network: Network, account: Account, token: str, as_json: bool) -> None:
+    """Show your address, your balances, and your credit (the amount that you can withdraw) in every token."""
     address = account.address
 
-    async def fetch_balance_and_credit(reader: Reader) -> tuple[Wei, Wei]:
-        return await reader.market.fetch_balance(address), await fetch_credit(reader, address, token)
+    async def fetch_and_print(reader: Reader) -> None:
+        chosen = await reader.tokens.find(token)
+        owed = await fetch_credits(reader, address, [chosen.address, *await _search_history(reader, address)])
+        balances = await fetch_balances(reader, address, [chosen.address])
+        held = {one: amount for one, amount in balances.items() if one != ETH}
+        rows = {"address": format_address(address), "balance": ETH.format(balances[ETH])}
+        rows |= ({"tokens": _join(held)} if held else {}) | {"credit": _join(owed or {chosen: Wei(0)})}
+        credit = owed.get(chosen, 0)
+        document = {"address": address, "balance": balances[ETH], "credit": credit, "token": chosen.address}
+        lists = {"balances": _list_amounts(balances), "credits": _list_amounts(owed)}
+        echo_command_result(document | lists, rows | _explain_withdrawal(network, owed), as_json=as_json)
 
-    balance, credit = read(network, fetch_balance_and_credit)
-    rows = {
-        "address": format_address(address),
-        "balance": format_ether(balance),
-        "credit": format_payment(token, credit),
-    }
-    document = {"address": address, "balance": balance, "credit": credit, "token": token}
-    echo_command_result(document, rows, as_json=as_json)
+    read(network, fetch_and_print)
+
+
+async def _search_history(reader: Reader, address: Address) -> list[Address]:
+    try:
+        return await find_credited_tokens(reader, address)
+    except Retry:  # many public nodes serve no old logs
+        click.echo("warning: the node serves no history, so only the network file's tokens are shown", err=True)
+        return []
+
+
+def _join(amounts: Mapping[Token, Wei]) -> str:
+    return " and ".join(token.format(amount) for token, amount in amounts.items())
+
+
+def _list_amounts(amounts: Mapping[Token, Wei]) -> list[dict[str, object]]:
+    return [
+        {"token": token.address, "symbol": token.symbol, "decimals": token.decimals, "amount": amount}
+        for token, amount in amounts.items()
+    ]
+
+
+def _explain_withdrawal(network: Network, owed: Mapping[Token, Wei]) -> dict[str, str]:
+    """Return a row for each credit in an ERC-20 token, with the command that withdraws it."""
+    rows = {}
+    for token, amount in owed.items():
+        name = token.symbol if token.symbol in network.tokens else format_address(token.address)
+        if token != ETH:
+            rows[f"in {name}"] = f"`zarathustra account withdraw --token {name}` pays out {token.format(amount)}"
+    return rows
 
 
 @account.command("withdraw")
 @token_option
 @signing_options
-def withdraw_command(network: Network, account: Account, token: Address, as_json: bool) -> None:
-    """Transfer all your credit to your account: rewards, refunded bonds and leftover escrow."""
-    amount = act(network, account.unlock(), lambda client: withdraw(client, token=token))
-    rows = {"withdrawn": format_payment(token, amount)}
-    echo_command_result({"withdrawn": amount, "token": token}, rows, as_json=as_json)
+def withdraw_command(network: Network, account: Account, token: str, as_json: bool) -> None:
+    """Transfer all your credit in one token to your account: rewards, refunded bonds and leftover escrow."""
+
+    async def withdraw_and_print(client: Client) -> None:
+        chosen, owed = await client.reader.tokens.find(token), await fetch_credits(client.reader, client.address)
+        others = _explain_withdrawal(network, {one: amount for one, amount in owed.items() if one != chosen})
+        try:
+            amount = await withdraw(client, token=chosen.address)
+        except Invalid as error:
+            for hint in others.values():
+                error.add_note(f"{hint}.")
+            raise
+        rows = {"withdrawn": chosen.format(amount)} | others
+        echo_command_result({"withdrawn": amount, "token": chosen.address}, rows, as_json=as_json)
+
+    act(network, account.unlock(), withdraw_and_print)
 
 
 @account.command()
@@ -75,18 +118,19 @@ def history(network: Network, account: Account, as_json: bool) -> None:
     """List your credits and withdrawals."""
     address = account.address
 
-    async def fetch_payments(reader: Reader) -> Sequence[Seen]:
+    async def fetch_and_print(reader: Reader) -> None:
         search = EventSearch(reader.rpc, reader.deployment)
-        return await search.find_payments(address, reader.deployment.deployed_at)
+        payments = await search.find_payments(address, reader.deployment.deployed_at)
+        if as_json:
+            echo_json([{"event": type(one.fact).__name__, **vars(one)} for one in payments])
+        else:
+            echo_table(("UTC", "what", "amount", "transaction"), [await _describe(reader, one) for one in payments])
 
-    payments = read(network, fetch_payments)
-    if as_json:
-        echo_json([{"event": type(one.fact).__name__, **vars(one)} for one in payments])
-        return
-    echo_table(("UTC", "what", "amount", "transaction"), map(_describe, payments))
+    read(network, fetch_and_print)
 
 
-def _describe(payment: Seen) -> tuple[str, str, str, str]:
-    fact = payment.fact
-    amount = format_payment(fact.token, fact.amount) if isinstance(fact, Credited | Withdrawn) else ""
+async def _describe(reader: Reader, payment: Seen) -> tuple[str, str, str, str]:
+    fact, amount = payment.fact, ""
+    if isinstance(fact, Credited | Withdrawn):
+        amount = (await reader.tokens.fetch(fact.token)).format(fact.amount)
     return format_time(payment.time_ms), type(fact).__name__.lower(), amount, format_data(payment.transaction_hash)[:10]

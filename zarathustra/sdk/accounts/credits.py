@@ -3,9 +3,13 @@
 Stake is credited to accounts that proved an operator's fault, and to an operator that was removed from its slot.
 """
 
+from collections.abc import Iterable
 from typing import Final
 
-from zarathustra.core.types import Address, Wei
+from zarathustra.chain.events.search import EventSearch
+from zarathustra.core.events import Credited
+from zarathustra.core.formatting.amounts import Token
+from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
 from zarathustra.sdk.network.client import Client, Reader
 
 NONE: Final = Wei(0)
@@ -14,6 +18,19 @@ NONE: Final = Wei(0)
 async def fetch_credit(reader: Reader, account: Address, token: Address) -> Wei:
     """Return the amount of ETH or an ERC-20 token that an account can withdraw from the contracts."""
     return Wei(await reader.market.fetch_credit(account, token) + await _fetch_stake_credit(reader, account, token))
+
+
+async def fetch_credits(reader: Reader, account: Address, more: Iterable[Address] = ()) -> dict[Token, Wei]:
+    """Return an account's nonzero credits in ETH, the stake token, the network file's tokens, and those in `more`."""
+    addresses = (ZERO_ADDRESS, await reader.market.fetch_stake_token(), *reader.network.tokens.values(), *more)
+    amounts = {address: await fetch_credit(reader, account, address) for address in dict.fromkeys(addresses)}
+    return {await reader.tokens.fetch(address): amount for address, amount in amounts.items() if amount}
+
+
+async def find_credited_tokens(reader: Reader, account: Address) -> list[Address]:
+    """Return the tokens in which a market has ever credited an account. This searches the chain's whole history."""
+    payments = await EventSearch(reader.rpc, reader.deployment).find_payments(account, reader.deployment.deployed_at)
+    return list(dict.fromkeys(one.fact.token for one in payments if isinstance(one.fact, Credited)))
 
 
 async def withdraw_credit(client: Client, token: Address, to: Address) -> Wei:

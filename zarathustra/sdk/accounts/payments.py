@@ -10,7 +10,7 @@ from typing import Final
 from zarathustra.chain.contracts import COIN
 from zarathustra.chain.deployments.fitness import validate_chain
 from zarathustra.chain.nodes.quantities import format_data
-from zarathustra.chain.tokens import Token
+from zarathustra.chain.tokens import TokenContract
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Wei
@@ -41,7 +41,7 @@ async def prepare_payment(
         return amount
     deployment = client.reader.deployment
     payee = to or deployment.markets[deployment.newest_market].address
-    held = Token(client.reader.rpc, client.sender, token)
+    held = TokenContract(client.reader.rpc, client.sender, token)
     await _validate_balance(client, held, token, amount)
     if await held.fetch_allowance(payee) >= amount:
         return NO_COINS
@@ -65,12 +65,14 @@ async def validate_token(client: Client, token: Address) -> None:
         )
 
 
-async def _validate_balance(client: Client, held: Token, token: Address, amount: Wei) -> None:
+async def _validate_balance(client: Client, held: TokenContract, token: Address, amount: Wei) -> None:
     balance = await held.fetch_balance(client.address)
     if balance < amount:
+        currency = await client.reader.tokens.fetch(token)
         raise Invalid(
             Reason.LOW_BALANCE,
-            "the token balance is too low",
+            f"the token balance is too low: the account holds {currency.format(balance)} and needs "
+            f"{currency.format(amount)}",
             account=format_data(client.address),
             token=format_data(token),
             balance=balance,
@@ -78,7 +80,7 @@ async def _validate_balance(client: Client, held: Token, token: Address, amount:
         )
 
 
-async def _approve(held: Token, payee: Address, amount: Wei) -> None:
+async def _approve(held: TokenContract, payee: Address, amount: Wei) -> None:
     """Set the allowance. Some tokens require a non-zero allowance to be reset to zero first."""
     try:
         await held.approve(payee, amount)

@@ -6,7 +6,7 @@ from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from zarathustra.chain.deployments.addresses import format_address, parse_address
+from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.errors import Invalid
 from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.reasons import Reason
@@ -117,14 +117,14 @@ class Zarathustra(Connection):
         A reward can be withdrawn only after the project's dispute period.
 
         Args:
-            token: The address of the ERC-20 token that a project pays in. By default, ETH.
+            token: The symbol or address of the ERC-20 token that a project pays in, such as "USDC". By default, ETH.
 
         Returns:
             The amount in wei, or in the token's smallest unit. It is 0 if you are owed nothing.
         """
-        currency = ZERO_ADDRESS if token is None else parse_address(token)
 
         async def withdraw_if_owed(client: Client, _tickets: TicketFolder) -> Wei:
+            currency = ZERO_ADDRESS if token is None else (await client.reader.tokens.find(token)).address
             credit = await fetch_credit(client.reader, client.address, currency)
             return await withdraw_credit(client, currency, client.address) if credit else credit
 

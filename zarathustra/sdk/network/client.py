@@ -3,6 +3,7 @@
 from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
+from functools import cached_property
 
 from zarathustra.chain.contracts import CenterContract, GovernanceContract, MarketContract
 from zarathustra.chain.holdout import HoldoutContract, HoldoutReader
@@ -12,6 +13,7 @@ from zarathustra.chain.port import Deployment
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.chain.sending.transactions import DEFAULT_POLL_S, Intent, Sender
 from zarathustra.chain.sending.wallet import UserAccountSender
+from zarathustra.chain.token_reader import TokenReader
 from zarathustra.core.types import Address
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.pinning import PinningService, find_pinning_service
@@ -41,6 +43,11 @@ class Reader:
     def holdout(self) -> HoldoutReader:
         """Reader for the Holdout contract, which runs competitions on a hidden test set."""
         return HoldoutReader(self.rpc, self.deployment)
+
+    @cached_property
+    def tokens(self) -> TokenReader:
+        """Reader for the symbols and decimals of the tokens that amounts are in."""
+        return TokenReader(self.rpc, self.network.tokens)
 
 
 @dataclass(frozen=True)

@@ -6,7 +6,7 @@ to an upload service.
 
 `engines` are the scoring engines that the network's operators run. `formats` are the newer artefact formats that they
 have enabled, such as `evaluator/2`. `upload_url` is the operators' upload service, which accepts winning models and
-released test sets.
+released test sets. `tokens` gives the addresses of the ERC-20 tokens that users can name by symbol, as in "5000 USDC".
 """
 
 import json
@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any, Final
 from urllib.parse import urlsplit
 
+from zarathustra.chain.deployments.addresses import format_address, parse_address
 from zarathustra.chain.deployments.deployment import (
     DeploymentRecord,
     load_record,
@@ -26,7 +27,9 @@ from zarathustra.chain.deployments.deployment import (
 from zarathustra.chain.port import Deployment
 from zarathustra.core.config_files import decode_text, parse_json
 from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.amounts import is_token_symbol
 from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ZERO_ADDRESS, Address
 from zarathustra.core.unknown_keys import find_intended_key, find_unknown_entries, restore_unknown_entries
 from zarathustra.formats.architecture import CPU, ENGINES, EXACT, FLOAT32, FLOAT32_ENGINES
 from zarathustra.sdk.files.user_files import read_file, write_file
@@ -50,6 +53,7 @@ class Network:
     engines: tuple[str, ...] = DEFAULT_ENGINES
     formats: tuple[str, ...] = ()
     upload_url: str = ""
+    tokens: Mapping[str, Address] = field(default_factory=dict, hash=False)
 
     @property
     def required_formats(self) -> tuple[str, ...]:
@@ -79,6 +83,7 @@ class NetworkFile:
     added: Mapping[str, Any] = field(default_factory=dict)
     formats: tuple[str, ...] = ()
     upload_url: str = ""
+    tokens: Mapping[str, Address] = field(default_factory=dict)
 
     @property
     def network(self) -> Network:
@@ -90,6 +95,7 @@ class NetworkFile:
             engines=self.engines,
             formats=self.formats,
             upload_url=self.upload_url,
+            tokens=self.tokens,
         )
 
 
@@ -113,7 +119,7 @@ def parse_network_file(text: str, folder: Path) -> NetworkFile:
     Raises ValueError if it is malformed, and Invalid if the deployment file that it refers to cannot be loaded.
     """
     document = parse_json(text)
-    optional = (*IPFS_NAMES, "engines", "formats", "upload_url")
+    optional = (*IPFS_NAMES, "engines", "formats", "upload_url", "tokens")
     validate_names("network file", document, ("rpc_urls", "deployment"), optional=optional)
     has_own, has_gateways = (name in document for name in IPFS_NAMES)
     if not has_own and not has_gateways:
@@ -126,6 +132,7 @@ def parse_network_file(text: str, folder: Path) -> NetworkFile:
         engines=_parse_engines(document.get("engines", list(DEFAULT_ENGINES))),
         formats=_parse_formats(document.get("formats", [])),
         upload_url=_parse_url("upload_url", document["upload_url"]) if "upload_url" in document else "",
+        tokens=_parse_tokens(document.get("tokens", {})),
     )
     return replace(file, added=find_unknown_entries(document, _to_document(file)))
 
@@ -142,7 +149,8 @@ def dump_network(file: NetworkFile) -> str:
 
 def _to_document(file: NetworkFile) -> dict[str, Any]:
     ipfs = {"ipfs_api_url": file.ipfs_api_url, "ipfs_gateway_urls": list(file.ipfs_gateway_urls)}
-    optional = {"formats": list(file.formats), "upload_url": file.upload_url}
+    tokens = {symbol: format_address(address) for symbol, address in file.tokens.items()}
+    optional = {"formats": list(file.formats), "upload_url": file.upload_url, "tokens": tokens}
     return {
         "rpc_urls": list(file.rpc_urls),
         **{name: value for name, value in ipfs.items() if value},
@@ -178,6 +186,18 @@ def _parse_formats(value: Any) -> tuple[str, ...]:
     if not isinstance(value, list) or not all(isinstance(name, str) and name for name in value):
         raise ValueError('formats is not a list of names, such as ["evaluator/2"]')
     return tuple(value)
+
+
+def _parse_tokens(value: Any) -> dict[str, Address]:
+    """Parse a network file's token symbols and their addresses."""
+    if not isinstance(value, dict) or not all(map(is_token_symbol, value)):
+        raise ValueError('tokens does not map ERC-20 symbols to addresses, as in {"USDC": "0x…"}')
+    tokens = {symbol: parse_address(address) for symbol, address in value.items()}
+    if len({symbol.upper() for symbol in tokens}) < len(tokens) or len({*tokens.values()} - {ZERO_ADDRESS}) < len(
+        tokens
+    ):
+        raise ValueError("tokens has a symbol or an address twice, or the zero address")
+    return tokens
 
 
 def _parse_urls(name: str, value: Any) -> tuple[str, ...]:

@@ -20,7 +20,7 @@ from tests.kit.waiting import within
 from zarathustra.chain import abi
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.holdout import require_holdout
-from zarathustra.chain.tokens import Token
+from zarathustra.chain.tokens import TokenContract
 from zarathustra.core.competition import Phase
 from zarathustra.core.entrant import MAX_BETTER_CLAIMS, Stage
 from zarathustra.core.errors import Invalid, Retry
@@ -304,8 +304,8 @@ async def test_token_competition_pays_bond_and_reward_in_the_token(prepared):
     token = await prepared.market.offer_token(prepared.market.owner)
     contest = await prepared.publish(replace(TERMS, token=token.address))
     entrant = contest.entrant(0)
-    await Token(contest.market.rpc, contest.market.owner, token.address).transfer(entrant.address, TERMS.bond)
-    held = Token(contest.market.rpc, entrant.sender, token.address)
+    await TokenContract(contest.market.rpc, contest.market.owner, token.address).transfer(entrant.address, TERMS.bond)
+    held = TokenContract(contest.market.rpc, entrant.sender, token.address)
     gain = await claim_best(contest)
     assert await held.fetch_balance(entrant.address) == 0
     await contest.end_claims()

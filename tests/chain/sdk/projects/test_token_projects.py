@@ -10,7 +10,7 @@ from devnet.token import MIN_FEE, PLAIN, RESET_FIRST, SUPPLY, deploy_token
 from tests.kit.chain.accounts import open_account, publish
 from tests.kit.chain.anvil import mine
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, DEV_KEYS, IMPROVED, OWNER, TestMarket, make_sender
-from zarathustra.chain.tokens import Token
+from zarathustra.chain.tokens import TokenContract
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Cid, ProjectId, SubmissionIndex, Wei
@@ -56,8 +56,8 @@ class TokenMarket:
             token=self.token,
         )
 
-    def hold(self, client: Client) -> Token:
-        return Token(self.market.rpc, client.sender, self.token)
+    def hold(self, client: Client) -> TokenContract:
+        return TokenContract(self.market.rpc, client.sender, self.token)
 
     async def fetch_balance(self, account: Address) -> Wei:
         return await self.hold(self.owner).fetch_balance(account)

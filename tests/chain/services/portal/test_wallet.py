@@ -20,7 +20,7 @@ from tests.kit.portal.live import open_live_site
 from tests.kit.portal.visitor import Visitor, nightly
 from tests.kit.simnet.connections import OperatorStore
 from tests.kit.waiting import until
-from zarathustra.chain.tokens import Token
+from zarathustra.chain.tokens import TokenContract
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import Cid, ProjectId, SubmissionIndex, Wei
@@ -168,7 +168,7 @@ async def test_token_project_charges_and_pays_only_in_its_token(
     market: TestMarket, anvil: Anvil, tmp_path: Path
 ) -> None:
     token = await market.offer_token(market.owner, name=RESET_FIRST)
-    held = Token(market.rpc, market.contributor, token.address)
+    held = TokenContract(market.rpc, market.contributor, token.address)
     await held.approve(market.deployment.model_submission, Wei(1))  # an allowance left over from another project
     terms = replace(TERMS, token=token.address, dispute_blocks=5)
     async with open_scene(market, anvil, tmp_path, terms, width=375) as scene:

@@ -3,8 +3,10 @@
 import pytest
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.formatting.amounts import MAX_AMOUNT, format_payment, parse_amount
+from zarathustra.core.formatting.amounts import ETH, MAX_AMOUNT, Token, format_payment, parse_amount
 from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
+
+USDC = Token(Address(b"\x70" * 20), "USDC", 6)
 
 
 @pytest.mark.parametrize(
@@ -44,3 +46,36 @@ def test_comma_before_three_digits_is_rejected_as_ambiguous() -> None:
 def test_only_eth_payments_are_shown_with_a_unit() -> None:
     assert format_payment(ZERO_ADDRESS, Wei(5 * 10**16)) == "0.05 ETH"
     assert format_payment(Address(b"\x70" * 20), Wei(5)) == "5 units"
+
+
+@pytest.mark.parametrize(
+    ("text", "amount"),
+    [("5000 USDC", 5 * 10**9), ("5,000 usdc", 5 * 10**9), ("2,500.5USDC", 2_500_500_000), ("7", 7), ("7 units", 7)],
+)
+def test_token_amount_uses_the_tokens_decimals(text: str, amount: int) -> None:
+    assert USDC.parse(text) == amount
+
+
+@pytest.mark.parametrize("text", ["2 ETH", "2 gwei", "2 wei", "2 USDT", "0.0000001 USDC", "2.5", "2,500 USDC"])
+def test_token_refuses_other_units_fractions_of_its_smallest_unit_and_ambiguity(text: str) -> None:
+    with pytest.raises(Invalid, match="bad_terms"):
+        USDC.parse(text)
+
+
+def test_eth_and_a_token_without_a_symbol_refuse_a_tokens_unit() -> None:
+    for token, example in ((ETH, "0.05 ETH"), (Token(USDC.address), "100 units")):
+        with pytest.raises(Invalid, match=example):
+            token.parse("5 USDC")
+
+
+def test_token_amount_is_shown_exactly() -> None:
+    shown = [USDC.format(amount) for amount in (0, 1, 5 * 10**9, 1_234_567_890_000)]
+    assert shown == ["0 USDC", "0.000001 USDC", "5,000 USDC", "1,234,567.89 USDC"]
+    assert Token(USDC.address, "WHOLE", 0).format(1_000) == "1,000 WHOLE"
+
+
+@pytest.mark.parametrize("decimals", [0, 2, 6, 18, 36])
+def test_ungrouped_amount_is_parsed_back(decimals: int) -> None:
+    token = Token(USDC.address, "USDC.e", decimals)
+    for amount in (0, 1, 10, 2_500, 2_500_000_000, MAX_AMOUNT):
+        assert token.parse(token.format(amount, grouped=False)) == amount

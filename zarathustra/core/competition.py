@@ -6,9 +6,15 @@ from typing import Final, NamedTuple
 
 from zarathustra.core.types import ZERO32, Address, Micro, SubmissionIndex, Wei
 
+CHECKED_VERSION: Final = 2  # of a competition that was opened with `openWithGuarantee`
+# These three apply to such competitions, and mirror `Holdout.sol`.
+FREE_CLAIM_TASKS: Final = 6  # evaluation tasks that a claim or a check gets before it expires
+BOND_DIVISOR: Final = 20  # the bond is at least the prize divided by this
+BUDGET_FEES: Final = 4  # the owner deposits the fees of the baseline, the check, one more check and the winner
+
 
 class Phase(IntEnum):
-    """The phase of a competition. Append-only, shared with `IHoldout.sol`."""
+    """The phase of a competition. Append-only, shared with `IHoldout.sol`, so the values are not in time order."""
 
     NONE = 0
     REGISTRATION = 1
@@ -18,6 +24,7 @@ class Phase(IntEnum):
     VERIFICATION = 5
     WON = 6
     NO_WINNER = 7
+    CHECKING = 8  # before CLAIMS: operators score the baseline on the released test set
 
     @property
     def is_over(self) -> bool:
@@ -33,6 +40,68 @@ class ClaimStatus(IntEnum):
     FAILED = 3
 
 
+class Ending(IntEnum):
+    """The reason why a competition was ended early. Append-only, shared with `IHoldout.sol`."""
+
+    NONE = 0
+    WITHHELD = 1  # operators did not get the test set in time; the owner forfeits the guaranteed prize
+    UNUSABLE = 2  # the baseline cannot be scored on the test set; the owner forfeits the guaranteed prize
+    UNCHECKED = 3  # operators gave no verdict on the test set
+    ABANDONED = 4  # the network could not run the competition for months
+
+
+class TaskKind(IntEnum):
+    """The role of an evaluation task in a competition. Append-only, shared with `IHoldout.sol`."""
+
+    OTHER = 0  # a project's baseline, or any task outside a competition whose test set is checked
+    CHECK = 1  # scores the baseline on the released test set, which proves that operators have the file
+    CLAIM = 2
+
+
+@dataclass(frozen=True)
+class Rules:
+    """The competition terms that the network sets, and that owners cannot change. Times are in seconds.
+
+    Attributes:
+        cancel_time: How long after opening a competition its owner can still cancel it.
+        release_time: How long after the deadline the owner has to release the test set.
+        idle_time: How long a competition can be blocked before all money goes back.
+        backstop_time: How long after the deadline the project must stay open.
+        attempt_blocks: The length of one attempt at an evaluation task.
+        max_attempts: The number of attempts per task.
+    """
+
+    cancel_time: int
+    release_time: int
+    idle_time: int
+    backstop_time: int
+    attempt_blocks: int
+    max_attempts: int
+
+
+@dataclass(frozen=True)
+class Details:
+    """The part of a competition's state that contracts 0.4.0 added. Times are Unix seconds.
+
+    Attributes:
+        version: 2 if operators check the test set before claims open, 1 for the sequence of 0.3.0, 0 until it opens.
+        guaranteed: The part of the prize that the winner gets whatever its gain.
+        cancel_until: When the owner loses the right to cancel a guaranteed prize.
+        release_until: When the owner's time to release the test set ends; 0 in version 1.
+        checks: How often the test set has been released. The checks are submissions 1 to `checks`.
+        has_entries: Whether any model is registered. Contracts 0.3.0 do not report this.
+        ending: Why the competition was ended early, if it was.
+    """
+
+    version: int = 0
+    guaranteed: Wei = Wei(0)
+    cancel_until: int = 0
+    release_until: int = 0
+    checks: int = 0
+    has_entries: bool = False
+    ending: Ending = Ending.NONE
+
+
 @dataclass(frozen=True)
 class Competition:
     """The on-chain state of a competition with a hidden test set. Times are Unix seconds.
@@ -42,11 +111,12 @@ class Competition:
         data: The digest in the test set's CID, once it is released.
         deadline: When registration closes.
         release_from: When the test set can be released.
-        claims_until: When the period for claims ends; 0 until the release.
+        claims_until: When the period for claims ends; 0 until it starts.
         turn_until: When the current claimant's turn ends.
         claims: The number of claims.
         best: The number of the best standing claim, or of the winner; 0 if there is none.
-        index: The submission in which that claim is verified.
+        index: The submission in which that claim is verified, or the test set is checked.
+        details: The version of the competition's rules, its guaranteed prize, and the owner's deadlines.
     """
 
     phase: Phase
@@ -59,11 +129,26 @@ class Competition:
     claims: int
     best: int
     index: SubmissionIndex
+    details: Details = Details()
+
+    @property
+    def has_check(self) -> bool:
+        """Whether operators check the test set before claims open. If not, the competition runs as in 0.3.0."""
+        return self.details.version >= CHECKED_VERSION
+
+    @property
+    def has_data(self) -> bool:
+        """Whether the test set's CID has been published on chain. The file may not have passed its check yet."""
+        return self.data != ZERO32
 
     @property
     def is_released(self) -> bool:
-        """Whether the project owner has published the hidden test set's CID on chain."""
+        """Whether the test set is published and has passed its check, if it has one, so that claims have opened."""
         return self.claims_until != 0
+
+    def is_check(self, index: int) -> bool:
+        """Return whether a submission is a check of the test set, and not an entrant's model."""
+        return 1 <= index <= self.details.checks
 
 
 NO_COMPETITION: Final = Competition(Phase.NONE, ZERO32, ZERO32, 0, 0, 0, 0, 0, 0, SubmissionIndex(0))
@@ -105,3 +190,11 @@ class Claim:
     gain: Micro
     registered_at: int
     status: ClaimStatus
+
+
+def compute_payout(gain: int, *, prize: int, rate: int, guaranteed: int = 0) -> Wei:
+    """Return what a winner earns for a gain in millionths: `guaranteed` plus `rate` per millionth, up to `prize`.
+
+    A model that does not beat the baseline earns nothing. This mirrors the LINEAR rule in `Rewards.sol`.
+    """
+    return Wei(min(prize, guaranteed + rate * gain) if gain > 0 else 0)

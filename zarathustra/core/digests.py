@@ -47,6 +47,7 @@ TASK_TYPE = "Task(uint256 chainId,address modelSubmission,uint256 projectId,uint
 CONSENT_TYPE = "SigningConsent(address owner,bytes32 keyHash)"
 ENTRY_TYPE = "Entry(bytes32 commitment,address payer)"
 REVEAL_TYPE = "Reveal(bytes32 commitment,uint32 submissionIndex)"
+CLAIM_TYPE = "Claim(bytes32 commitment,uint32 minGain,address payer)"
 TERMS_TYPE = (
     "Terms(string architectureCid,string parametersCid,string evaluatorCid,"
     "uint16 rounds,uint32 alphaPpm,uint32 tolerance)"
@@ -165,6 +166,14 @@ def entry_digest(domain: Domain, committed: bytes, payer: Address) -> Digest:
 def reveal_digest(domain: Domain, committed: bytes, index: SubmissionIndex) -> Digest:
     """Return the digest that a contributor signs (ECDSA) to let anyone reveal its submission in ModelSubmission."""
     return _typed_data_digest(domain, hash_struct(REVEAL_TYPE, committed, index))
+
+
+def claim_digest(domain: Domain, committed: bytes, min_gain: Micro, payer: Address) -> Digest:
+    """Return the digest with which an entrant lets `payer` claim a gain of at least `min_gain` for a registered model.
+
+    `domain` is that of Holdout.
+    """
+    return _typed_data_digest(domain, hash_struct(CLAIM_TYPE, committed, min_gain, payer))
 
 
 def key_hash(key_eip2537: bytes) -> bytes:

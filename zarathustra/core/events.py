@@ -8,6 +8,7 @@ import uuid
 from dataclasses import dataclass
 from typing import TypeAlias
 
+from zarathustra.core.competition import Ending, Phase
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Need, ProjectParams
 from zarathustra.core.types import (
@@ -475,7 +476,7 @@ class ModelRegistered:
 
 @dataclass(frozen=True)
 class HoldoutReleased:
-    """Event: a competition's hidden test set was published. `data` is the SHA-256 hash inside the file's CID."""
+    """Event: a competition's test set is public, and claims are open. `data` is the SHA-256 hash in the file's CID."""
 
     project_id: ProjectId
     data: bytes
@@ -534,6 +535,68 @@ class ClaimRefunded:
     number: int
     author: Address
     amount: Wei
+
+
+@dataclass(frozen=True)
+class GuaranteeOffered:
+    """Event: the competition that was just opened has a check of its test set, and guarantees part of its prize.
+
+    `guaranteed` may be 0. A competition without this event runs as in 0.3.0.
+    """
+
+    project_id: ProjectId
+    guaranteed: Wei
+    cancel_until: int
+    release_until: int
+
+
+@dataclass(frozen=True)
+class CheckStarted:
+    """Event: the test set was released, and operators score the baseline on it as submission `index`."""
+
+    project_id: ProjectId
+    index: SubmissionIndex
+    data: bytes
+
+
+@dataclass(frozen=True)
+class CheckEnded:
+    """Event: the check of a test set has ended. It passed if `outcome` is NOT_IMPROVED.
+
+    `release_until` is 0 unless the owner may release the test set again.
+    """
+
+    project_id: ProjectId
+    index: SubmissionIndex
+    outcome: Outcome
+    release_until: int
+
+
+@dataclass(frozen=True)
+class PeriodProlonged:
+    """Event: the current phase now lasts until `until`, because nobody can act in it at the moment."""
+
+    project_id: ProjectId
+    phase: Phase
+    until: int
+
+
+@dataclass(frozen=True)
+class ClaimPaidFor:
+    """Event: `payer` paid a claim's bond on its author's behalf, and will receive any refund."""
+
+    project_id: ProjectId
+    number: int
+    payer: Address
+
+
+@dataclass(frozen=True)
+class CompetitionEnded:
+    """Event: a competition ended early without a winner. `forfeited` went from its prize to the treasury."""
+
+    project_id: ProjectId
+    ending: Ending
+    forfeited: Wei
 
 
 AdministrationFact: TypeAlias = Paused | Unpaused
@@ -604,6 +667,12 @@ HoldoutFact: TypeAlias = (
     | ClaimRequeued
     | ClaimEnded
     | ClaimRefunded
+    | GuaranteeOffered
+    | CheckStarted
+    | CheckEnded
+    | PeriodProlonged
+    | ClaimPaidFor
+    | CompetitionEnded
 )
 Fact: TypeAlias = AdministrationFact | GovernanceFact | AttestationFact | MarketFact | HoldoutFact
 

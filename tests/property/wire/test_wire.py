@@ -19,6 +19,7 @@ from tests.kit.chain.tasks import build_task
 from tests.kit.signing.operators import make_keys
 from zarathustra.bus.records import Header, Record
 from zarathustra.core import events, messages
+from zarathustra.core.competition import Ending, Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.project import Need, RewardRule
@@ -57,6 +58,8 @@ def values_of(name: str, kind: Any) -> st.SearchStrategy[Any]:
         Outcome: st.sampled_from(Outcome),
         RewardRule: st.sampled_from(RewardRule),
         Need: st.sampled_from(Need),
+        Phase: st.sampled_from(Phase),
+        Ending: st.sampled_from(Ending),
     }
     if get_origin(kind) in (Union, UnionType):
         return st.one_of([instances(choice) for choice in get_args(kind)])

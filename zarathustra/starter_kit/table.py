@@ -1,12 +1,14 @@
 """A project's training rows as a table with named columns, in the order of the data set.
 
-A raw table becomes `train.parquet`, which holds exactly what models are given. A standardized one is decoded into
-`train.csv`, which is lossy: a missing number comes back as its column's median, an outlier as the value that it was
-clipped to, and numbers have about six significant digits.
+A raw table becomes `train.parquet`, which holds exactly what models are given, with dates as timestamps. A standardized
+one is decoded into `train.csv`, which is lossy: a missing number comes back as its column's median, an outlier as the
+value that it was clipped to, and numbers have about six significant digits.
+
+The columns are the inputs, then the group number and the weight if there are any, and then the targets.
 """
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from io import BytesIO
 from math import ceil, log10
 from typing import Any, Final
@@ -27,13 +29,16 @@ from zarathustra.formats.preprocessing import (
     RawPreprocessing,
     TablePreprocessing,
     Tabular,
+    join_dates,
     list_features,
     list_labels,
+    list_targets,
+    locate_dates,
     parse_preprocessing,
 )
 
 CSV, PARQUET = "train.csv", "train.parquet"
-INPUT, TARGET = "x", "target"  # the tensors that `project init` writes
+INPUT, TARGET, GROUP, WEIGHT = "x", "target", "group", "weight"  # the tensors that `project init` writes
 PRECISION: Final = 2e-6  # of a standardized value in float32, with a margin
 MAX_LABEL_BYTES: Final = 2**30  # a hostile owner could repeat a huge category name in every row
 # Spreadsheets would run such a label as a formula, and labels come from the owner.
@@ -48,14 +53,27 @@ def write_table(data: bytes, preprocessing: bytes) -> dict[str, bytes]:
     table, arrays = parse_preprocessing(preprocessing), read_arrays(data)
     if not isinstance(table, Tabular):
         raise Invalid(Reason.BAD_DATA, "the data set is not a table")
-    inputs, targets = arrays.get(INPUT, np.empty(0)), arrays.get(TARGET, np.empty(0))
-    if targets.ndim != 1 or inputs.shape != (len(targets), len(list_features(table))):
+    if not matches_data_set(table, arrays):
         raise Invalid(Reason.BAD_DATA, "the preprocessing file does not match the data set")
-    if table.target.classes and not np.isin(targets, np.arange(len(table.target.classes))).all():
+    if table.target.classes and not np.isin(arrays[TARGET], np.arange(len(table.target.classes))).all():
         raise Invalid(Reason.BAD_DATA, "a target is not one of the preprocessing file's classes")
     if isinstance(table, RawPreprocessing):
-        return {PARQUET: _write_parquet(table, inputs, targets)}
-    return {CSV: _write_csv(table, inputs, targets)}
+        return {PARQUET: _write_parquet(table, arrays)}
+    return {CSV: _write_csv(table, arrays)}
+
+
+def matches_data_set(table: Tabular, arrays: Mapping[str, Array]) -> bool:
+    """Return whether a data set has the tensors that a table's preprocessing file describes."""
+    rows, count = arrays[INPUT].shape[:1] if INPUT in arrays else (0,), len(list_targets(table))
+    shapes = {INPUT: (*rows, len(list_features(table))), TARGET: rows if count == 1 else (*rows, count)}
+    shapes |= dict.fromkeys(list_extra_columns(table), rows)
+    return all(name in arrays and arrays[name].shape == shape for name, shape in shapes.items())
+
+
+def list_extra_columns(table: Tabular) -> dict[str, str]:
+    """Return the names of the columns that are neither inputs nor targets, by the name of their tensor."""
+    names = {GROUP: table.group, WEIGHT: table.weight if isinstance(table, RawPreprocessing) else None}
+    return {tensor: name for tensor, name in names.items() if name is not None}
 
 
 def build_frame(table: RawPreprocessing, inputs: Array) -> Any:
@@ -65,8 +83,17 @@ def build_frame(table: RawPreprocessing, inputs: Array) -> Any:
 
 def build_arrow_table(table: RawPreprocessing, inputs: Array) -> pa.Table:
     """Convert unscaled model inputs to an Arrow table. An unknown category code becomes a missing value."""
-    columns = [_to_arrow(values, one.categories) for one, values in zip(table.columns, inputs.T, strict=True)]
-    return pa.table(columns, names=list_features(table))
+    dates, names, columns = locate_dates(table.columns), [], []
+    for position, column in enumerate(table.columns):
+        if column.part == "second":
+            continue
+        names.append(column.label)
+        if position in dates:
+            seconds = None if dates[position] is None else inputs[:, dates[position]]
+            columns.append(pa.array(join_dates(inputs[:, position], seconds)))
+        else:
+            columns.append(_to_arrow(inputs[:, position], column.categories))
+    return pa.table(columns, names=names)
 
 
 def _to_arrow(values: Array, categories: Sequence[str]) -> pa.Array:
@@ -77,20 +104,28 @@ def _to_arrow(values: Array, categories: Sequence[str]) -> pa.Array:
     return pa.DictionaryArray.from_arrays(codes, pa.array(categories, pa.string()))
 
 
-def _write_parquet(table: RawPreprocessing, inputs: Array, targets: Array) -> bytes:
-    rows = build_arrow_table(table, inputs).append_column(table.target.name, _to_arrow(targets, table.target.classes))
+def _write_parquet(table: RawPreprocessing, arrays: Mapping[str, Array]) -> bytes:
+    rows, targets = build_arrow_table(table, arrays[INPUT]), list_targets(table)
+    for tensor, name in list_extra_columns(table).items():
+        rows = rows.append_column(name, pa.array(arrays[tensor]))
+    for name, values in zip(targets, arrays[TARGET].reshape(len(rows), len(targets)).T, strict=True):
+        rows = rows.append_column(name, _to_arrow(values, table.target.classes))
     file = BytesIO()
     parquet.write_table(rows, file, dictionary_pagesize_limit=2 * MAX_BYTES)  # so that no row repeats a label
     return file.getvalue()
 
 
-def _write_csv(table: TablePreprocessing, inputs: Array, targets: Array) -> bytes:
+def _write_csv(table: TablePreprocessing, arrays: Mapping[str, Array]) -> bytes:
+    inputs, targets = arrays[INPUT], arrays[TARGET]
     labels = [*map(list_labels, table.columns), table.target.classes]
     if len(targets) * sum(max((len(label.encode()) for label in one), default=0) for one in labels) > MAX_LABEL_BYTES:
         raise Invalid(Reason.OVERSIZE, "the table would be too large", limit=MAX_LABEL_BYTES)
     ends = np.cumsum([len(column.features) for column in table.columns])
     columns = list(map(_decode_column, table.columns, np.split(inputs, ends[:-1], axis=1)))
     names = [one.name if isinstance(one, CategoryColumn) else one.features[0] for one in table.columns]
+    for tensor, name in list_extra_columns(table).items():
+        names.append(name)
+        columns.append(pa.array(arrays[tensor]))
     target = table.target
     if target.classes:
         columns.append(_decode_labels(targets.astype(np.int64), target.classes))

@@ -36,6 +36,8 @@ def profile_table(table: Tabular, inputs: Array, *, is_approximate: bool) -> Ite
                 labels = (*column.categories, *filter(None, [column.reference]))
                 codes = np.where(features.any(axis=1), features.argmax(axis=1), len(column.categories))
                 yield profile_categories(column.name, codes, labels)
+            case RawColumn(part="second"):  # the preview shows a date without its time
+                pass
             case RawColumn() if column.categories:
                 yield profile_categories(column.label, features[:, 0], column.categories)
             case RawColumn():

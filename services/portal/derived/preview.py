@@ -25,6 +25,7 @@ from zarathustra.formats.preprocessing import (
     Array,
     ImagePreprocessing,
     Preprocessing,
+    RawColumn,
     RawPreprocessing,
     Tabular,
     Target,
@@ -106,8 +107,9 @@ def _preview_table(table: Tabular, arrays: Arrays, *, is_approximate: bool) -> P
     target = profile_target(table.target, arrays[TARGET], is_approximate=is_approximate)
     columns = (target, *islice(profile_table(table, arrays[INPUT], is_approximate=is_approximate), MAX_COLUMNS))
     name = "" if is_approximate else PARQUET if isinstance(table, RawPreprocessing) else CSV
-    figures = {"Rows": f"{target.rows:,}", "Input columns": f"{len(table.columns):,}", "Target": target.name}
-    return Preview(figures, columns, len(table.columns) + 1 - len(columns), table_name=name)
+    count = sum(not isinstance(one, RawColumn) or one.part != "second" for one in table.columns)
+    figures = {"Rows": f"{target.rows:,}", "Input columns": f"{count:,}", "Target": target.name}
+    return Preview(figures, columns, count + 1 - len(columns), table_name=name)
 
 
 def _preview_generated(architecture: AnyArchitecture, evaluator: Evaluator) -> Preview:

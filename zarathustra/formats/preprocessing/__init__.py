@@ -1,5 +1,6 @@
 """Preprocessing: how raw rows become a model's inputs, and how its outputs become predictions."""
 
+from zarathustra.formats.preprocessing.dates import join_dates, locate_dates, split_dates
 from zarathustra.formats.preprocessing.encoding import (
     apply_preprocessing,
     count_unseen,
@@ -7,14 +8,18 @@ from zarathustra.formats.preprocessing.encoding import (
     encode_target,
     fold_text,
     is_present,
+    list_case_sensitive,
     list_features,
     list_labels,
+    list_targets,
     match_categories,
+    normalize_category,
 )
 from zarathustra.formats.preprocessing.file import MAX_BYTES, encode_preprocessing, parse_preprocessing
 from zarathustra.formats.preprocessing.schema import (
     DATE_ORIGIN,
     TEXT,
+    UNIX,
     Array,
     CategoryColumn,
     Column,
@@ -35,6 +40,7 @@ __all__ = [
     "DATE_ORIGIN",
     "MAX_BYTES",
     "TEXT",
+    "UNIX",
     "Array",
     "CategoryColumn",
     "Column",
@@ -56,8 +62,14 @@ __all__ = [
     "encode_target",
     "fold_text",
     "is_present",
+    "join_dates",
+    "list_case_sensitive",
     "list_features",
     "list_labels",
+    "list_targets",
+    "locate_dates",
     "match_categories",
+    "normalize_category",
     "parse_preprocessing",
+    "split_dates",
 ]

@@ -12,6 +12,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
 from zarathustra.formats.metadata import clean_text
+from zarathustra.formats.preprocessing.dates import split_dates
 from zarathustra.formats.preprocessing.schema import (
     TEXT,
     Array,
@@ -78,6 +79,12 @@ def list_features(preprocessing: Tabular) -> list[str]:
     return [name for column in preprocessing.columns for name in column.features]
 
 
+def list_targets(preprocessing: Supervised) -> list[str]:
+    """Return the names of the columns to predict, in the order of a model's outputs."""
+    others = preprocessing.other_targets if isinstance(preprocessing, RawPreprocessing) else ()
+    return [preprocessing.target.name, *others]
+
+
 def count_unseen(preprocessing: Tabular, columns: Columns) -> dict[str, int]:
     """Count, for each categorical column that has any, the values that were not in the training rows."""
     known = {column.name: labels for column in preprocessing.columns if (labels := list_labels(column))}
@@ -101,26 +108,48 @@ def is_present(values: Array) -> NDArray[np.bool_]:
     return present
 
 
+def normalize_category(text: str) -> str:
+    """Normalize a category name for comparison, ignoring spacing, Unicode form and trailing full stops."""
+    return normalize("NFC", clean_text(text)).rstrip(".")
+
+
 def fold_text(text: str) -> str:
-    """Normalize a category name for comparison, ignoring case, Unicode form and trailing full stops."""
-    return normalize("NFC", clean_text(text)).casefold().rstrip(".")
+    """Normalize a category name as `normalize_category` does, and also ignore case."""
+    return normalize_category(text).casefold()
+
+
+def list_case_sensitive(categories: Sequence[str]) -> list[str]:
+    """Return the categories that differ from another one only in case, such as "AA" and "Aa"."""
+    folded = list(map(fold_text, categories))
+    counts = Counter(folded)
+    return [category for category, key in zip(categories, folded, strict=True) if counts[key] > 1]
 
 
 def match_categories(categories: Sequence[str], values: Array) -> NDArray[np.int64]:
     """Return each value's index in `categories`, or -1 if it has no match.
 
-    A numeric value matches a category name that denotes the same number. For example, 1 matches "01".
+    Case is ignored, except among categories that differ only in case. A numeric value matches a category name that
+    denotes the same number. For example, 1 matches "01".
     """
-    indices: dict[object, int] = {}
+    sensitive = set(list_case_sensitive(categories))
+    exact = {normalize_category(one): index for index, one in enumerate(categories) if one in sensitive}
+    folded = {fold_text(one): index for index, one in enumerate(categories) if one not in sensitive}
+    numbers: dict[object, int] = {}
     for index, category in enumerate(categories):
-        indices[fold_text(category)] = index
         with suppress(ValueError):
-            indices.setdefault(float(category), index)
+            numbers.setdefault(float(category), index)
+
+    def match(value: object) -> int:
+        if not isinstance(value, str):
+            return numbers.get(value, -1)
+        name = normalize_category(value)
+        return exact.get(name, folded.get(name.casefold(), -1))
+
     if values.dtype != object:
         distinct, inverse = np.unique(values, return_inverse=True)
-        return np.array([indices.get(one, -1) for one in distinct.tolist()], np.int64)[inverse]
+        return np.array(list(map(match, distinct.tolist())), np.int64)[inverse]
     cells = values.tolist()
-    found = {one: indices.get(fold_text(one) if isinstance(one, str) else one, -1) for one in set(cells)}
+    found = {one: match(one) for one in set(cells)}
     return np.fromiter(map(found.__getitem__, cells), np.int64, len(cells))
 
 
@@ -152,6 +181,9 @@ def _encode_column(column: Column, values: Array) -> NDArray[np.float32]:
         return _to_float32(np.where(codes < 0, np.nan, codes))[:, None]
     numbers = _to_numbers(column.name, values)
     if isinstance(column, RawColumn):
+        if column.part is not None:
+            day, second = split_dates(numbers)
+            numbers = day if column.part == "day" else second
         return _to_float32(numbers)[:, None]
     filled = np.where(np.isfinite(numbers), numbers, column.median)
     return _standardize(filled, column.mean, column.scale, column.limit)[:, None]

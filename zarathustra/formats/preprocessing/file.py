@@ -23,12 +23,25 @@
   {"type": "category", "name": "area", "categories": ["east", "north"]}],   the index, NaN if missing or unknown
  "target": {"name": "price"}}                                            in its own unit, or with "classes"
 
+`preprocessing/3` describes any of these, with `"raw": true` for a raw table. Its categories and classes may differ only
+in case, and a date's `order` may be "unix". A table may name its `group`. A raw table may also have:
+
+{"format": "preprocessing/3", "kind": "table", "raw": true,
+ "columns": [
+  {"type": "date", "name": "born", …, "resolution": "day"},              one element: whole days since the origin
+  {"type": "date", "name": "sold", …, "resolution": "second"},           two: whole days, and seconds since midnight
+  {"type": "category", "name": "barcode", "categories": ["4006381333901"], "numeric": true}],
+ "target": {"name": "price"}, "other_targets": ["rent"], "group": "group", "weight": "exposure"}
+
+A file gets the lowest version that can express it, so that older releases can read it if possible.
+
 No evaluation reads this file. A project's metadata links to it.
 """
 
 import json
+import re
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Any, Final
 
 import numpy as np
@@ -37,12 +50,11 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
 from zarathustra.formats.metadata import clean_text
-from zarathustra.formats.preprocessing.encoding import (
-    fold_text,
-    list_labels,
-)
+from zarathustra.formats.preprocessing.dates import locate_dates
+from zarathustra.formats.preprocessing.encoding import list_case_sensitive, list_labels, normalize_category
 from zarathustra.formats.preprocessing.schema import (
     DATE_ORIGIN,
+    UNIX,
     CategoryColumn,
     Column,
     ImagePreprocessing,
@@ -51,6 +63,7 @@ from zarathustra.formats.preprocessing.schema import (
     RawColumn,
     RawPreprocessing,
     TablePreprocessing,
+    Tabular,
     Target,
     TextPreprocessing,
 )
@@ -58,15 +71,18 @@ from zarathustra.formats.strict_json import expect_list, expect_object, parse_ob
 
 FORMAT: Final = "preprocessing/1"
 RAW_FORMAT: Final = "preprocessing/2"
+FORMAT_3: Final = "preprocessing/3"
 MAX_BYTES: Final = 16 * 1024 * 1024
 MAX_FEATURES: Final = 65_536  # a hostile file could otherwise make each row of a prediction take gigabytes
 MAX_CODES: Final = 2**24  # float32 holds every integer up to here; MAX_BYTES is reached first
-DATE_ORDERS: Final = ("", "ymd", "dmy", "mdy")  # empty: the training file stored dates, not text
+WHOLE_NUMBER: Final = re.compile(r"0|-?[1-9][0-9]{0,15}")
+DATE_ORDERS: Final = ("", "ymd", "dmy", "mdy", UNIX)  # empty: the training file stored dates, not text
 
 
 def encode_preprocessing(preprocessing: Preprocessing) -> bytes:
     """Serialize a preprocessing file. Floats keep all their digits, so parsing it gives the same values back."""
     fields, is_raw = asdict(preprocessing), isinstance(preprocessing, RawPreprocessing)
+    name = _choose_format(preprocessing)
     if isinstance(preprocessing, TextPreprocessing):
         document = {"kind": "text", "tokenizer": fields.pop("has_tokenizer"), **fields}
     else:
@@ -75,20 +91,49 @@ def encode_preprocessing(preprocessing: Preprocessing) -> bytes:
         if isinstance(preprocessing, ImagePreprocessing):
             document = {"kind": "image", "image": fields, "target": target}
         else:
-            columns = [_describe_column(column) for column in preprocessing.columns]
-            document = _drop_none({"kind": "table", "decimal": fields["decimal"], "columns": columns, "target": target})
-    document = {"format": RAW_FORMAT if is_raw else FORMAT, **document}
-    return (json.dumps(document, ensure_ascii=False, indent=1) + "\n").encode()
+            head = {"kind": "table", "raw": (is_raw and name == FORMAT_3) or None, "decimal": fields["decimal"]}
+            roles = {key: fields.get(key) or None for key in ("other_targets", "group", "weight")}
+            document = _drop_none({**head, "columns": _describe_columns(preprocessing), "target": target, **roles})
+    return (json.dumps({"format": name, **document}, ensure_ascii=False, indent=1) + "\n").encode()
+
+
+def _choose_format(preprocessing: Preprocessing) -> str:
+    """Return the lowest version of the format that can express a preprocessing."""
+    if isinstance(preprocessing, TextPreprocessing):
+        return FORMAT
+    is_new = bool(list_case_sensitive(preprocessing.target.classes))
+    if isinstance(preprocessing, Tabular):
+        is_new = is_new or preprocessing.group is not None or any(map(_needs_version_3, preprocessing.columns))
+    if isinstance(preprocessing, RawPreprocessing):
+        return FORMAT_3 if is_new or preprocessing.weight or preprocessing.other_targets else RAW_FORMAT
+    return FORMAT_3 if is_new else FORMAT
+
+
+def _needs_version_3(column: Column) -> bool:
+    if isinstance(column, RawColumn) and (column.part or column.is_numeric):
+        return True
+    is_unix = not isinstance(column, CategoryColumn) and column.date_order == UNIX
+    return is_unix or bool(list_case_sensitive(list_labels(column)))
 
 
 def _list_target_keys(has_classes: bool, *, is_raw: bool) -> tuple[str, ...]:
     return ("name", "classes") if has_classes else ("name",) if is_raw else ("name", "mean", "scale")
 
 
+def _describe_columns(table: Tabular) -> list[dict[str, Any]]:
+    """Describe a table's columns. The two input elements of a date with times of day share one entry."""
+    dates = locate_dates(table.columns) if isinstance(table, RawPreprocessing) else {}
+    resolutions = {day: {"resolution": "day" if second is None else "second"} for day, second in dates.items()}
+    kept = ((position, one) for position, one in enumerate(table.columns) if position not in dates.values())
+    return [_describe_column(column) | resolutions.get(position, {}) for position, column in kept]
+
+
 def _describe_column(column: Column) -> dict[str, Any]:
     fields = asdict(column)
+    fields.pop("part", None)
+    is_numeric = fields.pop("is_numeric", False)
     if list_labels(column):
-        return _drop_none({"type": "category", **fields})
+        return _drop_none({"type": "category", **fields, "numeric": is_numeric or None})
     fields.pop("categories", None)
     if (order := fields.pop("date_order")) is None:
         return _drop_none({"type": "number", **fields})
@@ -102,37 +147,67 @@ def _drop_none(fields: Mapping[str, Any]) -> dict[str, Any]:
 def parse_preprocessing(raw: bytes) -> Preprocessing:
     """Parse and validate a preprocessing file. Raises Invalid with the reason if it is rejected."""
     document = parse_object(raw, max_bytes=MAX_BYTES)
-    if (name := document.pop("format", None)) not in (FORMAT, RAW_FORMAT):
-        raise Invalid(Reason.BAD_FORMAT, f"format is neither {FORMAT} nor {RAW_FORMAT}")
-    kinds = ("table",) if name == RAW_FORMAT else ("table", "image", "text")
-    kind = _expect_choice(document.pop("kind", None), "kind", kinds)
+    if (name := document.pop("format", None)) not in (FORMAT, RAW_FORMAT, FORMAT_3):
+        raise Invalid(Reason.BAD_FORMAT, f"format is not {FORMAT}, {RAW_FORMAT} or {FORMAT_3}")
+    is_raw = _expect_flag(document.pop("raw", False), "raw") if name == FORMAT_3 else name == RAW_FORMAT
+    kind = _expect_choice(document.pop("kind", None), "kind", ("table",) if is_raw else ("table", "image", "text"))
     if kind == "table":
-        return _parse_table(document, is_raw=name == RAW_FORMAT)
-    return _parse_image(document) if kind == "image" else _parse_text(document)
+        parsed = _parse_table(document, is_raw=is_raw)
+    else:
+        parsed = _parse_image(document) if kind == "image" else _parse_text(document)
+    if name != FORMAT_3 and _choose_format(parsed) == FORMAT_3:
+        raise Invalid(Reason.BAD_JSON, f"the file uses a feature of {FORMAT_3}, such as names that differ only in case")
+    return parsed
 
 
 def _parse_table(document: dict[str, object], *, is_raw: bool) -> Preprocessing:
-    validate_keys(document, "preprocessing", required=("columns", "target"), optional=("decimal",))
+    optional = ("decimal", "group", *(("weight", "other_targets") if is_raw else ()))
+    validate_keys(document, "preprocessing", required=("columns", "target"), optional=optional)
     items = [
         expect_object(one, "a column") for one in expect_list(document["columns"], "columns", low=1, high=MAX_FEATURES)
     ]
     decimal = _expect_choice(document["decimal"], "decimal", (".", ",")) if "decimal" in document else None
     target = _parse_target(document["target"], is_raw=is_raw)
+    group, weight = (_expect_text(document[key]) if key in document else None for key in ("group", "weight"))
+    table: Tabular
     if is_raw:
-        return RawPreprocessing(tuple(map(_parse_raw_column, items)), target, decimal)
-    columns = tuple(map(_parse_column, items))
-    if sum(len(column.features) for column in columns) > MAX_FEATURES:
+        columns = tuple(element for item in items for element in _parse_raw_column(item))
+        table = RawPreprocessing(columns, target, decimal, group, weight, _parse_other_targets(document, target))
+    else:
+        table = TablePreprocessing(tuple(map(_parse_column, items)), target, decimal, group)
+    if sum(len(column.features) for column in table.columns) > MAX_FEATURES:
         raise Invalid(Reason.BAD_JSON, "the columns have too many features", limit=MAX_FEATURES)
-    return TablePreprocessing(columns, target, decimal)
+    return table
 
 
-def _parse_raw_column(fields: dict[str, object]) -> RawColumn:
+def _parse_other_targets(document: dict[str, object], target: Target) -> tuple[str, ...]:
+    if "other_targets" not in document:
+        return ()
+    names = tuple(map(_expect_text, expect_list(document["other_targets"], "other_targets", low=1, high=MAX_FEATURES)))
+    if target.classes or len({target.name, *names}) <= len(names):
+        raise Invalid(Reason.BAD_JSON, "several targets must be numeric, and have different names")
+    return names
+
+
+def _parse_raw_column(fields: dict[str, object]) -> list[RawColumn]:
+    """Parse a column of a raw table into its input elements."""
     kind = _expect_choice(fields.pop("type", None), "a column's type", ("number", "date", "category"))
     if kind == "category":
-        validate_keys(fields, "a column", required=("name", "categories"))
-        return RawColumn(_expect_text(fields["name"]), _expect_texts(fields["categories"], low=1, high=MAX_CODES))
+        return [_parse_raw_categories(fields)]
+    has_parts = kind == "date" and "resolution" in fields and "index" not in fields
+    resolution = _expect_choice(fields.pop("resolution"), "resolution", ("day", "second")) if has_parts else None
     index, date_order = _parse_numeric(fields, ("name",), is_date=kind == "date")
-    return RawColumn(_expect_text(fields["name"]), (), index, date_order)
+    column = RawColumn(_expect_text(fields["name"]), (), index, date_order, "day" if has_parts else None)
+    return [column, replace(column, part="second")] if resolution == "second" else [column]
+
+
+def _parse_raw_categories(fields: dict[str, object]) -> RawColumn:
+    validate_keys(fields, "a column", required=("name", "categories"), optional=("numeric",))
+    categories = _expect_texts(fields["categories"], low=1, high=MAX_CODES)
+    is_numeric = _expect_flag(fields.get("numeric", False), "numeric")
+    if is_numeric and not all(map(WHOLE_NUMBER.fullmatch, categories)):
+        raise Invalid(Reason.BAD_JSON, "numeric categories must be whole numbers of at most 16 digits")
+    return RawColumn(_expect_text(fields["name"]), categories, is_numeric=is_numeric)
 
 
 def _parse_column(fields: dict[str, object]) -> NumberColumn | CategoryColumn:
@@ -197,7 +272,7 @@ def _parse_target(value: object, *, is_raw: bool = False) -> Target:
 
 def _expect_texts(value: object, *, low: int, high: int = MAX_FEATURES) -> tuple[str, ...]:
     texts = tuple(map(_expect_text, expect_list(value, "categories or classes", low=low, high=high)))
-    if len(set(map(fold_text, texts))) < len(texts):
+    if len(set(map(normalize_category, texts))) < len(texts):
         raise Invalid(Reason.BAD_JSON, "a category or class is listed twice")
     return texts
 

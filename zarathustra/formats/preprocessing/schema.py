@@ -2,11 +2,12 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 from numpy.typing import NDArray
 
 DATE_ORIGIN: Final = "2000-01-01"
+UNIX: Final = "unix"  # the `date_order` of a column that the training file held as Unix times
 TEXT: Final = "text"  # the name of a text's only column
 
 Array = NDArray[Any]
@@ -36,7 +37,7 @@ class NumberColumn:
 
 @dataclass(frozen=True)
 class CategoryColumn:
-    """A one-hot encoded column. Values are compared by `fold_text`. Missing and unseen values give all zeros.
+    """A one-hot encoded column. Values are compared by `match_categories`. Missing and unseen values give all zeros.
 
     A column with exactly two categories gets only one feature. Its first category is then stored in `reference`, and is
     encoded as zero.
@@ -53,20 +54,28 @@ class CategoryColumn:
 
 @dataclass(frozen=True)
 class RawColumn:
-    """A table column that a model receives unscaled, as a number or as an index into `categories`.
+    """One input element that a model receives unscaled, as a number or as an index into `categories`.
 
-    Missing values and unknown categories become NaN. `index` selects one position of an array column. `date_order` is
-    None unless the values are dates.
+    Missing values and unknown categories become NaN. `index` selects one position of an array column. `is_numeric`
+    marks categories that are whole numbers, such as barcodes, and are read and compared as numbers.
+
+    `date_order` is None unless the values are dates. The `part` "day" of a date is the whole days since DATE_ORIGIN. If
+    the column has times of day, the part "second" follows, with the whole seconds since midnight. A date without a
+    `part` is in fractional days, as `preprocessing/2` defines it.
     """
 
     name: str
     categories: tuple[str, ...] = ()
     index: int | None = None
     date_order: str | None = None
+    part: Literal["day", "second"] | None = None
+    is_numeric: bool = False
 
     @property
     def label(self) -> str:
-        """The column's name in a DataFrame, such as `size` or `embedding[3]`."""
+        """The element's name, such as `size`, `embedding[3]` or `sold[second]`."""
+        if self.part == "second":
+            return f"{self.name}[second]"
         return self.name if self.index is None else f"{self.name}[{self.index}]"
 
     @property
@@ -86,23 +95,31 @@ class Target:
 
 @dataclass(frozen=True)
 class TablePreprocessing:
-    """Preprocessing for a table: its input columns in feature order, and the training file's `decimal` mark."""
+    """Preprocessing for a table: its input columns in feature order, and the training file's `decimal` mark.
+
+    `group` names the column of anonymous group numbers, which contributors get for validation. It is not an input.
+    """
 
     columns: tuple[NumberColumn | CategoryColumn, ...]
     target: Target
     decimal: str | None = None
+    group: str | None = None
 
 
 @dataclass(frozen=True)
 class RawPreprocessing:
     """The input columns of a table whose models get unscaled values, and do their own preprocessing.
 
-    Each column is one input element. A numeric target is not scaled either.
+    Each column is one input element. A numeric target is not scaled either, and `other_targets` names further ones.
+    `group` and `weight` name the columns of anonymous group numbers and of row weights, which are not inputs.
     """
 
     columns: tuple[RawColumn, ...]
     target: Target
     decimal: str | None = None
+    group: str | None = None
+    weight: str | None = None
+    other_targets: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,7 @@ The preprocessing nodes mirror `formats.preprocessing`; tests compare the two in
 """
 
 import json
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from itertools import groupby
 from math import prod
 from typing import Final
@@ -26,9 +26,13 @@ from zarathustra.formats.preprocessing import (
     Tabular,
     Target,
     fold_text,
+    list_case_sensitive,
     list_labels,
+    list_targets,
+    normalize_category,
 )
-from zarathustra.scoring.onnx_export.graph import GraphBuilder
+from zarathustra.formats.preprocessing.dates import ROUNDING
+from zarathustra.scoring.onnx_export.graph import ML_DOMAIN, GraphBuilder
 from zarathustra.scoring.onnx_export.ops import SAME, add_network
 
 DAY_SECONDS: Final = np.array(86_400.0)
@@ -73,7 +77,7 @@ def export_pipeline(architecture: Architecture, tensors: Tensors, preprocessing:
     graph.scope = "postprocessing"
     target, size = preprocessing.target, prod(architecture.output_shapes[0])
     if not target.classes:
-        _add_regression_output(graph, target, output)
+        _add_regression_outputs(graph, preprocessing, output)
         return graph.serialize({})
     logits = graph.add("Reshape", output, [SAME, size])
     _add_class_outputs(graph, target, graph.add("Pad", logits, [0, 1, 0, 0]) if size == 1 else logits)
@@ -103,10 +107,10 @@ def _add_table_preprocessing(graph: GraphBuilder, table: Tabular) -> str:
         if numbers := [one for one in columns if isinstance(one, NumberColumn)]:
             features.append(_add_standardization(graph, inputs[name], numbers))
         if raw := [one for one in columns if isinstance(one, RawColumn) and not one.categories]:
-            features.append(_add_raw_numbers(graph, inputs[name], raw))
+            features.append((_add_date_parts if raw[0].part else _add_raw_numbers)(graph, inputs[name], raw))
         features += [_add_one_hot(graph, inputs[name], one) for one in columns if isinstance(one, CategoryColumn)]
         features += [
-            _add_category_encoding(graph, inputs[name], one)
+            (_add_identifier_encoding if one.is_numeric else _add_category_encoding)(graph, inputs[name], one)
             for one in columns
             if isinstance(one, RawColumn) and one.categories
         ]
@@ -115,7 +119,8 @@ def _add_table_preprocessing(graph: GraphBuilder, table: Tabular) -> str:
 
 def _add_column_input(graph: GraphBuilder, column: Column) -> str:
     """Declare the input for a raw column. Return it as rows × values, with dates as days since DATE_ORIGIN."""
-    if isinstance(column, CategoryColumn) or list_labels(column):
+    is_identifier = isinstance(column, RawColumn) and column.is_numeric
+    if isinstance(column, CategoryColumn) or (list_labels(column) and not is_identifier):
         return graph.add("Unsqueeze", graph.add_input(column.name, object, doc="category, empty if missing"), [1])
     if column.index is not None:
         return graph.add_input(column.name, np.float64, [None], doc="array of numbers, NaN if missing")
@@ -139,8 +144,32 @@ def _add_standardization(graph: GraphBuilder, values: str, columns: Sequence[Num
 
 
 def _add_raw_numbers(graph: GraphBuilder, values: str, columns: Sequence[RawColumn]) -> str:
-    chosen = graph.cast(graph.add("Gather", values, [one.index or 0 for one in columns], axis=1), np.float32)
-    return graph.add("Where", graph.add("IsInf", chosen), np.nan, chosen)
+    return _add_rounding(graph, graph.add("Gather", values, [one.index or 0 for one in columns], axis=1))
+
+
+def _add_rounding(graph: GraphBuilder, values: str) -> str:
+    """Append ONNX nodes that round to float32, and treat infinity as missing."""
+    rounded = graph.cast(values, np.float32)
+    return graph.add("Where", graph.add("IsInf", rounded), np.nan, rounded)
+
+
+def _add_date_parts(graph: GraphBuilder, days: str, columns: Sequence[RawColumn]) -> str:
+    """Append ONNX nodes that split fractional days into whole days and seconds, as `split_dates` does."""
+    seconds = graph.add("Floor", graph.add("Add", graph.add("Mul", days, DAY_SECONDS), np.array(ROUNDING)))
+    # The half second keeps midnight in its day, even if a runtime multiplies by the divisor's rounded reciprocal.
+    day = graph.add("Floor", graph.add("Div", graph.add("Add", seconds, np.array(0.5)), DAY_SECONDS))
+    second = graph.add("Sub", seconds, graph.add("Mul", day, DAY_SECONDS))
+    return _add_rounding(graph, graph.add("Concat", *(day if one.part == "day" else second for one in columns), axis=1))
+
+
+def _add_identifier_encoding(graph: GraphBuilder, values: str, column: RawColumn) -> str:
+    """Append ONNX nodes that map whole numbers to category indices, or to NaN if they are unknown."""
+    keys, codes = list(map(int, column.categories)), list(map(float, range(len(column.categories))))
+    whole = graph.cast(values, np.int64)
+    found = graph.add(
+        "LabelEncoder", whole, domain=ML_DOMAIN, keys_int64s=keys, values_floats=codes, default_float=np.nan
+    )
+    return graph.add("Where", graph.add("Equal", graph.cast(whole, np.float64), values), found, np.nan)
 
 
 def _add_category_encoding(graph: GraphBuilder, values: str, column: RawColumn) -> str:
@@ -149,11 +178,11 @@ def _add_category_encoding(graph: GraphBuilder, values: str, column: RawColumn) 
     Each bit of index + 1 is found with regular expressions that match all categories in which that bit is set. This
     needs far fewer expressions than one per category.
     """
-    matches, weights = [], []
+    matches, weights, sensitive = [], [], set(list_case_sensitive(column.categories))
     for bit in range(len(column.categories).bit_length()):
         members = [one for number, one in enumerate(column.categories, start=1) if number >> bit & 1]
         for first in range(0, len(members), PATTERN_CATEGORIES):
-            pattern = _build_category_regex(*members[first : first + PATTERN_CATEGORIES])
+            pattern = _build_category_regex(members[first : first + PATTERN_CATEGORIES], sensitive)
             matches.append(graph.add("RegexFullMatch", values, pattern=pattern))
             weights.append([2**bit])
     bits = graph.cast(graph.add("Concat", *matches, axis=1), np.float32)
@@ -162,13 +191,21 @@ def _add_category_encoding(graph: GraphBuilder, values: str, column: RawColumn) 
 
 
 def _add_one_hot(graph: GraphBuilder, values: str, column: CategoryColumn) -> str:
-    matches = [graph.add("RegexFullMatch", values, pattern=_build_category_regex(one)) for one in column.categories]
+    sensitive = set(list_case_sensitive(column.categories))
+    patterns = [_build_category_regex([one], sensitive) for one in column.categories]
+    matches = [graph.add("RegexFullMatch", values, pattern=pattern) for pattern in patterns]
     return graph.cast(graph.add("Concat", *matches, axis=1), np.float32)
 
 
-def _build_category_regex(*categories: str) -> str:
-    """Return an RE2 pattern that matches these category names in any spelling that `fold_text` treats as equal."""
-    return rf"(?i){SPACE}*(?:{'|'.join(map(_list_spellings, categories))})\.*{SPACE}*"
+def _build_category_regex(categories: Sequence[str], case_sensitive: Container[str]) -> str:
+    """Return an RE2 pattern that matches these category names in any spelling that `match_categories` accepts."""
+    names = ((_list_exact_spellings if one in case_sensitive else _list_spellings)(one) for one in categories)
+    return rf"(?i){SPACE}*(?:{'|'.join(names)})\.*{SPACE}*"
+
+
+def _list_exact_spellings(category: str) -> str:
+    spellings = {normalize(form, normalize_category(category)) for form in ("NFC", "NFD")}
+    return f"(?-i:{'|'.join(''.join(map(_escape, text)) for text in sorted(spellings))})"
 
 
 def _list_spellings(category: str) -> str:
@@ -200,10 +237,12 @@ def _add_image_preprocessing(graph: GraphBuilder, images: ImagePreprocessing) ->
     return graph.cast(graph.cast(graph.add("Clip", scaled, 0.0, 1.0), np.float16), np.float32)
 
 
-def _add_regression_output(graph: GraphBuilder, target: Target, output: str) -> None:
-    values = graph.cast(graph.add("Reshape", output, [-1]), np.float64)
-    scaled = graph.add("Mul", values, np.array(target.scale, float))
-    graph.add_output(target.name, graph.add("Add", scaled, np.array(target.mean, float)), np.float64, doc="prediction")
+def _add_regression_outputs(graph: GraphBuilder, preprocessing: Supervised, output: str) -> None:
+    target, names = preprocessing.target, list_targets(preprocessing)
+    values = graph.cast(graph.add("Reshape", output, [-1, len(names)]), np.float64)
+    values = graph.add("Add", graph.add("Mul", values, np.array(target.scale, float)), np.array(target.mean, float))
+    for position, name in enumerate(names):
+        graph.add_output(name, graph.add("Gather", values, np.array(position), axis=1), np.float64, doc="prediction")
 
 
 def _add_class_outputs(graph: GraphBuilder, target: Target, logits: str) -> None:

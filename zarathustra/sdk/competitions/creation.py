@@ -42,6 +42,7 @@ from zarathustra.sdk.competitions.drafts import (
     describe_scoring,
 )
 from zarathustra.sdk.competitions.texts import build_text_parts
+from zarathustra.sdk.datasets.categories import list_categories
 from zarathustra.sdk.datasets.data_file import DataFile
 from zarathustra.sdk.datasets.features import (
     Features,
@@ -51,7 +52,6 @@ from zarathustra.sdk.datasets.features import (
     fit_features,
     format_count,
     is_classification,
-    list_categories,
     take_rows,
 )
 from zarathustra.sdk.datasets.sources import Table, load_table

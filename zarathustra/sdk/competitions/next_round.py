@@ -57,7 +57,8 @@ from zarathustra.sdk.competitions.creation import (
 )
 from zarathustra.sdk.competitions.drafts import Draft, Options, Parts, build_draft, count_scorable_rows
 from zarathustra.sdk.competitions.texts import check_text_overlap, split_text
-from zarathustra.sdk.datasets.features import HEADER_BYTES, list_categories, take_rows
+from zarathustra.sdk.datasets.categories import list_categories, list_input_categories
+from zarathustra.sdk.datasets.features import HEADER_BYTES, take_rows
 from zarathustra.sdk.datasets.images import load_images
 from zarathustra.sdk.datasets.sources import Kind, is_image_folder, load_fitted_rows, load_rows
 from zarathustra.sdk.datasets.splits import MAX_HIDDEN_ROWS
@@ -171,7 +172,8 @@ def _add_categories(column: RawColumn, values: Array) -> RawColumn:
     if not column.categories:
         return column
     new = values[is_present(values) & (match_categories(column.categories, values) < 0)]
-    return replace(column, categories=column.categories + list_categories(new))
+    added = list_categories(new[new == np.rint(new)]) if column.is_numeric else list_input_categories(new)
+    return replace(column, categories=column.categories + added)
 
 
 def _build_next_round_from_text(last: FinishedRound, fitted: TextPreprocessing, data: Path, options: Options) -> Parts:

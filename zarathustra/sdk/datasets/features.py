@@ -1,9 +1,9 @@
 """Fits the preprocessing of a table or of images on the training rows, and encodes those rows.
 
 For a fixed architecture, numeric columns are standardized, with the median for missing values, and categorical columns
-are one-hot encoded. An open architecture gets a raw table: numbers and missing values are kept, and categories become
-integer codes. Columns that cannot generalize are left out: constants, row numbers, and text with too many distinct
-values.
+are one-hot encoded. An open architecture gets a raw table: numbers and missing values are kept, categories become
+integer codes, and dates become whole days and seconds. Columns that cannot generalize are left out: constants, row
+numbers, and text with too many distinct values.
 """
 
 from collections import Counter, defaultdict
@@ -34,10 +34,19 @@ from zarathustra.formats.preprocessing import (
     Target,
     apply_preprocessing,
     encode_target,
-    fold_text,
     is_present,
     list_features,
+    list_labels,
     match_categories,
+    split_dates,
+)
+from zarathustra.formats.preprocessing.dates import DAY_SECONDS, ROUNDING
+from zarathustra.sdk.datasets.categories import (
+    compare_spellings,
+    describe_rounding,
+    is_identifier,
+    list_categories,
+    list_input_categories,
 )
 from zarathustra.sdk.datasets.sources import Table
 from zarathustra.sdk.datasets.tables.table import find_column
@@ -79,6 +88,8 @@ class _EncodingOptions:
     counters: set[str]  # the columns that number the rows
     is_competition: bool
     is_raw: bool
+    time: str | None
+    extra_bytes: int
 
 
 def build_features(table: Table, *, has_classes: bool = False, dropped: Sequence[str] = ()) -> Features:
@@ -118,27 +129,42 @@ def drop_columns(table: Table, names: Sequence[str]) -> Table:
 
 
 def fit_features(
-    table: Table, rows: Rows, *, has_classes: bool, is_competition: bool = False, is_raw: bool = False
+    table: Table,
+    rows: Rows,
+    *,
+    has_classes: bool,
+    is_competition: bool = False,
+    is_raw: bool = False,
+    time: str | None = None,
+    extra_bytes: int = 0,
 ) -> Features:
     """Fit the preprocessing on the given rows only, and encode them. If they exceed the size limit, the last are used.
 
     For a competition, a column with many categories keeps its frequent ones, and extreme inputs are clipped: one typo
     in a hidden row could otherwise decide the score. With `is_raw`, columns are not scaled, imputed or one-hot encoded,
-    because submitted models do their own preprocessing. Raises Invalid(BAD_DATA) if nothing can be learned from the
-    rows.
+    because submitted models do their own preprocessing. `time` names the column by which the rows are split, and
+    `extra_bytes` is what the data set stores for a row besides its inputs and its target.
+
+    Raises Invalid(BAD_DATA) if nothing can be learned from the rows.
     """
     notes = dict(table.notes)
     if unlabelled := int((~is_present(table.columns[table.target])).sum()):
         notes["without target"] = f"{format_count(unlabelled)} left out"
-    counters = {name for name, values in table.columns.items() if name != table.target and _is_row_number(name, values)}
-    rules = _EncodingOptions(counters, is_competition, is_raw)
+    meaningful = {table.target, time, *table.dates}
+    counters = {
+        name for name, values in table.columns.items() if name not in meaningful and _is_row_number(name, values)
+    }
+    rules = _EncodingOptions(counters, is_competition, is_raw, time, extra_bytes)
     kept = rows
     if len(rows) > 2 * PROBE_ROWS:  # sample first: fitting and encoding a million wide rows would take gigabytes
         kept = rows[-_count_max_rows(table, rows[-PROBE_ROWS:], rules) :]
     columns = take_rows(table.columns, kept)
     target = _fit_target(table.target, columns[table.target], has_classes=has_classes)
     fitted = _fit_inputs(table, columns, target, rules=rules, notes=notes)
-    most = _count_rows_within_size_limit(fitted)
+    if columns[table.target].dtype == object:
+        for topic, text in compare_spellings(target.name, columns[table.target], target.classes).items():
+            notes[topic] = f"{text}, {notes[topic]}" if topic in notes else text
+    most = _count_rows_within_size_limit(fitted, extra_bytes)
     if min(most, len(kept)) < len(rows):
         notes["too large"] = f"using {min(most, len(kept)):,} of {len(rows):,} rows, the most that a data set can hold"
     columns = {name: values[-most:] for name, values in columns.items()}
@@ -157,12 +183,12 @@ def _count_max_rows(table: Table, probe: Rows, rules: _EncodingOptions) -> int:
         fitted = _fit_inputs(table, take_rows(table.columns, probe), Target(""), rules=rules, notes={})
     except Invalid:  # the columns may vary in other rows only
         return len(table.columns[table.target])
-    return _count_rows_within_size_limit(fitted)
+    return _count_rows_within_size_limit(fitted, rules.extra_bytes)
 
 
-def _count_rows_within_size_limit(fitted: Supervised) -> int:
+def _count_rows_within_size_limit(fitted: Supervised, extra_bytes: int) -> int:
     inputs = 2 * prod(fitted.shape) if isinstance(fitted, ImagePreprocessing) else 4 * len(list_features(fitted))
-    return max(1, (MAX_DATA_BYTES - HEADER_BYTES) // (inputs + (8 if fitted.target.classes else 4)))
+    return max(1, (MAX_DATA_BYTES - HEADER_BYTES) // (inputs + extra_bytes + (8 if fitted.target.classes else 4)))
 
 
 def _is_row_number(name: str, values: Array) -> bool:
@@ -181,23 +207,17 @@ def _fit_inputs(
     if any(values.ndim > 2 for values in inputs.values()):
         return _fit_images(inputs, target)
     fitted: list[Column] = []
-    left_out: list[str] = []
+    remarks: dict[str, list[str]] = defaultdict(list)
     for raw_name, values in inputs.items():
-        name = clean_text(raw_name)
-        if raw_name in rules.counters:
-            found: Sequence[Column] | str = "row numbers"
-        else:
-            found = _fit_raw_column(name, values) if rules.is_raw else _fit_column(name, values, rules)
+        name, order = clean_text(raw_name), table.dates.get(raw_name)
+        found = "row numbers" if raw_name in rules.counters else _fit_any_column(name, values, order, rules)
         if isinstance(found, str):
-            left_out.append(f"{name} ({found})")
+            remarks["left out"].append(f"{name} ({found})")
             continue
         fitted += found
-        if raw_name in table.dates and not isinstance(fitted[-1], CategoryColumn):
-            fitted[-1] = replace(fitted[-1], date_order=table.dates[raw_name])
-        if values.dtype != object and not rules.is_raw and (missing := int((~np.isfinite(values)).sum())):
-            notes[f"filled {name}"] = f"{format_count(missing, 'missing value')} with the median"
-    if left_out:
-        notes["left out"] = ", ".join(left_out)
+        for topic, text in _describe_changes(found[0], values).items():
+            remarks[topic].append(text)
+    notes |= {topic: ", ".join(texts) for topic, texts in remarks.items()}
     if not fitted:
         raise _bad_data_error("no column is left to learn from", **notes)
     if rules.is_raw:
@@ -214,7 +234,44 @@ def _validate_names(names: Sequence[str]) -> None:
         )
 
 
-def _fit_raw_column(name: str, values: Array) -> Sequence[RawColumn] | str:
+def _fit_any_column(
+    name: str, values: Array, date_order: str | None, rules: _EncodingOptions
+) -> Sequence[Column] | str:
+    """Return the input elements of a column, or the reason for leaving it out."""
+    if date_order is None:
+        return _fit_raw_column(name, values, rules) if rules.is_raw else _fit_column(name, values, rules)
+    if not _varies(values, counts_missing=rules.is_raw):
+        return "constant"
+    if not rules.is_raw:
+        return [replace(_fit_number(name, values, rules), date_order=date_order)]
+    day = RawColumn(name, date_order=date_order, part="day")
+    return [day, replace(day, part="second")] if (split_dates(values)[1] > 0).any() else [day]
+
+
+def _varies(numbers: Array, *, counts_missing: bool) -> bool:
+    """Return whether a numeric column has two different values. With `counts_missing`, one of them may be missing."""
+    known = numbers[is_present(numbers)]
+    return len(known) > 0 and bool(known.min() < known.max() or (counts_missing and len(known) < len(numbers)))
+
+
+def _describe_changes(column: Column, values: Array) -> Mapping[str, str]:
+    """Return notes, by topic, on the values of a column that do not reach a model as they are."""
+    name = column.name
+    if values.dtype == object:
+        return compare_spellings(name, values, list_labels(column))
+    known = values[np.isfinite(values)]
+    if not isinstance(column, RawColumn):
+        missing = values.size - known.size
+        return {f"filled {name}": f"{format_count(missing, 'missing value')} with the median"} if missing else {}
+    if column.is_numeric:
+        return {"too many digits for float32, so read as categories": name}
+    if column.part:
+        has_fractions = (np.abs(known * DAY_SECONDS - np.rint(known * DAY_SECONDS)) > ROUNDING).any()
+        return {"rounded down to whole seconds": name} if has_fractions else {}
+    return {"rounded to float32": text} if (text := describe_rounding(name, known)) else {}
+
+
+def _fit_raw_column(name: str, values: Array, rules: _EncodingOptions) -> Sequence[RawColumn] | str:
     """Describe a column for a table that is not standardized, or return the reason for leaving the column out.
 
     A column with one distinct value is kept if it also has missing values.
@@ -222,8 +279,13 @@ def _fit_raw_column(name: str, values: Array) -> Sequence[RawColumn] | str:
     if values.ndim > 1:
         return [RawColumn(name, index=index) for index in range(values.shape[1])]
     known = values[is_present(values)]
-    categories = list_categories(known) if values.dtype == object else ()
-    if len(categories or np.unique(known)) + (len(known) < len(values)) < 2:
+    if values.dtype != object:
+        if not _varies(values, counts_missing=True):
+            return "constant"
+        is_numeric = name != rules.time and is_identifier(known)
+        return [RawColumn(name, list_categories(known) if is_numeric else (), is_numeric=is_numeric)]
+    categories = list_input_categories(known)
+    if len(categories) + (len(known) < len(values)) < 2:
         return "constant"
     if len(categories) > MAX_VALUES and 2 * (np.bincount(match_categories(categories, known)) == 1).sum() > len(known):
         return f"text with {len(categories):,} distinct values"  # most rows are unique: free text, or an id
@@ -234,10 +296,10 @@ def _fit_column(name: str, values: Array, rules: _EncodingOptions) -> Sequence[N
     """Return the encoding of a column, or the reason for leaving it out."""
     if values.ndim > 1:
         return [replace(_fit_number(name, values[:, index], rules), index=index) for index in range(values.shape[1])]
-    known = values[is_present(values)]
     if values.dtype != object:
-        return [_fit_number(name, values, rules)] if len(known) and known.min() < known.max() else "constant"
-    categories = list_categories(known)
+        return [_fit_number(name, values, rules)] if _varies(values, counts_missing=False) else "constant"
+    known = values[is_present(values)]
+    categories = list_input_categories(known)
     if len(categories) > MAX_VALUES and rules.is_competition:
         sizes = np.bincount(match_categories(categories, known))
         frequent = [one for one in np.argsort(-sizes, kind="stable")[:MAX_FREQUENT] if sizes[one] >= MIN_FREQUENCY]
@@ -248,16 +310,6 @@ def _fit_column(name: str, values: Array, rules: _EncodingOptions) -> Sequence[N
     if len(categories) == 2 and len(known) == len(values):
         return [CategoryColumn(name, categories[1:], reference=categories[0])]
     return [CategoryColumn(name, categories)]
-
-
-def list_categories(values: Array) -> tuple[str, ...]:
-    """Return the sorted categories of a column that has no missing values, each in its most frequent spelling."""
-    if values.dtype != object:
-        return tuple(str(one + 0).removesuffix(".0") for one in np.unique(values).tolist())  # + 0 turns -0.0 into 0.0
-    spellings: dict[str, list[tuple[int, str]]] = defaultdict(list)
-    for text, count in Counter(values.tolist()).items():
-        spellings[fold_text(text)].append((-count, text))
-    return tuple(sorted(clean_text(min(found)[1]) for found in spellings.values()))
 
 
 def _fit_number(name: str, values: Array, rules: _EncodingOptions) -> NumberColumn:
@@ -340,7 +392,7 @@ def _describe_raw_column(column: RawColumn) -> str:
         return f"category ({len(column.categories):,})"
     if column.index is not None:
         return f"{column.index + 1} numbers"
-    return "number" if column.date_order is None else f"days since {DATE_ORIGIN}"
+    return "number" if column.date_order is None else "date and time" if column.part == "second" else "date"
 
 
 def _describe_target(target: Target) -> str:

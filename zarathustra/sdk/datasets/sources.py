@@ -9,7 +9,7 @@ from typing import Any, Final
 import pyarrow as pa
 from numpy.typing import NDArray
 
-from zarathustra.formats.preprocessing import CategoryColumn, Tabular, list_labels
+from zarathustra.formats.preprocessing import CategoryColumn, Column, RawColumn, Tabular, list_labels
 from zarathustra.sdk.datasets.containers import DAMAGE, identify_zip, read_unpacked
 from zarathustra.sdk.datasets.images import load_image_table
 from zarathustra.sdk.datasets.tables import arrow_files
@@ -40,14 +40,17 @@ def load_table(
     dropped: Sequence[str] = (),
     texts: Sequence[str] = (),
     kept: Sequence[str] = (),
+    time: str | None = None,
 ) -> Table:
     """Read a table or a folder of images for training. Rows without a target are left out.
 
     In place of a path, this also takes a mapping of columns, a pandas DataFrame or an Arrow table.
 
     The columns named in `dropped` are left out before parsing. Those in `texts` are read as text, even if they look
-    like numbers. Those in `kept` are read even if they are a pandas index, which is normally ignored. Raises
-    Invalid(BAD_DATA) for unusable data, and Invalid(UNREADABLE | OVERSIZE) if the file cannot be read.
+    like numbers. Those in `kept` are read even if they are a pandas index, which is normally ignored. `time` names
+    a column that may hold Unix times, whatever its name.
+
+    Raises Invalid(BAD_DATA) for unusable data, and Invalid(UNREADABLE | OVERSIZE) if the file cannot be read.
     """
     if isinstance(path, Path) and is_image_folder(path):
         if dropped:
@@ -57,7 +60,7 @@ def load_table(
         raise refuse("name the column to predict with --target")
     with _translate_read_errors(path):
         raw = _read(path, Request([target, *texts, *kept], dropped))
-        return build_table(raw, target, decimal=decimal, texts=texts)
+        return build_table(raw, target, decimal=decimal, texts=texts, time=time)
 
 
 def load_rows(
@@ -88,12 +91,20 @@ def load_fitted_rows(
 
     `others` names additional columns to read, with their types.
     """
-    numbers = [one for one in fitted.columns if not isinstance(one, CategoryColumn) and not list_labels(one)]
-    kinds: dict[str, Kind] = dict(others or {})
-    kinds |= {column.name: "text" for column in fitted.columns}
-    kinds |= {column.name: "number" if column.date_order is None else "date" for column in numbers}
-    dates = {column.name: column.date_order for column in numbers if column.date_order}
+    kinds = {**(others or {}), **{column.name: _get_kind(column) for column in fitted.columns}}
+    dates = {
+        one.name: one.date_order for one in fitted.columns if not isinstance(one, CategoryColumn) and one.date_order
+    }
     return load_rows(source, kinds, decimal=decimal or fitted.decimal or POINT, dates=dates)
+
+
+def _get_kind(column: Column) -> Kind:
+    if isinstance(column, CategoryColumn) or list_labels(column):
+        return "number" if isinstance(column, RawColumn) and column.is_numeric else "text"
+    if column.date_order is None:
+        return "number"
+    # The `train.parquet` of a `preprocessing/2` holds dates as numbers.
+    return "days" if isinstance(column, RawColumn) and column.part is None else "date"
 
 
 def is_image_folder(path: Path) -> bool:

@@ -16,6 +16,7 @@ import pyarrow.compute as pc
 from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
+from zarathustra.formats.preprocessing import UNIX
 from zarathustra.sdk.datasets.tables.arrow_types import convert_to_text, convert_typed, is_moment
 from zarathustra.sdk.datasets.tables.cells import (
     COMMA,
@@ -28,6 +29,7 @@ from zarathustra.sdk.datasets.tables.cells import (
     require_numbers,
 )
 from zarathustra.sdk.datasets.tables.dates import DMY, MDY, YMD, is_date, require_dates
+from zarathustra.sdk.datasets.tables.numeric_dates import find_numeric_dates, require_numeric_dates
 from zarathustra.sdk.datasets.tables.table import (
     MAX_CELLS,
     Cell,
@@ -46,6 +48,8 @@ MAX_LEVELS, MIN_WORDS = 64, 5
 _MARKERS: Final = sorted(
     {spell(one) for one in MISSING for spell in (str.lower, str.upper, str.title)} | {"NaN", "NaT"}
 )
+MAX_EXACT: Final = 2**53  # float64 holds every integer below this
+_DATES: Final = ("date", "days")
 _BOOLEANS: Final = {"true": "1", "false": "0"}
 _ORDERS: Final = {DMY: "day, month, year", MDY: "month, day, year"}
 _THOUSANDS: Final = r"^[-+]?[1-9][0-9]{0,2}[.,][0-9]{3}$"
@@ -53,8 +57,12 @@ _THOUSANDS: Final = r"^[-+]?[1-9][0-9]{0,2}[.,][0-9]{3}$"
 Notes = dict[str, list[str]]  # the columns that each note applies to
 
 
-def build_table(raw: RawTable, target: str, *, decimal: str | None, texts: Sequence[str] = ()) -> Table:
+def build_table(
+    raw: RawTable, target: str, *, decimal: str | None, texts: Sequence[str] = (), time: str | None = None
+) -> Table:
     """Parse a raw table's columns, inferring their types, and leave out the rows that have no target value.
+
+    The columns in `texts` are read as text. `time` names a column that is known to hold times.
 
     Raises Invalid(BAD_DATA) with the line number of a cell that cannot be parsed.
     """
@@ -66,6 +74,7 @@ def build_table(raw: RawTable, target: str, *, decimal: str | None, texts: Seque
     table = parse_columns(raw, kinds, decimal=decimal, default=raw.decimal)
     if target not in table.columns:
         raise refuse(f"the target {target!r} has the unsupported type {raw.cells[target].type}")
+    table = _convert_numeric_dates(table, target, time and find_column(time, names))
     values = table.columns[target]
     known = np.not_equal(values, np.array(None)) if values.dtype == object else ~np.isnan(values)
     known = known.all(axis=tuple(range(1, known.ndim)))
@@ -79,6 +88,18 @@ def build_table(raw: RawTable, target: str, *, decimal: str | None, texts: Seque
         notes["without target"] += f", such as {str(raw.cells[target][row])[:20]!r} on line {raw.lines[row]}"
     columns = table.columns if known.all() else {name: one[known] for name, one in table.columns.items()}
     return replace(table, columns=columns, target=target, notes=notes)
+
+
+def _convert_numeric_dates(table: Table, target: str, time: str | None) -> Table:
+    """Convert the input columns whose numbers are dates, such as 20240115 or Unix times."""
+    columns, dates, notes = dict(table.columns), dict(table.dates), dict(table.notes)
+    for name, values in table.columns.items():
+        is_number = name != target and name not in dates and values.ndim == 1 and values.dtype != object
+        if is_number and (found := find_numeric_dates(name, values, is_time=name == time)):
+            columns[name], dates[name] = found
+            topic = "read as Unix times" if dates[name] == UNIX else "read as dates"
+            notes[topic] = f"{notes[topic]}, {name}" if topic in notes else name
+    return replace(table, columns=columns, dates=dates, notes=notes)
 
 
 def _sample_rows(raw: RawTable) -> RawTable:
@@ -106,16 +127,23 @@ def parse_columns(
     columns: dict[str, NDArray[Any]] = {}
     dates: dict[str, str] = {}
     for name, column in pending.items():
+        order = (orders or {}).get(name)
         if not isinstance(column, _TextColumn):
             if column is not None:
-                columns[name] = column
-                dates |= {name: YMD} if is_moment(raw.cells[name]) else {}
-        elif column.kind == "date":
-            columns[name], dates[name] = column.parse_dates((orders or {}).get(name), notes)
+                is_date = _needs_numeric_dates(raw.cells[name], kinds.get(name))
+                columns[name] = require_numeric_dates(name, column, raw.lines, order) if is_date else column
+                dates |= {name: YMD} if is_date or is_moment(raw.cells[name]) else {}
+        elif column.kind in _DATES:
+            columns[name], dates[name] = column.parse_dates(order, notes)
         else:
             columns[name] = column.parse_numbers(mark) if column.kind == "number" else column.parse_texts(notes)
     columns = {name: _remove_infinities(name, values, notes) for name, values in columns.items()}
     return Table(columns, "", {**raw.notes, **{key: ", ".join(value) for key, value in notes.items()}}, mark, dates)
+
+
+def _needs_numeric_dates(column: pa.ChunkedArray, kind: Kind | None) -> bool:
+    """Return whether a typed column must hold dates, but has numbers that still have to be converted."""
+    return kind in _DATES and not is_moment(column) and not (kind == "days" and column.type == pa.float32())
 
 
 def encode_texts(values: NDArray[Any]) -> tuple[NDArray[np.int32], list[str]]:
@@ -131,9 +159,12 @@ def _convert_raw_column(
     """Convert one raw column: to an array if it is typed, to a `_TextColumn` if it needs parsing, or else to None."""
     column = raw.cells[name]
     if kind != "text" and (values := convert_typed(column)) is not None:
-        if kind is not None and (kind == "date") != is_moment(column) and not np.isnan(values).all():
-            raise refuse(f"the column {name!r} must hold {kind}s, but has the type {column.type}")
-        return values
+        is_wrong = (kind == "number" and is_moment(column)) or (kind in _DATES and values.ndim > 1)
+        if is_wrong and not np.isnan(values).all():
+            wanted = "numbers" if kind == "number" else "dates"
+            raise refuse(f"the column {name!r} must hold {wanted}, but has the type {column.type}")
+        if kind is not None or not pa.types.is_integer(column.type) or not _has_long_identifiers(column, values):
+            return values
     if (strings := convert_to_text(column)) is not None:
         return _TextColumn(name, strings, raw.lines, kind or _infer_kind(name, strings, raw.is_typed, notes))
     if kind is not None:
@@ -150,8 +181,11 @@ def _infer_kind(name: str, strings: pa.ChunkedArray, is_typed: bool, notes: Note
     drawn = _sample_present_values(strings)
     if len(drawn) < SAMPLE // 10 and len(strings) > SAMPLE:  # a sparse column
         drawn = _sample_present_values(_replace_missing_markers(strings).drop_null())
-    if len(drawn) and not is_typed and _cast(drawn, pa.float64()) is not None:
-        return "number"
+    if len(drawn) and not is_typed and (numbers := _cast(drawn, pa.float64())) is not None:
+        if not _has_long_identifiers(strings, numbers):
+            return "number"
+        notes.setdefault("read as categories", []).append(f"{name} (too many digits for a number)")
+        return "text"
     sample = Counter(text for text in map(clean_text, drawn.to_pylist()) if not is_missing(text))
     if not sample:
         return "text" if len(pc.unique(strings.drop_null())) > 1 else "number"
@@ -168,6 +202,14 @@ def _infer_kind(name: str, strings: pa.ChunkedArray, is_typed: bool, notes: Note
     reason = "stored as text" if is_typed else "not all values are numbers"
     notes.setdefault("read as categories", []).append(f"{name} ({reason})")
     return "text"
+
+
+def _has_long_identifiers(column: pa.ChunkedArray, sample: NDArray[Any]) -> bool:
+    """Return whether a column repeats whole numbers that are too long even for float64. `sample` has some of them."""
+    if not (np.abs(sample[np.isfinite(sample)]) >= MAX_EXACT).any():
+        return False
+    distinct = _replace_missing_markers(pc.unique(column).cast(pa.string())).drop_null()
+    return 2 * len(distinct) <= len(column) and bool(pc.all(pc.match_substring_regex(distinct, "^-?[0-9]+$")).as_py())
 
 
 def _sample_present_values(strings: pa.ChunkedArray) -> pa.ChunkedArray:
@@ -221,6 +263,8 @@ class _TextColumn:
         for kind in (pa.timestamp("us"), pa.timestamp("us", "UTC")):
             if (values := _cast(self.strings, kind)) is not None:
                 return values, YMD
+        if (numbers := _cast(self.strings, pa.float64())) is not None:
+            return require_numeric_dates(self.name, numbers, self.lines, order), YMD
         cells, codes = self._distinct_cells
         values, order = require_dates(self.name, [(line, "" if is_missing(one) else one) for line, one in cells], order)
         if order in _ORDERS:
@@ -235,6 +279,9 @@ class _TextColumn:
         is_clean = pc.match_substring_regex(distinct, r"^[!-~]+( [!-~]+)*$").fill_null(True)
         for position in np.flatnonzero(~is_clean.to_numpy(zero_copy_only=False)):
             labels[position] = clean_text(labels[position]) or None
+        present = [one for one in labels if one is not None]
+        if len(set(present)) < len(present):
+            notes.setdefault("merged, if only spacing or Unicode form differs", []).append(self.name)
         if markers := distinct.filter(pc.is_in(distinct, pa.array(_MARKERS[1:]))).to_pylist():
             notes.setdefault("read as a category, not as missing", []).append(f"{markers[0]!r} in {self.name}")
         return np.asarray(labels[codes])

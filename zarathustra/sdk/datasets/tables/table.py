@@ -21,7 +21,7 @@ MAX_NAMES_SHOWN: Final = 20
 _INVISIBLE: Final = re.compile("[\0-\x08\x0e-\x1b\x7f-\x84\x86-\x9f\u00ad\u200b\u200e\u200f\u202a-\u202e\u2060\ufeff]")
 _FULL_WIDTH: Final = {0xFF01 + offset: 0x21 + offset for offset in range(94)}  # ASCII as Japanese keyboards type it
 
-Kind = Literal["number", "date", "text"]
+Kind = Literal["number", "date", "days", "text"]  # "days": dates, or float32 days since 2000-01-01
 Cell = tuple[int, str]  # line number and text
 
 
@@ -31,7 +31,7 @@ class Table:
 
     Numbers and dates (days since 2000-01-01 UTC) are float64 with NaN for missing values. Texts are object arrays with
     None for missing values. Images and vectors are arrays with more dimensions. `decimal` is the file's decimal mark,
-    and `dates` maps each date column to the order of its fields: "ymd", "dmy" or "mdy".
+    and `dates` maps each date column to the order of its fields ("ymd", "dmy" or "mdy"), or to "unix".
     """
 
     columns: Mapping[str, NDArray[Any]]

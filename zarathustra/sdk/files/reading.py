@@ -48,8 +48,11 @@ def read_file(path: Path, *, max_bytes: int) -> bytes:
         size = path.stat().st_size
         if size <= max_bytes:
             with path.open("rb") as file:
-                content = file.read(max_bytes + 1)
-            size = len(content)  # it may have grown
+                content = file.read(size + 1)  # `read` reserves all the memory that it is allowed to fill
+                while len(content) > size and len(content) <= max_bytes:  # the file has grown, or is in /proc
+                    size = len(content)
+                    content += file.read(min(size, max_bytes + 1 - size))
+            size = len(content)
         if size > max_bytes:
             raise Invalid(Reason.OVERSIZE, "file is too large", path=path, bytes=size, limit=max_bytes)
         return content

@@ -55,6 +55,9 @@ def transform(step: Any, frame: Frame, columns: Columns) -> Frame:
         return Frame(()) if step == "drop" else frame
     if hasattr(step, "fit_resample"):  # a sampler of imbalanced-learn acts in training only
         return frame
+    if hasattr(step, "convert_frame"):  # a step of our own baseline
+        converted: Frame = step.convert_frame(frame)
+        return converted
     return find_by_class(STEPS, step)(step, frame, columns)
 
 

@@ -1,0 +1,107 @@
+"""Calendar arithmetic on symbolic graph tensors: the year, month, weekday and other parts of a date.
+
+A date arrives as whole days since 2000-01-01 and whole seconds since midnight. Every intermediate result is an integer
+that float32 holds, so the parts are exact for the years 1 to 9999, with ops that every operator has.
+"""
+
+from collections.abc import Callable, Mapping
+from typing import Final
+
+import numpy as np
+
+from zarathustra.sdk.converters.arithmetic import add, affine, clip, elementwise, multiply, subtract
+from zarathustra.sdk.converters.builder import Value
+from zarathustra.sdk.converters.shaping import lookup
+
+ERA_DAYS: Final = 146_097  # the calendar repeats after 400 years
+CENTURY_DAYS: Final = 36_524
+FOUR_YEARS_DAYS: Final = 1_461
+FIRST_MARCH: Final = 60  # 2000-03-01
+FIRST_WEEKDAY: Final = 5  # 2000-01-01 was a Saturday, and Monday is 0
+
+# A year that starts in March ends with the leap day, so its nth day is always the same day of the same month.
+_DAYS: Final = np.arange("2003-03-01", "2004-03-01", dtype="datetime64[D]")
+_MONTHS: Final = _DAYS.astype("datetime64[M]").astype(np.int64) % 12 + 1
+_DAYS_OF_MONTH: Final = (_DAYS - _DAYS.astype("datetime64[M]")).astype(np.int64) + 1
+_COMMON_DAYS_OF_YEAR: Final = (_DAYS - _DAYS.astype("datetime64[Y]")).astype(np.int64) + 1
+_COMMON_MONTH_LENGTHS: Final = np.array([31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31])[_MONTHS - 1]
+_LEAP_YEARS: Final = [year for year in range(0, 400, 4) if year not in (100, 200, 300)]
+
+
+def extract_date_part(part: str, day: Value, second: Value | None = None) -> Value:
+    """Return one of DATE_PARTS, as pandas' `.dt` computes it. A missing date gives NaN. Without `second`, it is 0."""
+    zero = clip(day, 0, 0)  # NaN for a missing date, which a lookup would lose
+    if part in _CLOCK_PARTS:
+        return zero if second is None else add(_CLOCK_PARTS[part](second), zero)
+    return add(_CALENDAR_PARTS[part](day), zero)
+
+
+def floor_divide(x: Value, divisor: int) -> Value:
+    """Return x // divisor. It is exact for whole numbers below 2^22 in size."""
+    # The shift keeps every quotient at least 1 / (2 · divisor) away from a tie, which is more than the rounding error.
+    return elementwise("Round", affine(affine(x, shift=(1 - divisor) / 2), 1 / divisor))
+
+
+def remainder(x: Value, divisor: int) -> Value:
+    """Return x % divisor. It is exact for whole numbers below 2^22 in size."""
+    return subtract(x, affine(floor_divide(x, divisor), divisor))
+
+
+def _split_march_year(day: Value) -> tuple[Value, Value]:
+    """Return the year in which the latest 1 March fell, and the days since then."""
+    days = affine(day, shift=-FIRST_MARCH)
+    era, in_era = floor_divide(days, ERA_DAYS), remainder(days, ERA_DAYS)
+    century = floor_divide(affine(in_era, 4, 3), ERA_DAYS)
+    in_century = subtract(in_era, affine(century, CENTURY_DAYS))
+    year = floor_divide(affine(in_century, 4, 3), FOUR_YEARS_DAYS)
+    in_year = subtract(in_century, floor_divide(affine(year, FOUR_YEARS_DAYS), 4))
+    return add(add(affine(era, 400, 2000), affine(century, 100)), year), in_year
+
+
+def _look_up(day: Value, table: np.typing.ArrayLike) -> Value:
+    """Return the entry of a table that has one for each day from 1 March to 29 February."""
+    return lookup(_split_march_year(day)[1], np.arange(len(_DAYS)), table)
+
+
+def _extract_year(day: Value) -> Value:
+    return add(_split_march_year(day)[0], _look_up(day, _MONTHS <= 2))
+
+
+def _is_leap_year(day: Value) -> Value:
+    return lookup(remainder(_extract_year(day), 400), _LEAP_YEARS, np.ones(len(_LEAP_YEARS)))
+
+
+def _extract_day_of_year(day: Value) -> Value:
+    return add(_look_up(day, _COMMON_DAYS_OF_YEAR), multiply(_is_leap_year(day), _look_up(day, _MONTHS > 2)))
+
+
+def _count_days_in_month(day: Value) -> Value:
+    return add(_look_up(day, _COMMON_MONTH_LENGTHS), multiply(_is_leap_year(day), _look_up(day, _MONTHS == 2)))
+
+
+def _extract_weekday(day: Value) -> Value:
+    return remainder(affine(day, shift=FIRST_WEEKDAY), 7)
+
+
+def _extract_iso_week(day: Value) -> Value:
+    thursday = affine(subtract(day, _extract_weekday(day)), shift=3)  # a week belongs to the year of its Thursday
+    return floor_divide(affine(_extract_day_of_year(thursday), shift=6), 7)
+
+
+_CALENDAR_PARTS: Final[Mapping[str, Callable[[Value], Value]]] = {
+    "year": _extract_year,
+    "quarter": lambda day: _look_up(day, (_MONTHS + 2) // 3),
+    "month": lambda day: _look_up(day, _MONTHS),
+    "day": lambda day: _look_up(day, _DAYS_OF_MONTH),
+    "day_of_week": _extract_weekday,
+    "day_of_year": _extract_day_of_year,
+    "week": _extract_iso_week,
+    "days_in_month": _count_days_in_month,
+    "is_leap_year": _is_leap_year,
+}
+_CLOCK_PARTS: Final[Mapping[str, Callable[[Value], Value]]] = {
+    "hour": lambda second: floor_divide(second, 3_600),
+    "minute": lambda second: remainder(floor_divide(second, 60), 60),
+    "second": lambda second: remainder(second, 60),
+}
+DATE_PARTS: Final = (*_CALENDAR_PARTS, *_CLOCK_PARTS)

@@ -250,7 +250,7 @@ def _build_data() -> Schema:
 def build_metadata() -> Schema:
     """Build the JSON Schema of `metadata/1`."""
     line = _text(PRINTABLE) | {"maxLength": metadata.MAX_TITLE}
-    name = line | {"minLength": 1}
+    name, score = line | {"minLength": 1}, _whole(-MAX_SCORE_MICRO, MAX_SCORE_MICRO)
     drop_box = {
         "type": "string",
         "maxLength": metadata.MAX_ADDRESS,
@@ -264,7 +264,7 @@ def build_metadata() -> Schema:
             "format": {"const": metadata.FORMAT},
             "title": name | {"description": "one line"},
             "description": {"type": "string", "maxLength": metadata.MAX_TEXT, "description": "Markdown"},
-            "licence": line | {"description": "of the project's files and models, such as `Apache-2.0`"},
+            "licence": line | {"description": "of the project's files and its winning model, such as `Apache-2.0`"},
             "tags": _list(name, 0, metadata.MAX_ITEMS, "words to find the project by"),
             "links": {
                 "type": "object",
@@ -274,6 +274,8 @@ def build_metadata() -> Schema:
                 "description": "URLs by their labels",
             },
             "dropBox": drop_box | {"description": "the upload service for contributors without an IPFS node"},
+            "baselineScore": score | {"description": "the owner's estimate of the baseline's score, in millionths"},
+            "margin": score | {"description": "the owner's estimate of the gain that luck can explain, in millionths"},
         },
         required=("format", "title"),
         is_open=True,

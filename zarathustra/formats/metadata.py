@@ -5,6 +5,9 @@
      "description": "…", "licence": "Apache-2.0", "tags": ["regression"],    all optional
      "links": {"paper": "https://…"}, "dropBox": "https://…"}                dropBox: the upload service for weights
 
+In a competition, `licence` is that of the winning model. It may also have the owner's estimates in on-chain millionths:
+`baselineScore`, the baseline's score on unseen rows, and `margin`, the gain that luck can explain.
+
 The link `"preprocessing": "ipfs://CID"` points to the project's `preprocessing/1` file.
 """
 
@@ -17,7 +20,7 @@ from unicodedata import bidirectional, category
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Cid
+from zarathustra.core.types import MAX_SCORE_MICRO, Cid, Micro
 from zarathustra.core.unknown_keys import find_intended_key
 from zarathustra.formats.strict_json import expect_list, expect_object, parse_object, validate_keys
 
@@ -55,6 +58,8 @@ class Metadata:
     tags: tuple[str, ...] = ()
     links: Mapping[str, str] | None = None
     drop_box: str = ""
+    baseline_score: Micro | None = None
+    margin: Micro | None = None
 
     @property
     def preprocessing_cid(self) -> Cid | None:
@@ -78,6 +83,8 @@ def parse_metadata(raw: bytes) -> Metadata:
         tags=tuple(_expect_name(tag, "tag") for tag in tags),
         links=_parse_links(document.get("links", {})),
         drop_box=_parse_drop_box(document.get("dropBox", "")),
+        baseline_score=_find_score(document.get("baselineScore")),
+        margin=_find_score(document.get("margin")),
     )
 
 
@@ -107,6 +114,11 @@ def clean_text(text: str) -> str:
 
 def _is_control(character: str) -> bool:
     return category(character) in _UNPRINTABLE or bidirectional(character) in _BIDI_CONTROLS
+
+
+def _find_score(value: object) -> Micro | None:
+    """Return an estimate, or None if it is no score. Earlier releases accepted any value under these keys."""
+    return Micro(value) if type(value) is int and abs(value) <= MAX_SCORE_MICRO else None
 
 
 def _parse_links(value: object) -> Mapping[str, str]:

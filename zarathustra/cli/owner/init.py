@@ -5,6 +5,7 @@ import shlex
 import sys
 import time
 from collections.abc import Mapping
+from decimal import Context
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -24,7 +25,6 @@ from zarathustra.cli.output import (
 )
 from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid
-from zarathustra.core.formatting.amounts import WEI_PER_ETHER
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.architecture import OPEN_FORMAT
@@ -42,13 +42,16 @@ from zarathustra.sdk.competitions.network_defaults import (
 )
 from zarathustra.sdk.network.config import Network, load_network
 from zarathustra.sdk.projects.folder import ARCHITECTURE, locate_test_set, require_empty
+from zarathustra.sdk.projects.guarantees import GuaranteedPrize
+from zarathustra.sdk.projects.prizes import MAX_REWARD
 from zarathustra.sdk.templates.folders import create_from_data, create_project
 
 if TYPE_CHECKING:
     from zarathustra.sdk.templates.public_rows import Start
 
 COLUMN_OPTIONS: Final = ("target", "has_classes", "dropped", "decimal")
-COMPETITION_OPTIONS: Final = ("deadline", "group", "time", "metric", "baseline", "is_fixed")
+SHARE_OPTIONS: Final = ("guaranteed", "full_gain")
+COMPETITION_OPTIONS: Final = ("deadline", "prize", "licence", "group", "time", "metric", "baseline", "is_fixed")
 INHERITED_OPTIONS: Final = ("target", "has_classes", "dropped", "tokenizer", "metric", "baseline", "model", "is_fixed")
 PUBLIC_ROWS: Final = (
     "Without --holdout, the test rows and their labels are public. Models can overfit them, and the noise that is "
@@ -86,6 +89,23 @@ class DeadlineType(click.ParamType):
     type=DeadlineType(),
     help="When entries close: a date, an ISO time (UTC by default), or a period from now such as 30d, 12h or 10min.",
 )
+@click.option(
+    "--prize",
+    metavar="AMOUNT",
+    help="The prize, such as '2 ETH' or '5000 USDC'. The best model that beats the baseline wins. Without this option, "
+    "only a statistically proven gain is paid.",
+)
+@click.option(
+    "--guaranteed", type=float, metavar="SHARE", help="The share of the prize that any winner gets. By default 0.5."
+)
+@click.option(
+    "--full-gain",
+    type=float,
+    metavar="SHARE",
+    help="The gain that wins the whole prize, as a share of the baseline's distance from a perfect score. By default "
+    "0.1.",
+)
+@click.option("--licence", "--license", metavar="NAME", help="The winning model's licence. By default Apache-2.0.")
 @click.option(
     "--group", metavar="COLUMN", help="Split by this column, so that all rows of one customer, say, stay together."
 )
@@ -130,12 +150,11 @@ def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bo
     """Create a new project in FOLDER.
 
     With --data, --holdout and --deadline, the project is a competition on a hidden test set. The command splits your
-    data, trains a baseline, and estimates how good a model must be to earn the prize. The test set is saved next to
-    FOLDER.
+    data, trains a baseline, and derives all amounts from --prize. The test set is saved next to FOLDER.
 
     Without --data, it is a small example that you can publish as it is, or adapt.
     """
-    given = {name: value for name, value in options.items() if value not in (None, "", ()) and value is not False}
+    given = {name: value for name, value in options.items() if _is_given(name, value)}
     _validate_options(context, given, has_data=data is not None)
     path = load_context_profile(context).network
     network = load_network(path) if path else None
@@ -165,6 +184,11 @@ def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bo
     _echo_next_step(folder)
 
 
+def _is_given(name: str, value: object) -> bool:
+    """Return whether an option was set. An empty --prize, as from an unset shell variable, must not change the rule."""
+    return value not in (None, ()) and value is not False and (value != "" or name == "prize")
+
+
 def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_data: bool) -> None:
     """Raise a usage error for an option that would have no effect."""
     flags = {parameter.name: parameter.opts[0] for parameter in context.command.params}
@@ -175,6 +199,7 @@ def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_d
         (not is_competition, COMPETITION_OPTIONS, "needs a hidden test set: add --holdout 0.3"),
         (has_data and not is_competition, ("model",), "needs a hidden test set, or models could memorize the rows"),
         ("after" in given, INHERITED_OPTIONS, "cannot be combined with --after, which keeps the last round's setup"),
+        ("prize" not in given, SHARE_OPTIONS, "needs a --prize, such as '2 ETH'"),
         ("deadline" not in given, ("holdout", "after"), "needs a --deadline, such as 2027-02-01"),
     )
     for applies, names, problem in rules:
@@ -224,7 +249,8 @@ def _init_competition(
             show_progress(f"downloading project {after}")
             last = read(network, partial(fetch_finished_round, project_id=ProjectId(after)))
             draft = init_next_round(folder, last, data, options)
-    warnings = [*draft.warnings, *check_competition_support(network), *check_architecture_support(folder, network)]
+    unsupported = check_competition_support(network, has_prize=options.prize is not None)
+    warnings = [*draft.warnings, *unsupported, *check_architecture_support(folder, network)]
     if as_json:
         echo_json({**_describe_draft(draft, folder), "deadline": options.deadline, "warnings": warnings})
     else:
@@ -247,7 +273,7 @@ def _describe_models(draft: Draft, network: Network | None) -> str:
 
 
 def _describe_draft(draft: Draft, folder: Path) -> dict[str, object]:
-    measure = draft.measure
+    measure, prize = draft.measure, draft.prize if isinstance(draft.prize, GuaranteedPrize) else None
     models = [
         {"model": one.model, "value": measure.to_value(one.score), "reward": one.reward} for one in draft.estimates
     ]
@@ -261,6 +287,11 @@ def _describe_draft(draft: Draft, folder: Path) -> dict[str, object]:
         "validation": models,
         "provable_gain": abs(measure.to_value(draft.provable_gain)),
         "min_gain": abs(measure.to_value(draft.prize.min_gain)),
+        "full_gain": abs(measure.to_value(draft.prize.full_gain)),
+        "rule": "prize" if prize else "proven_gain",
+        "prize": prize.amount if prize else MAX_REWARD,
+        "guaranteed": prize.guaranteed if prize else 0,
+        "token": draft.token,
     }
 
 
@@ -270,14 +301,20 @@ def _echo_estimates(draft: Draft) -> None:
         (
             one.model,
             format_number(measure.to_value(one.score)),
-            "(the baseline)" if one.model == validation.baseline else f"{round(one.reward / WEI_PER_ETHER, 2):g} ETH",
+            "(the baseline)" if one.model == validation.baseline else _format_estimate(draft, one.reward),
         )
         for one in draft.estimates
     ]
     echo_plain(f"Validation on {validation.rows:,} public rows:")
     echo_table(("model", measure.name, "prize for this score"), rows)
     click.echo()
-    _echo_text(draft.describe_gains())
+    echo_rows({"prize": wrap(draft.describe_gains(), indent=len("prize  "))})
+
+
+def _format_estimate(draft: Draft, reward: int) -> str:
+    """Format an estimated reward with three significant digits, unless it is the whole prize."""
+    is_whole = reward == draft.prize.compute_reward(draft.prize.full_gain)
+    return draft.token.format(reward if is_whole else int(Context(prec=3).create_decimal(reward)))
 
 
 def _echo_notes(notes: Mapping[str, str]) -> None:

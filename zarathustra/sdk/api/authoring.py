@@ -22,6 +22,7 @@ from zarathustra.sdk.competitions.network_defaults import (
 )
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import Network, load_network
+from zarathustra.sdk.projects.guarantees import FULL_GAIN, GUARANTEED
 from zarathustra.sdk.publishing.check_report import CheckReport
 from zarathustra.sdk.publishing.checking import run_checks
 from zarathustra.sdk.publishing.folders import load_project
@@ -34,6 +35,10 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
     *,
     deadline: Deadline,
     target: str | None = None,
+    prize: str | None = None,
+    guaranteed: float = GUARANTEED,
+    full_gain: float = FULL_GAIN,
+    licence: str | None = None,
     holdout: float = 0.3,
     metric: str | None = None,
     group: str | None = None,
@@ -59,6 +64,11 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         deadline: When entries close: a `datetime`, `date` or `timedelta`, or a string such as "2027-02-01" or "30d".
             A time without a time zone is in UTC.
         target: The column to predict. A table needs it.
+        prize: An amount with its unit, such as "2 ETH" or "5000 USDC". The best model that beats the baseline wins.
+            Without it, only a statistically proven gain is paid, with up to 2 ETH.
+        guaranteed: The share of the prize that the winner gets for any gain.
+        full_gain: The gain that wins the whole prize, as a share of the baseline's distance from a perfect score.
+        licence: The licence of the winning model. By default Apache-2.0.
         holdout: The share of rows to hide.
         metric: One of "accuracy", "log-loss", "auc", "f1", "rmse", "mae" and "r2". By default it is RMSE for numbers,
             accuracy for balanced classes, and otherwise AUC or log loss.
@@ -81,7 +91,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
 
     Example:
         rows = pandas.read_csv("diamonds.csv")
-        print(zarathustra.create_competition("diamonds", rows, target="price", deadline="30d"))
+        print(zarathustra.create_competition("diamonds", rows, target="price", deadline="30d", prize="2 ETH"))
     """
     if find_spec("sklearn") is None:
         raise Invalid(Reason.BAD_SETTING, f"scikit-learn is not installed: {build_install_hint('data')}")
@@ -89,6 +99,10 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
 
     options = Options(
         deadline=parse_deadline(deadline, now=time.time()),
+        prize=prize,
+        guaranteed=guaranteed,
+        full_gain=full_gain,
+        licence=licence,
         holdout=holdout,
         target=target,
         group=group,
@@ -105,8 +119,8 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
     settings, connect = _find_network(network)
     source = Path(data) if isinstance(data, str | PathLike) else data
     draft = init_competition(Path(folder), source, run_sync(adapt_options(options, settings, connect)))
-    unsupported = [*check_competition_support(settings), *check_architecture_support(Path(folder), settings)]
-    return replace(draft, warnings=[*draft.warnings, *unsupported])
+    unsupported = check_competition_support(settings, has_prize=prize is not None)
+    return replace(draft, warnings=[*draft.warnings, *unsupported, *check_architecture_support(Path(folder), settings)])
 
 
 def check_project(

@@ -1,14 +1,17 @@
 """An unpublished competition: the owner's options, its files, and estimates of what entries would earn."""
 
+import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from decimal import Decimal
 from math import sqrt
 from pathlib import Path
 from typing import Any, Final
 
 from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS
+from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
 from zarathustra.core.errors import Invalid
-from zarathustra.core.formatting.amounts import format_ether
+from zarathustra.core.formatting.amounts import ETH, Token, format_ether
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.promotion import mean_score
 from zarathustra.core.reasons import Reason
@@ -16,17 +19,27 @@ from zarathustra.core.types import Micro, Wei
 from zarathustra.formats.evaluators.goals import NEXT_TOKEN
 from zarathustra.formats.evaluators.holdout import BLOCKS, FORMAT, MIN_ROWS
 from zarathustra.formats.measures import Measure, describe_evaluator
-from zarathustra.formats.metadata import link_preprocessing
+from zarathustra.formats.metadata import MAX_TITLE, link_preprocessing
 from zarathustra.formats.preprocessing import Preprocessing, encode_preprocessing
 from zarathustra.formats.work import count_max_rows
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound
 from zarathustra.sdk.baselines.validation import Progress, Validation
 from zarathustra.sdk.datasets.data_file import DataFile
 from zarathustra.sdk.network.config import LEGACY_ENGINES
-from zarathustra.sdk.projects.defaults import choose_fee, count_attempt_blocks
+from zarathustra.sdk.projects.defaults import choose_fee, compute_scoring_work, count_attempt_blocks
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.documents import encode_document
-from zarathustra.sdk.projects.prizes import MAX_REWARD, MIN_FULL_GAIN, Prize, choose_prize, write_terms
+from zarathustra.sdk.projects.guarantees import (
+    FULL_GAIN,
+    GUARANTEED,
+    MIN_FULL_GAIN,
+    GuaranteedPrize,
+    check_fees,
+    compute_fee,
+    compute_loss,
+    derive_prize,
+)
+from zarathustra.sdk.projects.prizes import MAX_REWARD, Prize, choose_prize, write_prize_terms, write_terms
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
 
@@ -41,7 +54,15 @@ METRICS: Final = {
     "r2": "r2",
 }
 BASELINES: Final = ("best", "linear")
-FEW_ROWS: Final = 5_000  # with fewer hidden rows, many real improvements cannot be proven
+FEW_ROWS: Final = 5_000  # with fewer hidden rows, many real improvements cannot be proven, and luck can decide
+EVALUATOR_4: Final = "evaluator/4"
+LICENCE: Final = "Apache-2.0"
+NO_PRIZE: Final = (
+    "Without --prize, only a statistically proven gain is paid, and often nobody wins. With --prize '2 ETH', the best "
+    "model that beats the baseline always wins."
+)
+
+Offer = tuple[Prize | GuaranteedPrize, bytes, list[str]]  # the reward rule, the text of terms.toml, and warnings
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -56,6 +77,11 @@ class Options:
     baseline for a table or images, in any form that `import_model` accepts; with it, any architecture is accepted.
 
     `engines` lists the network's scoring engines. A fixed architecture uses the engine `float32` if that is listed.
+
+    `prize` is an amount of `token`, such as "2 ETH". The winner gets its share `guaranteed` for any gain, and all of it
+    for removing the share `full_gain` of the baseline's loss. Without a `prize`, only a proven gain is paid. `min_fee`
+    is the network's minimum fee in `token`, and `formats` are those that its operators have enabled. `licence` is that
+    of the winning model: by default Apache-2.0, or the last round's.
     """
 
     deadline: int
@@ -72,6 +98,13 @@ class Options:
     decimal: str | None = None
     tokenizer: Path | None = None
     drop_box: str = ""
+    prize: str | None = None
+    guaranteed: float = GUARANTEED
+    full_gain: float = FULL_GAIN
+    licence: str | None = None
+    token: Token = ETH
+    min_fee: Wei = DeploymentParameters.coin_min_fee
+    formats: Sequence[str] = ()
     engines: Sequence[str] = LEGACY_ENGINES
     block_seconds: float = ETHEREUM_BLOCK_SECONDS
     progress: Progress = lambda _step: None
@@ -85,14 +118,34 @@ class Options:
             (self.baseline in BASELINES, f"--baseline must be {' or '.join(BASELINES)}"),
             (self.model is None or self.baseline == "best", "--model is the baseline, so leave out --baseline"),
             (self.model is None or not self.is_fixed, "--model and --fixed-architecture cannot be combined"),
+            (self.prize is None or isinstance(self.prize, str), "--prize needs a unit, as in '2 ETH' or '5000 USDC'"),
+            (_is_share(self.guaranteed), "--guaranteed is a share of the prize from 0 to 1, such as 0.5"),
+            (
+                _is_share(self.full_gain) and self.full_gain > 0,
+                "--full-gain is a share above 0 and up to 1, such as 0.1",
+            ),
+            (
+                self.prize is not None or (self.guaranteed, self.full_gain) == (GUARANTEED, FULL_GAIN),
+                "--guaranteed and --full-gain need a --prize",
+            ),
+            (self.licence is None or _is_name(self.licence), f"--licence is a short name, such as {LICENCE} or MIT"),
         )
         if problems := [problem for is_fine, problem in rules if not is_fine]:
             raise Invalid(Reason.BAD_SETTING, "; ".join(problems))
 
 
+def _is_share(value: object) -> bool:
+    """Return whether a value is a number from 0 to 1 with at most the six decimals that `terms.toml` allows."""
+    return isinstance(value, int | float) and not isinstance(value, bool) and 0 <= value == round(value, 6) <= 1
+
+
+def _is_name(text: str) -> bool:
+    return isinstance(text, str) and text.isprintable() and 0 < len(text.strip()) <= MAX_TITLE
+
+
 @dataclass(frozen=True)
 class Estimate:
-    """A reference model's validation score, and the reward in wei that an equally good entry can expect."""
+    """A reference model's validation score, and the reward for an equally good entry, in the token's smallest unit."""
 
     model: str
     score: Micro
@@ -107,6 +160,8 @@ class Draft:
         estimates: The validation score of each reference model, and what an equally good entry would earn.
         measure: The metric. Its `to_value` converts a score or a gain to the metric's own unit.
         provable_gain: An estimate of the smallest gain that a test set of this size can prove.
+        prize: The reward rule. Its `compute_reward` takes a gain, which must be a proven one if no prize was given.
+        token: The currency of the prize. Its `format` shows an amount.
         notes: How the data was read and split, by topic.
         warnings: Problems to look at before you publish.
     """
@@ -118,9 +173,10 @@ class Draft:
     validation: Validation = field(repr=False)
     estimates: Sequence[Estimate]
     provable_gain: Micro
-    prize: Prize
+    prize: Prize | GuaranteedPrize
     notes: Mapping[str, str]
     warnings: Sequence[str]
+    token: Token = ETH
 
     def __str__(self) -> str:
         scores = {one.model: self.measure.format_score(one.score) for one in self.estimates}
@@ -131,6 +187,13 @@ class Draft:
     def describe_gains(self) -> str:
         """Return a paragraph on how much better than the baseline a model must be to get paid."""
         measure, prize = self.measure, self.prize
+        if isinstance(prize, GuaranteedPrize):
+            baseline = mean_score(self.validation.runs[self.validation.baseline])
+            offer = f"{prize.describe(self.token, measure, baseline)} {self.validation.remark}".strip()
+            if not prize.guaranteed:
+                return f"{offer}\nYou can cancel until you release the test set."
+            least = self.token.format(prize.guaranteed)
+            return f"{offer}\nAfter the first day you cannot cancel. Expect to pay at least {least}."
         margin, paid, full = (
             measure.format_gain(self.provable_gain + gain) for gain in (0, prize.min_gain, prize.full_gain)
         )
@@ -139,10 +202,10 @@ class Draft:
             f"model must beat the baseline by about {paid} to be paid, and by {full} to earn the whole "
             f"{format_ether(MAX_REWARD)}."
         )
-        if (measure.test_rows or 0) < FEW_ROWS and measure.metric != NEXT_TOKEN:  # a sequence has many tokens
+        if _has_few_rows(measure):
             rows = f"{measure.test_rows:,} rows"
             text += f" The test set has only {rows}: a smaller gain earns nothing, even if it is real."
-        return f"{text} {self.validation.remark}"
+        return f"{text} {self.validation.remark}".strip() + f"\n{NO_PRIZE}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -189,48 +252,98 @@ def build_draft(parts: Parts, options: Options) -> Draft:
         raise Invalid(Reason.BAD_DATA, "the baseline's validation score is out of range: check the data for outliers")
     data = {**parts.evaluator["data"], "cid": compute_cid(training.content), "rows": training.rows}
     holdout = {"rows": hidden.rows, "codec": parse_cid(compute_cid(hidden.content)).codec.label}
-    evaluator = encode_document({**parts.evaluator, "data": data, "holdout": holdout})
+    evaluator = encode_document({**_set_gain_rule(parts.evaluator, options), "data": data, "holdout": holdout})
     preprocessing = encode_preprocessing(parts.preprocessing)
-    metadata = link_preprocessing(parts.metadata, compute_cid(preprocessing))
-    artefacts = Artefacts(
-        parts.architecture, parts.baseline, evaluator, metadata, training.content, parts.base, preprocessing
-    )
 
     measure = describe_evaluator(evaluator, preprocessing, parts.architecture)
-    baseline = mean_score(validation.runs[validation.baseline])
-    prize = choose_prize(measure, baseline)
-    samples = -(-hidden.rows // BLOCKS)
+    scores = {name: mean_score(run) for name, run in validation.runs.items()}
+    baseline, margins = scores[validation.baseline], _estimate_margins(validation, hidden.rows)
+    rival = max((name for name in scores if name != validation.baseline), key=scores.__getitem__)
+    build_offer = _offer_proven_gain if options.prize is None else _offer_prize
+    prize, terms, warnings = build_offer(parts, options, measure, baseline, margins[rival])
+    if choose_prize(measure, baseline).full_gain == MIN_FULL_GAIN:
+        warnings.append("The baseline is almost perfect, so there is little to win. Does an input leak the target?")
+    gains = {name: score - baseline - (0 if options.prize else margins[name]) for name, score in scores.items()}
+
+    metadata = _complete_metadata(parts.metadata, options, baseline=baseline, margin=margins[rival])
+    metadata = link_preprocessing(metadata, compute_cid(preprocessing))
+    return Draft(
+        Artefacts(parts.architecture, parts.baseline, evaluator, metadata, training.content, parts.base, preprocessing),
+        hidden.content,
+        terms,
+        measure,
+        validation,
+        [Estimate(name, score, prize.compute_reward(gains[name])) for name, score in scores.items()],
+        margins[rival],
+        prize,
+        {**parts.notes, "licence": f"{json.loads(metadata)['licence']}, for the winning model"},
+        [*parts.warnings, *warnings],
+        options.token,
+    )
+
+
+def _set_gain_rule(evaluator: Mapping[str, Any], options: Options) -> dict[str, Any]:
+    """Return the evaluator with the plain gain if there is a prize. A follow-up round does not inherit the rule."""
+    if options.prize is None:
+        return {name: value for name, value in evaluator.items() if name != "gain"}
+    return {**evaluator, "format": EVALUATOR_4, "gain": "plain"}
+
+
+def _complete_metadata(metadata: bytes, options: Options, *, baseline: Micro, margin: Micro) -> bytes:
+    """Add the winning model's licence, and the estimates from which pages show the score to beat."""
+    document = json.loads(metadata)
+    licence = (options.licence or document.get("licence") or LICENCE).strip()
+    return encode_document({**document, "licence": licence, "baselineScore": baseline, "margin": margin})
+
+
+def _offer_prize(parts: Parts, options: Options, measure: Measure, baseline: Micro, margin: Micro) -> Offer:
+    """Return the owner's prize with its guaranteed share, the `terms.toml` that offers it, and warnings."""
+    token, shares = options.token, {"guaranteed": options.guaranteed, "full_gain": options.full_gain}
+    amount = token.parse(str(options.prize))
+    exact = {name: Decimal(str(share)) for name, share in shares.items()}
+    prize = derive_prize(amount, baseline_loss=compute_loss(measure, baseline), **exact)
+    work = compute_scoring_work(parts.architecture, samples=_count_samples(parts), rounds=BLOCKS)
+    fee = compute_fee(amount, work=work, min_fee=options.min_fee)
+    terms = write_prize_terms(amount, token, measure, baseline=baseline, deadline=options.deadline, fee=fee, **shares)
+    warnings = check_fees(amount, fee, token)
+    if _has_few_rows(measure):
+        warnings.append(
+            f"The test set has only {measure.test_rows:,} rows, so luck can decide: a gain of up to about "
+            f"{measure.format_gain(margin)} in {measure.name} may be chance. Hide {FEW_ROWS:,} rows or more if you can."
+        )
+    return prize, terms, warnings
+
+
+def _offer_proven_gain(parts: Parts, options: Options, measure: Measure, baseline: Micro, margin: Micro) -> Offer:
+    """Return the default prize for a proven gain, the `terms.toml` that offers it, and warnings."""
+    prize, samples = choose_prize(measure, baseline), _count_samples(parts)
     blocks = count_attempt_blocks(
         parts.architecture, samples=samples, rounds=BLOCKS, block_seconds=options.block_seconds
     )
     fee = choose_fee(parts.architecture, samples=samples, rounds=BLOCKS)
     terms = write_terms(prize, measure, baseline=baseline, deadline=options.deadline, attempt_blocks=blocks, fee=fee)
-    estimates, provable = _estimate_rewards(validation, prize, hidden.rows)
-    warnings = list(parts.warnings)
-    if prize.full_gain == MIN_FULL_GAIN:
-        warnings.append("The baseline is almost perfect, so there is little to win. Does an input leak the target?")
-    elif provable + prize.min_gain > 2 * prize.full_gain:
-        warnings.append(
-            "A model would have to halve the baseline's loss to be paid, so there may be no winner. Hide more rows"
-            + (", or use --metric log-loss." if measure.metric in ("accuracy", "f1") else ".")
-        )
-    return Draft(
-        artefacts, hidden.content, terms, measure, validation, estimates, provable, prize, parts.notes, warnings
-    )
+    if prize.full_gain == MIN_FULL_GAIN or margin + prize.min_gain <= 2 * prize.full_gain:
+        return prize, terms, []
+    warning = "A model would have to halve the baseline's loss to be paid, so there may be no winner. Hide more rows"
+    return prize, terms, [warning + (", or use --metric log-loss." if measure.metric in ("accuracy", "f1") else ".")]
 
 
-def _estimate_rewards(validation: Validation, prize: Prize, hidden_rows: int) -> tuple[list[Estimate], Micro]:
-    """Estimate the reward that each reference model would earn, and the smallest statistically significant gain.
+def _count_samples(parts: Parts) -> int:
+    return -(-parts.test_set.rows // BLOCKS)
 
-    Rewards depend on the lower confidence bound of the gain over the baseline. The margin between the gain and that
-    bound is measured on the validation rows, and scaled to the size of the test set by the square-root law. The
-    smallest significant gain is the margin of the best model other than the baseline.
+
+def _has_few_rows(measure: Measure) -> bool:
+    return (measure.test_rows or 0) < FEW_ROWS and measure.metric != NEXT_TOKEN  # a sequence has many tokens
+
+
+def _estimate_margins(validation: Validation, hidden_rows: int) -> dict[str, Micro]:
+    """Estimate how much of each reference model's gain over the baseline luck could explain on the test set.
+
+    The margin between the gain and its lower confidence bound is measured on the validation rows, and scaled to the
+    size of the test set by the square-root law.
     """
-    baseline = validation.runs[validation.baseline]
-    estimates, margins = [], {}
-    for name, run in validation.runs.items():
-        gain = mean_score(run) - mean_score(baseline)
-        margins[name] = round((gain - compute_lower_bound(baseline, run)) * sqrt(validation.rows / hidden_rows))
-        estimates.append(Estimate(name, mean_score(run), prize.compute_reward(gain - margins[name])))
-    rival = max((one for one in estimates if one.model != validation.baseline), key=lambda one: one.score)
-    return estimates, Micro(margins[rival.model])
+    baseline, scale = validation.runs[validation.baseline], sqrt(validation.rows / hidden_rows)
+    return {
+        name: Micro(round((mean_score(run) - mean_score(baseline) - compute_lower_bound(baseline, run)) * scale))
+        for name, run in validation.runs.items()
+    }

@@ -5,30 +5,64 @@ from dataclasses import replace
 from pathlib import Path
 
 from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS, fetch_block_seconds
-from zarathustra.core.errors import Retry
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.project import PROJECTS_OF_MARKET
-from zarathustra.core.types import ProjectId
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ProjectId, Wei
 from zarathustra.formats.architecture import FLOAT32, OPEN_FORMAT
 from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
-from zarathustra.sdk.competitions.drafts import Options
+from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.sdk.accounts.amounts import resolve_amount
+from zarathustra.sdk.competitions.drafts import EVALUATOR_4, Options
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network
 from zarathustra.sdk.projects.folder import ARCHITECTURE
 
 
 async def adapt_options(options: Options, network: Network | None, connect: OpenReader = open_reader) -> Options:
-    """Fill in a competition's options from the network: its scoring engines and block time.
+    """Fill in a competition's options from the network: its engines, formats and block time, and the prize's token.
 
     If the network does not support open architectures and the owner gave no model, a fixed architecture is chosen.
+    Raises Invalid if the prize is not an amount of a token that the network allows.
     """
     needs_fixed = network is not None and not has_open_architectures(network) and options.model is None
     return replace(
-        options,
+        await _resolve_prize(options, network, connect),
+        formats=network.formats if network else OPT_IN_FORMATS,
         engines=list_engines(network),
         is_fixed=options.is_fixed or needs_fixed,
         block_seconds=await measure_block_seconds(network, connect),
     )
+
+
+async def _resolve_prize(options: Options, network: Network | None, connect: OpenReader) -> Options:
+    if options.prize is None:
+        return options
+    try:
+        token, amount = await resolve_amount(options.prize, network, connect)
+    except Invalid as error:
+        raise Invalid(error.reason, f"--prize: {error.message}", **error.details) from error
+    if not amount:
+        raise Invalid(Reason.BAD_TERMS, "--prize must be more than 0")
+    min_fee = await _find_min_fee(token, network, connect)
+    if min_fee == 0:
+        raise Invalid(Reason.BAD_TERMS, f"--prize: this network does not allow projects that pay in {token.symbol}")
+    return replace(options, prize=token.format(amount, grouped=False), token=token, min_fee=min_fee or options.min_fee)
+
+
+async def _find_min_fee(token: Token, network: Network | None, connect: OpenReader) -> Wei | None:
+    """Return the network's minimum fee. Only for ETH, which has a default, it is None if no node responds."""
+    if network is None:
+        return None
+    try:
+        async with connect(network) as reader:
+            return await reader.market.fetch_min_fee(token.address)
+    except Retry:
+        if token != ETH:
+            raise
+        return None
 
 
 async def measure_block_seconds(network: Network | None, connect: OpenReader = open_reader) -> float:
@@ -53,14 +87,15 @@ def has_open_architectures(network: Network) -> bool:
     return OPEN_FORMAT in network.formats and FLOAT32 in network.engines
 
 
-def check_competition_support(network: Network | None) -> list[str]:
-    """Return a warning if the network cannot run competitions."""
+def check_competition_support(network: Network | None, *, has_prize: bool = False) -> list[str]:
+    """Return a warning if the network cannot run competitions, or one with `--prize` if `has_prize` is set."""
     if network is None:
         return []
-    deployment = network.deployment
+    deployment, needed = network.deployment, EVALUATOR_4 if has_prize else FORMAT
+    newest = ProjectId(deployment.newest_market * PROJECTS_OF_MARKET)
     needs = {
-        "a Holdout contract": deployment.find_holdout(ProjectId(deployment.newest_market * PROJECTS_OF_MARKET)),
-        f"operators who have enabled {FORMAT}": FORMAT in network.formats,
+        "a Holdout contract": deployment.find_holdout(newest),
+        f"operators who have enabled {needed}": needed in network.formats,
         "an upload_url": network.upload_url,
     }
     missing = [name for name, found in needs.items() if not found]

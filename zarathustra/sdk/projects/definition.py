@@ -1,7 +1,8 @@
 """`Artefacts` and `Terms`: the files and the rules that are needed to publish a project."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
+from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.project import RewardRule
 from zarathustra.core.types import ZERO_ADDRESS, Address, Bps, Micro, Ppm, Wei
 
@@ -22,6 +23,13 @@ class Artefacts:
     data: bytes = b""
     base: bytes = b""
     preprocessing: bytes = b""
+
+
+class GuessedToken(Token):
+    """An ERC-20 token whose symbol is taken from `terms.toml`, and whose decimals only the chain can tell.
+
+    Its amounts can be shown and compared with each other, but must never be paid.
+    """
 
 
 @dataclass(frozen=True)
@@ -56,3 +64,17 @@ class Terms:
     gate: Address = ZERO_ADDRESS  # the contract that supplies the test data; zero if there is none
     gate_blocks: int = 100_000
     deadline: int = 0  # for registering models, in Unix seconds; zero unless the test set is hidden
+    guaranteed: Wei = Wei(0)  # the part of `max_reward` that a competition's winner gets for any gain
+    read_in: Token | None = field(default=None, compare=False, repr=False)  # the token that `terms.toml` was read in
+
+    @property
+    def currency(self) -> Token:
+        """The token in which to show these amounts."""
+        if self.read_in is not None and self.read_in.address == self.token:
+            return self.read_in
+        return ETH if self.token == ZERO_ADDRESS else Token(self.token)
+
+    @property
+    def are_amounts_known(self) -> bool:
+        """Whether the amounts are exact. Those such as "5000 USDC" are not until the token is read from the chain."""
+        return not isinstance(self.currency, GuessedToken)

@@ -8,6 +8,7 @@ from typing import Final
 
 from zarathustra.chain.stored import MarketLimits
 from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
@@ -61,9 +62,9 @@ def load_artefacts(folder: Path) -> Artefacts:
     )
 
 
-def load_terms(folder: Path, limits: MarketLimits) -> Terms:
-    """Load `terms.toml` from an owner's folder. Raises Invalid if it is unreadable, or a key is missing or invalid."""
-    return parse_terms(read_text(folder / TERMS, max_bytes=MAX_TERMS_BYTES), limits)
+def load_terms(folder: Path, limits: MarketLimits, token: Token | None = None) -> Terms:
+    """Load `terms.toml` from an owner's folder, as `parse_terms` reads it. Raises Invalid."""
+    return parse_terms(read_text(folder / TERMS, max_bytes=MAX_TERMS_BYTES), limits, token)
 
 
 def read_model_file(path: Path, architecture: bytes) -> bytes:

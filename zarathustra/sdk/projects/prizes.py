@@ -1,18 +1,31 @@
-"""The default prize of a competition, and the `terms.toml` that offers it."""
+"""The `terms.toml` of a new competition, and the default prize of one that pays only for a proven gain."""
 
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from decimal import ROUND_UP, Context
 from typing import Final
 
-from zarathustra.core.formatting.amounts import WEI_PER_ETHER, format_ether
+from zarathustra.core.formatting.amounts import ETH, WEI_PER_ETHER, Token, format_ether
 from zarathustra.core.types import Micro, Wei
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.measures import ONE, Measure
+from zarathustra.sdk.projects.guarantees import MIN_FULL_GAIN, compute_loss, compute_min_bond
 from zarathustra.sdk.projects.terms import MAX_REVEAL_BLOCKS
 
 MAX_REWARD: Final = Wei(2 * WEI_PER_ETHER)
-MIN_FULL_GAIN: Final = 1_000  # millionths; a nearly perfect baseline must not make rounding errors worth the prize
+
+PRIZE_TERMS: Final = """\
+# The prize and rules of the competition. See docs/guides/competition.md.
+
+deadline = {deadline}  # models register until then; afterwards you release the test set
+{token}
+# The best model that beats the baseline wins. The entrants' bond and your budget for fees follow from these values.
+prize = "{prize}"  # held in escrow; you get back what is not won
+guaranteed = {guaranteed}  # the share of the prize that the winner gets for any gain
+full_gain = {full_gain}  # the share of baseline_loss that a model must remove to win the whole prize
+baseline_loss = {loss:.6f}  # the distance of the baseline, {baseline}, from a perfect score, as the chain counts it
+fee = "{fee}"  # operators earn this for each evaluation; you pay for three
+"""
 
 TERMS: Final = """\
 # The prize and rules of the competition. For the settings that are left out, see docs/guides/owner.md.
@@ -63,15 +76,15 @@ class Prize:
 
 def choose_prize(measure: Measure, baseline: Micro) -> Prize:
     """Choose the default prize, paid in full for closing a quarter of the baseline's gap to a perfect score."""
-    return Prize(Micro(max(MIN_FULL_GAIN, ((measure.best or 0) - baseline) // 4)))
+    return Prize(Micro(max(MIN_FULL_GAIN, compute_loss(measure, baseline) // 4)))
 
 
 def write_terms(
     prize: Prize, measure: Measure, *, baseline: Micro, deadline: int, attempt_blocks: int, fee: Wei
 ) -> bytes:
-    """Return the `terms.toml` of a competition."""
+    """Return the `terms.toml` of a competition that pays only for a proven gain."""
     return TERMS.format(
-        deadline=datetime.fromtimestamp(deadline, UTC).strftime("%Y-%m-%dT%H:%M:%SZ"),
+        deadline=_format_deadline(deadline),
         baseline=measure.format_score(baseline),
         name=measure.name,
         full_gain=measure.format_gain(prize.full_gain),
@@ -79,10 +92,38 @@ def write_terms(
         rate=format_ether(prize.rate),
         min_gain=prize.min_gain / ONE,
         shown_min_gain=measure.format_gain(prize.min_gain),
-        bond=format_ether(Wei(max(MAX_REWARD // 20, 2 * fee))),
+        bond=format_ether(compute_min_bond(MAX_REWARD, fee)),
         fee=format_ether(fee),
         budget=format_ether(Wei(10 * fee)),
         rounds=BLOCKS,
         attempt_blocks=attempt_blocks,
         reveal_blocks=MAX_REVEAL_BLOCKS,
     ).encode()
+
+
+def write_prize_terms(
+    prize: Wei,
+    token: Token,
+    measure: Measure,
+    *,
+    guaranteed: float,
+    full_gain: float,
+    baseline: Micro,
+    deadline: int,
+    fee: Wei,
+) -> bytes:
+    """Return the `terms.toml` of a competition whose prize has a guaranteed share."""
+    return PRIZE_TERMS.format(
+        deadline=_format_deadline(deadline),
+        token="" if token == ETH else f'token = "0x{token.address.hex()}"  # {token.symbol}\n',
+        prize=token.format(prize, grouped=False),
+        guaranteed=guaranteed,
+        full_gain=full_gain,
+        loss=compute_loss(measure, baseline) / ONE,
+        baseline=measure.format_score(baseline),
+        fee=token.format(fee, grouped=False),
+    ).encode()
+
+
+def _format_deadline(deadline: int) -> str:
+    return datetime.fromtimestamp(deadline, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")

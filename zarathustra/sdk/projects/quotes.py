@@ -59,15 +59,16 @@ async def quote_project(reader: Reader, account: Address, terms: Terms) -> Quote
     return await _fetch_quote(reader, account, terms.token, Wei(terms.pool + terms.budget), gas=gas)
 
 
-def compute_reward(terms: Terms | ProjectParams | StoredProject, gain: Micro) -> Wei:
-    """Return a competition winner's reward, given the lower confidence bound of its gain.
+def compute_reward(terms: Terms | ProjectParams | StoredProject, gain: Micro, guaranteed: Wei = Wei(0)) -> Wei:
+    """Return a winner's reward for the gain that operators certify. This mirrors `Rewards.sol`.
 
-    This mirrors `Rewards.sol`.
+    `guaranteed` is the competition's guaranteed part. Only `Terms` hold that themselves.
     """
     if gain < terms.min_gain:
         return Wei(0)
     is_fixed = terms.reward_rule is RewardRule.FIXED
-    return terms.max_reward if is_fixed else Wei(min(terms.reward_rate * gain, terms.max_reward))
+    base = terms.guaranteed if isinstance(terms, Terms) else guaranteed
+    return terms.max_reward if is_fixed else Wei(min(base + terms.reward_rate * gain, terms.max_reward))
 
 
 def validate_funds(quote: Quote) -> None:

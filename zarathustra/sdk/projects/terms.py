@@ -1,29 +1,35 @@
 """Parses `terms.toml`, a project's rewards and rules, and checks that the contracts will accept them.
 
-The keys are the fields of `Terms`. Amounts are strings such as "0.05 ETH", and scores are decimal numbers. A missing
-key has the default in `Terms`, except `dispute_blocks`, which defaults to the network's minimum.
+The keys are the fields of `Terms`. Amounts are strings such as "0.05 ETH" or "5000 USDC", and scores are decimal
+numbers. A missing key has the default in `Terms`, except `dispute_blocks`, which defaults to the network's minimum.
+
+A competition may state a `prize` instead of the terms that follow from it, so that they cannot contradict each other.
 """
 
 import json
 import re
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import fields
 from datetime import UTC, datetime
 from decimal import Decimal, InvalidOperation
+from functools import partial
 from types import MappingProxyType
 from typing import Any, Final
 
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.chain.stored import MarketLimits
+from zarathustra.core.competition import BUDGET_FEES
 from zarathustra.core.config_files import parse_toml
 from zarathustra.core.errors import Invalid
-from zarathustra.core.formatting.amounts import MAX_AMOUNT, parse_amount
+from zarathustra.core.formatting.amounts import ETH, ETH_UNITS, MAX_AMOUNT, Token, is_token_symbol, split_amount
 from zarathustra.core.project import MAX_OPEN_BLOCKS, MAX_TASK_BLOCKS, RewardRule
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import MAX_SCORE_MICRO, ZERO_ADDRESS, Address, Micro, Wei
 from zarathustra.formats.work import MAX_ROUNDS
-from zarathustra.sdk.projects.definition import Terms
+from zarathustra.sdk.projects.definition import GuessedToken, Terms
+from zarathustra.sdk.projects.guarantees import FULL_GAIN, GUARANTEED, compute_min_bond, derive_prize
 
 MAX_ALPHA_PPM: Final = 499_999
 MIN_QUORUM_BPS: Final = 6_600
@@ -37,24 +43,105 @@ MAX_COUNT: Final = 2**32 - 1
 MICRO: Final = 1_000_000
 MAX_DIGITS: Final = 20  # of a number in quotes; int() takes quadratic time
 PAYMENTS: Final = ("pool", "budget", "max_reward", "bond", "fee", "reward_rate")
+AMOUNTS: Final = (*PAYMENTS, "prize")
+REQUIRED: Final = ("pool", "budget", "max_reward", "bond", "fee")
+PRIZE_KEYS: Final = ("prize", "guaranteed", "full_gain", "baseline_loss")
+REQUIRED_WITH_PRIZE: Final = ("baseline_loss", "fee", "deadline")
+DERIVED_FROM_PRIZE: Final = ("pool", "max_reward", "reward_rule", "reward_rate", "min_gain")
+KEYS: Final = frozenset({*(field.name for field in fields(Terms) if field.compare), *PRIZE_KEYS})
+# A network replaces these with its own. They are those of a default deployment, for checks without a network.
+PRIZE_TASKS: Final = MappingProxyType({"attempt_blocks": 300, "max_attempts": 24})
 
 
-def parse_terms(text: str, limits: MarketLimits) -> Terms:
-    """Parse the text of `terms.toml`. Raises Invalid(BAD_TERMS), naming the key that is missing or invalid."""
+def parse_terms(text: str, limits: MarketLimits, token: Token | None = None) -> Terms:
+    """Parse the text of `terms.toml`. Raises Invalid(BAD_TERMS), naming the key that is missing or invalid.
+
+    `token` is the ERC-20 token that the file names, as the chain describes it. Without it, amounts such as "5000 USDC"
+    are provisional (see `Terms.are_amounts_known`).
+    """
     try:
         document = parse_toml(text, parse_float=Decimal)
     except ValueError as error:
         raise Invalid(Reason.BAD_TERMS, f"the file is not TOML: {error}") from error
-    known = {field.name for field in fields(Terms)}
-    if unknown := sorted(set(document) - known):
-        raise Invalid(Reason.BAD_TERMS, f"unknown name {unknown[0][:40]!r}", known=" ".join(sorted(known)))
-    if missing := [name for name in ("pool", "budget", "max_reward", "bond", "fee") if name not in document]:
-        raise Invalid(Reason.BAD_TERMS, f"{' and '.join(missing)} missing")
-    values = {name: _PARSERS.get(name, _parse_count)(name, value) for name, value in document.items()}
-    terms = Terms(**{"dispute_blocks": limits.min_dispute_blocks, **values})
+    _validate_keys(document)
+    currency = _choose_currency(document, token)
+    values = {name: _parse_value(name, value, currency) for name, value in document.items()}
+    if "prize" in values:
+        values = _expand_prize(values)
+    elif values.get("reward_rate"):  # the default rule would ignore the rate, and pay everything for any win
+        values.setdefault("reward_rule", RewardRule.LINEAR)
+    terms = Terms(**{"dispute_blocks": limits.min_dispute_blocks, **values}, read_in=currency)
     if terms.token == ZERO_ADDRESS:
         _require_units(document, terms, limits)
     return terms
+
+
+def _validate_keys(document: Mapping[str, object]) -> None:
+    if unknown := sorted(set(document) - KEYS):
+        raise Invalid(Reason.BAD_TERMS, f"unknown name {unknown[0][:40]!r}", known=" ".join(sorted(KEYS)))
+    has_prize = "prize" in document
+    if extra := [name for name in (DERIVED_FROM_PRIZE if has_prize else PRIZE_KEYS) if name in document]:
+        why = "it follows from prize, so leave it out" if has_prize else 'it needs a prize, such as prize = "2 ETH"'
+        raise Invalid(Reason.BAD_TERMS, f"{extra[0]}: {why}")
+    if missing := [name for name in (REQUIRED_WITH_PRIZE if has_prize else REQUIRED) if name not in document]:
+        raise Invalid(Reason.BAD_TERMS, f"{' and '.join(missing)} missing")
+
+
+def _choose_currency(document: Mapping[str, object], token: Token | None) -> Token:
+    """Return the token in which to read the amounts: `token` if the file names it, or else a guess from their unit."""
+    address = _parse_contract("token", document["token"]) if "token" in document else ZERO_ADDRESS
+    if address == ZERO_ADDRESS:
+        return ETH
+    if token is not None and token.address == address:
+        return token
+    units = (_find_unit(document[name]) for name in AMOUNTS if name in document)
+    symbol = next(filter(is_token_symbol, units), "")
+    return GuessedToken(address, symbol, ETH.decimals) if symbol else Token(address)
+
+
+def _find_unit(amount: object) -> str:
+    """Return an amount's unit, or "" if it has none or is malformed."""
+    try:
+        return split_amount(str(amount))[1]
+    except Invalid:
+        return ""
+
+
+def _expand_prize(values: Mapping[str, Any]) -> dict[str, Any]:
+    """Replace the prize and its shares with the terms that follow from them."""
+    prize = derive_prize(
+        values["prize"],
+        guaranteed=values.get("guaranteed", Decimal(str(GUARANTEED))),
+        full_gain=values.get("full_gain", Decimal(str(FULL_GAIN))),
+        baseline_loss=values["baseline_loss"],
+    )
+    return {
+        **PRIZE_TASKS,
+        "budget": BUDGET_FEES * values["fee"],
+        "bond": compute_min_bond(prize.amount, values["fee"]),
+        "tolerance": 0,
+        **{name: value for name, value in values.items() if name not in PRIZE_KEYS},
+        "pool": prize.amount,
+        "max_reward": prize.amount,
+        "guaranteed": prize.guaranteed,
+        "reward_rule": RewardRule.LINEAR,
+        "reward_rate": prize.rate,
+        "min_gain": prize.min_gain,
+    }
+
+
+def validate_reward_rate(terms: Terms) -> None:
+    """Raise Invalid(BAD_TERMS) if a reward that should grow with the gain is paid in full for the smallest one.
+
+    The contracts allow that, but it means that an owner has changed the amounts or the token and forgotten the rate.
+    """
+    rest = terms.max_reward - terms.guaranteed
+    if terms.reward_rule is RewardRule.LINEAR and 0 < rest <= terms.reward_rate * terms.min_gain:
+        raise Invalid(
+            Reason.BAD_TERMS,
+            f"reward_rate: the smallest gain would earn the whole {terms.currency.format(terms.max_reward)}. Lower the "
+            'rate, or set reward_rule = "fixed" if you mean that',
+        )
 
 
 def set_terms(text: bytes, **values: int | str) -> bytes:
@@ -84,18 +171,21 @@ def find_problems(terms: Terms, limits: MarketLimits, min_fee: Wei) -> list[str]
     `min_fee` is the minimum evaluation fee in the project's currency, or zero if the network does not allow that
     currency.
     """
-    life = terms.seed_delay + terms.max_attempts * terms.attempt_blocks
+    life, show = terms.seed_delay + terms.max_attempts * terms.attempt_blocks, terms.currency.format
     rules = (
         (min_fee > 0, "token: the network does not allow it"),
-        (terms.fee >= min_fee, f"fee: must be at least {min_fee} wei, found {terms.fee}"),
-        (terms.bond >= 2 * terms.fee, f"bond: must be at least two fees, {2 * terms.fee} wei, found {terms.bond}"),
+        (terms.fee >= min_fee, f"fee: must be at least {show(min_fee)}, found {show(terms.fee)}"),
+        (
+            terms.bond >= 2 * terms.fee,
+            f"bond: must be at least two fees, {show(2 * terms.fee)}, found {show(terms.bond)}",
+        ),
         (
             terms.budget >= 2 * terms.fee,
-            f"budget: must be at least two fees, {2 * terms.fee} wei, found {terms.budget}",
+            f"budget: must be at least two fees, {show(2 * terms.fee)}, found {show(terms.budget)}",
         ),
         (terms.budget <= MAX_AMOUNT // 2, "budget: too large"),
         (terms.max_reward > 0, "max_reward: must be more than 0"),
-        (terms.pool >= terms.max_reward, f"pool: must be at least max_reward, {terms.max_reward} wei"),
+        (terms.pool >= terms.max_reward, f"pool: must be at least max_reward, {show(terms.max_reward)}"),
         (terms.reward_rule is RewardRule.FIXED or terms.reward_rate > 0, "reward_rate: must be more than 0"),
         (
             terms.reward_rule is RewardRule.FIXED or terms.gate == ZERO_ADDRESS,
@@ -132,6 +222,12 @@ def validate_terms(terms: Terms, limits: MarketLimits, min_fee: Wei) -> None:
         raise Invalid(Reason.BAD_TERMS, "; ".join(problems))
 
 
+def _parse_value(name: str, value: object, currency: Token) -> Any:
+    if name in AMOUNTS:
+        return _parse_payment(name, value, currency)
+    return _PARSERS.get(name, _parse_count)(name, value)
+
+
 def _parse_count(name: str, value: object) -> int:
     if isinstance(value, str) and value.strip().isdecimal():
         value = int(value[:MAX_DIGITS])
@@ -140,24 +236,46 @@ def _parse_count(name: str, value: object) -> int:
     return value
 
 
-def _parse_payment(name: str, value: object) -> Wei:
+def _parse_payment(name: str, value: object, currency: Token) -> Wei:
     if type(value) is not int and not isinstance(value, str):
         raise _bad_value_error(name, value, 'an amount such as "0.05 ETH"')
     try:
-        return parse_amount(str(value))
+        amount = currency.parse(str(value))
     except Invalid as error:
-        raise Invalid(Reason.BAD_TERMS, f"{name}: {error.message}") from error
+        raise Invalid(Reason.BAD_TERMS, f"{name}: {_explain_unit(str(value), currency) or error.message}") from error
+    if name == "prize" and not (amount and _find_unit(value)):
+        raise _bad_value_error(name, value, 'more than 0, with a unit, such as "2 ETH"')
+    return amount
 
 
-def _parse_score(name: str, value: object) -> Micro:
+def _explain_unit(amount: str, currency: Token) -> str:
+    """Explain an amount that is in ETH in a project that pays in a token, or the reverse. Return "" for others."""
+    unit = _find_unit(amount)
+    if currency == ETH and is_token_symbol(unit):
+        return f'{amount!r} is not in ETH; to pay in a token, add its address as token = "0x…"'
+    if currency != ETH and unit.lower() in ETH_UNITS:
+        return f"{amount!r} is in ETH, but the project pays in {currency.symbol or 'the token that the file names'}"
+    return ""
+
+
+def _parse_share(name: str, value: object) -> Decimal:
+    """Parse a share from 0 to 1. A `full_gain` of 0 would pay everything for any gain."""
+    lowest = 1 if name == "full_gain" else 0
+    with suppress(Invalid):
+        if lowest <= (share := _parse_score(name, value)) <= MICRO:
+            return Decimal(share) / MICRO
+    raise _bad_value_error(name, value, f"a share {'above 0 and up' if lowest else 'from 0'} to 1, such as 0.25")
+
+
+def _parse_score(name: str, value: object, *, highest: int = MAX_SCORE_MICRO // MICRO) -> Micro:
     if isinstance(value, bool) or not isinstance(value, int | Decimal | str):
         raise _bad_value_error(name, value, "a number such as 0.001")
     try:
         number = Decimal(value)
     except InvalidOperation:
         raise _bad_value_error(name, value, "a number such as 0.001") from None
-    if not number.is_finite() or not 0 <= number <= MAX_SCORE_MICRO // MICRO or number * MICRO % 1:
-        raise _bad_value_error(name, value, "a number from 0 to 1000 with at most six decimals")
+    if not number.is_finite() or not 0 <= number <= highest or number * MICRO % 1:
+        raise _bad_value_error(name, value, f"a number from 0 to {highest} with at most six decimals")
     return Micro(int(number * MICRO))
 
 
@@ -198,7 +316,8 @@ def _bad_value_error(name: str, value: object, wanted: str) -> Invalid:
 
 _PARSERS: Final[Mapping[str, Callable[[str, object], Any]]] = MappingProxyType(
     {
-        **dict.fromkeys(PAYMENTS, _parse_payment),
+        **dict.fromkeys(("guaranteed", "full_gain"), _parse_share),
+        "baseline_loss": partial(_parse_score, highest=MAX_GAIN // MICRO),
         **dict.fromkeys(("min_gain", "worse_tolerance", "tolerance"), _parse_score),
         "reward_rule": _parse_rule,
         "deadline": _parse_deadline,

@@ -40,7 +40,7 @@ from zarathustra.sdk.projects.terms import MAX_COUNT, validate_terms
 from zarathustra.sdk.publishing.owner import check_artefacts, publish_project, validate_engine
 from zarathustra.store.unixfs import compute_cid
 
-LATER_TERMS: Final = ("deadline",)  # the fields that `Terms` has gained since release 0.2.0
+LATER_TERMS: Final = ("deadline", "guaranteed")  # the fields that `Terms` has gained since release 0.2.0
 # The loosest possible limits. Without a network, only terms that no network would accept are rejected.
 ANY_LIMITS: Final = MarketLimits(
     max_pending=0,
@@ -125,7 +125,7 @@ async def fit_to_network(reader: Reader, project: LocalProject) -> LocalProject:
     validate_engine(project.artefacts, project.terms, reader.network)
     await validate_chain(reader.rpc)
     limits = await reader.market.fetch_limits()
-    terms = load_terms(project.folder, limits)
+    terms = load_terms(project.folder, limits, await reader.tokens.fetch(project.terms.token))
     validate_terms(terms, limits, await reader.market.fetch_min_fee(terms.token))
     return replace(project, terms=terms)
 
@@ -149,7 +149,7 @@ def open_project_payment(deployment: Deployment, account: Address, project: Loca
     """
     artefacts, terms = project.artefacts, project.terms
     files = (artefacts.architecture, artefacts.parameters, artefacts.evaluator, artefacts.metadata)
-    values = {field.name: getattr(terms, field.name) for field in fields(terms)}
+    values = {field.name: getattr(terms, field.name) for field in fields(terms) if field.compare}
     shown = ", ".join(f"{name}={value!r}" for name, value in values.items() if value or name not in LATER_TERMS)
     identity = (*map(compute_cid, (*files, artefacts.data, artefacts.base)), _UnquotedString(f"Terms({shown})"))
     journals = PaymentFolder(find_folder() / "payments")

@@ -146,6 +146,9 @@ async def publish_project(
     does not accept the token, Invalid(BAD_SETTING) without an IPFS node, and Retry if a temporary failure interrupts a
     transaction.
     """
+    if not terms.are_amounts_known:
+        why = f"the decimals of {terms.currency.symbol} are not known yet: pass the project through `fit_to_network`"
+        raise Invalid(Reason.BAD_TERMS, why)
     check_artefacts(artefacts, rounds=terms.rounds)
     validate_level(artefacts.evaluator, terms)
     validate_engine(artefacts, terms, client.reader.network)

@@ -1,0 +1,116 @@
+"""A prize with a guaranteed part, and the bond, fee and budget that follow from it.
+
+The best model that beats the baseline wins min(prize, guaranteed + rate × gain), with no margin for luck.
+"""
+
+from dataclasses import dataclass
+from decimal import ROUND_UP, Context, Decimal
+from fractions import Fraction
+from math import ceil
+from typing import Final
+
+from zarathustra.core.competition import BOND_DIVISOR, compute_payout
+from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.amounts import Token
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Micro, Wei
+from zarathustra.formats.measures import Measure
+
+GUARANTEED: Final = 0.5  # the default share of the prize that any winner gets
+FULL_GAIN: Final = 0.1  # the default share of the baseline's loss that a model must remove to win everything
+MIN_FULL_GAIN: Final = 1_000  # millionths; a nearly perfect baseline must not make rounding errors worth the prize
+MAX_RATE_ERROR: Final = Fraction(1, 10)  # how much earlier the rounded rate may reach the whole prize
+PAID_EVALUATIONS: Final = 3  # the baseline, the check of the test set, and the winner
+FEES_SHARE: Final = Fraction(1, 10)  # of the prize; the paid evaluations should cost less
+# Fees are multiples of the network's minimum fee, which is the only price that the chain knows in every token. At its
+# default of 0.0001 ETH, one multiple pays for two models of this much work on 128 operators, about two core-hours.
+WORK_PER_MIN_FEE: Final = 1_000_000_000_000
+GAS_MIN_FEES: Final = 20  # for the certificate and the keepers' transactions: about a million gas at 2 gwei
+
+
+@dataclass(frozen=True)
+class GuaranteedPrize:
+    """A prize of `amount`, which pays `guaranteed` for any gain, and `rate` more for each millionth of it."""
+
+    amount: Wei
+    guaranteed: Wei
+    rate: Wei
+
+    @property
+    def min_gain(self) -> Micro:
+        return Micro(1)
+
+    @property
+    def full_gain(self) -> Micro:
+        """The smallest gain that earns the whole prize."""
+        return Micro(max(self.min_gain, -((self.guaranteed - self.amount) // self.rate)))
+
+    def compute_reward(self, gain: int) -> Wei:
+        """Return the reward of a winner whose score is `gain` above the baseline's."""
+        return compute_payout(Micro(gain), prize=self.amount, rate=self.rate, guaranteed=self.guaranteed)
+
+    def describe(self, token: Token, measure: Measure, baseline: int | None) -> str:
+        """Describe who wins how much. With the `baseline`'s score, this names the score that wins everything."""
+        start = f"{token.format(self.amount)}. The best model that beats the baseline"
+        if self.guaranteed == self.amount:
+            return f"{start} wins all of it."
+        least = f"at least {token.format(self.guaranteed)}" if self.guaranteed else "in proportion to its gain"
+        return f"{start} wins {least}, and all of it at {_describe_full_gain(self.full_gain, measure, baseline)}."
+
+
+def derive_prize(amount: Wei, *, guaranteed: Decimal, full_gain: Decimal, baseline_loss: int) -> GuaranteedPrize:
+    """Return the prize whose share `guaranteed` is sure, and that is paid in full at `full_gain` × `baseline_loss`.
+
+    Raises Invalid(BAD_TERMS) if the token's smallest unit is too coarse for the rate, because rounding the rate up
+    would pay everything for a much smaller gain.
+    """
+    sure = Wei(int(amount * Fraction(guaranteed)))
+    gain = max(MIN_FULL_GAIN, int(full_gain * baseline_loss))
+    rate = max(1, ceil(Context(prec=4, rounding=ROUND_UP).divide(amount - sure, gain)))
+    prize = GuaranteedPrize(amount, sure, Wei(rate))
+    if sure < amount and prize.full_gain < (1 - MAX_RATE_ERROR) * gain:
+        raise Invalid(
+            Reason.BAD_TERMS,
+            "prize: it is too small to grow with the gain in steps of the token's smallest unit: raise it, or "
+            "guarantee all of it",
+        )
+    return prize
+
+
+def compute_loss(measure: Measure, score: int) -> Micro:
+    """Return a score's distance from a perfect score."""
+    return Micro((measure.best or 0) - score)
+
+
+def compute_min_bond(prize: Wei, fee: Wei) -> Wei:
+    """Return the smallest bond that the contracts accept in a competition."""
+    return Wei(max(prize // BOND_DIVISOR, 2 * fee))
+
+
+def compute_fee(prize: Wei, *, work: int, min_fee: Wei) -> Wei:
+    """Return the default fee: the operators' CPU time for `work`, and as much of their gas as the prize can bear."""
+    compute = max(1, ceil(work / WORK_PER_MIN_FEE))
+    affordable = ceil(prize * FEES_SHARE / (PAID_EVALUATIONS * min_fee)) - 1
+    return Wei(min_fee * max(compute, min(compute + GAS_MIN_FEES, affordable)))
+
+
+def check_fees(prize: Wei, fee: Wei, token: Token) -> list[str]:
+    """Return a warning if the evaluations that the owner pays for cost a tenth of the prize or more."""
+    cost = PAID_EVALUATIONS * fee
+    if cost < prize * FEES_SHARE:
+        return []
+    return [
+        f"The three evaluations that you pay for cost {token.format(cost)}, which is {cost / prize:.0%} of the prize. "
+        f"They cost less than a tenth of a prize above {token.format(int(cost / FEES_SHARE))}."
+    ]
+
+
+def _describe_full_gain(gain: Micro, measure: Measure, baseline: int | None) -> str:
+    plain = f"a gain of {measure.format_gain(gain)} in {measure.name}"
+    if baseline is None or measure.best is None:
+        return plain
+    loss = compute_loss(measure, baseline)
+    if gain > loss:
+        return f"{plain}, which even a perfect model does not reach"
+    how = "closer to a perfect score" if measure.best else "better"
+    return f"{measure.format_score(baseline + gain)} ({float(f'{100 * gain / loss:.2g}'):g}% {how})"

@@ -11,42 +11,34 @@ import {IAdministration} from "./interfaces/IAdministration.sol";
 import {IHoldout} from "./interfaces/IHoldout.sol";
 import {IModelSubmission} from "./interfaces/IModelSubmission.sol";
 import {Tokens} from "./libraries/Tokens.sol";
+import {Checks} from "./libraries/competitions/Checks.sol";
+import {Claims} from "./libraries/competitions/Claims.sol";
+import {CompetitionRules} from "./libraries/competitions/CompetitionRules.sol";
+import {Phases} from "./libraries/competitions/Phases.sol";
+import {Consents} from "./libraries/projects/Consents.sol";
 import {Ranking} from "./libraries/projects/Ranking.sol";
-import {Outcome, Project, ProjectStatus, RewardStatus} from "./types/Types.sol";
+import {CompetitionRecord, Entry, VERSION_1, VERSION_2} from "./types/Competition.sol";
+import {Outcome, Project, ProjectStatus, RewardStatus, SubmissionStatus, Terms} from "./types/Types.sol";
 
 /// @title Runs competitions on a hidden test set. It is the gate of such projects, and the only way to submit to them.
-/// @dev                                                                      ┌── skip ──┐
-///                                                                           ↓          │
-///     open → REGISTRATION → AWAITING_TEST_SET ── release ──→ CLAIMS ──────→ TURN ──────┴── enter ──→ VERIFICATION
-///                                                                           ↑                             │
-///                                                                           └── failed or requeued ── settle ──→ WON
+/// @dev A competition of version 2:
 ///
-///        The phase is NO_WINNER once no claim is left, or once the project accepts no more submissions and no claim is
-///        in the market. Both conditions are permanent, so bonds are safe to refund from then on.
+///     openWithGuarantee → REGISTRATION → AWAITING_TEST_SET ── release ──→ CHECKING ── settle ──→ CLAIMS
+///                                                ↑                           │                     │
+///                                                └─── settle: unavailable ───┘                     ↓
+///                               WON ←── settle ── VERIFICATION ←────── enterAndReveal ─────────── TURN ←─┐
+///                                                      │                                           │     │
+///                                                      └───────────── settle: failed ──────────── skip ──┘
+///
+///      Version 1 (`open`) has no check, and its claims use `enter` and can be requeued. `Phases` says when a
+///      competition ends without a winner.
 contract Holdout is IHoldout, ReentrancyGuardTransient {
+    using Checks for CompetitionRecord;
+    using Claims for CompetitionRecord;
+    using Phases for CompetitionRecord;
+    using Phases for Phase;
     using Ranking for Ranking.Queue;
     using SafeERC20 for IERC20;
-
-    struct Entry {
-        uint40 registeredAt;
-        uint32 claim;
-    }
-
-    /// @dev The stored form of a competition. `Competition` explains the fields that the two structs share.
-    struct Record {
-        uint40 deadline;
-        uint40 claimsUntil;
-        uint40 turnFrom;
-        uint32 index;
-        bool isWon;
-        bool isRequeued; // the best claim has had a turn without a verdict, so missing this one costs no bond
-        bool isUnderfunded; // the project could not pay for a task when this turn began
-        bytes32 seal;
-        bytes32 data;
-        Claim[] claims; // claim n is at position n - 1
-        Ranking.Queue ranking; // the standing claims, and the winner
-        mapping(address author => mapping(bytes32 commitment => Entry)) entries;
-    }
 
     /// @inheritdoc IHoldout
     IModelSubmission public immutable market;
@@ -58,10 +50,16 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
     uint32 private immutable _releaseDelay;
     uint32 private immutable _claimTime;
     uint32 private immutable _turnTime;
+    uint32 private immutable _cancelTime;
+    uint32 private immutable _releaseTime;
+    uint32 private immutable _idleTime;
+    uint32 private immutable _backstopTime;
+    uint16 private immutable _attemptBlocks;
+    uint8 private immutable _maxAttempts;
 
     /// @inheritdoc IHoldout
     mapping(address token => uint256) public escrowOf;
-    mapping(uint256 projectId => Record) private _records;
+    mapping(uint256 projectId => CompetitionRecord) private _records;
 
     /// @dev `market_` need not be deployed yet. Periods are in seconds.
     constructor(
@@ -71,16 +69,22 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
         address treasury_,
         uint32 releaseDelay,
         uint32 claimTime,
-        uint32 turnTime
+        uint32 turnTime,
+        Rules memory rules_
     ) {
-        if (claimTime == 0) revert IModelSubmission.BadParameter("claimTime");
-        if (turnTime == 0) revert IModelSubmission.BadParameter("turnTime");
+        CompetitionRules.validateRules(rules_, claimTime, turnTime);
         market = market_;
         administration = administration_;
         treasury = treasury_;
         _releaseDelay = releaseDelay;
         _claimTime = claimTime;
         _turnTime = turnTime;
+        _cancelTime = rules_.cancelTime;
+        _releaseTime = rules_.releaseTime;
+        _idleTime = rules_.idleTime;
+        _backstopTime = rules_.backstopTime;
+        _attemptBlocks = rules_.attemptBlocks;
+        _maxAttempts = rules_.maxAttempts;
     }
 
     /// @dev Accepts the bonds that the market refunds in ETH.
@@ -92,21 +96,34 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
 
     /// @inheritdoc IHoldout
     function open(uint256 projectId, bytes32 seal, uint40 deadline) external {
-        Project memory project = market.getProject(projectId);
-        if (msg.sender != project.owner) revert IModelSubmission.NotProjectOwner(msg.sender);
-        if (market.gateOf(projectId) != address(this)) revert WrongGate(projectId);
-        if (_hasEnded(project)) revert IModelSubmission.ProjectNotOpen(projectId);
-        Record storage record = _requirePhase(projectId, Phase.NONE);
-        if (deadline <= block.timestamp) revert IModelSubmission.BadParameter("deadline");
-
-        record.seal = seal;
-        record.deadline = deadline;
-        emit CompetitionOpened(projectId, seal, deadline, deadline + _releaseDelay);
+        _open(projectId, seal, deadline, VERSION_1);
     }
 
     /// @inheritdoc IHoldout
-    function release(uint256 projectId, bytes32 data) external {
-        Record storage record = _requirePhase(projectId, Phase.AWAITING_TEST_SET);
+    function openWithGuarantee(
+        uint256 projectId,
+        bytes32 seal,
+        uint40 deadline,
+        uint96 guaranteed,
+        Terms calldata terms
+    ) external nonReentrant {
+        Project memory project = _open(projectId, seal, deadline, VERSION_2);
+        CompetitionRules.validateTasks(project, terms, rules(), deadline);
+        bool isBaselineFeeDue = market.getSubmission(projectId, 0).status == SubmissionStatus.REVEALED;
+        CompetitionRules.validateMoney(project, guaranteed, isBaselineFeeDue);
+
+        CompetitionRecord storage record = _records[projectId];
+        record.baselineCid = terms.parametersCid;
+        record.guaranteed = guaranteed;
+        record.cancelUntil = SafeCast.toUint40(Math.min(block.timestamp + _cancelTime, deadline));
+        record.releaseUntil = deadline + SafeCast.toUint40(Math.max(_releaseTime, uint256(_releaseDelay) + _turnTime));
+        emit GuaranteeOffered(projectId, guaranteed, record.cancelUntil, record.releaseUntil);
+        market.setGuarantee(projectId, guaranteed, _idleTime / CompetitionRules.SLOT_TIME + 1);
+    }
+
+    /// @inheritdoc IHoldout
+    function release(uint256 projectId, bytes32 data) external nonReentrant {
+        CompetitionRecord storage record = _requirePhase(projectId, Phase.AWAITING_TEST_SET);
         uint40 releaseFrom = record.deadline + _releaseDelay;
         if (block.timestamp < releaseFrom) revert ReleaseTooEarly(releaseFrom);
         Project memory project = market.getProject(projectId);
@@ -115,26 +132,42 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
         if (record.seal == 0 && msg.sender != project.owner) revert IModelSubmission.NotProjectOwner(msg.sender);
         if (data == 0 || (record.seal != 0 && keccak256(abi.encode(data)) != record.seal)) revert WrongTestSet();
 
-        uint40 claimsUntil = _now() + _claimTime;
         record.data = data;
-        record.claimsUntil = claimsUntil;
-        record.turnFrom = claimsUntil;
-        emit HoldoutReleased(projectId, data, claimsUntil, _turnTime);
+        if (record.version == VERSION_2) record.start(projectId, project, market);
+        else record.openClaims(projectId, _claimTime, _turnTime);
+    }
+
+    function _open(uint256 projectId, bytes32 seal, uint40 deadline, uint8 version)
+        private
+        returns (Project memory project)
+    {
+        project = market.getProject(projectId);
+        if (msg.sender != project.owner) revert IModelSubmission.NotProjectOwner(msg.sender);
+        if (market.gateOf(projectId) != address(this)) revert WrongGate(projectId);
+        if (Phases.hasEnded(project)) revert IModelSubmission.ProjectNotOpen(projectId);
+        CompetitionRecord storage record = _requirePhase(projectId, Phase.NONE);
+        CompetitionRules.validateDeadline(project, deadline);
+
+        record.seal = seal;
+        (record.deadline, record.waitingSince, record.version) = (deadline, deadline, version);
+        emit CompetitionOpened(projectId, seal, deadline, deadline + _releaseDelay);
     }
 
     // ---- entrants
 
     /// @inheritdoc IHoldout
     function register(uint256 projectId, address author, bytes32 commitment) external {
-        Record storage record = _records[projectId];
-        // Only the deadline is checked, because querying the market for the phase would cost 50 % more gas.
-        if (record.deadline == 0) revert WrongPhase(Phase.NONE);
-        if (block.timestamp >= record.deadline) revert RegistrationOver(record.deadline);
-        Entry storage entry = record.entries[author][commitment];
-        if (entry.registeredAt != 0) revert AlreadyRegistered();
+        if (!_records[projectId].register(projectId, author, commitment)) revert AlreadyRegistered();
+    }
 
-        entry.registeredAt = _now();
-        emit ModelRegistered(projectId, author, commitment);
+    /// @inheritdoc IHoldout
+    function registerMany(uint256 projectId, address[] calldata authors, bytes32[] calldata commitments) external {
+        if (authors.length != commitments.length) revert IModelSubmission.BadParameter("commitments");
+        CompetitionRecord storage record = _records[projectId];
+        for (uint256 i = 0; i < authors.length; ++i) {
+            // slither-disable-next-line unused-return An attacker must not fail a batch by registering one entry first.
+            record.register(projectId, authors[i], commitments[i]);
+        }
     }
 
     /// @inheritdoc IHoldout
@@ -144,151 +177,241 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
         nonReentrant
         returns (uint32 number)
     {
-        Record storage record = _requirePhase(projectId, Phase.CLAIMS);
-        Entry storage entry = record.entries[msg.sender][commitment];
-        if (entry.registeredAt == 0) revert NotRegistered();
-        if (entry.claim != 0) revert AlreadyClaimed(entry.claim);
-        Project memory project = market.getProject(projectId);
-        if (SafeCast.toInt256(gain) < project.minGain) revert GainTooSmall(project.minGain);
+        return _claim(projectId, msg.sender, commitment, gain);
+    }
 
-        record.claims.push(Claim(msg.sender, project.bond, commitment, gain, entry.registeredAt, ClaimStatus.STANDING));
-        number = SafeCast.toUint32(record.claims.length);
-        entry.claim = number;
-        record.ranking.add(number, gain, entry.registeredAt);
-        escrowOf[project.token] += project.bond;
-        emit ClaimMade(projectId, number, msg.sender, commitment, gain);
-        Tokens.collect(project.token, project.bond);
+    /// @inheritdoc IHoldout
+    function claimFor(
+        uint256 projectId,
+        address author,
+        bytes32 commitment,
+        uint32 gain,
+        uint32 minGain,
+        bytes calldata signature
+    ) external payable nonReentrant returns (uint32 number) {
+        _requireVersion(projectId, VERSION_2); // in version 1, the payer's bond would depend on the author's `enter`
+        // forge-lint: disable-next-line(unsafe-typecast) Every uint32 fits.
+        if (gain < minGain) revert GainTooSmall(int64(uint64(minGain)));
+        Consents.requireClaim(author, commitment, minGain, signature);
+        return _claim(projectId, author, commitment, gain);
     }
 
     /// @inheritdoc IHoldout
     function enter(uint256 projectId) external nonReentrant returns (uint32 index) {
-        Record storage record = _requirePhase(projectId, Phase.TURN);
-        uint32 number = record.ranking.best();
-        Claim storage best = record.claims[number - 1];
-        if (msg.sender != best.author) revert NotYourTurn(best.author);
-        if (market.coveredEntries(projectId) == 0) revert ProjectUnderfunded(projectId);
+        address author = _requirePhase(projectId, Phase.TURN).best().author;
+        _requireVersion(projectId, VERSION_1);
+        if (msg.sender != author) revert NotYourTurn(author);
+        return _commitBest(projectId);
+    }
 
-        address token = _tokenOf(projectId);
-        if (token != Tokens.COIN) IERC20(token).forceApprove(address(market), best.bond);
-        uint256 value = token == Tokens.COIN ? best.bond : 0;
-        index = market.commitFor{value: value}(projectId, best.commitment, msg.sender, "");
+    /// @inheritdoc IHoldout
+    function enterAndReveal(uint256 projectId, string calldata parametersCid, bytes32 salt)
+        external
+        nonReentrant
+        returns (uint32 index)
+    {
+        _requirePhase(projectId, Phase.TURN);
+        _requireVersion(projectId, VERSION_2);
+        index = _commitBest(projectId);
+        market.reveal(projectId, index, parametersCid, salt); // checks them against the commitment
+    }
+
+    function _claim(uint256 projectId, address author, bytes32 commitment, uint32 gain)
+        private
+        returns (uint32 number)
+    {
+        CompetitionRecord storage record = _requirePhase(projectId, Phase.CLAIMS);
+        Project memory project = market.getProject(projectId);
+        number = record.add(projectId, author, commitment, gain, project.bond);
+        if (SafeCast.toInt256(gain) < project.minGain) revert GainTooSmall(project.minGain);
+        escrowOf[project.token] += project.bond;
+        Tokens.collect(project.token, project.bond);
+    }
+
+    /// @dev Commit the best claim's model to the market, with its bond.
+    function _commitBest(uint256 projectId) private returns (uint32 index) {
+        if (_isUnderfunded(projectId)) revert ProjectUnderfunded(projectId);
+        CompetitionRecord storage record = _records[projectId];
+        Claim storage best = record.best();
+        uint256 value = _prepareMarketPayment(_tokenOf(projectId), best.bond);
+        index = market.commitFor{value: value}(projectId, best.commitment, best.author, "");
         record.index = index;
-        emit ClaimEntered(projectId, number, index);
+        emit ClaimEntered(projectId, record.ranking.best(), index);
     }
 
     // ---- anyone
 
     /// @inheritdoc IHoldout
     function skip(uint256 projectId) external nonReentrant {
-        Record storage record = _requirePhase(projectId, Phase.TURN);
-        uint40 turnUntil = _turnUntil(record);
-        if (block.timestamp < turnUntil) revert TurnNotOver(turnUntil);
+        CompetitionRecord storage record = _records[projectId];
+        Phase phase = _phaseOf(projectId);
+        bool isProtected = record.version == VERSION_2 && phase.isTimed();
+        if (isProtected && _isBlocked(projectId)) {
+            if (block.timestamp < record.waitingSince + _idleTime) revert Blocked();
+            return _end(projectId, Ending.ABANDONED);
+        }
+        bool isRelease = isProtected && phase == Phase.AWAITING_TEST_SET;
+        if (phase != Phase.TURN && !isRelease) revert WrongPhase(phase);
+        uint40 until = _endOf(record, phase);
+        if (block.timestamp < until) revert TurnNotOver(until);
 
+        if (isRelease) return _end(projectId, Ending.WITHHELD);
         // Use the funding at the start of the turn. Otherwise a rival could top up and skip in one transaction.
-        if (record.isUnderfunded) _requeue(projectId);
-        else _fail(projectId, Outcome.UNREVEALED, !record.isRequeued);
+        if (record.isUnderfunded) record.requeue(projectId, _isUnderfunded(projectId));
+        else _fail(projectId, Outcome.UNREVEALED, true);
     }
 
     /// @inheritdoc IHoldout
-    // slither-disable-next-line reentrancy-no-eth,reentrancy-benign The market's `release` calls no other contract.
+    function prolong(uint256 projectId) external nonReentrant {
+        CompetitionRecord storage record = _records[projectId];
+        Phase phase = _phaseOf(projectId);
+        if (!phase.isTimed()) revert WrongPhase(phase);
+        _requireVersion(projectId, VERSION_2);
+        // Keepers send every call that would succeed, so this one must not succeed in every block.
+        uint40 until = _endOf(record, phase);
+        if (until >= block.timestamp + _turnTime) revert ProlongTooEarly(until);
+        if (!_isBlocked(projectId)) revert NotBlocked();
+        record.prolong(projectId, phase, _turnTime);
+    }
+
+    /// @inheritdoc IHoldout
     function settle(uint256 projectId) external nonReentrant {
-        Record storage record = _requirePhase(projectId, Phase.VERIFICATION);
-        uint32 index = record.index;
-        Outcome outcome = market.getSubmission(projectId, index).outcome;
+        Phase phase = _phaseOf(projectId);
+        if (phase != Phase.CHECKING && phase != Phase.VERIFICATION) revert WrongPhase(phase);
+        Outcome outcome = market.getSubmission(projectId, _records[projectId].index).outcome;
         if (outcome == Outcome.NONE) revert IModelSubmission.SubmissionsPending(projectId);
-        if (market.withheldReward(projectId, index).status != RewardStatus.NONE) market.release(projectId, index);
-
-        // An overturned verdict stays IMPROVED, but the market restores the previous champion.
-        if (market.getProject(projectId).championIndex == index) _win(projectId);
-        else if (outcome == Outcome.EXPIRED || outcome == Outcome.CANCELLED) _requeue(projectId);
-        else _fail(projectId, outcome, outcome != Outcome.EVALUATOR_FAILED);
-
-        address token = _tokenOf(projectId);
-        // slither-disable-next-line unused-return `sweep` finds any surplus from the balance.
-        if (market.creditOf(address(this), token) != 0) market.withdraw(token, address(this));
+        if (phase == Phase.CHECKING) _settleCheck(projectId, outcome);
+        else _settleClaim(projectId, outcome);
     }
 
     /// @inheritdoc IHoldout
     function refund(uint256 projectId, uint32 number) external nonReentrant {
-        Record storage record = _records[projectId];
-        if (number == 0 || number > record.claims.length) revert UnknownClaim(projectId, number);
-        Claim storage refunded = record.claims[number - 1];
+        address payer = payerOf(projectId, number);
+        Claim storage refunded = _records[projectId].claims[number - 1];
         uint96 amount = refunded.bond;
         if (amount == 0) revert IModelSubmission.NothingToWithdraw();
         Phase phase = _phaseOf(projectId);
-        bool isOver = phase == Phase.WON || phase == Phase.NO_WINNER;
-        if (refunded.status == ClaimStatus.STANDING && !isOver) revert WrongPhase(phase);
-        // Keepers refund every claim, so an author's code must not run at their expense.
-        if (refunded.author.code.length != 0 && msg.sender != refunded.author) {
-            revert RefundNeedsAuthor(refunded.author);
-        }
+        if (refunded.status == ClaimStatus.STANDING && !phase.isOver()) revert WrongPhase(phase);
+        // Keepers refund every claim, so a payer's code must not run at their expense.
+        if (payer.code.length != 0 && msg.sender != payer) revert RefundNeedsAuthor(payer);
 
         address token = _tokenOf(projectId);
         refunded.bond = 0;
         escrowOf[token] -= amount;
         emit ClaimRefunded(projectId, number, refunded.author, amount);
-        Tokens.pay(token, refunded.author, amount);
+        _withdrawCredit(token);
+        Tokens.pay(token, payer, amount);
     }
 
     /// @inheritdoc IHoldout
     function sweep(address token) external nonReentrant returns (uint256 amount) {
+        _withdrawCredit(token);
         uint256 balance = token == Tokens.COIN ? address(this).balance : IERC20(token).balanceOf(address(this));
         // A bond that is in the market counts as owed but is not in the balance, so a sweep may leave that much behind.
         amount = Math.saturatingSub(balance, escrowOf[token]);
         if (amount > 0) Tokens.pay(token, treasury, amount);
     }
 
-    // ---- the three ways in which a turn ends
+    // ---- results
 
-    function _win(uint256 projectId) private {
-        Record storage record = _records[projectId];
-        uint32 number = record.ranking.best();
-        Claim storage winner = record.claims[number - 1];
-        winner.status = ClaimStatus.WON;
-        record.isWon = true;
-        emit ClaimEnded(projectId, number, winner.author, Outcome.IMPROVED, true, 0);
+    function _settleCheck(uint256 projectId, Outcome outcome) private {
+        CompetitionRecord storage record = _records[projectId];
+        bool mayRetry = record.finish(projectId, outcome, _endOf(record, Phase.AWAITING_TEST_SET), _turnTime);
+        if (outcome == Outcome.NOT_IMPROVED) record.openClaims(projectId, _claimTime, _turnTime);
+        else if (!mayRetry) _end(projectId, Checks.endingOf(outcome));
     }
 
-    function _requeue(uint256 projectId) private {
-        Record storage record = _records[projectId];
-        emit ClaimRequeued(projectId, record.ranking.best());
-        _startTurn(projectId, true);
+    function _settleClaim(uint256 projectId, Outcome outcome) private {
+        CompetitionRecord storage record = _records[projectId];
+        uint32 index = record.index;
+        if (market.withheldReward(projectId, index).status != RewardStatus.NONE) market.release(projectId, index);
+        // An overturned verdict stays IMPROVED, but the market restores the previous champion.
+        if (market.getProject(projectId).championIndex == index) return record.win(projectId);
+
+        if (record.version == VERSION_2) {
+            if (outcome == Outcome.CANCELLED) return _end(projectId, Ending.ABANDONED);
+            if (outcome == Outcome.IMPROVED) _refillBudget(projectId);
+            return _fail(projectId, outcome, true);
+        }
+        bool isRequeued = outcome == Outcome.EXPIRED ? !record.countExpiry(_turnTime) : outcome == Outcome.CANCELLED;
+        if (isRequeued) record.requeue(projectId, _isUnderfunded(projectId));
+        else _fail(projectId, outcome, outcome != Outcome.EVALUATOR_FAILED);
     }
 
-    /// @dev Remove the best claim and start the next turn. Its bond is forfeited entirely or not at all, whereas the
-    ///      market's own rules would often keep only the fee.
     function _fail(uint256 projectId, Outcome outcome, bool isForfeited) private {
-        Record storage record = _records[projectId];
-        uint32 number = record.ranking.removeBest();
-        Claim storage failed = record.claims[number - 1];
-        uint96 lost = isForfeited ? failed.bond : 0;
-        failed.status = ClaimStatus.FAILED;
-        failed.bond -= lost;
+        uint96 lost = _records[projectId].fail(projectId, outcome, isForfeited, _isUnderfunded(projectId));
         escrowOf[_tokenOf(projectId)] -= lost;
-        emit ClaimEnded(projectId, number, failed.author, outcome, false, lost);
-        _startTurn(projectId, false);
     }
 
-    function _startTurn(uint256 projectId, bool isRequeued) private {
-        Record storage record = _records[projectId];
-        record.index = 0;
-        record.turnFrom = _now();
-        record.isRequeued = isRequeued;
-        record.isUnderfunded = market.coveredEntries(projectId) == 0;
+    /// @dev End a competition without a winner. If the owner is at fault, the guaranteed part goes to the treasury. It
+    ///      is not shared among the entrants, because the owner could register thousands.
+    function _end(uint256 projectId, Ending ending) private {
+        CompetitionRecord storage record = _records[projectId];
+        (record.index, record.ending) = (0, ending);
+        bool isOwnersFault = ending == Ending.WITHHELD || ending == Ending.UNUSABLE;
+        uint96 forfeited = isOwnersFault ? market.forfeitGuarantee(projectId) : 0;
+        emit CompetitionEnded(projectId, ending, forfeited);
+    }
+
+    /// @dev If an overturned claim used the budget's last fee, replace that fee from the claim's bond.
+    function _refillBudget(uint256 projectId) private {
+        Project memory project = market.getProject(projectId);
+        if (project.budgetFree >= project.fee || Phases.hasEnded(project)) return;
+        market.topUp{value: _prepareMarketPayment(project.token, project.fee)}(projectId, 0, project.fee);
+    }
+
+    // ---- funds
+
+    /// @dev Let the market collect `amount` in the next call, and return that call's value.
+    function _prepareMarketPayment(address token, uint96 amount) private returns (uint256 value) {
+        _withdrawCredit(token);
+        if (token == Tokens.COIN) return amount;
+        IERC20(token).forceApprove(address(market), amount);
+    }
+
+    /// @dev Withdraw the bonds that the market has returned. `settle` does not, so that a frozen token cannot stop it.
+    function _withdrawCredit(address token) private {
+        // slither-disable-next-line unused-return `sweep` finds any surplus from the balance.
+        if (market.creditOf(address(this), token) != 0) market.withdraw(token, address(this));
+    }
+
+    /// @dev Return whether a release, a claim or an entry could fail through no fault of its sender. A caller gains
+    ///      nothing by giving the token too little gas, because the remaining 1/64 is not enough to write storage.
+    function _isBlocked(uint256 projectId) private returns (bool) {
+        Project memory project = market.getProject(projectId);
+        if (project.status == ProjectStatus.BASELINE || !administration.attestationCenter().canOpen()) return true;
+        return project.token != Tokens.COIN && !IERC20(project.token).trySafeTransfer(address(market), 0);
     }
 
     // ---- views
 
     /// @inheritdoc IHoldout
+    function requireClosable(uint256 projectId) external view {
+        CompetitionRecord storage record = _records[projectId];
+        Phase phase = _phaseOf(projectId);
+        if (phase == Phase.NONE || phase.isOver()) return;
+        bool isUnreleased = phase == Phase.REGISTRATION || phase == Phase.AWAITING_TEST_SET;
+        if (isUnreleased && (record.guaranteed == 0 || block.timestamp < record.cancelUntil)) return;
+        if (block.number < market.getProject(projectId).openUntil) revert CannotCancel(phase);
+    }
+
+    /// @inheritdoc IHoldout
     function dataFor(uint256 projectId, uint32 index) external view returns (bytes32 data, uint32 gain) {
-        Record storage record = _records[projectId];
+        CompetitionRecord storage record = _records[projectId];
         if (index == 0 || index != record.index) return (0, 0);
-        return (record.data, record.claims[record.ranking.best() - 1].gain);
+        return (record.data, record.claimsUntil == 0 ? type(uint32).max : record.best().gain);
+    }
+
+    /// @inheritdoc IHoldout
+    function taskKindOf(uint256 projectId, uint32 index) external view returns (TaskKind) {
+        CompetitionRecord storage record = _records[projectId];
+        if (record.version != VERSION_2 || index == 0) return TaskKind.OTHER;
+        return index <= record.checks ? TaskKind.CHECK : TaskKind.CLAIM;
     }
 
     /// @inheritdoc IHoldout
     function competitionOf(uint256 projectId) external view returns (Competition memory competition) {
-        Record storage record = _records[projectId];
+        CompetitionRecord storage record = _records[projectId];
         Phase phase = _phaseOf(projectId);
         if (phase == Phase.NONE) return competition;
         return Competition({
@@ -298,7 +421,7 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
             deadline: record.deadline,
             releaseFrom: record.deadline + _releaseDelay,
             claimsUntil: record.claimsUntil,
-            turnUntil: phase == Phase.TURN ? _turnUntil(record) : 0,
+            turnUntil: phase == Phase.TURN ? _endOf(record, phase) : 0,
             claims: SafeCast.toUint32(record.claims.length),
             best: record.ranking.best(),
             index: record.index
@@ -306,13 +429,28 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
     }
 
     /// @inheritdoc IHoldout
+    function detailsOf(uint256 projectId) external view returns (Details memory details) {
+        CompetitionRecord storage record = _records[projectId];
+        return Details({
+            version: record.version,
+            guaranteed: record.guaranteed,
+            cancelUntil: record.cancelUntil,
+            releaseUntil: record.version == VERSION_2 ? _endOf(record, Phase.AWAITING_TEST_SET) : 0,
+            checks: record.checks,
+            hasEntries: record.hasEntries,
+            ending: record.ending
+        });
+    }
+
+    /// @inheritdoc IHoldout
     function claimsOf(uint256 projectId, uint32 first, uint32 count) external view returns (Claim[] memory page) {
         if (first == 0) revert UnknownClaim(projectId, first);
-        Claim[] storage claims = _records[projectId].claims;
-        page = new Claim[](Math.min(count, Math.saturatingSub(claims.length, first - 1)));
-        for (uint256 i = 0; i < page.length; ++i) {
-            page[i] = claims[first - 1 + i];
-        }
+        return _records[projectId].pageOf(first, count);
+    }
+
+    /// @inheritdoc IHoldout
+    function payerOf(uint256 projectId, uint32 number) public view returns (address) {
+        return _records[projectId].payerOf(projectId, number);
     }
 
     /// @inheritdoc IHoldout
@@ -330,42 +468,36 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
         return (_releaseDelay, _claimTime, _turnTime);
     }
 
-    function _requirePhase(uint256 projectId, Phase expected) private view returns (Record storage) {
+    /// @inheritdoc IHoldout
+    function rules() public view returns (Rules memory) {
+        return Rules(_cancelTime, _releaseTime, _idleTime, _backstopTime, _attemptBlocks, _maxAttempts);
+    }
+
+    function _requirePhase(uint256 projectId, Phase expected) private view returns (CompetitionRecord storage) {
         Phase phase = _phaseOf(projectId);
         if (phase != expected) revert WrongPhase(phase);
         return _records[projectId];
     }
 
+    function _requireVersion(uint256 projectId, uint8 expected) private view {
+        uint8 version = _records[projectId].version;
+        if (version != expected) revert WrongVersion(version);
+    }
+
     function _phaseOf(uint256 projectId) private view returns (Phase) {
-        Record storage record = _records[projectId];
-        if (record.deadline == 0) return Phase.NONE;
-        if (record.isWon) return Phase.WON;
-        if (record.index != 0) return Phase.VERIFICATION;
-        if (_hasEnded(market.getProject(projectId))) return Phase.NO_WINNER;
-        if (block.timestamp < record.deadline) return Phase.REGISTRATION;
-        if (record.claimsUntil == 0) return Phase.AWAITING_TEST_SET;
-        if (block.timestamp < record.claimsUntil) return Phase.CLAIMS;
-        return record.ranking.best() == 0 ? Phase.NO_WINNER : Phase.TURN;
+        return _records[projectId].phaseOf(projectId, market);
     }
 
-    /// @dev Return whether the project has permanently stopped accepting submissions.
-    function _hasEnded(Project memory project) private view returns (bool) {
-        bool isLive = project.status == ProjectStatus.BASELINE || project.status == ProjectStatus.OPEN;
-        return !isLive || block.number >= project.openUntil;
+    function _endOf(CompetitionRecord storage record, Phase phase) private view returns (uint40) {
+        return record.endOf(phase, administration.pausedUntil(), _turnTime);
     }
 
-    /// @dev Return the end of the current turn. Nobody can enter during a pause, so the turn restarts when a pause
-    ///      ends.
-    function _turnUntil(Record storage record) private view returns (uint40) {
-        return SafeCast.toUint40(Math.max(record.turnFrom, administration.pausedUntil()) + _turnTime);
+    function _isUnderfunded(uint256 projectId) private view returns (bool) {
+        return market.coveredEntries(projectId) == 0;
     }
 
     function _tokenOf(uint256 projectId) private view returns (address token) {
         // slither-disable-next-line unused-return The fee is not needed.
         (token,) = market.feeOf(projectId);
-    }
-
-    function _now() private view returns (uint40) {
-        return SafeCast.toUint40(block.timestamp);
     }
 }

@@ -27,6 +27,7 @@ import {Tokens} from "./libraries/Tokens.sol";
 import {Wiring} from "./libraries/Wiring.sol";
 import {Ledger, Market, Need, ProjectEntry, ProjectRecord} from "./types/Market.sol";
 import {
+    Code,
     FeeShare,
     Project,
     ProjectParams,
@@ -42,7 +43,7 @@ import {
 ///     commit → COMMITTED ── reveal, which opens its task ──→ EVALUATING ── settle ──→ FINAL (six outcomes)
 ///                  │                                          │      ↑
 ///                  │ not revealed in time                     │ first expiry: REVEALED, then advance
-///                  ├───────→ UNREVEALED, also by forfeit      ↓ second expiry, unless extended
+///                  ├───────→ UNREVEALED, also by forfeit      ↓ no free or prepaid task left
 ///                  └───────→ CANCELLED: cannot open        EXPIRED
 ///
 ///     project: BASELINE → OPEN → CLOSED;  OPEN | CLOSED → SUSPENDED → CLOSED;  BASELINE → CANCELLED
@@ -90,6 +91,7 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         address avsLogic_,
         address treasury_,
         IHoldout holdout_,
+        ProjectDesk desk,
         Limits memory limits_
     ) {
         if (treasury_ == address(0)) revert ZeroAddress();
@@ -97,13 +99,14 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
             administration_, governance, attestationCenter_, IAvsLogic(avsLogic_), treasury_, limits_.firstProject
         );
         Wiring.validateHoldout(holdout_, administration_, treasury_);
+        Wiring.validateDesk(desk, ProjectDesk.Links(administration_, attestationCenter_, treasury_, address(holdout_)));
         ProjectRules.validateLimits(limits_, governance.unbondingBlocks());
         administration = administration_;
         avsLogic = avsLogic_;
         attestationCenter = attestationCenter_;
         treasury = treasury_;
         holdout = address(holdout_);
-        _desk = new ProjectDesk(administration_, attestationCenter_, treasury_, address(holdout_));
+        _desk = desk;
         _market.limits = limits_;
         _market.escrow.setToken(Tokens.COIN, limits_.coinMinFee);
     }
@@ -181,7 +184,7 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         nonReentrant
     {
         (address contributor,) = _checkReveal(projectId, index, parametersCid, salt);
-        if (msg.sender != contributor) revert NotContributor(msg.sender);
+        if (msg.sender != contributor && msg.sender != holdout) revert NotContributor(msg.sender);
         _market.reveal(projectId, index, parametersCid, attestationCenter);
     }
 
@@ -227,21 +230,20 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
     function _enter(uint256 projectId, bytes32 commitment, address contributor) private returns (uint32 index) {
         administration.requireRunning();
         ProjectEntry storage entry = _market.entryOf(projectId);
-        _committedAt = block.number;
+        // Holdout commits and reveals in one call. A copy could not win there, because registration has closed.
+        if (msg.sender != holdout) _committedAt = block.number;
         entry.requireUnseen(projectId, entry.project.submissionCount);
         index = entry.push(projectId, commitment, contributor, _market.limits);
         emit SubmissionCommitted(projectId, index, contributor, commitment);
-        _market.escrow.collect(_market.tokenOf(entry.project), entry.project.bond);
+        // Holdout's own submission is the check of a test set, which has no bond. It cannot sign for anyone else's call.
+        if (contributor != holdout) _market.escrow.collect(_market.tokenOf(entry.project), entry.project.bond);
     }
 
     // ---- anyone
 
     /// @inheritdoc IModelSubmission
-    function advance(uint256 projectId, uint256 maxSteps) external nonReentrant returns (uint256 steps) {
-        // slither-disable-next-line unused-return It reverts for a project that does not exist.
-        _market.entryOf(projectId);
-        uint64 pausedUntil = administration.pausedUntil();
-        while (steps < maxSteps && _market.step(projectId, attestationCenter, pausedUntil, treasury)) ++steps;
+    function advance(uint256 projectId, uint256 maxSteps) external returns (uint256 steps) {
+        return abi.decode(_callDesk(abi.encodeCall(ProjectDesk.advance, (projectId, maxSteps))), (uint256));
     }
 
     /// @inheritdoc IModelSubmission
@@ -259,16 +261,43 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         return _market.escrow.payOut(account, token, account);
     }
 
+    /// @inheritdoc IModelSubmission
+    function withdrawBySig(address account, address token, address to, uint40 expiry, bytes calldata signature)
+        external
+        nonReentrant
+        returns (uint256)
+    {
+        _market.useWithdrawal(account, token, to, expiry, signature);
+        return _market.escrow.payOut(account, token, to);
+    }
+
+    // ---- Holdout (implemented in ProjectDesk)
+
+    /// @inheritdoc IModelSubmission
+    function setGuarantee(uint256 projectId, uint96 amount, uint32 idleBlocks) external {
+        _callDesk(abi.encodeCall(ProjectDesk.setGuarantee, (projectId, amount, idleBlocks)));
+    }
+
+    /// @inheritdoc IModelSubmission
+    function forfeitGuarantee(uint256 projectId) external returns (uint96 amount) {
+        return abi.decode(_callDesk(abi.encodeCall(ProjectDesk.forfeitGuarantee, (projectId))), (uint96));
+    }
+
     // ---- AvsLogic
 
     /// @inheritdoc IModelSubmission
     function settle(Verdict calldata verdict) external onlyAvsLogic nonReentrant {
-        _market.conclude(verdict, administration, treasury);
+        if (verdict.evaluation.code == Code.UNFINISHED) _endTask(verdict.projectId, verdict.submissionIndex, true);
+        else _market.conclude(verdict, treasury);
     }
 
     /// @inheritdoc IModelSubmission
     function expire(uint40 projectId, uint32 index) external onlyAvsLogic nonReentrant {
-        _market.expire(projectId, index, administration, treasury);
+        _endTask(projectId, index, false);
+    }
+
+    function _endTask(uint40 projectId, uint32 index, bool isUnfinished) private {
+        _callDesk(abi.encodeCall(ProjectDesk.endTask, (projectId, index, isUnfinished)));
     }
 
     /// @inheritdoc IModelSubmission
@@ -361,6 +390,16 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
     /// @inheritdoc IModelSubmission
     function prepaidTasks(uint256 projectId, uint32 index) external view returns (uint8) {
         return _market.entryOf(projectId).extensions[index].prepaid;
+    }
+
+    /// @inheritdoc IModelSubmission
+    function missedTasks(uint256 projectId, uint32 index) external view returns (uint8) {
+        return _market.entryOf(projectId).missedTasks[index];
+    }
+
+    /// @inheritdoc IModelSubmission
+    function nonceOf(address account) external view returns (uint256) {
+        return _market.nonces[account];
     }
 
     /// @inheritdoc IModelSubmission

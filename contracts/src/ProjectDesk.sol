@@ -5,8 +5,10 @@ import {ReentrancyGuardTransient} from "@openzeppelin/contracts/utils/Reentrancy
 
 import {IAdministration} from "./interfaces/IAdministration.sol";
 import {IAttestationCenter} from "./interfaces/IAttestationCenter.sol";
+import {IHoldout} from "./interfaces/IHoldout.sol";
 import {IModelSubmission} from "./interfaces/IModelSubmission.sol";
 import {Champions} from "./libraries/projects/Champions.sol";
+import {Endings} from "./libraries/projects/Endings.sol";
 import {Escrow} from "./libraries/projects/Escrow.sol";
 import {Extensions} from "./libraries/projects/Extensions.sol";
 import {Gates} from "./libraries/projects/Gates.sol";
@@ -15,23 +17,32 @@ import {Projects} from "./libraries/projects/Projects.sol";
 import {Queue} from "./libraries/projects/Queue.sol";
 import {Roles} from "./libraries/Roles.sol";
 import {Tokens} from "./libraries/Tokens.sol";
-import {Ledger, Market, ProjectEntry, ProjectRecord, Sponsor} from "./types/Market.sol";
+import {Guarantee, Ledger, Market, ProjectEntry, ProjectRecord, Sponsor} from "./types/Market.sol";
 import {ProjectParams, ProjectStatus} from "./types/Types.sol";
 
-/// @title Delegatecall target for ModelSubmission's rare calls: owner actions, forfeits, extensions, disputes and
-///        tokens.
-/// @dev A contract is limited to 24,576 bytes, and ModelSubmission needs them for its frequent calls. It deploys this
-///      contract and runs this code on its own storage, so `_market` must be the first storage variable of both.
-///      `IModelSubmission` documents each function. Direct calls always revert, because this contract's own storage has
-///      no tokens and no projects.
+/// @title Delegatecall target for ModelSubmission's rare calls: owner actions, timeouts, forfeits, extensions,
+///        guarantees, disputes and tokens.
+/// @dev A contract is limited to 24,576 bytes, and ModelSubmission needs them for its frequent calls. It runs this code
+///      on its own storage, so `_market` must be the first storage variable of both. `IModelSubmission` documents each
+///      function. Direct calls revert, except for `links`, because this contract's own storage has no tokens and no
+///      projects.
 // slither-disable-next-line locked-ether Direct calls revert, so this contract never receives ETH.
 contract ProjectDesk is ReentrancyGuardTransient {
     using Champions for Market;
+    using Endings for Market;
     using Escrow for Ledger;
     using Gates for ProjectEntry;
     using Projects for Market;
     using Projects for ProjectEntry;
     using Queue for Market;
+
+    /// @dev The constructor's arguments, which ModelSubmission compares with its own.
+    struct Links {
+        IAdministration administration;
+        IAttestationCenter attestationCenter;
+        address treasury;
+        address holdout;
+    }
 
     IAdministration private immutable _administration;
     IAttestationCenter private immutable _attestationCenter;
@@ -40,12 +51,17 @@ contract ProjectDesk is ReentrancyGuardTransient {
 
     Market private _market;
 
+    modifier onlyHoldout() {
+        if (msg.sender != _holdout) revert IModelSubmission.NotHoldout(msg.sender);
+        _;
+    }
+
     constructor(
         IAdministration administration,
         IAttestationCenter attestationCenter,
-        // slither-disable-next-line missing-zero-check ModelSubmission checked it.
+        // slither-disable-next-line missing-zero-check ModelSubmission checks it.
         address treasury,
-        // slither-disable-next-line missing-zero-check ModelSubmission checked it.
+        // slither-disable-next-line missing-zero-check ModelSubmission checks it.
         address holdout
     ) {
         _administration = administration;
@@ -112,7 +128,9 @@ contract ProjectDesk is ReentrancyGuardTransient {
     }
 
     function closeProject(uint256 projectId) external nonReentrant {
-        _market.entryOf(projectId).close(projectId);
+        ProjectEntry storage entry = _market.entryOf(projectId);
+        if (entry.isCompetition()) IHoldout(_holdout).requireClosable(projectId);
+        entry.close(projectId);
         emit IModelSubmission.ProjectClosed(projectId);
     }
 
@@ -137,6 +155,27 @@ contract ProjectDesk is ReentrancyGuardTransient {
         Extensions.prepay(_market, projectId, index, tasks);
     }
 
+    function advance(uint256 projectId, uint256 maxSteps) external nonReentrant returns (uint256 steps) {
+        // slither-disable-next-line unused-return It reverts for a project that does not exist.
+        _market.entryOf(projectId);
+        uint64 pausedUntil = _administration.pausedUntil();
+        while (steps < maxSteps && _market.step(projectId, _attestationCenter, pausedUntil, _treasury)) ++steps;
+    }
+
+    function setGuarantee(uint256 projectId, uint96 amount, uint32 idleBlocks) external onlyHoldout nonReentrant {
+        _market.entryOf(projectId).guarantee = Guarantee(amount, idleBlocks);
+    }
+
+    function forfeitGuarantee(uint256 projectId) external onlyHoldout nonReentrant returns (uint96) {
+        return _market.forfeitGuarantee(projectId, _treasury);
+    }
+
+    /// @dev Implements `expire`, and `settle` for UNFINISHED. ModelSubmission checks the caller and holds the reentrancy
+    ///      guard.
+    function endTask(uint40 projectId, uint32 index, bool isUnfinished) external {
+        _market.endTask(projectId, index, isUnfinished, _administration, _treasury);
+    }
+
     /// @dev ModelSubmission checks the caller before it delegates this function or `resolve`.
     function dispute(uint40 projectId, uint32 index, address disputer) external payable nonReentrant {
         _market.dispute(projectId, index, disputer);
@@ -150,5 +189,9 @@ contract ProjectDesk is ReentrancyGuardTransient {
     function setToken(address token, uint96 minFee) external {
         _administration.requireRole(Roles.PARAMETERS, msg.sender);
         _market.escrow.setToken(token, minFee);
+    }
+
+    function links() external view returns (Links memory) {
+        return Links(_administration, _attestationCenter, _treasury, _holdout);
     }
 }

@@ -58,7 +58,7 @@ PRODUCT = Export(
 DEVELOPMENT = Export(
     "devtokens",
     CONTRACTS.parent / "devnet" / "abi",
-    ("DevelopmentGate", "DevelopmentToken", "EigenLayerStandIn", "ResetFirstToken"),
+    ("DevelopmentGate", "DevelopmentToken", "DevelopmentUsdc", "EigenLayerStandIn", "ResetFirstToken"),
 )
 MAX_DEPLOYED_BYTES = 24_576  # the contract size limit of EIP-170
 SEAL = CONTRACTS / "abi.sha256"

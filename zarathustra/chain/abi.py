@@ -29,7 +29,7 @@ HOLDOUT: Final = "Holdout"  # releases before 0.3.0 do not have it
 ADMINISTRATION: Final = "Administration"
 TIMELOCK: Final = "Timelock"
 EIGENLAYER_ADAPTER: Final = "EigenLayerAdapter"  # optional, and not in the deployment file
-PROJECT_DESK: Final = "ProjectDesk"  # created by ModelSubmission, which runs its code
+PROJECT_DESK: Final = "ProjectDesk"  # ModelSubmission runs its code; in the deployment file from 0.4.0 on
 CONTRACTS: Final = (
     GOVERNANCE,
     ATTESTATION_CENTER,

@@ -23,11 +23,14 @@ class Release:
     has_exact_operators: bool = True  # all operators that can serve this release have the `exact` engine
     has_holdout: bool = False  # each market has a Holdout, for competitions on a hidden test set
     protects_contributors: bool = False  # overtaken submissions risk one fee; its market has `forfeit` and `extend`
+    has_guarantees: bool = False  # its Holdout has version 2 competitions, and its market has signed withdrawals
+    has_separate_desk: bool = False  # ProjectDesk is deployed like the other contracts, and not by ModelSubmission
 
     @property
     def contracts(self) -> tuple[str, ...]:
-        """The names of the contracts in this release."""
-        return tuple(name for name in abi.CONTRACTS if self.has_holdout or name != abi.HOLDOUT)
+        """The names of the contracts that a deployment file of this release lists."""
+        names = tuple(name for name in abi.CONTRACTS if self.has_holdout or name != abi.HOLDOUT)
+        return (*names, abi.PROJECT_DESK) if self.has_separate_desk else names
 
     def load_abi(self, contract: str) -> Abi:
         """Load this release's ABI of a contract, with caching."""
@@ -51,8 +54,8 @@ SECOND: Final = Release(
 )
 THIRD: Final = replace(SECOND, name="0.3.0", folder="0.3.0", has_holdout=True, protects_contributors=True)
 # The release that new deployments use.
-NEWEST: Final = replace(THIRD, name="0.4.0", folder=abi.NEWEST)
+NEWEST: Final = replace(THIRD, name="0.4.0", folder=abi.NEWEST, has_guarantees=True, has_separate_desk=True)
 
 RELEASES: Final = (FIRST, SECOND, THIRD, NEWEST)
 # The contracts that each market has its own instance of, in deployment order. All others are shared.
-MARKET_CONTRACTS: Final = (abi.AVS_LOGIC, abi.HOLDOUT, abi.MODEL_SUBMISSION)
+MARKET_CONTRACTS: Final = (abi.AVS_LOGIC, abi.HOLDOUT, abi.PROJECT_DESK, abi.MODEL_SUBMISSION)

@@ -55,7 +55,8 @@ interface IModelSubmission {
     /// @notice Stop accepting commits. Pending submissions are still evaluated and paid. The owner may call at any
     ///         time, and anyone from block `openUntil` on.
     /// @dev Reverts while the baseline is pending, which has a timeout. Also reverts while a suspended project has
-    ///      pending submissions, because they must be cancelled instead of evaluated.
+    ///      pending submissions, because they must be cancelled instead of evaluated. A running competition can be
+    ///      closed only while `IHoldout.requireClosable` allows it.
     function closeProject(uint256 projectId) external;
 
     /// @notice Credit a closed project's remaining pool and budget to its owner, once no submission is pending. The
@@ -71,17 +72,18 @@ interface IModelSubmission {
     /// @notice Commit on behalf of an author, who needs no funds. The caller pays the bond and receives any refund of
     ///         it, while the submission and its reward belong to the author.
     /// @dev `signature` is the author's signature of `Entry(commitment, payer)`, and can be used once. `holdout` needs
-    ///      none, because the author calls that contract directly. The caller is subject to the limit of pending
+    ///      none, because it has checked the author's consent. The caller is subject to the limit of pending
     ///      submissions per account, or to the sponsor's limit.
     function commitFor(uint256 projectId, bytes32 commitment, address author, bytes calldata signature)
         external
         payable
         returns (uint32 index);
 
-    /// @notice Reveal the committed model and open its task, once the submission is the head. Contributor only.
+    /// @notice Reveal the committed model and open its task, once the submission is the head. Only the contributor and
+    ///         `holdout` may call.
     /// @dev Reverts unless the task opens in the same call, so that a model never becomes public without being
-    ///      evaluated. Also reverts if the same transaction made a commit. The reveal period of `revealBlocks` starts
-    ///      with the `HeadWaits` event.
+    ///      evaluated. Also reverts if the same transaction made a commit outside a competition. The reveal period of
+    ///      `revealBlocks` starts with the `HeadWaits` event.
     function reveal(uint256 projectId, uint32 index, string calldata parametersCid, bytes32 salt) external;
 
     /// @notice Reveal on behalf of a contributor that signed `Reveal(commitment, submissionIndex)`. Anyone may call, so
@@ -99,7 +101,8 @@ interface IModelSubmission {
     ///      outcome is CANCELLED, which is free.
     function forfeit(uint256 projectId, uint32 index) external;
 
-    /// @notice Prepay further tasks for a pending challenger, at one fee each. Anyone may pay.
+    /// @notice Prepay further tasks for a pending challenger, at one fee each. Anyone may pay. A competition's check
+    ///         cannot be extended.
     /// @dev While a prepaid task is left, a revealed submission that would end without a verdict is reopened instead.
     ///      This works until the published `openUntil`, even in a closed project, and for at most 255 tasks in total.
     ///      The fee of a prepaid task that gets no verdict goes to the treasury. All other prepaid fees are credited to
@@ -125,6 +128,21 @@ interface IModelSubmission {
     /// @notice Pay an account's credit to that account. Anyone may call.
     function withdrawFor(address account, address token) external returns (uint256 amount);
 
+    /// @notice Pay an account's credit to `to`. Anyone may call, with the account's signature of
+    ///         `Withdrawal(account, token, to, nonce, expiry)`. `expiry` is the last Unix second in which it is valid.
+    function withdrawBySig(address account, address token, address to, uint40 expiry, bytes calldata signature)
+        external
+        returns (uint256 amount);
+
+    // ---- Holdout only
+
+    /// @notice Make a project a version 2 competition. Its winner gets `amount` whatever its gain. Each of its
+    ///         submissions gets six free tasks, and waits up to `idleBlocks` for operators.
+    function setGuarantee(uint256 projectId, uint96 amount, uint32 idleBlocks) external;
+
+    /// @notice Credit a competition's guaranteed part from its pool to the treasury, and return the amount.
+    function forfeitGuarantee(uint256 projectId) external returns (uint96 amount);
+
     // ---- AvsLogic only
 
     /// @notice Finalize the head with an approved evaluation and record the credits. Transfers no tokens and opens no
@@ -135,7 +153,7 @@ interface IModelSubmission {
     function settle(Verdict calldata verdict) external;
 
     /// @notice Handle the expiry of the head's task. After its first task, the submission returns to REVEALED. After
-    ///         the second, it becomes EXPIRED unless another task was prepaid.
+    ///         the second, or the sixth in a version 2 competition, it becomes EXPIRED unless another task was prepaid.
     function expire(uint40 projectId, uint32 index) external;
 
     /// @notice Freeze a withheld reward until the resolver rules. msg.value must be the dispute bond.
@@ -156,7 +174,8 @@ interface IModelSubmission {
     /// @notice Set a token's minimum fee for new projects, or forbid the token with 0. Existing projects are not
     ///         affected.
     /// @dev Do not allow a token that rebases, charges a fee on transfers or can freeze this contract's balance.
-    ///      Credits in such a token might not be paid in full.
+    ///      Credits in such a token might not be paid in full. Competitions take a token that refuses a transfer of
+    ///      zero for a frozen one.
     function setToken(address token, uint96 minFee) external;
 
     // ---- views
@@ -179,6 +198,13 @@ interface IModelSubmission {
 
     /// @notice Return how many of a submission's prepaid tasks have not started.
     function prepaidTasks(uint256 projectId, uint32 index) external view returns (uint8);
+
+    /// @notice Return how many tasks of a submission in a version 2 competition have ended without a verdict, not
+    ///         counting those that met a pause. The first six are free.
+    function missedTasks(uint256 projectId, uint32 index) external view returns (uint8);
+
+    /// @notice Return the nonce of an account's next signed withdrawal.
+    function nonceOf(address account) external view returns (uint256);
 
     /// @notice Return how many submissions the pool and the budget can still pay for, besides any that is being
     ///         evaluated.
@@ -252,6 +278,7 @@ interface IModelSubmission {
     event TokenChanged(address indexed token, uint96 minFee);
 
     error NotAvsLogic(address caller);
+    error NotHoldout(address caller);
     error NotProjectOwner(address caller);
     error NotContributor(address caller);
     error UnknownProject(uint256 projectId);
@@ -265,6 +292,7 @@ interface IModelSubmission {
     error WrongCommitment();
     error BadSignature(address signer);
     error SignatureUsed();
+    error SignatureExpired(uint40 expiry);
     error GateFixed();
     error DataKnown(uint256 projectId);
     error EnterThroughHoldout(uint256 projectId);

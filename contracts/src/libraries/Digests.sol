@@ -37,6 +37,9 @@ library Digests {
     bytes32 internal constant INPUT_WITH_DATA_TYPEHASH = keccak256("InputWithData(bytes32 inputRoot,bytes32 data)");
     bytes32 internal constant ENTRY_TYPEHASH = keccak256("Entry(bytes32 commitment,address payer)");
     bytes32 internal constant REVEAL_TYPEHASH = keccak256("Reveal(bytes32 commitment,uint32 submissionIndex)");
+    bytes32 internal constant CLAIM_TYPEHASH = keccak256("Claim(bytes32 commitment,uint32 minGain,address payer)");
+    bytes32 internal constant WITHDRAWAL_TYPEHASH =
+        keccak256("Withdrawal(address account,address token,address to,uint256 nonce,uint40 expiry)");
 
     // ---- signed (EIP-712)
 
@@ -89,6 +92,30 @@ library Digests {
         returns (bytes32)
     {
         bytes32 structHash = keccak256(abi.encode(REVEAL_TYPEHASH, committed, submissionIndex));
+        return MessageHashUtils.toTypedDataHash(separator, structHash);
+    }
+
+    /// @notice Return the digest that an author signs to let `payer` claim a prize for it, in Holdout's domain.
+    function claimDigest(bytes32 separator, bytes32 committed, uint32 minGain, address payer)
+        internal
+        pure
+        returns (bytes32)
+    {
+        bytes32 structHash = keccak256(abi.encode(CLAIM_TYPEHASH, committed, minGain, payer));
+        return MessageHashUtils.toTypedDataHash(separator, structHash);
+    }
+
+    /// @notice Return the digest that an account signs to let anyone send its credit to `to`, in ModelSubmission's
+    ///         domain.
+    function withdrawalDigest(
+        bytes32 separator,
+        address account,
+        address token,
+        address to,
+        uint256 nonce,
+        uint40 expiry
+    ) internal pure returns (bytes32) {
+        bytes32 structHash = keccak256(abi.encode(WITHDRAWAL_TYPEHASH, account, token, to, nonce, expiry));
         return MessageHashUtils.toTypedDataHash(separator, structHash);
     }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.30;
 
+import {ProjectDesk} from "../ProjectDesk.sol";
 import {IAdministration} from "../interfaces/IAdministration.sol";
 import {IAttestationCenter} from "../interfaces/IAttestationCenter.sol";
 import {IAvsGovernance} from "../interfaces/IAvsGovernance.sol";
@@ -56,6 +57,17 @@ library Wiring {
         _compare(where, "market", address(holdout.market()), address(this));
         _compare(where, "administration", address(holdout.administration()), address(administration));
         _compare(where, "treasury", holdout.treasury(), treasury);
+    }
+
+    /// @dev Like `validate`, for the market's ProjectDesk. Clients must also check its code, as that of the market.
+    function validateDesk(ProjectDesk desk, ProjectDesk.Links memory expected) internal view {
+        address where = address(desk);
+        _requireCode("projectDesk", where);
+        ProjectDesk.Links memory found = desk.links();
+        _compare(where, "administration", address(found.administration), address(expected.administration));
+        _compare(where, "attestationCenter", address(found.attestationCenter), address(expected.attestationCenter));
+        _compare(where, "treasury", found.treasury, expected.treasury);
+        _compare(where, "holdout", found.holdout, expected.holdout);
     }
 
     function _requireCode(string memory name, address where) private view {

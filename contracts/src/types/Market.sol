@@ -13,6 +13,7 @@ struct Market {
     Ledger escrow;
     mapping(uint256 projectId => ProjectEntry) entries;
     mapping(bytes32 digest => bool) usedSignatures; // Entry digests only: a Reveal cannot be replayed
+    mapping(address account => uint256) nonces; // of signed withdrawals
 }
 
 /// The amounts that ModelSubmission owes, and the tokens that it accepts.
@@ -78,6 +79,14 @@ struct ProjectEntry {
     uint40 originalUntil; // `openUntil` as published, once an early close has overwritten it; otherwise zero
     uint32 overtakenBelow; // submissions with a lower index were committed before the champion last changed
     mapping(uint32 index => Extension) extensions;
+    Guarantee guarantee;
+    mapping(uint32 index => uint8) missedTasks; // counted only under a guarantee
+}
+
+/// The terms of a version 2 competition, which Holdout sets. `idleBlocks` is zero in all other projects.
+struct Guarantee {
+    uint96 amount; // the part of the reward that does not depend on the gain
+    uint32 idleBlocks; // replaces `openTimeout`
 }
 
 /// The prepaid fees of a submission: `prepaid` for tasks that have not started, plus one if `isRunning`.

@@ -55,7 +55,8 @@ enum TaskStatus {
     EXPIRED
 }
 
-/// FIXED pays `maxReward`; LINEAR pays `min(maxReward, rewardRate × gainLowerBound)`.
+/// FIXED pays `maxReward`; LINEAR pays `min(maxReward, guaranteed + rewardRate × gainLowerBound)`. Only a competition
+/// can have a guaranteed part.
 enum RewardRule {
     FIXED,
     LINEAR

@@ -37,6 +37,7 @@ ORDER: Final = (
     abi.AVS_LOGIC,
     abi.ATTESTATION_CENTER,
     abi.HOLDOUT,
+    abi.PROJECT_DESK,
     abi.MODEL_SUBMISSION,  # last, because its constructor checks the links between the others
 )
 
@@ -222,6 +223,20 @@ def _build_arguments(
             parameters.release_delay_s,
             parameters.claim_time_s,
             parameters.turn_time_s,
+            (
+                parameters.cancel_time_s,
+                parameters.release_time_s,
+                parameters.idle_time_s,
+                parameters.backstop_time_s,
+                parameters.competition_attempt_blocks,
+                parameters.competition_attempts,
+            ),
+        ),
+        abi.PROJECT_DESK: (
+            addresses[abi.ADMINISTRATION],
+            addresses[abi.ATTESTATION_CENTER],
+            parameters.treasury,
+            addresses[abi.HOLDOUT],
         ),
         abi.MODEL_SUBMISSION: (
             addresses[abi.ADMINISTRATION],
@@ -230,6 +245,7 @@ def _build_arguments(
             addresses[abi.AVS_LOGIC],
             parameters.treasury,
             addresses[abi.HOLDOUT],
+            addresses[abi.PROJECT_DESK],
             build_market_limits(parameters, market=market),
         ),
     }

@@ -65,6 +65,12 @@ class DeploymentParameters:
     release_delay_s: int = 3_600  # from a competition's deadline until its test set can be released
     claim_time_s: int = 3 * DAY_S  # from the release until claims close
     turn_time_s: int = DAY_S  # time for the best claimant to submit its model
+    cancel_time_s: int = DAY_S  # from a competition's opening until its owner can no longer cancel
+    release_time_s: int = 7 * DAY_S  # from the deadline until an owner without a test set forfeits the guarantee
+    idle_time_s: int = 90 * DAY_S  # how long a competition can be blocked before everything is refunded
+    backstop_time_s: int = 365 * DAY_S  # the minimum time from the deadline to the project's end
+    competition_attempt_blocks: int = 300
+    competition_attempts: int = 24  # so a competition's task lasts a day
 
 
 ACCOUNTS: Final = ("guardian", "resolver", "treasury")
@@ -72,6 +78,16 @@ PLAIN_FIELDS: Final = tuple(
     field.name for field in fields(DeploymentParameters) if field.name not in {"admin", *ACCOUNTS}
 )
 HOLDOUT_FIELDS: Final = ("release_delay_s", "claim_time_s", "turn_time_s")
+GUARANTEE_FIELDS: Final = (
+    "cancel_time_s",
+    "release_time_s",
+    "idle_time_s",
+    "backstop_time_s",
+    "competition_attempt_blocks",
+    "competition_attempts",
+)
+MAX_ATTEMPTS: Final = 255
+MAX_ATTEMPTS_BLOCKS: Final = MAX_TASK_BLOCKS - 2  # of all attempts together; a task's seed takes at least two blocks
 _HINTS: Final = get_type_hints(DeploymentParameters)
 
 
@@ -135,6 +151,14 @@ def validate_parameters(parameters: DeploymentParameters) -> None:
         "min_attempt_blocks must be 1 or more": parameters.min_attempt_blocks >= 1,
         "claim_time_s must be 1 or more": parameters.claim_time_s >= 1,
         "turn_time_s must be 1 or more": parameters.turn_time_s >= 1,
+        "idle_time_s must be 1 or more": parameters.idle_time_s >= 1,
+        f"competition_attempts must be 1 to {MAX_ATTEMPTS}": 1 <= parameters.competition_attempts <= MAX_ATTEMPTS,
+        "competition_attempt_blocks must be at least min_attempt_blocks": (
+            parameters.competition_attempt_blocks >= parameters.min_attempt_blocks
+        ),
+        f"competition_attempts × competition_attempt_blocks must be at most {MAX_ATTEMPTS_BLOCKS}": (
+            parameters.competition_attempts * parameters.competition_attempt_blocks <= MAX_ATTEMPTS_BLOCKS
+        ),
         "min_dispute_blocks must be at most max_dispute_blocks": (
             parameters.min_dispute_blocks <= parameters.max_dispute_blocks
         ),

@@ -1,7 +1,7 @@
 """Reads and writes deployment files: those in `contracts/deployments`, inside network files, and DEPLOYMENT_FILE.
 
     {
-      "format": "deployment/3",
+      "format": "deployment/4",
       "chain_id": 31337,
       "deployer": "0x…",
       "deployed_at": 12,                                  the block of the first contract
@@ -19,6 +19,7 @@ A deployment with several markets has one more key:
 
 A file is written in the oldest format that can hold it, so that earlier releases can still read it. Without any
 Holdout, that is "deployment/1" for one market and "deployment/2" for several; neither has Holdout's parameters.
+"deployment/3" has a Holdout of release 0.3.0. "deployment/4" also lists ProjectDesk, and the parameters of guarantees.
 
 A missing key is an error. The module `wiring` verifies a deployment against the chain.
 """
@@ -35,6 +36,7 @@ from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deploy_parameters import (
+    GUARANTEE_FIELDS,
     HOLDOUT_FIELDS,
     PLAIN_FIELDS,
     DeploymentParameters,
@@ -58,10 +60,11 @@ from zarathustra.core.unknown_keys import NEARLY_THE_SAME, find_intended_key
 FORMAT: Final = "deployment/1"
 MARKETS_FORMAT: Final = "deployment/2"
 HOLDOUT_FORMAT: Final = "deployment/3"
-FORMATS: Final = (FORMAT, MARKETS_FORMAT, HOLDOUT_FORMAT)
+GUARANTEE_FORMAT: Final = "deployment/4"
+FORMATS: Final = (FORMAT, MARKETS_FORMAT, HOLDOUT_FORMAT, GUARANTEE_FORMAT)
 MAX_FILE_LENGTH: Final = 256 * 1024  # an untrusted network file could point to an endless file
 _CODE_HASH: Final = re.compile(r"0x[0-9a-f]{64}")
-OPTIONAL_CONTRACTS: Final = (abi.TIMELOCK, abi.HOLDOUT)
+OPTIONAL_CONTRACTS: Final = (abi.TIMELOCK, abi.HOLDOUT, abi.PROJECT_DESK)
 REQUIRED_CONTRACTS: Final = tuple(name for name in abi.CONTRACTS if name not in OPTIONAL_CONTRACTS)
 MAX_MARKET: Final = 255
 
@@ -107,7 +110,7 @@ class MarketRecord:
 
 @dataclass(frozen=True)
 class DeploymentRecord:
-    """The contents of a deployment file. `contracts` includes Timelock and Holdout only if they were deployed."""
+    """The contents of a deployment file. `contracts` includes the OPTIONAL_CONTRACTS only if they were deployed."""
 
     chain_id: int
     deployer: Address
@@ -225,13 +228,17 @@ def to_document(record: DeploymentRecord) -> dict[str, Any]:
 
 
 def _choose_format(record: DeploymentRecord) -> str:
-    if abi.HOLDOUT in record.contracts or any(abi.HOLDOUT in market.contracts for market in record.markets):
+    names = {*record.contracts, *(name for market in record.markets for name in market.contracts)}
+    if abi.PROJECT_DESK in names:
+        return GUARANTEE_FORMAT
+    if abi.HOLDOUT in names:
         return HOLDOUT_FORMAT
     return MARKETS_FORMAT if record.markets else FORMAT
 
 
 def _list_parameters(version: str) -> list[str]:
-    return [name for name in PLAIN_FIELDS if version == HOLDOUT_FORMAT or name not in HOLDOUT_FIELDS]
+    later = {GUARANTEE_FORMAT: (), HOLDOUT_FORMAT: GUARANTEE_FIELDS}.get(version, HOLDOUT_FIELDS + GUARANTEE_FIELDS)
+    return [name for name in PLAIN_FIELDS if name not in later]
 
 
 def _dump_contracts(contracts: Mapping[str, DeployedContract]) -> dict[str, Any]:
@@ -268,9 +275,9 @@ def parse_document(document: Any) -> DeploymentRecord:
     found = document.get("format", FORMAT) if isinstance(document, dict) else FORMAT
     if found not in FORMATS:
         raise ValueError(f"format is {found!r}; this version reads {', '.join(FORMATS)}")
-    has_markets = found == MARKETS_FORMAT or (found == HOLDOUT_FORMAT and "markets" in document)
+    has_markets = found == MARKETS_FORMAT or (found != FORMAT and "markets" in document)
     validate_names("deployment", document, (*FIELDS, "markets") if has_markets else FIELDS, optional=("markets",))
-    contracts = _parse_contracts_by_name(document["contracts"], abi.CONTRACTS)
+    contracts = _parse_contracts_by_name(document["contracts"], (*abi.CONTRACTS, abi.PROJECT_DESK))
     record = DeploymentRecord(
         chain_id=parse_count("chain_id", document["chain_id"]),
         deployer=parse_account("deployer", document["deployer"]),

@@ -58,6 +58,12 @@ def list_immutables(
             "_releaseDelay": parameters.release_delay_s,
             "_claimTime": parameters.claim_time_s,
             "_turnTime": parameters.turn_time_s,
+            "_cancelTime": parameters.cancel_time_s,
+            "_releaseTime": parameters.release_time_s,
+            "_idleTime": parameters.idle_time_s,
+            "_backstopTime": parameters.backstop_time_s,
+            "_attemptBlocks": parameters.competition_attempt_blocks,
+            "_maxAttempts": parameters.competition_attempts,
         },
         abi.MODEL_SUBMISSION: {
             "administration": administration,
@@ -65,7 +71,7 @@ def list_immutables(
             "attestationCenter": center,
             "treasury": parameters.treasury,
             "holdout": holdout,
-            "_desk": compute_contract_address(market, FIRST_NONCE),
+            "_desk": addresses.get(abi.PROJECT_DESK) or compute_contract_address(market, FIRST_NONCE),
         },
         abi.PROJECT_DESK: {
             "_administration": administration,

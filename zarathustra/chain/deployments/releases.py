@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from zarathustra.chain import abi
 from zarathustra.chain.contract_releases import FIRST, MARKET_CONTRACTS, NEWEST, RELEASES, SECOND, THIRD, Release
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
-from zarathustra.chain.deployments.immutables import fill_template, list_immutables
+from zarathustra.chain.deployments.immutables import Immutables, fill_template, list_immutables
 from zarathustra.core.errors import Invalid
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
@@ -21,8 +21,9 @@ def find_release(
     parameters: DeploymentParameters,
 ) -> Release:
     """Return the release whose code matches `code_hashes`. Raises Invalid(WRONG_DEPLOYMENT) if none does."""
+    listed = (abi.HOLDOUT in code_hashes, abi.PROJECT_DESK in code_hashes)
     for release in reversed(RELEASES):  # the newest wins if two releases have the same contracts
-        if release.has_holdout != (abi.HOLDOUT in code_hashes):
+        if (release.has_holdout, release.has_separate_desk) != listed:
             continue
         codes = compute_codes(release, chain_id, addresses, parameters)
         if all(keccak(codes[name]) == code_hash for name, code_hash in code_hashes.items()):
@@ -35,7 +36,7 @@ def compute_codes(
     release: Release, chain_id: int, addresses: Mapping[str, Address], parameters: DeploymentParameters
 ) -> dict[str, bytes]:
     """Return the runtime code that each contract would have in this release."""
-    values = list_immutables(chain_id, addresses, parameters)
+    values = _list_immutables(release, chain_id, addresses, parameters)
     names = [name for name in addresses if name in release.contracts]
     return {name: fill_template(release.load_abi(name).template, values[name]) for name in names}
 
@@ -45,11 +46,19 @@ def find_desk(
 ) -> tuple[Address, bytes] | None:
     """Return the address and expected code of the ProjectDesk contract, or None if this release does not have it.
 
-    The ModelSubmission contract creates ProjectDesk in its constructor and delegatecalls it. ProjectDesk must be
-    verified separately, because neither the deployment file nor ModelSubmission's code hash covers its code.
+    ModelSubmission delegatecalls ProjectDesk. Before 0.4.0 it also creates it, and the deployment file does not list
+    it. ProjectDesk must then be verified separately, because ModelSubmission's code hash covers only its address.
     """
-    values = list_immutables(chain_id, addresses, parameters)
+    values = _list_immutables(release, chain_id, addresses, parameters)
     if "_desk" not in release.load_abi(abi.MODEL_SUBMISSION).template.immutables:
         return None
     address = Address(bytes(values[abi.MODEL_SUBMISSION]["_desk"]))
     return address, fill_template(release.load_abi(abi.PROJECT_DESK).template, values[abi.PROJECT_DESK])
+
+
+def _list_immutables(
+    release: Release, chain_id: int, addresses: Mapping[str, Address], parameters: DeploymentParameters
+) -> Mapping[str, Immutables]:
+    """Return a release's immutables. `addresses` may include the ProjectDesk of another market's release."""
+    own = {name: address for name, address in addresses.items() if name in release.contracts}
+    return list_immutables(chain_id, own, parameters)

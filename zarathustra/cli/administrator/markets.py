@@ -31,7 +31,7 @@ def deploy(network: NetworkFile, account: Account, number: int, out: Path, as_js
     """Deploy an additional market, numbered NUMBER, for the network's operators.
 
     Existing projects continue in their own markets. The new market supports hidden test sets, even if the older ones do
-    not. Your account pays for three transactions and gets no role. Operators then restart their services with the new
+    not. Your account pays for four transactions and gets no role. Operators then restart their services with the new
     file's deployment. After `zarathustra admin admit-market`, everybody else can use the new file.
     """
     if number in [market.number for market in network.record.markets]:

@@ -7,7 +7,7 @@ import {IModelSubmission} from "../../interfaces/IModelSubmission.sol";
 import {Market} from "../../types/Market.sol";
 import {Digests} from "../Digests.sol";
 
-/// @title Verifies the signatures (ECDSA or ERC-1271) with which contributors let others commit or reveal for them.
+/// @title Verifies the signatures (ECDSA or ERC-1271) with which accounts let others send transactions for them.
 library Consents {
     bytes32 private constant DOMAIN_TYPEHASH =
         keccak256("EIP712Domain(string name,string version,uint256 chainId,address verifyingContract)");
@@ -28,14 +28,35 @@ library Consents {
         _requireSigned(contributor, Digests.revealDigest(_separator(), commitment, index), signature);
     }
 
+    /// @notice Revert unless the author has signed `Claim` with the caller as the payer. It needs no nonce, because a
+    ///         commitment names its project and can be claimed once.
+    function requireClaim(address author, bytes32 commitment, uint32 minGain, bytes calldata signature) internal view {
+        _requireSigned(author, Digests.claimDigest(_separator(), commitment, minGain, msg.sender), signature);
+    }
+
+    /// @notice Verify and consume an account's signature of `Withdrawal`.
+    function useWithdrawal(
+        Market storage self,
+        address account,
+        address token,
+        address to,
+        uint40 expiry,
+        bytes calldata signature
+    ) internal {
+        if (block.timestamp > expiry) revert IModelSubmission.SignatureExpired(expiry);
+        uint256 nonce = self.nonces[account]++;
+        bytes32 digest = Digests.withdrawalDigest(_separator(), account, token, to, nonce, expiry);
+        _requireSigned(account, digest, signature);
+    }
+
     function _requireSigned(address signer, bytes32 digest, bytes calldata signature) private view {
         if (!SignatureChecker.isValidSignatureNowCalldata(signer, digest, signature)) {
             revert IModelSubmission.BadSignature(signer);
         }
     }
 
-    /// @dev Compute the domain separator. Inheriting OpenZeppelin's EIP712 would add storage variables before those
-    ///      that ProjectDesk shares.
+    /// @dev Compute this contract's domain separator. Inheriting OpenZeppelin's EIP712 would add storage variables
+    ///      before those that ProjectDesk shares.
     function _separator() private view returns (bytes32) {
         bytes32 name = keccak256(bytes(Digests.DOMAIN_NAME));
         bytes32 version = keccak256(bytes(Digests.DOMAIN_VERSION));

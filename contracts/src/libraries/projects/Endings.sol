@@ -4,11 +4,12 @@ pragma solidity ^0.8.30;
 import {IAdministration} from "../../interfaces/IAdministration.sol";
 import {IModelSubmission} from "../../interfaces/IModelSubmission.sol";
 import {BondShares, Ledger, Market, ProjectEntry, ProjectRecord} from "../../types/Market.sol";
-import {Code, Evaluation, Outcome, ProjectStatus, RewardRule, Verdict} from "../../types/Types.sol";
+import {Evaluation, Outcome, ProjectStatus, RewardRule, Verdict} from "../../types/Types.sol";
 import {Champions} from "./Champions.sol";
 import {Escrow} from "./Escrow.sol";
 import {Extensions} from "./Extensions.sol";
 import {Gates} from "./Gates.sol";
+import {Guarantees} from "./Guarantees.sol";
 import {Outcomes} from "./Outcomes.sol";
 import {Projects} from "./Projects.sol";
 import {Rewards} from "./Rewards.sol";
@@ -19,6 +20,7 @@ library Endings {
     using Champions for Market;
     using Escrow for Ledger;
     using Gates for ProjectEntry;
+    using Guarantees for ProjectEntry;
     using Projects for Market;
     using Projects for ProjectEntry;
     using Submissions for ProjectEntry;
@@ -29,6 +31,7 @@ library Endings {
         (uint96 bond, uint96 fee) = (entry.project.bond, entry.project.fee);
         _finishUnevaluated(self, projectId, index, outcome);
         if (index == Submissions.BASELINE) return _cancel(self, projectId);
+        if (entry.isCheck(index)) return;
         BondShares memory shares = Rewards.splitBond(outcome, bond, fee, false);
         // Not revealing costs only a fee when there can be an honest reason: a gate may name data that nobody has, and
         // an overtaken model may no longer be able to win.
@@ -38,13 +41,8 @@ library Endings {
         _returnBond(self, projectId, index, shares, treasury);
     }
 
-    /// @notice Finalize the head with an approved evaluation, or end its task if the code is UNFINISHED.
-    function conclude(Market storage self, Verdict calldata verdict, IAdministration administration, address treasury)
-        internal
-    {
-        if (verdict.evaluation.code == Code.UNFINISHED) {
-            return _endTask(self, verdict.projectId, verdict.submissionIndex, true, administration, treasury);
-        }
+    /// @notice Finalize the head with an approved evaluation.
+    function conclude(Market storage self, Verdict calldata verdict, address treasury) internal {
         (uint256 projectId, uint32 index) = (verdict.projectId, verdict.submissionIndex);
         ProjectEntry storage entry = self.entries[projectId];
         ProjectRecord storage project = entry.project;
@@ -61,38 +59,34 @@ library Endings {
         if (index == Submissions.BASELINE) {
             return _settleBaseline(self, projectId, outcome, verdict.evaluation.challengerScore);
         }
+        if (entry.isCheck(index)) {
+            project.budgetFree -= project.fee;
+            return;
+        }
+        // A checked evaluator works, so the model is at fault. An owner could otherwise cancel with a claim of its own.
+        if (outcome == Outcome.EVALUATOR_FAILED && entry.isCovered(index)) outcome = Outcome.INVALID;
         if (outcome == Outcome.IMPROVED) self.promote(projectId, index, verdict.evaluation);
         else if (outcome == Outcome.EVALUATOR_FAILED) entry.suspend(projectId);
         _returnBond(self, projectId, index, _payFee(self, entry, index, outcome), treasury);
     }
 
-    /// @notice End the head's task without a verdict. The submission gets a second task for free and then any prepaid
-    ///         ones, so that a copy of its model is not evaluated first.
-    function expire(
-        Market storage self,
-        uint256 projectId,
-        uint32 index,
-        IAdministration administration,
-        address treasury
-    ) internal {
-        _endTask(self, projectId, index, false, administration, treasury);
-    }
-
+    /// @notice End the head's task without a verdict. The submission gets its free tasks and then any prepaid ones, so
+    ///         that a copy of its model is not evaluated first.
     /// @dev Reopen the head if it has a free or prepaid task left, and otherwise make it EXPIRED. If the last task was
     ///      UNFINISHED, the submitter pays the fee. A plain expiry is free, because offline operators can cause it. A
     ///      task that overlapped a pause does not count, because the model is already public.
-    function _endTask(
+    function endTask(
         Market storage self,
         uint256 projectId,
         uint32 index,
         bool isUnfinished,
         IAdministration administration,
         address treasury
-    ) private {
+    ) internal {
         ProjectEntry storage entry = self.entries[projectId];
         entry.requireRunning(projectId, index);
         entry.unreserve(index);
-        if (_hasNoFreeTask(entry, index, administration) && !Extensions.renew(self, projectId, index, treasury)) {
+        if (_useFreeTask(entry, index, administration) && !Extensions.renew(self, projectId, index, treasury)) {
             // Nobody can win in a suspended project, so nobody is charged either.
             bool isCharged = isUnfinished && entry.project.status != ProjectStatus.SUSPENDED;
             // In a competition the owner has chosen both the architecture and the size of the test set.
@@ -103,13 +97,14 @@ library Endings {
         entry.reopen(projectId, index);
     }
 
-    function _hasNoFreeTask(ProjectEntry storage entry, uint32 index, IAdministration administration)
+    /// @dev Count the task that just ended, and return whether the submission has no free task left.
+    function _useFreeTask(ProjectEntry storage entry, uint32 index, IAdministration administration)
         private
-        view
-        returns (bool)
+        returns (bool isLast)
     {
         uint8 opening = entry.submissions[index].opening;
         if (opening == Submissions.MAX_TASKS) return true;
+        if (entry.isCovered(index)) return entry.countMissedTask(index, administration);
         bool isSecond = opening > 1 && !_wasFirstPaused(entry, index, administration);
         return isSecond && entry.wait.pausedUntil == administration.pausedUntil();
     }
@@ -151,7 +146,7 @@ library Endings {
         view
         returns (Outcome)
     {
-        if (index == Submissions.BASELINE) return Outcomes.ofBaseline(evaluation.code);
+        if (index == Submissions.BASELINE || entry.isCheck(index)) return Outcomes.ofBaseline(evaluation.code);
         // Its champion was overturned while the task ran. Nobody can win or lose against that model.
         if (entry.project.status == ProjectStatus.SUSPENDED) return Outcome.EVALUATOR_FAILED;
         return Outcomes.ofChallenger(evaluation, entry.requiredGain(projectId, index), entry.project.worseTolerance);

@@ -5,6 +5,7 @@ import {IModelSubmission} from "../../interfaces/IModelSubmission.sol";
 import {Extension, Ledger, Market, ProjectEntry} from "../../types/Market.sol";
 import {ProjectStatus} from "../../types/Types.sol";
 import {Escrow} from "./Escrow.sol";
+import {Guarantees} from "./Guarantees.sol";
 import {Projects} from "./Projects.sol";
 import {Submissions} from "./Submissions.sol";
 
@@ -20,7 +21,8 @@ library Extensions {
     function prepay(Market storage self, uint256 projectId, uint32 index, uint8 tasks) internal {
         ProjectEntry storage entry = self.entryOf(projectId);
         bool isPending = index >= entry.project.head && index < entry.project.submissionCount;
-        if (!isPending || index == Submissions.BASELINE) revert IModelSubmission.BadParameter("index");
+        bool isChallenger = index != Submissions.BASELINE && !Guarantees.isCheck(entry, index);
+        if (!isPending || !isChallenger) revert IModelSubmission.BadParameter("index");
         if (block.number >= entry.publishedUntil()) revert IModelSubmission.ProjectNotOpen(projectId);
         Extension storage extension = entry.extensions[index];
         if (tasks == 0 || tasks > Submissions.MAX_TASKS - extension.prepaid) {

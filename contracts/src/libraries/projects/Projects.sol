@@ -115,6 +115,19 @@ library Projects {
         self.escrow.credit(treasury, tokenOf(self, self.entries[projectId].project), amount);
     }
 
+    /// @notice Credit a competition's guaranteed part to the treasury, and return the amount.
+    function forfeitGuarantee(Market storage self, uint256 projectId, address treasury)
+        internal
+        returns (uint96 amount)
+    {
+        ProjectEntry storage entry = entryOf(self, projectId);
+        amount = entry.guarantee.amount;
+        // After `openUntil`, the owner may have withdrawn the pool before anyone settled the check.
+        if (amount > entry.project.poolFree) amount = entry.project.poolFree;
+        entry.project.poolFree -= amount;
+        self.escrow.credit(treasury, tokenOf(self, entry.project), amount);
+    }
+
     // ---- views
 
     /// @notice Return a project's storage entry. Reverts if the project does not exist.

@@ -8,6 +8,7 @@ import {Outcome, ProjectStatus, Submission, SubmissionStatus, TaskRequest} from 
 import {Endings} from "./Endings.sol";
 import {Extensions} from "./Extensions.sol";
 import {Gates} from "./Gates.sol";
+import {Guarantees} from "./Guarantees.sol";
 import {Projects} from "./Projects.sol";
 import {Submissions} from "./Submissions.sol";
 
@@ -137,7 +138,9 @@ library Queue {
     /// @dev Return the last block before the wait times out.
     function _endOf(Market storage self, ProjectEntry storage entry, Wait memory wait) private view returns (uint256) {
         if (wait.need == Need.DATA) return entry.gate.until;
-        return wait.since + (wait.need == Need.REVEAL ? entry.project.revealBlocks : self.limits.openTimeout);
+        if (wait.need == Need.REVEAL) return wait.since + entry.project.revealBlocks;
+        bool isCovered = Guarantees.isCovered(entry, wait.index);
+        return wait.since + (isCovered ? entry.guarantee.idleBlocks : self.limits.openTimeout);
     }
 
     function _isSame(Wait storage last, Wait memory wait) private view returns (bool) {

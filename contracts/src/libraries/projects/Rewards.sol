@@ -5,6 +5,7 @@ import {SafeCast} from "@openzeppelin/contracts/utils/math/SafeCast.sol";
 
 import {BondShares, FeeParts, ProjectEntry, ProjectRecord} from "../../types/Market.sol";
 import {Evaluation, FeeShare, Outcome, RewardRule, Verdict} from "../../types/Types.sol";
+import {Guarantees} from "./Guarantees.sol";
 
 /// @title Computes rewards and the splits of fees and bonds. All divisions round down.
 library Rewards {
@@ -13,11 +14,12 @@ library Rewards {
     uint32 internal constant WHOLE = type(uint32).max;
 
     /// @notice Return the reward of an IMPROVED submission.
-    /// @dev FIXED pays `maxReward`. LINEAR pays `rewardRate` × the gain's lower bound, up to `maxReward`.
+    /// @dev FIXED pays `maxReward`. LINEAR pays any guaranteed part plus `rewardRate` × the gain, up to `maxReward`.
     function rewardOf(ProjectEntry storage entry, Evaluation calldata evaluation) internal view returns (uint96) {
         ProjectRecord storage project = entry.project;
         if (project.rewardRule == RewardRule.FIXED) return project.maxReward;
         uint256 reward = uint256(project.rewardRate) * uint64(evaluation.gainLowerBound); // positive, as minGain is
+        reward += Guarantees.guaranteedIn(entry);
         return reward < project.maxReward ? SafeCast.toUint96(reward) : project.maxReward;
     }
 

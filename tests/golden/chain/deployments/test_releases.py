@@ -3,9 +3,8 @@
 import pytest
 
 from tests.kit.paths import GOLDEN
-from zarathustra.chain.abi import MODEL_SUBMISSION, PROJECT_DESK, load_abi
 from zarathustra.chain.deployments.deployment import dump_record, load_record
-from zarathustra.chain.deployments.releases import FIRST, SECOND, Release
+from zarathustra.chain.deployments.releases import FIRST, SECOND, THIRD, Release
 
 
 @pytest.mark.parametrize("name, release, later_markets", [("first", FIRST, 0), ("second", SECOND, 1)])
@@ -20,5 +19,8 @@ def test_deployment_file_of_an_earlier_release_is_recognised_and_round_trips(
     assert dump_record(record) == path.read_text()
 
 
-def test_project_desk_bytecode_is_embedded_in_model_submission() -> None:
-    assert load_abi(PROJECT_DESK).bytecode in load_abi(MODEL_SUBMISSION).bytecode
+def test_deployment_file_of_the_third_release_is_recognised_and_round_trips() -> None:
+    path = GOLDEN / "third_release.json"
+    record = load_record(path)
+    assert (record.deployment.release, list(record.deployment.holdouts)) == (THIRD, [0])
+    assert dump_record(record) == path.read_text()

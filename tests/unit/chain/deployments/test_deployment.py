@@ -22,6 +22,7 @@ from zarathustra.chain.deployments.deploy import (
     insist,
     plan_deployment,
 )
+from zarathustra.chain.deployments.deploy_parameters import GUARANTEE_FIELDS, HOLDOUT_FIELDS
 from zarathustra.chain.deployments.deployment import (
     DeployedContract,
     DeploymentRecord,
@@ -32,7 +33,7 @@ from zarathustra.chain.deployments.deployment import (
     parse_record,
     to_document,
 )
-from zarathustra.chain.deployments.releases import MARKET_CONTRACTS, NEWEST, compute_codes, find_desk
+from zarathustra.chain.deployments.releases import MARKET_CONTRACTS, NEWEST, THIRD, Release, compute_codes
 from zarathustra.chain.deployments.roles import Role
 from zarathustra.chain.deployments.wiring import list_first_values, list_fixed_values
 from zarathustra.chain.events.logs import Log
@@ -103,7 +104,7 @@ def test_deeply_nested_file_is_a_bad_setting_at_any_depth(tmp_path: Path, start:
 @pytest.mark.parametrize(
     "path, value, message",
     [
-        (("format",), "deployment/4", "this version reads deployment/1, deployment/2, deployment/3"),
+        (("format",), "deployment/5", "this version reads deployment/1, deployment/2, deployment/3"),
         (("format",), ["deployment/1"], "this version reads deployment/1, deployment/2, deployment/3"),
         (("format",), "deployment/2", "deployment lacks markets"),
         (("chain_id",), -1, "chain_id must be a whole number"),
@@ -144,13 +145,13 @@ def test_invalid_value_is_explained(path: tuple[str, ...], value: Any, message: 
         parse_record(json.dumps(document))
 
 
-def build_with_markets(*numbers: int) -> DeploymentRecord:
-    """Build a deployment record with additional markets that have the given numbers."""
-    record = build_record()
+def build_with_markets(*numbers: int, first: Release = NEWEST) -> DeploymentRecord:
+    """Build a deployment record with additional markets of the newest release that have the given numbers."""
+    record = build_record(release=first)
     markets = []
     for number in numbers:
         own = {name: Address(bytes([number, place]) * 10) for place, name in enumerate(MARKET_CONTRACTS, start=1)}
-        codes = compute_codes(record.release, record.chain_id, record.addresses | own, record.parameters)
+        codes = compute_codes(NEWEST, record.chain_id, record.addresses | own, record.parameters)
         contracts = {name: DeployedContract(address, keccak(codes[name])) for name, address in own.items()}
         markets.append(MarketRecord(number, BlockNumber(90 + number), contracts))
     return replace(record, markets=tuple(markets))
@@ -168,6 +169,13 @@ def test_later_markets_round_trip_and_are_found_by_project_id() -> None:
         deployment.get_market(ProjectId(2 * 2**32 + 1))
 
 
+def test_new_market_on_a_network_of_the_third_release_round_trips() -> None:
+    document = to_document(build_with_markets(1, first=THIRD))
+    deployment = parse_record(json.dumps(document)).deployment
+    assert document["format"] == "deployment/4"
+    assert (deployment.release, deployment.later_markets[0].release) == (THIRD, NEWEST)
+
+
 def test_each_market_has_its_own_holdout_contract() -> None:
     record = build_with_markets(3)
     found = [record.deployment.find_holdout(ProjectId(number * 2**32 + 1)) for number in (0, 3, 2)]
@@ -175,17 +183,18 @@ def test_each_market_has_its_own_holdout_contract() -> None:
     assert [contract and contract.address for contract in found] == expected
 
 
-@pytest.mark.parametrize("change", [{"release_delay_s": 0}, {"claim_time_s": 1}, {"turn_time_s": 1}])
-def test_file_with_an_altered_period_is_a_wrong_deployment(change: dict[str, int]) -> None:
+@pytest.mark.parametrize("name", [*HOLDOUT_FIELDS, *GUARANTEE_FIELDS])
+def test_file_with_an_altered_period_is_a_wrong_deployment(name: str) -> None:
     document = to_document(build_record())
-    document["parameters"] |= change
+    document["parameters"][name] += 1
     with pytest.raises(Invalid, match=r"^wrong_deployment:"):
         _ = parse_record(json.dumps(document)).deployment
 
 
-def test_file_with_the_holdout_removed_is_a_wrong_deployment() -> None:
+@pytest.mark.parametrize("name", [abi.HOLDOUT, abi.PROJECT_DESK])
+def test_file_with_a_contract_removed_is_a_wrong_deployment(name: str) -> None:
     document = to_document(build_record())
-    del document["contracts"][abi.HOLDOUT]
+    del document["contracts"][name]
     with pytest.raises(Invalid, match=r"^wrong_deployment:"):
         _ = parse_record(json.dumps(document)).deployment
 
@@ -227,7 +236,7 @@ def test_duplicate_key_is_rejected() -> None:
 def test_timelock_is_deployed_first_and_is_the_admin() -> None:
     plan = plan_deployment(ACCOUNT, 7, build_parameters())
     assert plan.steps[0].contract == abi.TIMELOCK
-    assert [step.nonce for step in plan.steps] == list(range(7, 14))
+    assert [step.nonce for step in plan.steps] == list(range(7, 15))
     assert [step.address for step in plan.steps] == [
         compute_contract_address(ACCOUNT, step.nonce) for step in plan.steps
     ]
@@ -238,7 +247,7 @@ def test_timelock_is_deployed_first_and_is_the_admin() -> None:
 def test_plan_has_no_timelock_if_the_admin_is_an_account() -> None:
     plan = plan_deployment(ACCOUNT, 0, build_parameters(ACCOUNT))
     assert abi.TIMELOCK not in plan.addresses
-    assert len(plan.steps) == len(abi.CONTRACTS) - 1
+    assert len(plan.steps) == len(NEWEST.contracts) - 1
 
 
 def test_oversized_constructor_value_is_a_bad_setting() -> None:
@@ -288,8 +297,6 @@ def build_deployed_node(record: DeploymentRecord) -> FakeRpc:
         format_data(record.addresses[name]): code
         for name, code in compute_codes(NEWEST, record.chain_id, record.addresses, record.parameters).items()
     }
-    desk = find_desk(NEWEST, record.chain_id, record.addresses, record.parameters)
-    codes |= {format_data(address): code for address, code in filter(None, [desk])}
     header = {"number": "0x63", "hash": "0x" + "00" * 32, "parentHash": "0x" + "00" * 32, "timestamp": "0x1"}
     has_role = (1).to_bytes(32)
 

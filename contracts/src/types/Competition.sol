@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+pragma solidity ^0.8.30;
+
+import {IHoldout} from "../interfaces/IHoldout.sol";
+import {Ranking} from "../libraries/projects/Ranking.sol";
+
+// Storage layout of Holdout.
+
+uint8 constant VERSION_1 = 1; // opened with `open`
+uint8 constant VERSION_2 = 2; // opened with `openWithGuarantee`
+
+/// The stored form of a competition. `Competition` and `Details` in `IHoldout.sol` explain the fields that they share
+/// with it.
+struct CompetitionRecord {
+    uint40 deadline;
+    uint40 claimsUntil;
+    uint40 turnFrom;
+    uint40 waitingSince; // when the release or the best claim became due; prolonging and requeuing do not move it
+    uint32 index;
+    uint8 version;
+    bool hasEntries;
+    bool isWon;
+    bool isUnderfunded; // version 1: the project could not pay for a task when this turn began
+    IHoldout.Ending ending;
+    //
+    uint96 guaranteed;
+    uint40 cancelUntil;
+    uint40 releaseUntil;
+    uint32 checks;
+    uint32 expiries; // version 1: how often the best claim has expired in the market
+    //
+    address releaser; // the sender of the first release
+    string baselineCid;
+    bytes32 seal;
+    bytes32 data;
+    IHoldout.Claim[] claims; // claim n is at position n - 1
+    Ranking.Queue ranking; // the standing claims, and the winner
+    mapping(address author => mapping(bytes32 commitment => Entry)) entries;
+    mapping(uint32 number => address) payers; // zero if the author paid
+}
+
+/// A registered model, and the number of its claim or zero.
+struct Entry {
+    uint40 registeredAt;
+    uint32 claim;
+}

@@ -218,7 +218,7 @@ services:
     command: [services.performer]
     environment:
       <<: *demo-settings
-      FORMATS: evaluator/2,evaluator/3,float32,architecture/2
+      FORMATS: evaluator/2,evaluator/3,evaluator/4,float32,architecture/2
       KEEPER_KEY_FILE: /run/operator/development-keeper.json
       KEEPER_KEY_PASSWORD_FILE: /run/operator/development-password
       KEEPER_SWEEP_BLOCKS: "5"

@@ -27,7 +27,7 @@ class Settings(TaskServiceSettings):
     )
     formats: tuple[str, ...] = setting(
         "new formats and engines to propose scores for, once all operators have upgraded: those in the network file, "
-        "such as `evaluator/2,evaluator/3,float32,architecture/2`; `float32` includes `float32-large`; on contracts "
+        "such as `evaluator/3,evaluator/4,float32,architecture/2`; `float32` includes `float32-large`; on contracts "
         "of 0.1.0, also `exact`",
         default=(),
     )

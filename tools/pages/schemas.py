@@ -16,6 +16,7 @@ from zarathustra.formats import architecture, metadata, open_architecture, recei
 from zarathustra.formats.evaluators import augmentation, data_set, evaluator, expression, goals, holdout
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
 from zarathustra.formats.limits import STANDARD_MODEL_BYTES
+from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.ops.open_ops import OPEN_OPERATIONS
 from zarathustra.formats.ops.operations import (
     MAX_DIMENSION,
@@ -29,7 +30,7 @@ from zarathustra.formats.ops.operations import (
     Number,
     Operation,
 )
-from zarathustra.formats.versions import EVALUATOR_3
+from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4
 from zarathustra.sdk.network import config as network
 from zarathustra.sdk.submissions import tickets
 
@@ -41,6 +42,7 @@ ADDRESS: Final = r"://[A-Za-z0-9\[][!#$%&()*+,\-./0-9:;=?@A-Z\[\]_a-z~]*$"  # as
 PRINTABLE: Final = "^[^\\u0000-\\u001f\\u007f-\\u009f]*$"
 ANY_HEX: Final = "^0x([0-9a-f]{2})*$"
 CID: Final[Schema] = {"type": "string", "minLength": 1}
+FORMAT_VERSIONS: Final = "the second adds `level`, and the third requires language models to be causal"
 BYTES_PER_TOKEN: Final[Schema] = {
     "type": "number",
     "exclusiveMinimum": 0,
@@ -167,13 +169,13 @@ def build_evaluator() -> Schema:
         "evaluator/1",
         "Defines how models are scored, as JSON. An owner who needs more writes a Python evaluator.",
         {
-            "format": {"enum": [evaluator.FORMAT, EVALUATOR_3], "description": "the second adds `level`"},
+            "format": {"enum": [evaluator.FORMAT, EVALUATOR_3, EVALUATOR_4], "description": FORMAT_VERSIONS},
             "level": {
                 "type": "number",
                 "minimum": float(MIN_LEVEL),
                 "maximum": float(LEVEL),
                 "default": float(LEVEL),
-                "description": f"only in `{EVALUATOR_3}`: the constant significance level of each entry",
+                "description": f"since `{EVALUATOR_3}`: the constant significance level of each entry",
             },
             "inputs": {
                 "type": "object",
@@ -197,13 +199,24 @@ def build_evaluator() -> Schema:
 
 
 def build_holdout_evaluator() -> Schema:
-    """Build the JSON Schema of `evaluator/2`."""
+    """Build the JSON Schema of `evaluator/2`, and of `evaluator/4` with a hidden test set."""
     hidden = {"rows": _whole(holdout.MIN_ROWS, holdout.MAX_ROWS), "codec": {"enum": list(holdout.CODECS)}}
-    return _document(
+    added = {
+        "gain": {
+            "enum": list(holdout.GAINS),
+            "default": holdout.PROVEN,
+            "description": "whether operators certify the gain's lower confidence bound, or the gain itself",
+        },
+        "weight": {"type": "string", "description": "the label that holds each row's weight"},
+        "targets": _whole(1, goals.MAX_TARGETS)
+        | {"description": "how many columns are scored separately and averaged"},
+        "positive_class": _whole(0, 1) | {"description": "required for `binary_f1` and `average_precision`"},
+    }
+    schema = _document(
         holdout.FORMAT,
         "The evaluator of a competition, which scores models on a hidden test set.",
         {
-            "format": {"const": holdout.FORMAT},
+            "format": {"enum": [holdout.FORMAT, EVALUATOR_4]},
             "data": _build_data() | {"description": "the public training file"},
             "holdout": _object(hidden) | {"description": "the hidden file's `rows`, and the `codec` of its CID"},
             "inputs": {
@@ -216,11 +229,14 @@ def build_holdout_evaluator() -> Schema:
                 "maxLength": expression.MAX_LENGTH,
                 "description": "the right answer: a label, or an expression over labels and inputs",
             },
-            "metric": {"enum": list(goals.HOLDOUT_METRICS), "description": "computed over the whole test set"},
+            "metric": {"enum": list(METRICS), "description": "computed over the whole test set"},
             "bytes_per_token": BYTES_PER_TOKEN,
+            **{key: one | {"description": f"`{EVALUATOR_4}`: {one['description']}"} for key, one in added.items()},
         },
         required=("format", "data", "holdout", "inputs", "target", "metric"),
     )
+    older = {"metric": {"enum": list(goals.HOLDOUT_METRICS)}, **dict.fromkeys(added, False)}
+    return {**schema, "if": {"properties": {"format": {"const": holdout.FORMAT}}}, "then": {"properties": older}}
 
 
 def _build_changes(bound: Schema) -> Schema:
@@ -301,11 +317,12 @@ def build_report() -> Schema:
             "reason": {"type": "string", "description": "a code of `docs/reference/reasons.md`; empty if VALID"},
             "championScore": score | {"description": "the mean of its rounds; 0 unless VALID"},
             "challengerScore": score | {"description": "the same for the challenger"},
-            "gainLowerBound": {"type": "integer", "description": "the lower confidence bound of the challenger's gain"},
+            "gainLowerBound": {"type": "integer", "description": "the challenger's gain, as `bound` computes it"},
             "bound": {
                 "enum": ["", *report.BOUNDS],
-                "description": "how far the bound can be trusted",
+                "description": "the method of the lower confidence bound, or `plain` for the gain itself",
             },
+            report.CONFIDENCE_BOUND: {"type": "integer", "description": "the lower confidence bound of a `plain` gain"},
             "championRounds": rounds | {"description": "its score in each round"},
             "challengerRounds": rounds | {"description": "the same for the challenger; empty unless VALID"},
             "engine": {"type": "string", "description": "the engine that computed the scores"},
@@ -405,7 +422,7 @@ def build_network() -> Schema:
             "formats": {
                 "type": "array",
                 "items": {"type": "string", "minLength": 1},
-                "description": "the new formats that the operators have enabled; competitions need `evaluator/2`",
+                "description": "the new formats that the operators have enabled, such as `evaluator/4`",
             },
             "upload_url": url | {"description": "the operators' upload service, for test sets and winning models"},
             "tokens": {

@@ -77,6 +77,7 @@ class Gain:
     - `is_approximate` means that the bound assumes nearly normal round scores, as there are no per-sample losses.
     - `is_limited` means that the betting test clipped per-sample differences at the evaluator's limit.
     - `is_jackknife` means that the bound is for a hidden test set, which is also approximate.
+    - `is_plain` means that `lower_bound` is the difference of the two scores, without a margin for luck.
     """
 
     lower_bound: Micro
@@ -84,6 +85,7 @@ class Gain:
     is_approximate: bool
     is_limited: bool = False
     is_jackknife: bool = False
+    is_plain: bool = False
 
 
 @dataclass(frozen=True)
@@ -92,6 +94,9 @@ class Scores:
 
     The numbers are 0 unless `code` is VALID. `other_bound` is the alternative confidence bound that another honest
     machine may compute in a borderline case. It is None if the scores came from another operator.
+
+    If the evaluator asks for the plain gain, `gain_lower_bound` is that gain, and `confidence_bound` its lower
+    confidence bound. It is None otherwise, and if the scores came from another operator.
     """
 
     code: Code
@@ -99,6 +104,7 @@ class Scores:
     challenger_score: Micro
     gain_lower_bound: Micro
     other_bound: Micro | None = None
+    confidence_bound: Micro | None = None
 
     @classmethod
     def of(cls, evaluation: Evaluation) -> "Scores":
@@ -138,7 +144,13 @@ def mean_score(rounds: Sequence[Micro]) -> Micro:
 
 
 def compute_gain(
-    champion: ModelRun, challenger: ModelRun, *, k: int, alpha_ppm: Ppm, level: Decimal | None = None
+    champion: ModelRun,
+    challenger: ModelRun,
+    *,
+    k: int,
+    alpha_ppm: Ppm,
+    level: Decimal | None = None,
+    is_plain: bool = False,
 ) -> Gain:
     """Return the one-sided lower confidence bound of the gain, challenger − champion.
 
@@ -147,11 +159,10 @@ def compute_gain(
     probability of any false promotion in the project is at most α.
 
     If per-sample losses exist, a positive bound must pass two tests: Student's t-test on the rounds, and the betting
-    test on the samples. On a hidden test set, the bound is just `jackknife_lower_bound`, regardless of k and α.
+    test on the samples. On a hidden test set, the result is `compute_holdout_gain`, regardless of k and α.
     """
     if champion.is_jackknife:
-        bound = jackknife_lower_bound(champion.scores, challenger.scores)
-        return Gain(bound, bound, is_approximate=True, is_jackknife=True)
+        return compute_holdout_gain(champion.scores, challenger.scores, is_plain=is_plain)
     level = level or _compute_level(k, alpha_ppm)
     bound = _compute_student_bound(champion.scores, challenger.scores, level, champion.quantum)
     if champion.losses is None and challenger.losses is None:
@@ -174,6 +185,16 @@ def compute_gain(
     ours, other = (open_bound, closed_bound) if capital >= needed else (closed_bound, open_bound)
     is_borderline = abs(capital - needed) * BORDERLINE <= needed
     return Gain(ours, other if is_borderline else ours, is_approximate=False, is_limited=limit > 0)
+
+
+def compute_holdout_gain(baseline: Sequence[Micro], challenger: Sequence[Micro], *, is_plain: bool) -> Gain:
+    """Return the gain that operators certify on a hidden test set, from two models' jackknife pseudo-values.
+
+    It is the difference of the scores if `is_plain`, and otherwise the lower confidence bound of that difference.
+    """
+    difference = Micro(mean_score(challenger) - mean_score(baseline))
+    gain = difference if is_plain else jackknife_lower_bound(baseline, challenger)
+    return Gain(gain, gain, is_approximate=True, is_jackknife=True, is_plain=is_plain)
 
 
 def gain_lower_bound(

@@ -15,7 +15,6 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import SUCCESSORS, Architecture, Node, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
-from zarathustra.formats.evaluators.goals import NEXT_TOKEN
 from zarathustra.formats.ops.costs import get_integer
 
 MAX_COLUMN_RATIO: Final = 2**16  # beyond it, fewer than 7 bits of the smaller column are left
@@ -31,7 +30,7 @@ def find_leak(architecture: Architecture, evaluator: bytes) -> Node | None:
         return None
     is_language_model = False
     with suppress(Invalid):  # a Python evaluator declares no metric
-        is_language_model = parse_evaluator(evaluator, architecture.engine).goals[0].metric == NEXT_TOKEN
+        is_language_model = parse_evaluator(evaluator, architecture.engine).goals[0].definition.is_language_model
     for node in architecture.nodes:
         is_convolution = node.op.startswith("Conv")
         if node.arguments.get("causal") or (is_convolution and (is_language_model or _is_causal(node, architecture))):

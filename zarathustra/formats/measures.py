@@ -11,10 +11,10 @@ from typing import Final
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import CPU, EXACT
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
-from zarathustra.formats.evaluators.goals import NEXT_TOKEN
+from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import parse_open_architecture
-from zarathustra.formats.preprocessing import TextPreprocessing, parse_preprocessing
+from zarathustra.formats.preprocessing import Target, TextPreprocessing, parse_preprocessing
 from zarathustra.formats.python_evaluator import is_python, parse_python_evaluator
 
 OWN_CODE: Final = "own code"
@@ -23,20 +23,8 @@ SIGNIFICANT_DIGITS: Final = 4
 WORK_PER_SECOND: Final = 40_000_000_000  # of the CPU core that prices assume
 MAX_SCALE: Final = 1e30  # an owner can publish any scale, and a huge one would overflow
 
-# For each metric: the kind of task, the usual name, a description of the on-chain score, and the best possible score.
-METRICS: Final = {
-    "r2": ("regression", "R²", "R², the fraction of the target's variance that the model explains", ONE),
-    "rmse": ("regression", "RMSE", "negative root mean squared error (RMSE)", 0),
-    "mse": ("regression", "MSE", "negative mean squared error (MSE)", 0),
-    "mae": ("regression", "MAE", "negative mean absolute error (MAE)", 0),
-    "accuracy": ("classification", "accuracy", "accuracy, the fraction of samples classified correctly", ONE),
-    "f1": ("classification", "F1", "F1, averaged over the classes (macro F1)", ONE),
-    "auroc": ("classification", "AUC", "AUC, the area under the ROC curve", ONE),
-    "cross_entropy": ("classification", "log loss", "negative log loss (mean cross-entropy)", 0),
-    NEXT_TOKEN: ("language model", "nats per token", "negative cross-entropy of the next token, in nats", 0),
-}
 IN_BITS: Final = ("bits per byte", "negative cross-entropy of the text, in bits per byte")
-TARGET_POWERS: Final = {"rmse": 1, "mae": 1, "mse": 2}  # the power of the target's unit in which a metric is measured
+TARGET_POWERS: Final = {name: metric.unit_power for name, metric in METRICS.items() if metric.unit_power}
 
 
 @dataclass(frozen=True)
@@ -63,12 +51,18 @@ class Measure:
     name: str = "score"
     factor: float = 1.0
     test_rows: int | None = None
+    is_plain_gain: bool = False  # every improvement counts, without a margin for luck
+
+    @property
+    def unit_power(self) -> int:
+        """The power of the target's unit in which the metric is measured; 0 if it has no unit."""
+        return TARGET_POWERS.get(self.metric, 0)
 
     def in_target_unit(self, target_scale: float) -> "Measure":
         """Return a copy that reports regression errors in the target's own unit, not in multiples of `target_scale`."""
         if not 1 / MAX_SCALE < target_scale < MAX_SCALE:
             return self
-        return replace(self, factor=self.factor * target_scale ** TARGET_POWERS.get(self.metric, 0))
+        return replace(self, factor=self.factor * target_scale**self.unit_power)
 
     def to_value(self, score: int) -> float:
         """Convert an on-chain score to the metric's usual value."""
@@ -127,14 +121,21 @@ def describe_evaluator(raw: bytes, preprocessing: bytes = b"", architecture: byt
         words = f"negative weighted sum of the losses of {names}"
         return Measure("several outputs", "sum", words, 0, evaluator.samples, cid, rows, name="loss", factor=-1.0)
     goal = evaluator.goals[0]
-    kind, name, words, best = METRICS[goal.metric]
-    if goal.unit != 1:
-        name, words = IN_BITS
-    measure = Measure(kind, goal.metric, words, best, evaluator.samples, cid, rows, name, 1.0 if best else -1.0)
-    test_rows = evaluator.holdout.rows if evaluator.holdout else None
-    return replace(measure, test_rows=test_rows).in_target_unit(
-        _find_target_scale(preprocessing) * _find_output_scale(architecture)
-    )
+    metric, holdout = goal.definition, evaluator.holdout
+    name, words = (metric.label, metric.description) if goal.unit == 1 else IN_BITS
+    if evaluator.weight is not None:
+        name, words = f"weighted {name}", f"{words}, with a weight for each row"
+    if goal.target_count > 1:
+        name, words = f"mean {name}", f"{words}, averaged over {goal.target_count} targets"
+    if metric.needs_positive_class:
+        words += f"; the positive class is {_name_class(preprocessing, goal.positive_class)}"
+    measure = Measure(metric.task.value, metric.name, words, metric.best_score, evaluator.samples, cid, rows, name)
+    return replace(
+        measure,
+        factor=1.0 if metric.is_higher_better else -1.0,
+        test_rows=holdout.rows if holdout else None,
+        is_plain_gain=holdout is not None and holdout.is_plain_gain,
+    ).in_target_unit(_find_target(preprocessing).scale * _find_output_scale(architecture))
 
 
 def describe_test_data(measure: Measure, *, is_gated: bool = False) -> str:
@@ -149,12 +150,17 @@ def describe_test_data(measure: Measure, *, is_gated: bool = False) -> str:
     return f"samples from {rows}; contributors can train on all of it, so scores can overstate real performance"
 
 
-def _find_target_scale(preprocessing: bytes) -> float:
+def _find_target(preprocessing: bytes) -> Target:
     with suppress(Invalid):
         parsed = parse_preprocessing(preprocessing)
         if not isinstance(parsed, TextPreprocessing):
-            return parsed.target.scale
-    return 1.0
+            return parsed.target
+    return Target("")
+
+
+def _name_class(preprocessing: bytes, number: int) -> str:
+    classes = _find_target(preprocessing).classes
+    return repr(classes[number]) if classes else f"class {number}"
 
 
 def _find_output_scale(architecture: bytes) -> float:

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from zarathustra.core.errors import Invalid, Unknown
 from zarathustra.core.outcomes import Code
-from zarathustra.core.promotion import MIN_ROUNDS, Gain, Scores, mean_score
+from zarathustra.core.promotion import MIN_ROUNDS, Gain, Scores, jackknife_lower_bound, mean_score
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Evaluation, Micro, TaskId, validate_length
 from zarathustra.formats.limits import MAX_REPORT_BYTES
@@ -19,7 +19,8 @@ from zarathustra.wire.evaluator import EvaluateResult
 
 FORMAT = "report/1"
 ZERO = Micro(0)
-JACKKNIFE, LIMITED, APPROXIMATE, ROBUST = BOUNDS = ("jackknife", "limited", "approximate", "robust")
+JACKKNIFE, LIMITED, APPROXIMATE, ROBUST, PLAIN = BOUNDS = ("jackknife", "limited", "approximate", "robust", "plain")
+CONFIDENCE_BOUND = "confidenceBound"  # only with a PLAIN gain
 _ANY_FORMAT = re.compile("report/[1-9][0-9]*")
 
 REPORT_KEYS = (
@@ -60,6 +61,8 @@ def conclude(result: EvaluateResult, *, task_id: TaskId, input_hash: bytes) -> C
         "challengerRounds": [*result.challenger_rounds],
         "engine": result.engine,
     }
+    if scores.confidence_bound is not None:
+        document[CONFIDENCE_BOUND] = scores.confidence_bound
     if result.detail:
         document["detail"] = result.detail
     return Conclusion(scores, _encode(document))
@@ -75,12 +78,14 @@ def compute_scores(result: EvaluateResult) -> Scores:
         return Scores(result.code, ZERO, ZERO, ZERO)
     if len(result.champion_rounds) < MIN_ROUNDS:
         raise Invalid(Reason.BAD_SCORE, "too few rounds", rounds=len(result.champion_rounds))
+    rounds = result.champion_rounds, result.challenger_rounds
     return Scores(
         code=Code.VALID,
         champion_score=mean_score(result.champion_rounds),
         challenger_score=mean_score(result.challenger_rounds),
         gain_lower_bound=result.gain.lower_bound,
         other_bound=result.gain.other_bound,
+        confidence_bound=jackknife_lower_bound(*rounds) if result.gain.is_plain else None,
     )
 
 
@@ -91,6 +96,8 @@ def get_bound_label(gain: Gain | None) -> str:
     """
     if gain is None:
         return ""
+    if gain.is_plain:
+        return PLAIN
     if gain.is_jackknife:
         return JACKKNIFE
     if gain.is_limited:
@@ -122,8 +129,22 @@ def check_report(report: bytes, evaluation: Evaluation) -> None:
     _require((document["reason"] == "") == (evaluation.code == Code.VALID), "report's reason and code differ")
     _require((document["bound"] != "") == (evaluation.code == Code.VALID), "report's bound and code differ")
     if evaluation.code == Code.VALID:
-        _check_rounds(document["championRounds"], evaluation.champion_score)
-        _check_rounds(document["challengerRounds"], evaluation.challenger_score)
+        champion = _check_rounds(document["championRounds"], evaluation.champion_score)
+        challenger = _check_rounds(document["challengerRounds"], evaluation.challenger_score)
+        if document["bound"] == PLAIN:
+            _require(len(champion) == len(challenger), "report's rounds are not paired")
+            is_right = document.get(CONFIDENCE_BOUND) == jackknife_lower_bound(champion, challenger)
+            _require(is_right, "report's confidence bound does not follow from its rounds")
+
+
+def find_confidence_bound(report: bytes) -> Micro | None:
+    """Return the lower confidence bound that a report states beside a plain gain, or None for any other report.
+
+    If it is not positive, the improvement may be luck. Raises Invalid if the file is no report.
+    """
+    document = _parse(report)
+    bound = document.get(CONFIDENCE_BOUND)
+    return Micro(bound) if document["bound"] == PLAIN and type(bound) is int else None
 
 
 def has_known_bound(report: bytes) -> bool:
@@ -146,11 +167,12 @@ def _parse(report: bytes) -> dict[str, object]:
     raise Unknown(Reason.BAD_FORMAT, "the report is in the format of a later release", format=name[:64])
 
 
-def _check_rounds(rounds: object, mean: Micro) -> None:
+def _check_rounds(rounds: object, mean: Micro) -> list[Micro]:
     integers = [Micro(score) for score in rounds if type(score) is int] if isinstance(rounds, list) else []
     _require(len(integers) >= MIN_ROUNDS, "report has too few rounds")
     _require(integers == rounds, "report's rounds are not integers")
     _require(mean_score(integers) == mean, "report's rounds have a different mean")
+    return integers
 
 
 def _encode(document: dict[str, object]) -> bytes:

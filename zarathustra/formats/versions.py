@@ -7,9 +7,13 @@
 
 A Python evaluator declares the format with an import because older releases reject that import. They would ignore a
 constant and compute a different confidence bound.
+
+`evaluator/4` requires a language model to be causal (see `causality`). With the key `holdout`, it extends `evaluator/2`
+(see `evaluators.holdout`). Without it, it is a JSON `evaluator/3` in all other respects.
 """
 
 import re
+from collections.abc import Mapping
 from contextlib import suppress
 from decimal import Decimal
 from typing import Final
@@ -24,9 +28,10 @@ from zarathustra.formats.strict_json import parse_object
 EVALUATOR_1: Final = "evaluator/1"
 EVALUATOR_2: Final = "evaluator/2"
 EVALUATOR_3: Final = "evaluator/3"
+EVALUATOR_4: Final = "evaluator/4"
 # Attesters of release 0.2.0 and before reject a score in these formats, and a rejected performer is slashed. So
 # operators enable them only after the whole network has upgraded.
-OPT_IN_EVALUATORS: Final = (EVALUATOR_2, EVALUATOR_3)
+OPT_IN_EVALUATORS: Final = (EVALUATOR_2, EVALUATOR_3, EVALUATOR_4)
 OPT_IN_FORMATS: Final = (*OPT_IN_EVALUATORS, FLOAT32, OPEN_FORMAT)  # `float32` also enables `float32-large`
 JSON_FORMATS: Final = (EVALUATOR_1, *OPT_IN_EVALUATORS)
 
@@ -53,8 +58,13 @@ def find_opt_in_format(evaluator: bytes) -> str:
     return name if name in OPT_IN_EVALUATORS else ""
 
 
+def is_competition(document: Mapping[str, object]) -> bool:
+    """Return whether a JSON evaluator's format is one for a hidden test set."""
+    return document.get("format") == EVALUATOR_2 or (document.get("format") == EVALUATOR_4 and "holdout" in document)
+
+
 def find_level(evaluator: bytes) -> Decimal | None:
-    """Return the constant significance level of an `evaluator/3`, or None for another format.
+    """Return the constant significance level of a continuous project, or None if its format has none.
 
     Raises Invalid(BAD_EVALUATOR) if the level is out of range.
     """
@@ -62,7 +72,8 @@ def find_level(evaluator: bytes) -> Decimal | None:
         line = _LEVEL_LINE.search(evaluator)
         return LEVEL if line is None else _parse_level(float(line[1]))
     document = _read_json(evaluator)
-    return _parse_level(document.get("level", float(LEVEL))) if document.get("format") == EVALUATOR_3 else None
+    has_level = document.get("format") in (EVALUATOR_3, EVALUATOR_4) and not is_competition(document)
+    return _parse_level(document.get("level", float(LEVEL))) if has_level else None
 
 
 def _parse_level(value: object) -> Decimal:

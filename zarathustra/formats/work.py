@@ -12,9 +12,10 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.promotion import MAX_LOSSES, MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Input
+from zarathustra.formats.causality import validate_causality
 from zarathustra.formats.evaluators.data_set import DataSet, count_file_rows, load_data
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
-from zarathustra.formats.evaluators.goals import APPROXIMATE_METRICS, NEXT_TOKEN, ROUND_METRICS, scale_goal
+from zarathustra.formats.evaluators.goals import scale_goal
 from zarathustra.formats.evaluators.holdout import BLOCKS, MAX_ROWS
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture, parse_any_architecture
 
@@ -121,6 +122,8 @@ def validate_work(architecture: AnyArchitecture, evaluator: Evaluator, rounds: i
     if {item.id for item in architecture.inputs} != set(changes) | set(evaluator.generators):
         raise Invalid(Reason.BAD_EVALUATOR, "generators and the architecture's inputs differ")
     _validate_outputs(architecture, {goal.output for goal in evaluator.goals})
+    if evaluator.requires_causality and evaluator.goals[0].definition.is_language_model:
+        validate_causality(architecture)
     for item in architecture.inputs:
         if item.is_integer and changes.get(item.id):
             raise Invalid(Reason.BAD_EVALUATOR, "an int64 input cannot be augmented", input=item.id)
@@ -150,13 +153,13 @@ def validate_public_rows(architecture: AnyArchitecture) -> None:
 
 
 def _estimate_effort(architecture: AnyArchitecture, evaluator: Evaluator, samples: int, rounds: int) -> Effort:
-    is_whole = not architecture.is_exact or any(goal.metric in APPROXIMATE_METRICS for goal in evaluator.goals)
+    is_whole = not architecture.is_exact or any(goal.definition.statistic for goal in evaluator.goals)
     return Effort(
         samples,
         rounds,
         steps=1 + sum(goal.target.operations for goal in evaluator.goals),
         kept=0 if is_whole else min(samples, architecture.batch_size),
-        is_late=architecture.is_late and evaluator.goals[0].metric == NEXT_TOKEN,
+        is_late=architecture.is_late and evaluator.goals[0].definition.is_language_model,
     )
 
 
@@ -167,7 +170,9 @@ def _estimate_holdout_effort(architecture: AnyArchitecture, evaluator: Evaluator
     """
     effort = _estimate_effort(architecture, evaluator, -(-rows // BLOCKS), BLOCKS)
     effort = _add_data_set_effort(effort, architecture, replace(data, rows=max(data.rows, rows)))
-    return replace(effort, dealt=0, kept=rows if evaluator.goals[0].metric in ROUND_METRICS else effort.kept)
+    (goal,) = evaluator.goals
+    keeps_all = goal.definition.compares_rows or goal.target_count > 1
+    return replace(effort, dealt=0, kept=rows if keeps_all else effort.kept)
 
 
 def _validate_enough_rows(data: DataSet, rounds: int, samples: int) -> None:

@@ -18,7 +18,7 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import FAILED_ROUND, ModelRun, compute_gain
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.engines import FLOAT32
-from zarathustra.formats.evaluators.holdout import find_holdout
+from zarathustra.formats.evaluators.holdout import find_holdout, has_plain_gain
 from zarathustra.formats.opt_in import list_opt_ins
 from zarathustra.formats.python_evaluator import is_python
 from zarathustra.formats.versions import find_level
@@ -60,9 +60,9 @@ async def evaluate(score: Score, request: EvaluateRequest, engine: str) -> Evalu
         return EvaluateResult(Code.INVALID, error.reason, scores, (), engine=engine, detail=detail)
 
     champion = tie_failed_rounds(champion, challenger)
-    level = find_level(request.evaluator)
+    level, is_plain = find_level(request.evaluator), has_plain_gain(request.evaluator)
     gain = await asyncio.to_thread(
-        compute_gain, champion, challenger, k=request.k, alpha_ppm=request.alpha_ppm, level=level
+        compute_gain, champion, challenger, k=request.k, alpha_ppm=request.alpha_ppm, level=level, is_plain=is_plain
     )
     digest = digest_losses((champion, challenger))
     return EvaluateResult(Code.VALID, None, champion.scores, challenger.scores, gain, engine, losses_digest=digest)

@@ -3,9 +3,7 @@
 A *robust* metric is a mean of losses. Each loss is clipped to the evaluator's `loss_range` and rounded to an integer,
 so sums are exact in any order. F1 and AUROC are instead computed over a whole round.
 
-`outputs` is samples × columns. For regression, `targets` has the same shape. For classification, `targets` holds one
-integer label per sample and the outputs are logits: one column per class, or a single column for the positive class of
-a binary problem. For language models, see the `next_token` module.
+`formats.metrics` defines the metrics, and the shapes of outputs and targets. For language models, see `next_token`.
 """
 
 import math
@@ -21,10 +19,10 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import FAILED_ROUND, MAX_LOSS_NANO, ModelRun
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import MAX_SCORE_MICRO, Micro
-from zarathustra.exact import elementwise
-from zarathustra.formats.evaluators.elementwise import Function
-from zarathustra.formats.evaluators.expression import sum_columns
-from zarathustra.formats.evaluators.goals import ERROR_POWERS, MAX_LOSS, NEXT_TOKEN, Goal
+from zarathustra.formats.evaluators.goals import MAX_LOSS, METRIC_NAMES, Goal
+from zarathustra.formats.metrics import METRICS, get_metric
+from zarathustra.formats.metrics.losses import compute_cross_entropies, compute_zero_one_losses, mean_columns
+from zarathustra.formats.metrics.statistics import Predictions, Statistic
 from zarathustra.scoring.next_token import compute_sequence_losses
 from zarathustra.scoring.provenance import compute_checksum
 
@@ -136,10 +134,11 @@ def _score_whole_rounds(metric: str, outputs: Columns, targets: Columns, rounds:
 def _score_losses(
     metric: str, lost: Columns, targets: Columns, loss_range: float, *, rounds: int, unit: float = 1.0
 ) -> list[Round]:
-    if metric not in ("accuracy", "r2"):
+    definition = get_metric(metric)
+    if not definition.is_higher_better:
         return score_losses(lost, loss_range, rounds=rounds)
     integers, means = _clip_and_average(lost, loss_range, rounds)
-    worst = compute_variances(targets, rounds) if metric == "r2" else [Fraction(1)] * rounds
+    worst = compute_variances(targets, rounds) if definition.divides_by_variance else [Fraction(1)] * rounds
     return _build_rounds([1 - mean / most / Fraction(unit) for mean, most in zip(means, worst, strict=True)], integers)
 
 
@@ -155,7 +154,8 @@ def _build_rounds(scores: Sequence[Fraction], losses: Labels) -> list[Round]:
 
 def compute_largest_loss(goals: Sequence[Goal]) -> int:
     """Return the maximum possible loss of one sample over all outputs, in units of 10⁻⁹."""
-    return round(NANO * sum(one.weight * (1 if one.metric == "accuracy" else one.loss_range) for one in goals))
+    largest = (one.weight * (1 if one.definition.loss is compute_zero_one_losses else one.loss_range) for one in goals)
+    return round(NANO * sum(largest))
 
 
 def compute_largest_difference(goals: Sequence[Goal]) -> int:
@@ -193,7 +193,7 @@ def to_micro(score: Fraction) -> Micro:
 
 def compute_losses(metric: str, outputs: Columns, targets: Columns, losses: Losses) -> Columns:
     """Return each sample's unclipped loss. Raises Invalid if the targets do not fit the outputs."""
-    if metric != NEXT_TOKEN:
+    if not get_metric(metric).is_language_model:
         validate_shapes(metric, outputs, targets)
     with np.errstate(over="ignore"):  # an infinite loss counts as the evaluator's `loss_range`
         return losses[metric](outputs, targets)
@@ -201,7 +201,7 @@ def compute_losses(metric: str, outputs: Columns, targets: Columns, losses: Loss
 
 def validate_shapes(metric: str, outputs: Columns, targets: Columns) -> None:
     """Raise Invalid(BAD_SHAPE) unless the targets have the columns that the metric compares with the outputs."""
-    width = outputs.shape[1] if metric in REGRESSION else 1
+    width = outputs.shape[1] if get_metric(metric).is_regression else 1
     if targets.shape != (outputs.shape[0], width):
         raise Invalid(Reason.BAD_SHAPE, "target and output differ in shape", target=targets.shape, output=outputs.shape)
 
@@ -212,89 +212,25 @@ def compute_variances(targets: Columns, rounds: int) -> list[Fraction]:
     count = rows.shape[1]
     with np.errstate(over="ignore"):
         means = np.cumsum(rows, axis=1)[:, -1:] / count  # cumsum has a fixed summation order, unlike sum
-        squares = _mean_columns(np.square(rows - means).reshape(targets.shape)).reshape(rounds, count)
+        squares = mean_columns(np.square(rows - means).reshape(targets.shape)).reshape(rounds, count)
         variances = (np.cumsum(squares, axis=1)[:, -1] / count).tolist()
     if not all(0 < variance < math.inf for variance in variances):
         raise Invalid(Reason.BAD_SCORE, "r2 of a constant or unbounded target is undefined")
     return [Fraction(variance) for variance in variances]
 
 
-def _mean_columns(values: Columns) -> Columns:
-    means: Columns = sum_columns(values)[:, 0] / values.shape[1]
-    return means
+def _compute_statistic(statistic: Statistic, outputs: Columns, targets: Columns) -> float:
+    return statistic(Predictions.of(outputs, targets))
 
 
-def _compute_squared_errors(outputs: Columns, targets: Columns) -> Columns:
-    return _mean_columns(np.square(outputs - targets))
-
-
-def _compute_absolute_errors(outputs: Columns, targets: Columns) -> Columns:
-    return _mean_columns(np.abs(outputs - targets))
-
-
-def _compute_zero_one_losses(outputs: Columns, targets: Columns) -> Columns:
-    logits, labels = _to_logits_and_labels(outputs, targets)
-    mistakes: Columns = (logits.argmax(axis=1) != labels).astype(np.float64)
-    return mistakes
-
-
-def _compute_cross_entropies(
-    outputs: Columns, targets: Columns, exp: Function = np.exp, log: Function = np.log
-) -> Columns:
-    logits, labels = _to_logits_and_labels(outputs, targets)
-    shifted = logits - logits.max(axis=1, keepdims=True)
-    totals = sum_columns(exp(shifted))[:, 0]
-    losses: Columns = log(totals) - shifted[np.arange(labels.size), labels]
-    return losses
-
-
-def _compute_f1(outputs: Columns, targets: Columns) -> float:
-    """Return the macro-averaged F1 score over all classes that are predicted or present."""
-    logits, labels = _to_logits_and_labels(outputs, targets)
-    predicted = logits.argmax(axis=1)
-    scores = []
-    for label in np.union1d(predicted, labels).tolist():
-        hits = int(((predicted == label) & (labels == label)).sum())
-        scores.append(2 * hits / (int((predicted == label).sum()) + int((labels == label).sum())))
-    return math.fsum(scores) / len(scores)
-
-
-def _compute_auroc(outputs: Columns, targets: Columns) -> float:
-    """Return the binary AUROC: the probability that a positive ranks above a negative, with ties counting half."""
-    logits, labels = _to_logits_and_labels(outputs, targets)
-    if logits.shape[1] != 2:
-        raise Invalid(Reason.BAD_SHAPE, "auroc is for two classes", classes=logits.shape[1])
-    positives = int(labels.sum())
-    negatives = labels.size - positives
-    if 0 in (positives, negatives):
-        raise Invalid(Reason.BAD_SCORE, "auroc of one class is undefined")
-
-    _, ranks, counts = np.unique(logits[:, 1] - logits[:, 0], return_inverse=True, return_counts=True)
-    twice_mean_rank = 2 * np.cumsum(counts) - counts + 1  # integers: exact
-    wins = int(twice_mean_rank[ranks][labels == 1].sum()) - positives * (positives + 1)
-    return wins / (2 * positives * negatives)
-
-
-def _to_logits_and_labels(outputs: Columns, targets: Columns) -> tuple[Columns, Labels]:
-    """Return logits with one column per class, and labels that are indices of these columns."""
-    logits = np.hstack([np.zeros_like(outputs), outputs]) if outputs.shape[1] == 1 else outputs
-    labels = targets[:, 0].astype(np.int64)
-    if not ((labels == targets[:, 0]) & (labels >= 0) & (labels < logits.shape[1])).all():
-        raise Invalid(Reason.BAD_SCORE, "target is not a class of the output", classes=logits.shape[1])
-    return logits, labels
-
-
-REGRESSION = frozenset(ERROR_POWERS)
-LOSSES: Losses = {
-    "r2": _compute_squared_errors,
-    "mse": _compute_squared_errors,
-    "mae": _compute_absolute_errors,
-    "accuracy": _compute_zero_one_losses,
-    "cross_entropy": _compute_cross_entropies,
-    NEXT_TOKEN: compute_sequence_losses,
+# The metrics of `evaluator/1`, by name. Python evaluators import LOSSES and WHOLE_ROUND.
+_RECORDS = [METRICS[name] for name in METRIC_NAMES]
+REGRESSION = frozenset(name for name, metric in METRICS.items() if metric.is_regression)
+EXACT_LOSSES: Losses = {one.name: one.loss or compute_sequence_losses for one in _RECORDS if not one.statistic}
+LOSSES: Losses = {  # for the legacy engines, which use NumPy's exp and log
+    name: partial(compute_cross_entropies, exp=np.exp, log=np.log) if loss is compute_cross_entropies else loss
+    for name, loss in EXACT_LOSSES.items()
 }
-EXACT_LOSSES: Losses = {
-    **LOSSES,
-    "cross_entropy": partial(_compute_cross_entropies, exp=elementwise.exp, log=elementwise.log),
+WHOLE_ROUND: Mapping[str, Callable[[Columns, Columns], float]] = {
+    one.name: partial(_compute_statistic, one.statistic) for one in _RECORDS if one.statistic
 }
-WHOLE_ROUND: Mapping[str, Callable[[Columns, Columns], float]] = {"f1": _compute_f1, "auroc": _compute_auroc}

@@ -16,7 +16,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator, Samples, Targets
-from zarathustra.formats.evaluators.goals import NEXT_TOKEN, Goal
+from zarathustra.formats.evaluators.goals import Goal
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.engines import Graph, build_graph, iter_sequence_losses
 from zarathustra.scoring.holdout import join_blocks, measure_blocks, score_blocks
@@ -124,7 +124,7 @@ def _score_round_group(architecture: Architecture, graph: Graph, goals: Sequence
     """Score a group of rounds. For metrics with per-sample losses, only one batch of outputs is held in memory."""
     if not has_losses(goals):
         return score_rounds(goals, graph.run(part.samples), part.targets, rounds=len(part.drawn), losses=EXACT_LOSSES)
-    if len(goals) == 1 and goals[0].metric == NEXT_TOKEN:
+    if len(goals) == 1 and goals[0].definition.is_language_model:
         lost = [goals[0].unit * x for x in iter_sequence_losses(architecture, graph, part.samples, part.targets[0])]
     else:
         lost = [

@@ -55,15 +55,17 @@ class EvaluateResult(_message.Message):
     def __init__(self, code: _Optional[int] = ..., reason: _Optional[str] = ..., champion_rounds: _Optional[_Iterable[int]] = ..., challenger_rounds: _Optional[_Iterable[int]] = ..., engine: _Optional[str] = ..., gain: _Optional[_Union[Gain, _Mapping]] = ..., detail: _Optional[str] = ..., losses_digest: _Optional[bytes] = ...) -> None: ...
 
 class Gain(_message.Message):
-    __slots__ = ("lower_bound", "other_bound", "is_approximate", "is_limited", "is_jackknife")
+    __slots__ = ("lower_bound", "other_bound", "is_approximate", "is_limited", "is_jackknife", "is_plain")
     LOWER_BOUND_FIELD_NUMBER: _ClassVar[int]
     OTHER_BOUND_FIELD_NUMBER: _ClassVar[int]
     IS_APPROXIMATE_FIELD_NUMBER: _ClassVar[int]
     IS_LIMITED_FIELD_NUMBER: _ClassVar[int]
     IS_JACKKNIFE_FIELD_NUMBER: _ClassVar[int]
+    IS_PLAIN_FIELD_NUMBER: _ClassVar[int]
     lower_bound: int
     other_bound: int
     is_approximate: bool
     is_limited: bool
     is_jackknife: bool
-    def __init__(self, lower_bound: _Optional[int] = ..., other_bound: _Optional[int] = ..., is_approximate: _Optional[bool] = ..., is_limited: _Optional[bool] = ..., is_jackknife: _Optional[bool] = ...) -> None: ...
+    is_plain: bool
+    def __init__(self, lower_bound: _Optional[int] = ..., other_bound: _Optional[int] = ..., is_approximate: _Optional[bool] = ..., is_limited: _Optional[bool] = ..., is_jackknife: _Optional[bool] = ..., is_plain: _Optional[bool] = ...) -> None: ...

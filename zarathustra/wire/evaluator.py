@@ -183,4 +183,4 @@ def _read_reason(code: str) -> Reason | LaterReason:
 
 def _decode_gain(message: evaluator_pb2.Gain) -> Gain:
     bounds = Micro(message.lower_bound), Micro(message.other_bound)
-    return Gain(*bounds, message.is_approximate, message.is_limited, message.is_jackknife)
+    return Gain(*bounds, message.is_approximate, message.is_limited, message.is_jackknife, message.is_plain)

@@ -19,7 +19,6 @@ from zarathustra.core.errors import Invalid
 from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
 from zarathustra.formats.evaluators.token_stream import TOKENIZER
-from zarathustra.formats.measures import METRICS
 from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
 from zarathustra.formats.preprocessing import (
     Array,
@@ -125,7 +124,7 @@ def _preview_generated(architecture: AnyArchitecture, evaluator: Evaluator) -> P
 
 def _build_default_target(name: str, values: Array, evaluator: Evaluator) -> Target:
     """Describe the target column of a data set without a preprocessing file. Classes are labelled by number."""
-    has_classes = all(METRICS[goal.metric][0] == "classification" for goal in evaluator.goals)
+    has_classes = all(goal.definition.is_classification for goal in evaluator.goals)
     count = int(values.max()) + 1 if has_classes and 0 <= values.max() < MAX_CLASSES else 0
     return Target(name, tuple(map(str, range(count))))
 

@@ -8,6 +8,7 @@ from safetensors.numpy import save
 
 from tests.kit.scoring.artefacts import SEED, SQUARE, square_parameters, square_request
 from zarathustra.formats.evaluators.holdout import BLOCKS, FORMAT
+from zarathustra.formats.metrics import METRICS
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.wire.evaluator import EvaluateRequest
@@ -27,7 +28,7 @@ TEST_SET = save(build_rows(HIDDEN_ROWS, seed=2))
 
 
 def holdout_evaluator(metric: str = "rmse", **changes: object) -> bytes:
-    is_classifier = metric in ("accuracy", "cross_entropy", "f1", "auroc")
+    is_classifier = metric in METRICS and METRICS[metric].is_classification
     document = {
         "format": FORMAT,
         "data": {"cid": compute_cid(TRAINING_FILE), "rows": TRAINING_ROWS, "labels": {"y": 1, "large": 1}},

@@ -383,7 +383,13 @@ def names(text: str, word: str) -> bool:
 
 
 def test_change_checklist_has_every_expected_entry() -> None:
-    others = {"add a setting", "add a metric", "change a signed struct", "change how votes are decided"}
+    others = {
+        "add a setting",
+        "add a metric",
+        "add a scoring metric",
+        "change a signed struct",
+        "change how votes are decided",
+    }
     assert read_changes().keys() == VOCABULARIES.keys() | others | {"change vote aggregation", "add a CLI command"}
 
 

@@ -11,7 +11,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.formats.evaluators.expression import parse_expression
-from zarathustra.formats.evaluators.goals import APPROXIMATE_METRICS, METRIC_NAMES, Goal
+from zarathustra.formats.evaluators.goals import METRIC_NAMES, Goal
 from zarathustra.scoring.metrics import Round, join_rounds, score_round, score_rounds, to_micro, validate_stability
 
 Columns = NDArray[np.float64]
@@ -137,7 +137,7 @@ def test_sample_order_does_not_change_the_score(name: str) -> None:
 def test_only_robust_metrics_return_per_sample_losses() -> None:
     columns = dict.fromkeys(METRIC_NAMES, 1) | {"next_token": 2}  # a vocabulary has at least two tokens
     without = {name for name, count in columns.items() if score(name, OUTPUTS[:, :count], BINARY).losses is None}
-    assert without == set(APPROXIMATE_METRICS)
+    assert without == {"f1", "auroc"}
 
 
 @pytest.mark.parametrize(

@@ -3,13 +3,13 @@
     {"format": "evaluator/1",
      "inputs": {"x": {"generator": "uniform", "low": -2, "high": 2}},      one generator per input
      "target": "x*x",                                                      see `expression`
-     "metric": "r2",                                                       one of METRIC_NAMES
+     "metric": "r2",                                                       see `formats.metrics`
      "loss_range": 16,                                                     maximum loss per sample; optional
      "samples": 1024}                                                      per round; optional
 
 Inputs may also come from a data set, whose labels the target may use (see `data_set`). An architecture with several
 outputs needs a target and a metric for each (see `goals`). For hidden test sets, see `holdout`. `evaluator/3` adds a
-constant significance level (see `versions`).
+constant significance level, and `evaluator/4` requires a language model to be causal (see `versions`).
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -25,25 +25,18 @@ from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
 from zarathustra.formats.architecture import CPU, EXACT, EXACT_ENGINES, Input
-from zarathustra.formats.evaluators import holdout
 from zarathustra.formats.evaluators.data_set import DataSet, Drawn, parse_data_set
 from zarathustra.formats.evaluators.elementwise import TARGET_FUNCTIONS
 from zarathustra.formats.evaluators.expression import Expression
-from zarathustra.formats.evaluators.goals import (
-    HOLDOUT_METRICS,
-    NEXT_TOKEN,
-    ROUND_METRICS,
-    Goal,
-    Vocabulary,
-    parse_goals,
-)
-from zarathustra.formats.evaluators.holdout import BLOCKS, Holdout, parse_holdout, split_blocks
+from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS, Goal, Vocabulary, parse_goals
+from zarathustra.formats.evaluators.holdout import BLOCKS, PROVEN, Holdout, parse_holdout, split_blocks
 from zarathustra.formats.evaluators.legacy_arithmetic import PINNED_FUNCTIONS, open_generator
 from zarathustra.formats.evaluators.numbers import MAX_BOUND, parse_integer, parse_number, parse_positive
 from zarathustra.formats.evaluators.random_stream import Random, RandomStream
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
+from zarathustra.formats.metrics import list_metrics
 from zarathustra.formats.strict_json import expect_object, parse_object, validate_keys
-from zarathustra.formats.versions import EVALUATOR_1, EVALUATOR_3, JSON_FORMATS, find_level
+from zarathustra.formats.versions import EVALUATOR_1, EVALUATOR_4, JSON_FORMATS, find_level, is_competition
 
 FORMAT = EVALUATOR_1
 MIN_SAMPLES = 256  # with fewer, a round's score is mostly noise; R² of one sample is 0/0
@@ -51,6 +44,7 @@ MIN_DEALT_SAMPLES = 4  # when rows are sampled without replacement, a small data
 DEFAULT_SAMPLES = 1024
 MAX_SAMPLES = 65_536
 GOAL_OPTIONS = ("loss_range", "difference_range", "bytes_per_token")
+COMPETITION_OPTIONS = ("gain", "weight", "targets", "positive_class")  # of `evaluator/4`
 DEALING = 2**33  # sub-seed index for shuffling rows; distinct from all rounds and other uses of the seed
 
 Samples = dict[str, NDArray[np.float64] | NDArray[np.int64]]
@@ -72,6 +66,8 @@ class Evaluator:
     samples: int
     engine: str
     holdout: Holdout | None = None
+    weight: str | None = None  # the label that holds each row's weight
+    requires_causality: bool = False  # of a language model
 
     @property
     def dealt(self) -> DataSet | None:
@@ -137,6 +133,10 @@ class Evaluator:
         columns = {name: values.reshape(len(values), -1).astype(np.float64) for name, values in samples.items()}
         return tuple(self._compute_target(goal.target, columns) for goal in self.goals)
 
+    def compute_weights(self, samples: Samples) -> NDArray[np.float64] | None:
+        """Return each sample's weight, or None if the evaluator names no weights."""
+        return None if self.weight is None else samples[self.weight].astype(np.float64)
+
     def _compute_target(
         self, expression: Expression, columns: Mapping[str, NDArray[np.float64]]
     ) -> NDArray[np.float64]:
@@ -160,9 +160,9 @@ def parse_evaluator(raw: bytes, engine: str = CPU, *, rounds: int = MIN_ROUNDS) 
     Raises Invalid with the reason if it is rejected.
     """
     document = parse_object(raw, max_bytes=MAX_EVALUATOR_BYTES)
-    if document.get("format") == holdout.FORMAT:
+    if is_competition(document):
         return _parse_holdout_evaluator(document, engine)
-    if document.get("format") not in (EVALUATOR_1, EVALUATOR_3):
+    if document.get("format") not in JSON_FORMATS:
         raise Invalid(Reason.BAD_FORMAT, f"format is not one of {', '.join(JSON_FORMATS)}")
     level_keys = ("level",) if find_level(raw) else ()
     goal_keys, more = (("outputs",), ()) if "outputs" in document else (("target", "metric"), GOAL_OPTIONS)
@@ -176,8 +176,10 @@ def parse_evaluator(raw: bytes, engine: str = CPU, *, rounds: int = MIN_ROUNDS) 
     generators = {name: _parse_generator(one) for name, one in fields.items() if name not in fed}
     functions = TARGET_FUNCTIONS if engine in EXACT_ENGINES else PINNED_FUNCTIONS
     goals = parse_goals(document, Vocabulary({*inputs, *(data.label_names if data else ())}, functions))
-    if engine not in EXACT_ENGINES and any(goal.metric == NEXT_TOKEN or goal.difference_range for goal in goals):
-        raise Invalid(Reason.BAD_EVALUATOR, f"{NEXT_TOKEN} and difference_range need the engine {EXACT}", engine=engine)
+    if engine not in EXACT_ENGINES and any(
+        goal.definition.is_language_model or goal.difference_range for goal in goals
+    ):
+        raise Invalid(Reason.BAD_EVALUATOR, f"next_token and difference_range need the engine {EXACT}", engine=engine)
     return Evaluator(
         generators=generators,
         data=data,
@@ -185,28 +187,48 @@ def parse_evaluator(raw: bytes, engine: str = CPU, *, rounds: int = MIN_ROUNDS) 
         goals=goals,
         samples=_parse_samples(document, goals, data if engine in EXACT_ENGINES else None, rounds),
         engine=engine,
+        requires_causality=document["format"] == EVALUATOR_4,
     )
 
 
 def _parse_holdout_evaluator(document: dict[str, object], engine: str) -> Evaluator:
-    """Parse a competition's evaluator (`evaluator/2`).
+    """Parse a competition's evaluator.
 
     Entrants compute their own scores, which operators must reproduce. Random inputs and engines whose results depend on
     the machine are therefore rejected.
     """
     required = ("format", "data", "holdout", "inputs", "target", "metric")
-    validate_keys(document, "evaluator", required=required, optional=("bytes_per_token",))
+    is_fourth = document["format"] == EVALUATOR_4
+    optional = ("bytes_per_token", *(COMPETITION_OPTIONS if is_fourth else ()))
+    validate_keys(document, "evaluator", required=required, optional=optional)
     if engine not in EXACT_ENGINES:
         raise Invalid(Reason.BAD_EVALUATOR, f"a hidden test set needs the engine {EXACT}", engine=engine)
     inputs = expect_object(document["inputs"], "inputs")
     fields = {name: expect_object(value, "an input") for name, value in inputs.items()}
     if any(one != {"generator": "data"} for one in fields.values()):
         raise Invalid(Reason.BAD_EVALUATOR, 'with a hidden test set, every input must be {"generator": "data"}')
-    data, hidden = parse_data_set(document["data"], fields), parse_holdout(document["holdout"])
+    data = parse_data_set(document["data"], fields)
+    hidden = parse_holdout(document["holdout"], document.get("gain", PROVEN))
     if data.rows < BLOCKS:
         raise Invalid(Reason.BAD_EVALUATOR, "the training file has too few rows", rows=data.rows, needed=BLOCKS)
-    goals = parse_goals(document, Vocabulary({*inputs, *data.label_names}, TARGET_FUNCTIONS), HOLDOUT_METRICS)
-    return Evaluator({}, data, {}, goals, samples=-(-hidden.rows // BLOCKS), engine=engine, holdout=hidden)
+    metrics = list_metrics(4) if is_fourth else HOLDOUT_METRICS
+    return Evaluator(
+        generators={},
+        data=data,
+        integers={},
+        goals=parse_goals(document, Vocabulary({*inputs, *data.label_names}, TARGET_FUNCTIONS), metrics),
+        samples=-(-hidden.rows // BLOCKS),
+        engine=engine,
+        holdout=hidden,
+        weight=_parse_weight(document["weight"], data) if "weight" in document else None,
+        requires_causality=is_fourth,
+    )
+
+
+def _parse_weight(value: object, data: DataSet) -> str:
+    if not isinstance(value, str) or data.labels.get(value) != 1:
+        raise Invalid(Reason.BAD_EVALUATOR, "weight must name a label with one column", weight=str(value)[:64])
+    return value
 
 
 def _parse_samples(document: dict[str, object], goals: tuple[Goal, ...], dealt: DataSet | None, rounds: int) -> int:
@@ -217,7 +239,7 @@ def _parse_samples(document: dict[str, object], goals: tuple[Goal, ...], dealt: 
     """
     low, usual = MIN_SAMPLES, DEFAULT_SAMPLES
     if dealt is not None:
-        low = MIN_SAMPLES if any(goal.metric in ROUND_METRICS for goal in goals) else MIN_DEALT_SAMPLES
+        low = MIN_SAMPLES if any(goal.definition.compares_rows for goal in goals) else MIN_DEALT_SAMPLES
         usual = max(low, min(usual, dealt.rows // (max(rounds, MIN_ROUNDS) * dealt.rows_per_sample)))
     return parse_integer(document.get("samples", usual), "samples", low=low, high=MAX_SAMPLES)
 

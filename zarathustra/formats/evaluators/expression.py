@@ -21,6 +21,7 @@ from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.exact.sums import sum_columns
 from zarathustra.formats.evaluators.elementwise import TARGET_FUNCTIONS, Function
 
 MAX_LENGTH = 1024  # characters; this bounds the operations, and so the time per sample
@@ -230,14 +231,6 @@ def _integer_power(base: Columns, exponent: int) -> Columns:
     for _ in range(exponent):
         result = result * base
     return result
-
-
-def sum_columns(columns: Columns) -> Columns:
-    """Sum each row's columns from left to right. NumPy's summation order depends on the instruction set."""
-    total = columns[:, :1].copy()
-    for index in range(1, columns.shape[1]):
-        total += columns[:, index : index + 1]
-    return total
 
 
 def _invalid(message: str, **details: object) -> Invalid:

@@ -13,11 +13,12 @@ With several outputs, a sample's loss is the weighted sum of their losses, so ea
 A sequence's loss is its mean cross entropy in nats, or in bits per byte if the evaluator sets `bytes_per_token`. There
 are few sequences and models differ little on each, so `difference_range` caps the per-sample loss difference between
 two models.
+
+    {"target": "y", "metric": "binary_f1", "positive_class": 1, "targets": 3}      see `holdout`
 """
 
 from collections.abc import Mapping, Set
 from dataclasses import dataclass, replace
-from math import prod
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -25,18 +26,19 @@ from zarathustra.exact.functions import LOG_2_E
 from zarathustra.formats.architecture import MAX_OUTPUTS
 from zarathustra.formats.evaluators.elementwise import Function
 from zarathustra.formats.evaluators.expression import Expression, parse_expression
-from zarathustra.formats.evaluators.numbers import parse_positive
+from zarathustra.formats.evaluators.numbers import parse_integer, parse_positive
+from zarathustra.formats.metrics import METRICS, Metric, list_metrics
 from zarathustra.formats.strict_json import expect_object, validate_keys
 
-# Computed by `scoring.metrics`. Append-only: published evaluators name them.
-METRIC_NAMES = ("r2", "mse", "mae", "accuracy", "f1", "auroc", "cross_entropy", "next_token")
+METRIC_NAMES = list_metrics(1)
+HOLDOUT_METRICS = list_metrics(2)
+ADDING_METRICS = tuple(
+    name for name in METRIC_NAMES if METRICS[name].is_mean_loss and not METRICS[name].is_language_model
+)  # their losses can be summed over several outputs
 RMSE = "rmse"
-HOLDOUT_METRICS = (*METRIC_NAMES, RMSE)  # of `evaluator/2`
-APPROXIMATE_METRICS = ("f1", "auroc")  # computed over a whole round, without per-sample losses
-ROUND_METRICS = ("r2", *APPROXIMATE_METRICS)  # compare samples with each other, so they need many per round
-ADDING_METRICS = ("mse", "mae", "accuracy", "cross_entropy")  # their losses can be summed over several outputs
-ERROR_POWERS = {"mae": 1, "mse": 2, "r2": 2, RMSE: 2}  # regression metrics: the loss is |error| to this power
+ERROR_POWERS = {name: one.loss_power for name, one in METRICS.items() if one.is_regression}
 MAX_LOSS = 1000.0  # no score is beyond ±1000
+MAX_TARGETS = 256
 NEXT_TOKEN = "next_token"  # noqa: S105  (no password)
 MAX_TOKEN_BYTES = 1000
 
@@ -52,6 +54,13 @@ class Goal:
     output: str = ""
     unit: float = 1.0  # factor applied to each loss before clipping
     difference_range: float | None = None  # two models' loss difference on a sample is clipped to this
+    positive_class: int = 1  # of two classes
+    target_count: int = 1  # if it is more than 1, each column is scored as its own target, and the scores are averaged
+
+    @property
+    def definition(self) -> Metric:
+        """The record of the goal's metric."""
+        return METRICS[self.metric]
 
 
 @dataclass(frozen=True)
@@ -64,7 +73,7 @@ class Vocabulary:
 
 def scale_goal(goal: Goal, scale: float) -> Goal:
     """Return a copy of an output's target and metric (`goal`) that measures regression errors in units of `scale`."""
-    return replace(goal, unit=goal.unit / prod([scale] * ERROR_POWERS.get(goal.metric, 0)))  # pow() is not bit-exact
+    return replace(goal, unit=goal.definition.compute_unit(scale, goal.unit))
 
 
 def parse_goals(
@@ -87,18 +96,34 @@ def parse_goals(
 def _parse_single_goal(document: dict[str, object], vocabulary: Vocabulary, metrics: tuple[str, ...]) -> Goal:
     """Parse the target and metric for an architecture with one output."""
     metric = _parse_metric(document["metric"], metrics)
-    loss_range = _parse_loss_range(document)
+    definition = METRICS[metric]
+    loss_range = _parse_loss_range(document, definition)
     unit, difference_range = 1.0, None
     if "bytes_per_token" in document:
-        if metric != NEXT_TOKEN:
-            raise Invalid(Reason.BAD_EVALUATOR, f"bytes_per_token is for the metric {NEXT_TOKEN}", metric=metric)
+        if not definition.is_language_model:
+            raise Invalid(Reason.BAD_EVALUATOR, "bytes_per_token is for the metric next_token", metric=metric)
         unit = LOG_2_E / parse_positive(document["bytes_per_token"], "bytes_per_token", high=MAX_TOKEN_BYTES)
     if "difference_range" in document:
-        if metric in ROUND_METRICS:
+        if not definition.is_mean_loss:
             raise Invalid(Reason.BAD_EVALUATOR, "difference_range needs a score that is a mean loss", metric=metric)
         difference_range = parse_positive(document["difference_range"], "difference_range", high=loss_range)
     target = _parse_target(document["target"], vocabulary)
-    return Goal(target, metric, loss_range, unit=unit, difference_range=difference_range)
+    goal = Goal(target, metric, loss_range, unit=unit, difference_range=difference_range)
+    positive_class, count = _parse_positive_class(document, definition), _parse_target_count(document, definition)
+    return replace(goal, positive_class=positive_class, target_count=count)
+
+
+def _parse_positive_class(document: dict[str, object], metric: Metric) -> int:
+    if ("positive_class" in document) != metric.needs_positive_class:
+        verb = "needs a" if metric.needs_positive_class else "has no"
+        raise Invalid(Reason.BAD_EVALUATOR, f"the metric {metric.name} {verb} positive_class")
+    return parse_integer(document.get("positive_class", 1), "positive_class", low=0, high=1)
+
+
+def _parse_target_count(document: dict[str, object], metric: Metric) -> int:
+    if "targets" in document and metric.is_language_model:
+        raise Invalid(Reason.BAD_EVALUATOR, "a language model cannot have several targets")
+    return parse_integer(document.get("targets", 1), "targets", low=1, high=MAX_TARGETS)
 
 
 def _parse_named_goal(name: str, fields: dict[str, object], vocabulary: Vocabulary) -> Goal:
@@ -127,9 +152,9 @@ def _parse_metric(value: object, allowed: tuple[str, ...]) -> str:
     return str(value)
 
 
-def _parse_loss_range(document: dict[str, object]) -> float:
+def _parse_loss_range(document: dict[str, object], metric: Metric) -> float:
     if "loss_range" not in document:
         return MAX_LOSS
-    if document["metric"] in APPROXIMATE_METRICS:
-        raise Invalid(Reason.BAD_EVALUATOR, "the metric has no losses to limit", metric=str(document["metric"]))
+    if metric.statistic is not None:
+        raise Invalid(Reason.BAD_EVALUATOR, "the metric has no losses to limit", metric=metric.name)
     return parse_positive(document["loss_range"], "loss_range", high=MAX_LOSS)

@@ -1,4 +1,4 @@
-"""`evaluator/2`: the evaluator of a competition, which scores models on a hidden test set.
+"""`evaluator/2` and `evaluator/4`: the evaluator of a competition, which scores models on a hidden test set.
 
 {"format": "evaluator/2",
  "data": {"cid": "bafk…", "rows": 7000, "labels": {"target": 1}},      the public training file, see `data_set`
@@ -6,6 +6,13 @@
  "inputs": {"x": {"generator": "data"}},
  "target": "target",
  "metric": "rmse"}
+
+`evaluator/4` has more metrics, and these optional keys:
+
+ "gain": "plain"                   the certified gain is the difference of the scores, without a margin for luck
+ "weight": "weight"                the label that holds each row's weight
+ "targets": 3                      the target has 3 columns, which are scored separately and averaged
+ "positive_class": 1               for the metrics that need one
 
 The digest in the hidden file's CID comes from the chain, where the project's gate contract supplies it. The codec
 depends on the file's size, so it can differ from the training file's. `evaluator` parses the whole document. This
@@ -25,40 +32,57 @@ from zarathustra.core.types import Cid, validate_length
 from zarathustra.formats.evaluators.numbers import parse_integer
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.formats.strict_json import expect_object, parse_object, validate_keys
-from zarathustra.formats.versions import EVALUATOR_2
+from zarathustra.formats.versions import EVALUATOR_2, is_competition
 
 FORMAT: Final = EVALUATOR_2
 BLOCKS: Final = 32  # the jackknife leaves out one at a time; the project's `rounds` must equal this
 MIN_ROWS: Final = 500  # with fewer, skewed losses cause too many false positives
 MAX_ROWS: Final = MAX_LOSSES
+PROVEN, PLAIN = GAINS = ("proven", "plain")
 CODECS: Final[Mapping[str, int]] = {"raw": 0x55, "dag-pb": 0x70}  # from the multicodec table
 
 
 @dataclass(frozen=True)
 class Holdout:
-    """The row count and CID codec that an evaluator file declares for its hidden test set."""
+    """The row count and CID codec that an evaluator file declares for its hidden test set.
+
+    With `is_plain_gain`, operators certify the difference of the scores instead of its lower confidence bound.
+    """
 
     rows: int
     codec: str
+    is_plain_gain: bool = False
 
 
 def find_holdout(evaluator: bytes) -> Holdout | None:
     """Return the hidden test set that an evaluator declares, or None for another format or a malformed declaration."""
     try:
         document = parse_object(evaluator, max_bytes=MAX_EVALUATOR_BYTES)
-        return parse_holdout(document.get("holdout")) if document.get("format") == FORMAT else None
+        return parse_holdout(document.get("holdout"), _get_gain(document)) if is_competition(document) else None
     except Invalid:
         return None
 
 
-def parse_holdout(value: object) -> Holdout:
-    """Parse the `holdout` entry of an evaluator file, which describes the hidden test set. Raises Invalid."""
+def _get_gain(document: Mapping[str, object]) -> object:
+    return PROVEN if document["format"] == EVALUATOR_2 else document.get("gain", PROVEN)
+
+
+def has_plain_gain(evaluator: bytes) -> bool:
+    """Return whether an evaluator is for a competition in which every improvement counts, proven or not."""
+    holdout = find_holdout(evaluator)
+    return holdout is not None and holdout.is_plain_gain
+
+
+def parse_holdout(value: object, gain: object = PROVEN) -> Holdout:
+    """Parse the entries `holdout` and `gain` of an evaluator file. Raises Invalid."""
+    if gain not in GAINS:
+        raise Invalid(Reason.BAD_EVALUATOR, f"gain must be {' or '.join(GAINS)}", gain=str(gain)[:64])
     fields = expect_object(value, "holdout")
     validate_keys(fields, "holdout", required=("rows", "codec"))
     codec = fields["codec"]
     if not isinstance(codec, str) or codec not in CODECS:
         raise Invalid(Reason.BAD_EVALUATOR, f"holdout.codec must be {' or '.join(CODECS)}", codec=str(codec)[:64])
-    return Holdout(parse_integer(fields["rows"], "holdout.rows", low=MIN_ROWS, high=MAX_ROWS), codec)
+    return Holdout(parse_integer(fields["rows"], "holdout.rows", low=MIN_ROWS, high=MAX_ROWS), codec, gain == PLAIN)
 
 
 def find_test_set_cid(evaluator: bytes, digest: bytes) -> Cid:

@@ -11,10 +11,11 @@ import numpy as np
 
 from zarathustra.exact import functions
 from zarathustra.exact.grids import Namespace
-from zarathustra.formats.evaluators.goals import METRIC_NAMES, NEXT_TOKEN
+from zarathustra.formats.evaluators.goals import METRIC_NAMES
 from zarathustra.formats.evaluators.random_stream import RandomStream
+from zarathustra.formats.metrics import METRICS
 from zarathustra.scoring.legacy_exact.ops import BUILDERS
-from zarathustra.scoring.metrics import EXACT_LOSSES, REGRESSION, score_round
+from zarathustra.scoring.metrics import EXACT_LOSSES, score_round
 from zarathustra.scoring.self_test import ALL_OPS, SCALES, digest_array, draw, iter_cases, validate_digests
 
 ENGINE = "exact/1"  # appears in reports; changing any digest requires a new number
@@ -61,8 +62,8 @@ def _run_metrics() -> Iterator[tuple[str, Any]]:
     random = np.random.Generator(np.random.Philox(3))
     outputs, labels = draw(random, (100, 2)), random.integers(0, 2, (100, 1)).astype(np.float64)
     for name in METRIC_NAMES:
-        targets = draw(random, outputs.shape) if name in REGRESSION else labels
-        if name == NEXT_TOKEN:  # sequences of four, from a vocabulary of two
+        targets = draw(random, outputs.shape) if METRICS[name].is_regression else labels
+        if METRICS[name].is_language_model:  # sequences of four, from a vocabulary of two
             outputs, targets = outputs.reshape(-1, 8), labels.reshape(-1, 4)
         scored = score_round(name, outputs, targets, loss_range=9, losses=EXACT_LOSSES)
         yield name, np.array([scored.score, *([] if scored.losses is None else scored.losses.tolist())])

@@ -12,11 +12,12 @@ import numpy as np
 from zarathustra.core.types import Seed
 from zarathustra.formats.architecture import CPU, Architecture, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
-from zarathustra.formats.evaluators.goals import NEXT_TOKEN
+from zarathustra.formats.evaluators.goals import METRIC_NAMES
+from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.ops.costs import TensorSpec
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.legacy_torch.rounds import build_official, run_module, score_model
-from zarathustra.scoring.metrics import LOSSES, WHOLE_ROUND, score_round
+from zarathustra.scoring.metrics import score_round
 from zarathustra.scoring.model import validate_count
 
 
@@ -67,7 +68,7 @@ def run_every_op(engine: str = CPU) -> str:
     evaluator, tensors = parse_evaluator(build_every_op_evaluator()), build_tensors(architecture)
     seed = Seed(bytes(32))
     score_model(architecture, evaluator, tensors, seed=seed, rounds=1)
-    for name in (*LOSSES.keys() - {NEXT_TOKEN}, *WHOLE_ROUND):
+    for name in (name for name in METRIC_NAMES if not METRICS[name].is_language_model):
         score_round(name, np.array([[0.5], [-0.5], [1.5]]), np.array([[1.0], [0.0], [1.0]]), loss_range=1.0)
 
     samples = evaluator.draw(architecture.inputs, seed)

@@ -1,6 +1,6 @@
 """Local scoring on a hidden test set, with exactly the result that operators will find.
 
-An `evaluator/2` contains no code and its engine is bit-exact, so this needs no sandbox and works on any system.
+A competition's evaluator contains no code and its engine is bit-exact, so this needs no sandbox and runs anywhere.
 """
 
 import asyncio
@@ -9,23 +9,24 @@ from dataclasses import replace
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Code
-from zarathustra.core.promotion import Scores, mean_score
+from zarathustra.core.promotion import Scores, compute_holdout_gain
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.formats.evaluators.data_set import load_data
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
-from zarathustra.formats.evaluators.holdout import BLOCKS
+from zarathustra.formats.evaluators.holdout import BLOCKS, has_plain_gain
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
-from zarathustra.formats.report import ZERO
+from zarathustra.formats.report import ZERO, compute_scores
 from zarathustra.formats.work import prepare_evaluator, validate_work
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.float32 import digest as float32_digest
-from zarathustra.scoring.holdout import compute_lower_bound, score_blocks, validate_baseline
+from zarathustra.scoring.holdout import score_blocks, validate_baseline
 from zarathustra.scoring.legacy_exact.digest import name_engine
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
+from zarathustra.wire.evaluator import EvaluateResult
 
 
 async def score_test_set(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes] = ()) -> list[Scores]:
@@ -60,8 +61,8 @@ def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[byte
             challenger = baseline if parameters == artefacts.parameters else score(parameters)
         except Invalid:
             return Scores(Code.INVALID, ZERO, ZERO, ZERO)
-        bound = compute_lower_bound(baseline, challenger)
-        return Scores(Code.VALID, mean_score(baseline), mean_score(challenger), bound, other_bound=bound)
+        gain = compute_holdout_gain(baseline, challenger, is_plain=has_plain_gain(artefacts.evaluator))
+        return compute_scores(EvaluateResult(Code.VALID, None, baseline, challenger, gain))
 
     try:
         baseline = score(artefacts.parameters)

@@ -24,7 +24,7 @@ from zarathustra.formats.evaluators.goals import MAX_LOSS, Goal
 from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.formats.python_evaluator import is_python
 from zarathustra.formats.work import prepare_evaluator
-from zarathustra.scoring.metrics import REGRESSION, score_round, to_micro
+from zarathustra.scoring.metrics import score_round, to_micro
 from zarathustra.sdk.projects.definition import Artefacts
 
 FEW_SAMPLES, MANY_SAMPLES = 256, 1024  # bounds on the samples per round
@@ -117,6 +117,6 @@ def _predict_nearest(asked: Columns, remembered: Iterable[tuple[Columns, Columns
 
 
 def _score(goal: Goal, answers: Columns, targets: Columns) -> Micro:
-    if goal.metric in REGRESSION:
+    if goal.definition.is_regression:
         return score_round("r2", answers, targets, loss_range=MAX_LOSS).score
     return to_micro(Fraction(int((answers == targets).all(axis=1).sum()), len(targets)))

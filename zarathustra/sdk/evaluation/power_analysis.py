@@ -17,7 +17,6 @@ from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_prom
 
 ONE: Final = Micro(1_000_000)
 NANO: Final = 10**9
-WITHOUT_LOSS: Final = {"r2": ONE, "accuracy": ONE}  # the best scores; 0 for the other metrics
 USUAL: Final = 0.9  # a gain counts as detected if this fraction of evaluations accepts it
 DOUBLINGS: Final = range(12)  # gains to try, as doublings of `min_gain`
 MORE: Final = (1, 2, 4, 8)  # multiples of the project's rounds to try
@@ -114,5 +113,6 @@ def _read_evaluator(raw: bytes, engine: str, rounds: int) -> tuple[int, Micro, b
     if is_python(raw):
         return parse_python_evaluator(raw, engine).samples, Micro(0), True
     evaluator = parse_evaluator(raw, engine, rounds=rounds)
-    best = WITHOUT_LOSS.get(evaluator.goals[0].metric, Micro(0)) if len(evaluator.goals) == 1 else Micro(0)
+    metric = evaluator.goals[0].definition
+    best = Micro(metric.best_score if len(evaluator.goals) == 1 and metric.statistic is None else 0)
     return evaluator.samples, best, evaluator.dealt is None

@@ -19,7 +19,7 @@ from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.evaluator import Evaluator, Samples
 from zarathustra.formats.python_evaluator import is_python
 from zarathustra.formats.work import prepare_evaluator
-from zarathustra.scoring.metrics import MICRO, REGRESSION
+from zarathustra.scoring.metrics import MICRO
 from zarathustra.sdk.projects.definition import Artefacts
 
 FOLDS: Final = 3
@@ -68,7 +68,7 @@ def find_reversal(artefacts: Artefacts, *, rounds: int) -> Reversal | None:
     paid, real = (np.concatenate(parts) for parts in zip(*folds, strict=True))
     if not (_is_significant(paid) and _is_significant(-real)):
         return None
-    metric = "R²" if evaluator.goals[0].metric in REGRESSION else "accuracy"
+    metric = "R²" if evaluator.goals[0].definition.is_regression else "accuracy"
     return Reversal(metric, Micro(round(paid.mean() * MICRO)), Micro(round(-real.mean() * MICRO)))
 
 
@@ -99,7 +99,7 @@ def _compare_models_on_fold(
     sampler = replace(evaluator, samples=SAMPLES, data=replace(data, rows=int((~is_held_out).sum()), tensors=seen))
     augmented, scored = (sampler.draw(architecture.inputs, sub_seed(SEED, 2 * fold + one)) for one in range(2))
     plain, tuned = (_fit_ridge(_to_rows(architecture, evaluator, samples)) for samples in (seen, augmented))
-    is_number = evaluator.goals[0].metric in REGRESSION
+    is_number = evaluator.goals[0].definition.is_regression
 
     def compute_advantage(samples: Samples) -> Columns:
         table = _to_rows(architecture, evaluator, samples)
@@ -111,7 +111,7 @@ def _compare_models_on_fold(
 def _to_rows(architecture: Architecture, evaluator: Evaluator, samples: Samples) -> Rows:
     (targets,) = evaluator.compute_targets(samples)
     inputs = [samples[item.id].reshape(len(targets), -1) for item in architecture.inputs]
-    if evaluator.goals[0].metric not in REGRESSION:
+    if not evaluator.goals[0].definition.is_regression:
         classes = max(2, prod(architecture.output_shapes[0]))
         targets = (targets == np.arange(classes)).astype(np.float64)
     linear = np.hstack([*inputs, np.ones((len(targets), 1))], dtype=np.float64)

@@ -19,7 +19,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
 from zarathustra.formats.evaluators.evaluator import Evaluator, Samples
 from zarathustra.formats.open_architecture import AnyArchitecture
-from zarathustra.scoring.metrics import REGRESSION, score_rounds
+from zarathustra.scoring.metrics import score_rounds
 
 CHUNK: Final = 2**20  # numbers per batch
 MAX_TRIED: Final = 2**22  # values × positions of an input; above this, only the extremes and -1, 0 and 1 are tried
@@ -83,7 +83,7 @@ def _validate_targets(architecture: AnyArchitecture, evaluator: Evaluator, sampl
     for goal in evaluator.goals:
         targets = goal.target.evaluate(columns)
         is_right = np.isfinite(targets).all(axis=1)
-        if goal.metric not in REGRESSION:
+        if not goal.definition.is_regression:
             is_right &= np.isin(targets[:, 0], np.arange(max(2, widths[goal.output or architecture.outputs[0]])))
         if not is_right.all():
             row = int(is_right.argmin())

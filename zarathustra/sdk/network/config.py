@@ -193,9 +193,8 @@ def _parse_tokens(value: Any) -> dict[str, Address]:
     if not isinstance(value, dict) or not all(map(is_token_symbol, value)):
         raise ValueError('tokens does not map ERC-20 symbols to addresses, as in {"USDC": "0x…"}')
     tokens = {symbol: parse_address(address) for symbol, address in value.items()}
-    if len({symbol.upper() for symbol in tokens}) < len(tokens) or len({*tokens.values()} - {ZERO_ADDRESS}) < len(
-        tokens
-    ):
+    symbols, addresses = {symbol.upper() for symbol in tokens}, {*tokens.values()} - {ZERO_ADDRESS}
+    if not len(symbols) == len(addresses) == len(tokens):
         raise ValueError("tokens has a symbol or an address twice, or the zero address")
     return tokens
 

@@ -14,7 +14,7 @@ from typing import Any, Final
 from zarathustra.core.config_files import tidy_json
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import ENGINES
-from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS
+from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.ops.operations import OPERATIONS
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.sdk.files.user_files import read_text
@@ -24,7 +24,7 @@ WORDS: Final[Mapping[str, tuple[str, ...]]] = MappingProxyType(
     {
         "op": tuple(OPERATIONS),
         "engine": ENGINES,
-        "metric": HOLDOUT_METRICS,
+        "metric": tuple(METRICS),
         "dtype": ("float32", "int64"),
         "generator": ("uniform", "normal", "integers", "grid", "data"),
         "change": ("shift", "crop", "flip", "noise", "mix"),

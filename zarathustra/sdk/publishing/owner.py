@@ -22,7 +22,6 @@ from zarathustra.formats.open_architecture import is_open_architecture, parse_an
 from zarathustra.formats.python_evaluator import is_python, prepare_python
 from zarathustra.formats.versions import EVALUATOR_3, find_level
 from zarathustra.formats.work import prepare_evaluator
-from zarathustra.scoring.metrics import REGRESSION
 from zarathustra.sdk.accounts.payment_journal import Payment
 from zarathustra.sdk.accounts.payments import prepare_payment, validate_token
 from zarathustra.sdk.competitions.hosting import (
@@ -98,7 +97,7 @@ def _validate_rows(data: DataSet | None, goal: Goal, *, classes: int) -> None:
     if data is None or not goal.target.names <= fixed.keys():
         return
     targets = goal.target.evaluate({name: fixed[name].reshape(data.rows, -1).astype(float) for name in fixed})
-    is_number = goal.metric in REGRESSION
+    is_number = goal.definition.is_regression
     is_right = np.isfinite(targets).all(axis=1) if is_number else np.isin(targets[:, 0], np.arange(classes))
     if not is_right.all():
         row = int(is_right.argmin())

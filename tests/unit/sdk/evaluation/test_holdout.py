@@ -23,7 +23,7 @@ ARTEFACTS = Artefacts(SQUARE, square_parameters(noise=0.5), holdout_evaluator(),
         (
             {"evaluator": holdout_evaluator("auroc")},
             save(load(TEST_SET) | {"large": 0 * load(TEST_SET)["large"]}),
-            "auroc of one class",
+            "undefined for one class",
         ),
     ],
     ids=["rows", "codec", "range", "one class"],

@@ -49,6 +49,19 @@ def test_formats_and_upload_url_are_optional(tmp_path: Path) -> None:
         load_network_file(path)
 
 
+def test_tokens_are_optional_and_unambiguous(tmp_path: Path) -> None:
+    path, file = tmp_path / "network.json", NetworkFile(("http://node",), "http://a", build_record())
+    document, address = json.loads(dump_network(file)), "0x" + "70" * 20
+    assert "tokens" not in document
+    path.write_text(json.dumps(document | {"tokens": {"USDC": address}}))
+    save_network(load_network_file(path), path)
+    assert load_network_file(path).network.tokens == {"USDC": b"\x70" * 20}
+    for wrong in (["USDC"], {"ETH": address}, {"USDC": address, "DAI": address}, {"DAI": "0x" + "00" * 20}):
+        path.write_text(json.dumps(document | {"tokens": wrong}))
+        with pytest.raises(Invalid, match="tokens "):
+            load_network_file(path)
+
+
 def test_network_file_from_a_later_release_round_trips(tmp_path: Path) -> None:
     path = tmp_path / "network.json"
     document = json.loads(

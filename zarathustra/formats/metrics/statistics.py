@@ -1,0 +1,128 @@
+"""Classification metrics that are computed over all rows at once, because they are no mean of losses.
+
+Every sum has a fixed order (`bincount` and `cumsum` add row by row), so all machines get the same bits. A metric is
+undefined only because of its labels and weights, never because of a model's outputs.
+"""
+
+import math
+from collections.abc import Callable
+from dataclasses import dataclass
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.exact.sums import sum_in_order
+from zarathustra.formats.metrics.losses import Columns, Labels, to_logits_and_labels
+
+
+@dataclass(frozen=True, eq=False)
+class Predictions:
+    """A classifier's logits (rows × classes), with each row's true class and weight."""
+
+    logits: Columns
+    labels: Labels
+    weights: Columns
+    positive_class: int
+
+    @classmethod
+    def of(
+        cls, outputs: Columns, targets: Columns, weights: Columns | None = None, positive_class: int = 1
+    ) -> "Predictions":
+        """Build predictions from a model's outputs. Raises Invalid(BAD_SCORE) if a target is not one of its classes."""
+        logits, labels = to_logits_and_labels(outputs, targets)
+        return cls(logits, labels, np.ones(len(labels)) if weights is None else weights, positive_class)
+
+    def count_classes(self) -> tuple[Columns, Columns, Columns]:
+        """Return, for each class, the weight of the rows that have it, that are predicted to, and that are both."""
+        predicted, classes = self.logits.argmax(axis=1), self.logits.shape[1]
+        return (
+            _add_by_index(self.labels, self.weights, classes),
+            _add_by_index(predicted, self.weights, classes),
+            _add_by_index(self.labels, self.weights * (predicted == self.labels), classes),
+        )
+
+    def count_by_rank(self) -> tuple[Columns, Columns]:
+        """Return the weights of the positive and the negative rows at each distinct score, from the lowest score up."""
+        self.require_two_classes()
+        scores = self.logits[:, self.positive_class] - self.logits[:, 1 - self.positive_class]
+        distinct, ranks = np.unique(scores, return_inverse=True)
+        is_positive = self.labels == self.positive_class
+        return (
+            _add_by_index(ranks, self.weights * is_positive, len(distinct)),
+            _add_by_index(ranks, self.weights * ~is_positive, len(distinct)),
+        )
+
+    def require_two_classes(self) -> None:
+        """Raise Invalid unless the model has two classes, and both occur."""
+        if self.logits.shape[1] != 2:
+            raise Invalid(Reason.BAD_SHAPE, "the metric is for two classes", classes=self.logits.shape[1])
+        self.require_several_classes()
+
+    def require_several_classes(self) -> None:
+        """Raise Invalid(BAD_SCORE) unless at least two classes occur."""
+        if np.count_nonzero(_add_by_index(self.labels, self.weights, 0)) < 2:
+            raise Invalid(Reason.BAD_SCORE, "the metric is undefined for one class")
+
+
+Statistic = Callable[[Predictions], float]
+
+
+def compute_macro_f1(rows: Predictions) -> float:
+    """Return the mean F1 score of all classes that are predicted or present."""
+    actual, predicted, hits = rows.count_classes()
+    sizes = actual + predicted
+    return _mean(2 * hits[sizes > 0] / sizes[sizes > 0])
+
+
+def compute_binary_f1(rows: Predictions) -> float:
+    """Return the F1 score of the positive class."""
+    rows.require_two_classes()
+    actual, predicted, hits = (float(counts[rows.positive_class]) for counts in rows.count_classes())
+    return 2 * hits / (actual + predicted)
+
+
+def compute_balanced_accuracy(rows: Predictions) -> float:
+    """Return the mean recall of all classes that are present."""
+    actual, _, hits = rows.count_classes()
+    return _mean(hits[actual > 0] / actual[actual > 0])
+
+
+def compute_quadratic_kappa(rows: Predictions) -> float:
+    """Return Cohen's kappa, in which a mistake costs the squared difference of the class numbers."""
+    rows.require_several_classes()
+    observed = sum_in_order(rows.weights * np.square(rows.logits.argmax(axis=1) - rows.labels))
+    actual, predicted, _ = rows.count_classes()
+    (mean, variance), (predicted_mean, predicted_variance) = _compute_moments(actual), _compute_moments(predicted)
+    by_chance = variance + predicted_variance + (mean - predicted_mean) * (mean - predicted_mean)
+    return 1 - observed / sum_in_order(actual) / by_chance
+
+
+def compute_auroc(rows: Predictions) -> float:
+    """Return the probability that a positive row ranks above a negative one, with ties counting half."""
+    positives, negatives = rows.count_by_rank()
+    twice_below = 2 * np.cumsum(negatives) - negatives
+    return sum_in_order(positives * twice_below) / (2 * sum_in_order(positives) * sum_in_order(negatives))
+
+
+def compute_average_precision(rows: Predictions) -> float:
+    """Return the precision at each threshold, weighted by the recall that it adds, without interpolation."""
+    positives, negatives = (counts[::-1] for counts in rows.count_by_rank())
+    adds_recall = positives > 0
+    precisions = np.cumsum(positives)[adds_recall] / np.cumsum(positives + negatives)[adds_recall]
+    return sum_in_order(positives[adds_recall] * precisions) / sum_in_order(positives)
+
+
+def _compute_moments(counts: Columns) -> tuple[float, float]:
+    """Return the mean and the variance of the class number, given each class's weight."""
+    numbers, shares = np.arange(len(counts)), counts / sum_in_order(counts)
+    mean = sum_in_order(shares * numbers)
+    return mean, sum_in_order(shares * np.square(numbers - mean))
+
+
+def _add_by_index(indices: Labels, weights: Columns, length: int) -> Columns:
+    return np.bincount(indices, weights, length).astype(np.float64, copy=False)
+
+
+def _mean(values: Columns) -> float:
+    return math.fsum(values.tolist()) / len(values)

@@ -1,0 +1,310 @@
+"""The table of metrics, with each one's names, task, loss, unit, direction and training objective.
+
+On chain, a score is an integer in millionths, and higher is always better. A metric's score is therefore its value if
+that rises to 1 for a perfect model, and its negated value if that falls to 0.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import StrEnum
+from fractions import Fraction
+from math import prod, sqrt
+from types import MappingProxyType
+from typing import Final
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.metrics import losses, statistics
+
+
+class Task(StrEnum):
+    """The kind of problem that a metric is for."""
+
+    REGRESSION = "regression"
+    CLASSIFICATION = "classification"
+    LANGUAGE_MODEL = "language model"
+
+
+class Objective(StrEnum):
+    """The loss to train a model with, so that it scores well."""
+
+    SQUARED_ERROR = "squared error"
+    ABSOLUTE_ERROR = "absolute error"
+    SQUARED_LOG_ERROR = "squared error of log(1 + target)"
+    RELATIVE_ERROR = "absolute error divided by |target|"
+    LOG_LOSS = "log loss"
+    BALANCED_LOG_LOSS = "log loss with balanced class weights"
+    NEXT_TOKEN = "cross-entropy of the next token"  # noqa: S105  (no password)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Metric:
+    """Everything that the software knows about one metric.
+
+    A metric is either a mean of per-row losses, or a `statistic` of all rows. A language model's loss is computed by
+    the engine, a few positions at a time, so its record has neither function.
+    """
+
+    name: str  # in an evaluator file
+    option: str  # for `--metric`
+    label: str  # in reports for people
+    description: str  # of the score on chain
+    task: Task
+    objective: Objective
+    since: int = 1  # the first version of the evaluator format that has it
+    is_higher_better: bool = False
+    loss: losses.Loss | None = None
+    loss_power: int = 0  # the loss is in the target's unit to this power
+    takes_root: bool = False  # of the mean loss
+    divides_by_variance: bool = False  # the mean loss, by that of the target
+    statistic: statistics.Statistic | None = None
+    is_binary: bool = False
+    needs_positive_class: bool = False
+    uses_top_class: bool = False  # only the largest logit counts, so a decision threshold matters
+    is_ordinal: bool = False  # the order of the classes matters
+    needs_nonnegative_target: bool = False
+    needs_nonzero_target: bool = False
+
+    @property
+    def is_regression(self) -> bool:
+        return self.task is Task.REGRESSION
+
+    @property
+    def is_classification(self) -> bool:
+        return self.task is Task.CLASSIFICATION
+
+    @property
+    def is_language_model(self) -> bool:
+        return self.task is Task.LANGUAGE_MODEL
+
+    @property
+    def best_score(self) -> int:
+        """The score of a perfect model, in millionths."""
+        return 1_000_000 if self.is_higher_better else 0
+
+    @property
+    def unit_power(self) -> int:
+        """The power of the target's unit in which the metric is measured: 1 for RMSE, 2 for MSE, and 0 for R²."""
+        return 0 if self.divides_by_variance else self.loss_power // (2 if self.takes_root else 1)
+
+    @property
+    def needs_raw_values(self) -> bool:
+        """Whether shifting or standardizing both target and prediction changes which model is better."""
+        return self.is_regression and self.loss_power == 0
+
+    @property
+    def compares_rows(self) -> bool:
+        """Whether a score needs all rows' targets, and not only their losses."""
+        return self.statistic is not None or self.divides_by_variance
+
+    @property
+    def is_mean_loss(self) -> bool:
+        """Whether a score is linear in each row's loss, so that losses can be added and compared row by row."""
+        return not self.compares_rows and not self.takes_root
+
+    def compute_unit(self, scale: float, unit: float = 1.0) -> float:
+        """Return the factor by which losses are multiplied, so that errors are measured in multiples of `scale`."""
+        return unit / prod([scale] * self.loss_power)  # pow() is not bit-exact
+
+    def score_mean_loss(self, mean: Fraction) -> Fraction:
+        """Convert a mean loss to a score. If the metric divides it by the variance, the caller has done so."""
+        error = Fraction(sqrt(mean)) if self.takes_root else mean
+        return 1 - error if self.is_higher_better else -error
+
+
+# Append-only: published evaluators name these metrics, and their scores must keep every bit.
+_TABLE: Final = (
+    Metric(
+        name="r2",
+        option="r2",
+        label="R²",
+        description="R², the fraction of the target's variance that the model explains",
+        task=Task.REGRESSION,
+        objective=Objective.SQUARED_ERROR,
+        is_higher_better=True,
+        loss=losses.compute_squared_errors,
+        loss_power=2,
+        divides_by_variance=True,
+    ),
+    Metric(
+        name="mse",
+        option="mse",
+        label="MSE",
+        description="negative mean squared error (MSE)",
+        task=Task.REGRESSION,
+        objective=Objective.SQUARED_ERROR,
+        loss=losses.compute_squared_errors,
+        loss_power=2,
+    ),
+    Metric(
+        name="mae",
+        option="mae",
+        label="MAE",
+        description="negative mean absolute error (MAE)",
+        task=Task.REGRESSION,
+        objective=Objective.ABSOLUTE_ERROR,
+        loss=losses.compute_absolute_errors,
+        loss_power=1,
+    ),
+    Metric(
+        name="accuracy",
+        option="accuracy",
+        label="accuracy",
+        description="accuracy, the fraction of samples classified correctly",
+        task=Task.CLASSIFICATION,
+        objective=Objective.LOG_LOSS,
+        is_higher_better=True,
+        loss=losses.compute_zero_one_losses,
+        uses_top_class=True,
+    ),
+    Metric(
+        name="f1",
+        option="f1",
+        label="macro F1",
+        description="F1, averaged over the classes (macro F1)",
+        task=Task.CLASSIFICATION,
+        objective=Objective.LOG_LOSS,
+        is_higher_better=True,
+        statistic=statistics.compute_macro_f1,
+        uses_top_class=True,
+    ),
+    Metric(
+        name="auroc",
+        option="auc",
+        label="AUC",
+        description="AUC, the area under the ROC curve",
+        task=Task.CLASSIFICATION,
+        objective=Objective.LOG_LOSS,
+        is_higher_better=True,
+        statistic=statistics.compute_auroc,
+        is_binary=True,
+    ),
+    Metric(
+        name="cross_entropy",
+        option="log-loss",
+        label="log loss",
+        description="negative log loss (mean cross-entropy)",
+        task=Task.CLASSIFICATION,
+        objective=Objective.LOG_LOSS,
+        loss=losses.compute_cross_entropies,
+    ),
+    Metric(
+        name="next_token",
+        option="next-token",
+        label="nats per token",
+        description="negative cross-entropy of the next token, in nats",
+        task=Task.LANGUAGE_MODEL,
+        objective=Objective.NEXT_TOKEN,
+    ),
+    Metric(
+        name="rmse",
+        option="rmse",
+        label="RMSE",
+        description="negative root mean squared error (RMSE)",
+        task=Task.REGRESSION,
+        objective=Objective.SQUARED_ERROR,
+        since=2,
+        loss=losses.compute_squared_errors,
+        loss_power=2,
+        takes_root=True,
+    ),
+    Metric(
+        name="rmsle",
+        option="rmsle",
+        label="RMSLE",
+        description="negative root mean squared error of log(1 + value) (RMSLE); a negative prediction counts as 0",
+        task=Task.REGRESSION,
+        objective=Objective.SQUARED_LOG_ERROR,
+        since=4,
+        loss=losses.compute_squared_log_errors,
+        takes_root=True,
+        needs_nonnegative_target=True,
+    ),
+    Metric(
+        name="mape",
+        option="mape",
+        label="MAPE",
+        description="negative mean absolute percentage error (MAPE), as a fraction",
+        task=Task.REGRESSION,
+        objective=Objective.RELATIVE_ERROR,
+        since=4,
+        loss=losses.compute_percentage_errors,
+        needs_nonzero_target=True,
+    ),
+    Metric(
+        name="smape",
+        option="smape",
+        label="SMAPE",
+        description="negative symmetric mean absolute percentage error (SMAPE), as a fraction from 0 to 2",
+        task=Task.REGRESSION,
+        objective=Objective.RELATIVE_ERROR,
+        since=4,
+        loss=losses.compute_symmetric_percentage_errors,
+    ),
+    Metric(
+        name="average_precision",
+        option="average-precision",
+        label="average precision",
+        description="average precision, the area under the positive class's precision-recall curve",
+        task=Task.CLASSIFICATION,
+        objective=Objective.LOG_LOSS,
+        since=4,
+        is_higher_better=True,
+        statistic=statistics.compute_average_precision,
+        is_binary=True,
+        needs_positive_class=True,
+    ),
+    Metric(
+        name="binary_f1",
+        option="binary-f1",
+        label="binary F1",
+        description="F1 of the positive class (binary F1)",
+        task=Task.CLASSIFICATION,
+        objective=Objective.BALANCED_LOG_LOSS,
+        since=4,
+        is_higher_better=True,
+        statistic=statistics.compute_binary_f1,
+        is_binary=True,
+        needs_positive_class=True,
+        uses_top_class=True,
+    ),
+    Metric(
+        name="balanced_accuracy",
+        option="balanced-accuracy",
+        label="balanced accuracy",
+        description="balanced accuracy, the mean recall of the classes",
+        task=Task.CLASSIFICATION,
+        objective=Objective.BALANCED_LOG_LOSS,
+        since=4,
+        is_higher_better=True,
+        statistic=statistics.compute_balanced_accuracy,
+        uses_top_class=True,
+    ),
+    Metric(
+        name="quadratic_kappa",
+        option="quadratic-kappa",
+        label="quadratic kappa",
+        description="Cohen's kappa with quadratic weights, for ordered classes",
+        task=Task.CLASSIFICATION,
+        objective=Objective.BALANCED_LOG_LOSS,
+        since=4,
+        is_higher_better=True,
+        statistic=statistics.compute_quadratic_kappa,
+        uses_top_class=True,
+        is_ordinal=True,
+    ),
+)
+METRICS: Final[Mapping[str, Metric]] = MappingProxyType({metric.name: metric for metric in _TABLE})
+_SPELLINGS: Final = {**METRICS, **{metric.option: metric for metric in _TABLE}}
+
+
+def get_metric(name: str) -> Metric:
+    """Return the metric with this name or option. Raises Invalid(BAD_EVALUATOR) if there is none."""
+    if name not in _SPELLINGS:
+        raise Invalid(Reason.BAD_EVALUATOR, "unknown metric", metric=name[:64])
+    return _SPELLINGS[name]
+
+
+def list_metrics(version: int) -> tuple[str, ...]:
+    """Return the names of the metrics that this version of the evaluator format has."""
+    return tuple(metric.name for metric in _TABLE if metric.since <= version)

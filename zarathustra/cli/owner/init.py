@@ -51,8 +51,18 @@ if TYPE_CHECKING:
 
 COLUMN_OPTIONS: Final = ("target", "has_classes", "dropped", "decimal")
 SHARE_OPTIONS: Final = ("guaranteed", "full_gain")
-COMPETITION_OPTIONS: Final = ("deadline", "prize", "licence", "group", "time", "metric", "baseline", "is_fixed")
-INHERITED_OPTIONS: Final = ("target", "has_classes", "dropped", "tokenizer", "metric", "baseline", "model", "is_fixed")
+SCORING_OPTIONS: Final = ("metric", "positive_class", "weight", "other_targets")
+COMPETITION_OPTIONS: Final = ("deadline", "prize", "licence", "group", "time", *SCORING_OPTIONS, "baseline", "is_fixed")
+INHERITED_OPTIONS: Final = (
+    "target",
+    "has_classes",
+    "dropped",
+    "tokenizer",
+    *SCORING_OPTIONS,
+    "baseline",
+    "model",
+    "is_fixed",
+)
 PUBLIC_ROWS: Final = (
     "Without --holdout, the test rows and their labels are public. Models can overfit them, and the noise that is "
     "added against this can make a worse model win. To pay for predictions on unseen data, add --holdout 0.3 and "
@@ -80,7 +90,13 @@ class DeadlineType(click.ParamType):
     help="Your data: a table (CSV, Parquet, Feather, Excel, JSON or npz, also compressed), a folder with a "
     "subfolder of images for each class, or a .txt file.",
 )
-@click.option("--target", metavar="COLUMN", help="The column to predict.")
+@click.option(
+    "--target",
+    "targets",
+    multiple=True,
+    metavar="COLUMN",
+    help="The column to predict. Repeat it for several numeric targets, whose scores are averaged.",
+)
 @click.option(
     "--holdout", type=float, metavar="SHARE", help="The fraction of the rows to hide as the test set, e.g. 0.3."
 )
@@ -113,8 +129,14 @@ class DeadlineType(click.ParamType):
 @click.option(
     "--metric",
     type=click.Choice(tuple(METRICS), case_sensitive=False),
-    help="By default rmse for numbers, accuracy for balanced classes, and otherwise auc or log-loss.",
+    help="By default rmse for numbers, accuracy for balanced classes, and otherwise auc or log-loss. f1 is macro F1.",
 )
+@click.option(
+    "--positive-class",
+    metavar="CLASS",
+    help="The class that binary-f1 and average-precision are about. By default 1, true or yes.",
+)
+@click.option("--weight", metavar="COLUMN", help="The column with each row's weight in the score. It is not an input.")
 @click.option(
     "--baseline", type=click.Choice(BASELINES), help="The model to beat. By default, the best of the built-in ones."
 )
@@ -154,6 +176,8 @@ def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bo
 
     Without --data, it is a small example that you can publish as it is, or adapt.
     """
+    targets = options.pop("targets")
+    options |= {"target": targets[0] if targets else None, "other_targets": targets[1:]}
     given = {name: value for name, value in options.items() if _is_given(name, value)}
     _validate_options(context, given, has_data=data is not None)
     path = load_context_profile(context).network
@@ -192,6 +216,7 @@ def _is_given(name: str, value: object) -> bool:
 def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_data: bool) -> None:
     """Raise a usage error for an option that would have no effect."""
     flags = {parameter.name: parameter.opts[0] for parameter in context.command.params}
+    flags |= {"target": "--target", "other_targets": "a second --target"}
     is_competition = "holdout" in given or "after" in given
     rules = (
         (not has_data, (*COLUMN_OPTIONS, *COMPETITION_OPTIONS, "tokenizer", "holdout", "after"), "needs --data"),

@@ -34,13 +34,15 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
     data: Any,
     *,
     deadline: Deadline,
-    target: str | None = None,
+    target: str | Sequence[str] | None = None,
     prize: str | None = None,
     guaranteed: float = GUARANTEED,
     full_gain: float = FULL_GAIN,
     licence: str | None = None,
     holdout: float = 0.3,
     metric: str | None = None,
+    positive_class: str | int | None = None,
+    weight: str | None = None,
     group: str | None = None,
     time_column: str | None = None,
     drop: Sequence[str] = (),
@@ -63,15 +65,19 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
             format, a text file, or a folder with a subfolder of images for each class.
         deadline: When entries close: a `datetime`, `date` or `timedelta`, or a string such as "2027-02-01" or "30d".
             A time without a time zone is in UTC.
-        target: The column to predict. A table needs it.
+        target: The column to predict, or a list of numeric columns, whose scores are averaged. A table needs it.
         prize: An amount with its unit, such as "2 ETH" or "5000 USDC". The best model that beats the baseline wins.
             Without it, only a statistically proven gain is paid, with up to 2 ETH.
         guaranteed: The share of the prize that the winner gets for any gain.
         full_gain: The gain that wins the whole prize, as a share of the baseline's distance from a perfect score.
         licence: The licence of the winning model. By default Apache-2.0.
         holdout: The share of rows to hide.
-        metric: One of "accuracy", "log-loss", "auc", "f1", "rmse", "mae" and "r2". By default it is RMSE for numbers,
-            accuracy for balanced classes, and otherwise AUC or log loss.
+        metric: For numbers, "rmse", "mse", "mae", "r2", "rmsle", "mape" or "smape". For classes, "accuracy",
+            "balanced-accuracy", "log-loss", "auc", "average-precision", "f1" (macro F1), "binary-f1" or
+            "quadratic-kappa". By default it is RMSE for numbers, accuracy for balanced classes, and otherwise AUC or
+            log loss.
+        positive_class: The class that "binary-f1" and "average-precision" are about. By default 1, true or yes.
+        weight: The column with each row's weight in the score. It is not an input.
         group: Hide whole groups by this column, such as all rows of a customer.
         time_column: Hide the latest rows by this column.
         drop: Columns to leave out.
@@ -97,6 +103,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         raise Invalid(Reason.BAD_SETTING, f"scikit-learn is not installed: {build_install_hint('data')}")
     from zarathustra.sdk.competitions.creation import init_competition  # needs the extra `data`
 
+    targets = [target] if isinstance(target, str) else list(target if target is not None else ())
     options = Options(
         deadline=parse_deadline(deadline, now=time.time()),
         prize=prize,
@@ -104,10 +111,13 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         full_gain=full_gain,
         licence=licence,
         holdout=holdout,
-        target=target,
+        target=targets[0] if targets else None,
+        other_targets=targets[1:],
+        weight=weight,
         group=group,
         time=time_column,
         metric=metric,
+        positive_class=None if positive_class is None else str(positive_class),
         baseline=baseline,
         model=Path(model) if isinstance(model, str) else model,
         is_fixed=fixed_architecture,

@@ -16,11 +16,12 @@ from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.promotion import mean_score
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, Wei
-from zarathustra.formats.evaluators.goals import NEXT_TOKEN
+from zarathustra.formats import metrics
 from zarathustra.formats.evaluators.holdout import BLOCKS, FORMAT, MIN_ROWS
 from zarathustra.formats.measures import Measure, describe_evaluator
 from zarathustra.formats.metadata import MAX_TITLE, link_preprocessing
 from zarathustra.formats.preprocessing import Preprocessing, encode_preprocessing
+from zarathustra.formats.versions import EVALUATOR_4
 from zarathustra.formats.work import count_max_rows
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound
 from zarathustra.sdk.baselines.validation import Progress, Validation
@@ -44,18 +45,9 @@ from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
 
 # The values of --metric, and their names in an evaluator.
-METRICS: Final = {
-    "accuracy": "accuracy",
-    "log-loss": "cross_entropy",
-    "auc": "auroc",
-    "f1": "f1",
-    "rmse": "rmse",
-    "mae": "mae",
-    "r2": "r2",
-}
+METRICS: Final = {one.option: one.name for one in metrics.METRICS.values() if not one.is_language_model}
 BASELINES: Final = ("best", "linear")
 FEW_ROWS: Final = 5_000  # with fewer hidden rows, many real improvements cannot be proven, and luck can decide
-EVALUATOR_4: Final = "evaluator/4"
 LICENCE: Final = "Apache-2.0"
 NO_PRIZE: Final = (
     "Without --prize, only a statistically proven gain is paid, and often nobody wins. With --prize '2 ETH', the best "
@@ -73,6 +65,9 @@ class Options:
     inherits its training data. `metric` is a key of METRICS, and is chosen from the target by default. `baseline` is
     "best" or "linear". `block_seconds` is the chain's block time.
 
+    `other_targets` are further columns to predict, `weight` is the column with each row's weight, and `positive_class`
+    names the class that a metric such as binary F1 is about.
+
     A competition on a table accepts models of any architecture, unless `is_fixed` is set. `model` is the owner's own
     baseline for a table or images, in any form that `import_model` accepts; with it, any architecture is accepted.
 
@@ -89,7 +84,10 @@ class Options:
     target: str | None = None
     group: str | None = None
     time: str | None = None
+    other_targets: Sequence[str] = ()
+    weight: str | None = None
     metric: str | None = None
+    positive_class: str | None = None
     baseline: str = "best"
     model: Any = None
     is_fixed: bool = False
@@ -325,7 +323,8 @@ def _offer_proven_gain(parts: Parts, options: Options, measure: Measure, baselin
     if prize.full_gain == MIN_FULL_GAIN or margin + prize.min_gain <= 2 * prize.full_gain:
         return prize, terms, []
     warning = "A model would have to halve the baseline's loss to be paid, so there may be no winner. Hide more rows"
-    return prize, terms, [warning + (", or use --metric log-loss." if measure.metric in ("accuracy", "f1") else ".")]
+    is_coarse = metrics.get_metric(measure.metric).uses_top_class
+    return prize, terms, [warning + (", or use --metric log-loss." if is_coarse else ".")]
 
 
 def _count_samples(parts: Parts) -> int:
@@ -333,7 +332,8 @@ def _count_samples(parts: Parts) -> int:
 
 
 def _has_few_rows(measure: Measure) -> bool:
-    return (measure.test_rows or 0) < FEW_ROWS and measure.metric != NEXT_TOKEN  # a sequence has many tokens
+    has_many_tokens = metrics.get_metric(measure.metric).is_language_model
+    return (measure.test_rows or 0) < FEW_ROWS and not has_many_tokens
 
 
 def _estimate_margins(validation: Validation, hidden_rows: int) -> dict[str, Micro]:

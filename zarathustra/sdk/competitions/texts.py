@@ -39,7 +39,8 @@ def build_text_parts(corpus: Path, options: Options) -> Parts:
     """
     if options.model is not None:
         raise Invalid(Reason.BAD_SETTING, "--model is for tables and images; a text has a fixed architecture")
-    if options.group or options.time or options.metric or options.target or options.dropped or options.has_classes:
+    columns = (options.group, options.time, options.target, options.weight, options.dropped)
+    if any(columns) or options.metric or options.positive_class or options.has_classes:
         why = "a text takes no column options and no --metric: its end is hidden, and it is scored in bits per byte"
         raise Invalid(Reason.BAD_SETTING, why)
     text = load_tokens(corpus, options.tokenizer)

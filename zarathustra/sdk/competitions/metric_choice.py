@@ -1,0 +1,105 @@
+"""Chooses a new competition's metric, checks that it fits the target, and writes it as the keys of an evaluator."""
+
+from itertools import pairwise
+from typing import Any, Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS, MAX_TARGETS
+from zarathustra.formats.metrics import METRICS, Metric, Task, get_metric
+from zarathustra.formats.preprocessing import Array, Target, match_categories
+from zarathustra.formats.versions import EVALUATOR_4
+
+# Ratio of the largest class to the smallest; above it, accuracy rewards ignoring the small class.
+IMBALANCE: Final = 1.5
+MIN_AUC_ROWS: Final = 100  # AUC is the default only if the smaller class has this many training rows
+USUAL_POSITIVES: Final = {("0", "1"), ("-1", "1"), ("false", "true"), ("no", "yes")}  # the second class is meant
+
+
+def choose_scoring(
+    target: Target, targets: Array, *, metric: str | None, positive_class: str | None, weight: str | None, is_raw: bool
+) -> dict[str, Any]:
+    """Return the evaluator's keys for the metric, and its `format` if they need `evaluator/4`.
+
+    `targets` holds the encoded targets, with a column for each if there are several. `weight` is the label that holds
+    the rows' weights. `is_raw` means that the model predicts in the target's own unit. Raises Invalid(BAD_SETTING) if
+    the options do not fit the target.
+    """
+    chosen = get_metric(metric or _choose_default(target, targets))
+    if why := _find_task_problem(chosen, target) or _find_value_problem(chosen, target, targets, is_raw=is_raw):
+        raise Invalid(Reason.BAD_SETTING, f"--metric {chosen.option} {why}")
+    count = targets[0].size
+    if count > MAX_TARGETS:
+        raise Invalid(Reason.BAD_SETTING, f"a competition can have at most {MAX_TARGETS} targets")
+    options = {
+        "positive_class": _find_positive_class(chosen, target, positive_class),
+        "targets": count if count > 1 else None,
+        "weight": weight,
+    }
+    added = {key: value for key, value in options.items() if value is not None}
+    is_new = added or chosen.name not in HOLDOUT_METRICS
+    return {**({"format": EVALUATOR_4} if is_new else {}), "metric": chosen.name, **added}
+
+
+def _choose_default(target: Target, targets: Array) -> str:
+    classes = len(target.classes)
+    if not classes:
+        return "rmse"
+    sizes = np.bincount(targets.ravel(), minlength=classes)
+    if sizes.max() <= IMBALANCE * sizes.min():
+        return "accuracy"
+    return "auc" if classes == 2 and sizes.min() >= MIN_AUC_ROWS else "log-loss"
+
+
+def _find_task_problem(metric: Metric, target: Target) -> str:
+    name, classes = repr(target.name), len(target.classes)
+    if classes and not metric.is_classification:
+        return f"is for a numeric target, but {name} has {classes} classes: use {_list_options(classes)}"
+    if not classes and not metric.is_regression:
+        return f"is for classes, but {name} is numeric: use {_list_options(0)}, or add --classes"
+    if metric.is_binary and classes > 2:
+        return f"is for two classes, but {name} has {classes}: use {_list_options(classes)}"
+    if metric.is_ordinal and classes > 2 and not _are_ascending_numbers(target.classes):
+        return f"needs to know the order of the classes: replace those of {name} with numbers, such as 1, 2 and 3"
+    return ""
+
+
+def _list_options(classes: int) -> str:
+    task = Task.CLASSIFICATION if classes else Task.REGRESSION
+    *others, last = (one.option for one in METRICS.values() if one.task is task and not (one.is_binary and classes > 2))
+    return f"{', '.join(others)} or {last}"
+
+
+def _are_ascending_numbers(classes: tuple[str, ...]) -> bool:
+    try:
+        return all(float(one) < float(following) for one, following in pairwise(classes))
+    except ValueError:
+        return False
+
+
+def _find_value_problem(metric: Metric, target: Target, targets: Array, *, is_raw: bool) -> str:
+    if metric.needs_raw_values and not (is_raw and target.mean == 0 and target.scale == 1):
+        return "needs predictions in the target's own unit, which only a table with an open architecture has"
+    if metric.needs_nonnegative_target and (targets < 0).any():
+        return f"is undefined for negative targets, such as {targets.min():g}: use rmse"
+    if metric.needs_nonzero_target and not targets.all():
+        return "divides by the target, which is 0 in some rows: use smape or mae"
+    return ""
+
+
+def _find_positive_class(metric: Metric, target: Target, name: str | None) -> int | None:
+    """Return the number of the positive class, or None if the metric has none."""
+    if not metric.needs_positive_class:
+        if name is not None:
+            needing = " and ".join(one.option for one in METRICS.values() if one.needs_positive_class)
+            raise Invalid(Reason.BAD_SETTING, f"--positive-class is only for the metrics {needing}")
+        return None
+    if name is None and tuple(one.casefold() for one in target.classes) in USUAL_POSITIVES:
+        return 1
+    number = -1 if name is None else int(match_categories(target.classes, np.array([name], object))[0])
+    if number < 0:
+        choices = " or ".join(map(repr, target.classes))
+        raise Invalid(Reason.BAD_SETTING, f"--metric {metric.option} needs a --positive-class, which is {choices}")
+    return number

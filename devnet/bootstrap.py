@@ -6,7 +6,15 @@ from contextlib import asynccontextmanager
 
 from devnet.keys import AdministratorKey, OperatorKeys
 from devnet.parts.chain import DevelopmentChain
-from devnet.token import DevelopmentToken, allow_token, deploy_token
+from devnet.token import (
+    MIN_FEE,
+    USDC_MIN_FEE,
+    DevelopmentToken,
+    DevelopmentUsdc,
+    allow_tokens,
+    deploy_token,
+    deploy_usdc,
+)
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import create_topics
 from zarathustra.bus.topics import Profile, group_name
@@ -91,16 +99,22 @@ async def deploy_contracts(
     return record
 
 
-async def offer_token(
+async def offer_tokens(
     chain: DevelopmentChain, rpc: Rpc, file: NetworkFile, administrator: AdministratorKey
-) -> DevelopmentToken:
-    """Deploy a worthless ERC-20 token from a new account, and add it to the tokens that projects may pay in."""
-    faucet = EcdsaSecretKey.generate()
-    await chain.fund(rpc, compute_address(faucet), FAUCET)
-    sender = Sender(rpc, faucet.reveal(), chain_id=chain.chain_id, on_intent=log_intent, poll_s=HURRY_SECONDS)
-    token = await deploy_token(rpc, sender)
-    await allow_token(file, administrator.key, token.address, poll_seconds=HURRY_SECONDS)
-    return token
+) -> tuple[DevelopmentToken, DevelopmentUsdc]:
+    """Deploy two worthless ERC-20 tokens, and add them to the tokens that projects may pay in."""
+    sender = await create_faucet(chain, rpc)
+    token, usdc = await deploy_token(rpc, sender), await deploy_usdc(sender)
+    min_fees = {token.address: MIN_FEE, usdc.address: USDC_MIN_FEE}
+    await allow_tokens(file, administrator.key, min_fees, poll_seconds=HURRY_SECONDS)
+    return token, usdc
+
+
+async def create_faucet(chain: DevelopmentChain, rpc: Rpc) -> Sender:
+    """Create an account with test ETH, and return its sender."""
+    key = EcdsaSecretKey.generate()
+    await chain.fund(rpc, compute_address(key), FAUCET)
+    return Sender(rpc, key.reveal(), chain_id=chain.chain_id, on_intent=log_intent, poll_s=HURRY_SECONDS)
 
 
 async def register_operators(

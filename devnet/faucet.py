@@ -1,12 +1,13 @@
-"""`zarathustra devnet fund`: gives test ETH to an address on a network that `devnet up` is running."""
+"""`zarathustra devnet fund`: gives test ETH and mock USDC to an address on a network that `devnet up` is running."""
 
 from contextlib import suppress
 from pathlib import Path
 
-from devnet.bootstrap import FAUCET
+from devnet.bootstrap import FAUCET, create_faucet
 from devnet.parts.anvil import Anvil
 from devnet.parts.chain import ChainError
 from devnet.paths import RUNS
+from devnet.token import USDC, DevelopmentUsdc
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.core.errors import Retry
@@ -25,8 +26,11 @@ async def fund(address: str, directory: Path | None) -> str:
         if not (folder / "network.json").exists():
             continue
         chain = Anvil(log_file=folder / "logs" / "anvil.log")  # never started; used only for its RPC call
-        async with HttpRpc(load_network(folder / "network.json").rpc_urls) as rpc:
+        network = load_network(folder / "network.json")
+        async with HttpRpc(network.rpc_urls) as rpc:
             with suppress(Retry):
                 await chain.fund(rpc, account, FAUCET)
+                if USDC in network.tokens:
+                    await DevelopmentUsdc(network.tokens[USDC], await create_faucet(chain, rpc)).give(account)
                 return f"{address} has {format_ether(FAUCET)}"
     raise ChainError("no network runs, or its chain is no anvil; start one with `zarathustra devnet up`")

@@ -18,7 +18,7 @@ from devnet.bootstrap import (
     create_all_topics,
     deploy_contracts,
     in_a_hurry,
-    offer_token,
+    offer_tokens,
     register_operators,
 )
 from devnet.keys import AdministratorKey, OperatorKeys, create_administrator_key, create_operator_keys
@@ -28,7 +28,7 @@ from devnet.parts.kafka import KafkaBroker
 from devnet.parts.ports import find_free_port
 from devnet.running.processes import ProcessSpec, Supervisor, python_service
 from devnet.running.progress import Progress
-from devnet.token import DevelopmentToken
+from devnet.token import USDC, DevelopmentToken, DevelopmentUsdc
 from services.aggregator.settings import Settings as AggregatorSettings
 from services.dropbox.settings import Settings as DropBoxSettings
 from services.evaluator.settings import Settings as EvaluatorSettings
@@ -86,6 +86,7 @@ class Devnet:
     treasury: Address
     chain: DevelopmentChain
     token: DevelopmentToken
+    usdc: DevelopmentUsdc
     broker: KafkaBroker
     aggregators: Sequence[int] = field(default=(1,))
 
@@ -109,10 +110,11 @@ class Devnet:
         return spec.ready_url.removesuffix("/readyz")
 
     async def fund(self, address: Address, amount: Wei = FAUCET) -> None:
-        """Give `address` test ETH, and the same amount of the development token."""
+        """Give `address` test ETH, the same amount of the development token, and a million mock USDC."""
         await self.chain.fund(self.rpc, address, amount)
         async with in_a_hurry(self.chain, self.rpc):
             await self.token.give(address, amount)
+            await self.usdc.give(address)
 
 
 @asynccontextmanager
@@ -153,9 +155,10 @@ async def run_devnet(
                 file = _build_network_file(chain.url, ipfs_url, record)
                 network = file.network
                 await supervisor.wait_until_ready(["store"], timeout_s=READY_SECONDS)
-                token, _ = await asyncio.gather(
-                    offer_token(chain, rpc, file, administrator), register_operators(chain, rpc, network, operators)
+                (token, usdc), _ = await asyncio.gather(
+                    offer_tokens(chain, rpc, file, administrator), register_operators(chain, rpc, network, operators)
                 )
+            file = replace(file, tokens={USDC: usdc.address})
             await chain.end_setup(rpc)
             await starting
             await create_all_topics(broker.bootstrap_servers, network.deployment, operators)
@@ -165,7 +168,7 @@ async def run_devnet(
 
         devnet = Devnet(
             directory=directory,
-            network=network,
+            network=file.network,
             network_file=network_file,
             rpc=rpc,
             supervisor=supervisor,
@@ -174,6 +177,7 @@ async def run_devnet(
             treasury=treasury,
             chain=chain,
             token=token,
+            usdc=usdc,
             broker=broker,
         )
         with progress.step("Services of the network and of its operators"):

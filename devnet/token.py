@@ -1,15 +1,16 @@
-"""A worthless ERC-20 token, for trying out projects that pay in a token.
+"""Worthless ERC-20 tokens for trying out projects that pay in a token: a plain one, and a pausable mock USDC.
 
-The administrator allows it through the timelock, like any other token.
+The administrator allows them through the timelock, like any other token.
 """
 
 import asyncio
 import json
+from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from zarathustra.chain.abi import Abi, encode_arguments, parse_abi
+from zarathustra.chain.abi import Abi, encode_arguments, encode_call, parse_abi
 from zarathustra.chain.deployments.addresses import compute_contract_address
 from zarathustra.chain.governing.administration import set_token
 from zarathustra.chain.governing.timelock import OperationState, ScheduledOperation
@@ -25,6 +26,10 @@ PLAIN: Final = "DevelopmentToken"
 RESET_FIRST: Final = "ResetFirstToken"
 SUPPLY: Final = Wei(10**27)
 MIN_FEE: Final = Wei(10**14)  # the same as for ETH
+USDC: Final = "USDC"
+USDC_CONTRACT: Final = "DevelopmentUsdc"
+USDC_MIN_FEE: Final = Wei(250_000)  # 0.25 USDC
+USDC_FAUCET: Final = Wei(1_000_000 * 10**6)
 ABI_FOLDER: Final = Path(__file__).resolve().parent / "abi"
 
 
@@ -38,6 +43,26 @@ class DevelopmentToken:
     async def give(self, address: Address, amount: Wei) -> None:
         """Transfer `amount` of the development token to `address`."""
         await self.faucet.transfer(address, amount)
+
+
+@dataclass(frozen=True)
+class DevelopmentUsdc:
+    """The mock USDC, which has six decimals. Any account, such as `sender`, can mint and pause it."""
+
+    address: Address
+    sender: Sender
+
+    async def give(self, address: Address, amount: Wei = USDC_FAUCET) -> None:
+        """Mint `amount` for `address`."""
+        await self._send("mint", address, amount)
+
+    async def set_paused(self, is_paused: bool) -> None:
+        """Make all transfers revert, as the issuer of a stablecoin can, or allow them again."""
+        await self._send("pause" if is_paused else "unpause")
+
+    async def _send(self, function: str, *arguments: object) -> None:
+        data = encode_call(load_token_abi(USDC_CONTRACT), function, *arguments)
+        await self.sender.send(Transaction(self.address, data))
 
 
 def load_token_abi(name: str = PLAIN) -> Abi:
@@ -57,14 +82,27 @@ async def deploy_token(rpc: Rpc, sender: Sender, *, name: str = PLAIN) -> Develo
     return DevelopmentToken(address, TokenContract(rpc, sender, address))
 
 
+async def deploy_usdc(sender: Sender) -> DevelopmentUsdc:
+    """Deploy the mock USDC. `sender` must send no other transaction meanwhile."""
+    address = compute_contract_address(sender.address, await sender.fetch_next_nonce())
+    await sender.send(Transaction(None, load_token_abi(USDC_CONTRACT).bytecode))
+    return DevelopmentUsdc(address, sender)
+
+
 async def allow_token(file: NetworkFile, key: EcdsaSecretKey, token: Address, *, poll_seconds: float) -> None:
-    """Allow the token for projects: schedule the call at the timelock, wait for its delay, execute it."""
-    call = set_token(token, MIN_FEE)
+    """Allow one token for projects, with the minimum fee MIN_FEE."""
+    await allow_tokens(file, key, {token: MIN_FEE}, poll_seconds=poll_seconds)
+
+
+async def allow_tokens(
+    file: NetworkFile, key: EcdsaSecretKey, min_fees: Mapping[Address, Wei], *, poll_seconds: float
+) -> None:
+    """Allow tokens for projects: schedule the calls at the timelock, wait for its delay, and execute them."""
+    calls = [set_token(token, min_fee) for token, min_fee in min_fees.items()]
     async with open_administrator(file, key, poll_seconds=poll_seconds) as administrator:
-        scheduled = await perform(administrator, call)
-        if not isinstance(scheduled, ScheduledOperation):
-            return  # there is no timelock, so the call was executed directly
-        while scheduled.state is OperationState.WAITING:
-            await asyncio.sleep(poll_seconds)
-            scheduled = await administrator.reader.fetch_operation(scheduled.operation_id)
-        await execute_call(administrator, call)
+        results = [await perform(administrator, call) for call in calls]
+        for call, result in zip(calls, results, strict=True):
+            if isinstance(result, ScheduledOperation):  # without a timelock, the call was executed directly
+                while (await administrator.reader.fetch_operation(result.operation_id)).state is OperationState.WAITING:
+                    await asyncio.sleep(poll_seconds)
+                await execute_call(administrator, call)

@@ -49,12 +49,13 @@ For a competition on a table of yours, follow docs/tutorial.md. Here is one to t
   zarathustra project init diamonds --data {table} \\
     --target price --metric mae --baseline linear --holdout 0.3 --deadline 15min
 
-An account of yours gets ETH with `zarathustra devnet fund ADDRESS`. An operator of yours can take part, as
-docs/guides/operator.md says, with
+An account of yours gets ETH and USDC with `zarathustra devnet fund ADDRESS`. An operator of yours can take part,
+as docs/guides/operator.md says, with
 
   export KAFKA_BOOTSTRAP_SERVERS={kafka} POLL_SECONDS=0.2
 
-Projects can also be in the development token {token}; both accounts hold some of it.
+Projects can also pay in a mock USDC (`--prize "5000 USDC"`), or in the development token
+{token}. Both accounts hold some of each.
 logs: {logs}
 """
 

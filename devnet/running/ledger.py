@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from devnet.token import load_token_abi
+from devnet.token import USDC_CONTRACT, load_token_abi
 from zarathustra.chain.abi import CONTRACTS, load_abi
 from zarathustra.chain.events.scan import ChainScanner
 from zarathustra.chain.nodes.quantities import format_quantity, parse_data, parse_quantity
@@ -57,7 +57,7 @@ async def fetch_gas(rpc: Rpc, deployment: Deployment) -> list[GasUse]:
 def _map_selectors_to_names() -> Mapping[bytes, str]:
     return {
         entry.selector: f"{contract.name}.{name}"
-        for contract in (load_token_abi(), *map(load_abi, CONTRACTS))
+        for contract in (load_token_abi(USDC_CONTRACT), load_token_abi(), *map(load_abi, CONTRACTS))
         for name, entry in contract.functions.items()
     }
 

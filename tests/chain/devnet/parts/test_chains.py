@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
-from devnet.bootstrap import ETHER, deploy_contracts, in_a_hurry, offer_token
+from devnet.bootstrap import ETHER, deploy_contracts, in_a_hurry, offer_tokens
 from devnet.keys import create_administrator_key
 from devnet.parts.chain import DevelopmentChain
 from devnet.parts.chains import CHAINS, build_chain
 from devnet.parts.geth import BINARY_VARIABLE, GethError, build_genesis, find_geth
-from devnet.token import MIN_FEE
+from devnet.token import MIN_FEE, USDC_MIN_FEE
 from tests.kit.chain.geth import skip_without_geth
 from tests.kit.chain.market import DEV_KEYS, deploy_market
 from tests.kit.waiting import until
@@ -106,9 +106,10 @@ async def test_projects_can_use_a_token_allowed_by_the_timelock(
     async with in_a_hurry(chain, rpc):
         record = await deploy_contracts(chain, rpc, administrator, ACCOUNT, operator_count=3)
         reader = MarketReader(rpc, record.deployment)
-        token = await offer_token(chain, rpc, NetworkFile((chain.url,), "", record), administrator)
+        token, usdc = await offer_tokens(chain, rpc, NetworkFile((chain.url,), "", record), administrator)
         await token.give(ACCOUNT, Wei(7))
     assert await reader.fetch_min_fee(token.address) == MIN_FEE
+    assert await reader.fetch_min_fee(usdc.address) == USDC_MIN_FEE
     assert await reader.fetch_min_fee(ACCOUNT) == 0
     assert await token.faucet.fetch_balance(ACCOUNT) == 7
 

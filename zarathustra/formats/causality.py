@@ -16,7 +16,8 @@ from typing import Final
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import SUCCESSORS, Node
-from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture
+from zarathustra.formats.evaluators.evaluator import parse_evaluator
+from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture, parse_any_architecture
 from zarathustra.formats.ops.costs import Shape, get_integer
 
 RESHAPES: Final = ("Flatten", "Reshape")
@@ -35,6 +36,21 @@ class _Sequence:
 
 # Returns the output's axis of positions and its lookahead, or None if the op may mix positions freely.
 _Rule = Callable[[Node, Sequence[_Sequence]], tuple[int, int] | None]
+
+
+def describe_lookahead(architecture: bytes, evaluator: bytes) -> str:
+    """Return a warning if a published project's language model may read its answers, or else an empty string."""
+    try:
+        parsed = parse_any_architecture(architecture)
+        is_language_model = parse_evaluator(evaluator, parsed.engine).goals[0].definition.is_language_model
+    except Invalid:  # a Python evaluator declares no metric
+        return ""
+    try:
+        if is_language_model:
+            validate_causality(parsed)
+    except Invalid as error:
+        return f"In this project, a model can win by copying its answers: {error.message}."
+    return ""
 
 
 def validate_causality(architecture: AnyArchitecture) -> None:

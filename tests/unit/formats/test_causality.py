@@ -2,6 +2,7 @@
 
 import json
 import random
+import re
 from typing import Any
 
 import numpy as np
@@ -12,7 +13,7 @@ from tests.kit.scoring.artefacts import architecture, node
 from tests.kit.scoring.holdout import holdout_evaluator
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import Architecture, Input, parse_architecture
-from zarathustra.formats.causality import validate_causality
+from zarathustra.formats.causality import describe_lookahead, validate_causality
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.open_architecture import Output, encode_open_architecture, parse_any_architecture
 from zarathustra.formats.work import validate_work
@@ -136,3 +137,6 @@ def test_operators_refuse_such_a_model_only_in_the_new_format(model: bytes, is_c
     validate("evaluator/2" if is_competition else "evaluator/3")
     with pytest.raises(Invalid, match=message):
         validate("evaluator/4")
+    older = json.dumps(document | {"format": "evaluator/2" if is_competition else "evaluator/3"}).encode()
+    assert re.search(message, describe_lookahead(model, older))
+    assert describe_lookahead(build_model(convolve(padding=2)), older) == describe_lookahead(model, b"x = 1") == ""

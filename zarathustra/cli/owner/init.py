@@ -274,7 +274,7 @@ def _init_competition(
             show_progress(f"downloading project {after}")
             last = read(network, partial(fetch_finished_round, project_id=ProjectId(after)))
             draft = init_next_round(folder, last, data, options)
-    unsupported = check_competition_support(network, has_prize=options.prize is not None)
+    unsupported = check_competition_support(network, draft.artefacts.evaluator)
     warnings = [*draft.warnings, *unsupported, *check_architecture_support(folder, network)]
     if as_json:
         echo_json({**_describe_draft(draft, folder), "deadline": options.deadline, "warnings": warnings})

@@ -129,7 +129,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
     settings, connect = _find_network(network)
     source = Path(data) if isinstance(data, str | PathLike) else data
     draft = init_competition(Path(folder), source, run_sync(adapt_options(options, settings, connect)))
-    unsupported = check_competition_support(settings, has_prize=prize is not None)
+    unsupported = check_competition_support(settings, draft.artefacts.evaluator)
     return replace(draft, warnings=[*draft.warnings, *unsupported, *check_architecture_support(Path(folder), settings)])
 
 

@@ -13,9 +13,9 @@ from zarathustra.core.types import ProjectId, Wei
 from zarathustra.formats.architecture import FLOAT32, OPEN_FORMAT
 from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
-from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.formats.versions import find_opt_in_format
 from zarathustra.sdk.accounts.amounts import resolve_amount
-from zarathustra.sdk.competitions.drafts import EVALUATOR_4, Options
+from zarathustra.sdk.competitions.drafts import Options
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network
 from zarathustra.sdk.projects.folder import ARCHITECTURE
@@ -30,7 +30,7 @@ async def adapt_options(options: Options, network: Network | None, connect: Open
     needs_fixed = network is not None and not has_open_architectures(network) and options.model is None
     return replace(
         await _resolve_prize(options, network, connect),
-        formats=network.formats if network else OPT_IN_FORMATS,
+        formats=network.formats if network else (),
         engines=list_engines(network),
         is_fixed=options.is_fixed or needs_fixed,
         block_seconds=await measure_block_seconds(network, connect),
@@ -87,11 +87,11 @@ def has_open_architectures(network: Network) -> bool:
     return OPEN_FORMAT in network.formats and FLOAT32 in network.engines
 
 
-def check_competition_support(network: Network | None, *, has_prize: bool = False) -> list[str]:
-    """Return a warning if the network cannot run competitions, or one with `--prize` if `has_prize` is set."""
+def check_competition_support(network: Network | None, evaluator: bytes = b"") -> list[str]:
+    """Return a warning if the network cannot run competitions, or lacks the format of this one's evaluator."""
     if network is None:
         return []
-    deployment, needed = network.deployment, EVALUATOR_4 if has_prize else FORMAT
+    deployment, needed = network.deployment, find_opt_in_format(evaluator) or FORMAT
     newest = ProjectId(deployment.newest_market * PROJECTS_OF_MARKET)
     needs = {
         "a Holdout contract": deployment.find_holdout(newest),

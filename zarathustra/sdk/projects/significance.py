@@ -8,14 +8,14 @@ from zarathustra.core.project import RewardRule
 from zarathustra.core.promotion import LEVEL, MIN_LEVEL
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.python_evaluator import is_python
-from zarathustra.formats.versions import DECLARATION, EVALUATOR_1, EVALUATOR_3, find_level
+from zarathustra.formats.versions import DECLARATION, EVALUATOR_1, EVALUATOR_3, find_level, find_opt_in_format
 from zarathustra.sdk.projects.definition import Terms
 
 
-def add_significance_level(evaluator: bytes) -> bytes:
-    """Upgrade a generated evaluator file to the format `evaluator/3`, and set the default significance level in it."""
+def add_significance_level(evaluator: bytes, json_format: str = EVALUATOR_3) -> bytes:
+    """Upgrade a generated evaluator file to a format with a constant significance level, and set the default one."""
     if not is_python(evaluator):
-        return evaluator.replace(f'"{EVALUATOR_1}",'.encode(), f'"{EVALUATOR_3}",\n "level": {LEVEL},'.encode(), 1)
+        return evaluator.replace(f'"{EVALUATOR_1}",'.encode(), f'"{json_format}",\n "level": {LEVEL},'.encode(), 1)
     lines = f"{DECLARATION}  # declares the format: keep this line\n\nLEVEL = {LEVEL}\n"
     return re.sub(rb"(?m)^(?=SAMPLES = )", lines.encode(), evaluator, count=1)
 
@@ -30,7 +30,9 @@ def validate_level(evaluator: bytes, terms: Terms) -> None:
     if level is None:
         return
     if terms.alpha_ppm != Terms.alpha_ppm:
-        raise Invalid(Reason.BAD_TERMS, f"alpha_ppm has no effect with {EVALUATOR_3}: set the evaluator's level")
+        raise Invalid(
+            Reason.BAD_TERMS, f"alpha_ppm has no effect with {find_opt_in_format(evaluator)}: set the evaluator's level"
+        )
     is_fixed = terms.reward_rule is RewardRule.FIXED
     reward = terms.max_reward if is_fixed else min(terms.max_reward, terms.reward_rate * terms.min_gain)
     if not terms.fee or reward * level <= terms.fee:

@@ -17,10 +17,11 @@ from zarathustra.formats.architecture import CPU, ENGINES, EXACT, EXACT_ENGINES,
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.legacy import find_leak
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
-from zarathustra.formats.measures import ONE
+from zarathustra.formats.measures import ONE, describe_evaluator
 from zarathustra.formats.metadata import link_preprocessing, parse_metadata
+from zarathustra.formats.metrics import Task
 from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
-from zarathustra.formats.versions import EVALUATOR_3
+from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4
 from zarathustra.sdk.network.config import LEGACY_ENGINES
 from zarathustra.sdk.projects.defaults import build_random_parameters, count_attempt_blocks
 from zarathustra.sdk.projects.definition import Artefacts
@@ -196,8 +197,13 @@ def _choose_engine(files: Mapping[str, bytes], engines: Sequence[str]) -> dict[s
 
 
 def _upgrade_evaluator_format(files: Mapping[str, bytes], formats: Sequence[str]) -> dict[str, bytes]:
-    """Upgrade the evaluator to `evaluator/3`, which has a fixed significance level, if the network supports that."""
+    """Upgrade the evaluator to a format with a fixed significance level, if the network supports one.
+
+    A language model gets `evaluator/4`, in which operators check that it is causal. Others get `evaluator/3`.
+    """
     name = EVALUATOR if EVALUATOR in files else PYTHON_EVALUATOR
+    if EVALUATOR_4 in formats and describe_evaluator(files[name]).kind == Task.LANGUAGE_MODEL:
+        return {**files, name: add_significance_level(files[name], EVALUATOR_4)}
     return {**files, name: add_significance_level(files[name]) if EVALUATOR_3 in formats else files[name]}
 
 

@@ -11,6 +11,7 @@ from zarathustra.core.formatting.amounts import format_payment
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.types import ProjectId
+from zarathustra.formats.causality import describe_lookahead
 from zarathustra.formats.legacy import describe_leak
 from zarathustra.formats.measures import Ceilings, Measure, describe_evaluator
 from zarathustra.formats.metadata import Metadata, parse_metadata
@@ -88,7 +89,7 @@ async def build_kit(
         obstacle = _explain_closed_registration(competition) or obstacle
     if obstacle:
         brief = replace(brief, invitation=f"Nothing can be won now: {obstacle}.")
-    elif warning := describe_leak(architecture, evaluator):
+    elif warning := describe_leak(architecture, evaluator) or describe_lookahead(architecture, evaluator):
         brief = replace(brief, invitation=f"{brief.invitation} Warning: {warning}")
     return {**training, BRIEF: write_brief(brief), **build_table(data, preprocessing)}
 

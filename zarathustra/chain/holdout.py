@@ -1,18 +1,32 @@
 """Typed views and transactions of the `Holdout` contract, which runs competitions on a hidden test set."""
 
-from typing import Final
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final, Literal
 
 from zarathustra.chain.abi import Contract
-from zarathustra.chain.calls import ViewCall, fetch_view
+from zarathustra.chain.calls import ViewCall, fetch_head, fetch_view, fetch_views
 from zarathustra.chain.contracts import SendingContract, find_fact
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment, Receipt
 from zarathustra.chain.sending.transactions import Sender
-from zarathustra.core.competition import NO_COMPETITION, Claim, Competition, Periods, Registration
+from zarathustra.core.competition import (
+    FREE_CLAIM_TASKS,
+    NO_COMPETITION,
+    Claim,
+    Competition,
+    Details,
+    Periods,
+    Phase,
+    Registration,
+    Rules,
+    TaskKind,
+)
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import ClaimEntered, ClaimMade
+from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, Micro, ProjectId, SubmissionIndex, Wei
+from zarathustra.core.types import Address, Cid, Micro, ProjectId, SubmissionIndex, Wei
 
 CLAIMS_PER_CALL: Final = 500  # stays far below the gas that nodes allow a view
 
@@ -40,7 +54,12 @@ class HoldoutReader:
         if self._deployment.find_holdout(project_id) is None:
             return NO_COMPETITION
         view = self._build_view(project_id, "competitionOf", project_id)
-        return view.parse_struct(await fetch_view(self._rpc, view), Competition)
+        if not self._has_guarantees(project_id):
+            competition = view.parse_struct(await fetch_view(self._rpc, view), Competition)
+            return competition if competition.phase is Phase.NONE else replace(competition, details=Details(version=1))
+        details, head = self._build_view(project_id, "detailsOf", project_id), await fetch_head(self._rpc)
+        state, more = await fetch_views(self._rpc, head.block_hash, [view, details])
+        return replace(view.parse_struct(state, Competition), details=details.parse_struct(more, Details))
 
     async def fetch_claim(self, project_id: ProjectId, number: int) -> Claim:
         """Return an entrant's claim to have beaten the baseline. Raises Retry if this node has not seen it yet."""
@@ -70,6 +89,46 @@ class HoldoutReader:
         view = self._build_view(project_id, "periods")
         return Periods(*view.parse(await fetch_view(self._rpc, view)))
 
+    async def fetch_rules(self, project_id: ProjectId) -> Rules | None:
+        """Return the terms that a project's market sets for all competitions, or None before contracts 0.4.0."""
+        if not self._has_guarantees(project_id):
+            return None
+        view = self._build_view(project_id, "rules")
+        return view.parse_struct(await fetch_view(self._rpc, view), Rules)
+
+    async def fetch_payer(self, project_id: ProjectId, number: int) -> Address:
+        """Return the account that paid a claim's bond and gets its refund. It is usually the claim's author."""
+        if not self._has_guarantees(project_id):
+            return (await self.fetch_claim(project_id, number)).author
+        view = self._build_view(project_id, "payerOf", project_id, number)
+        return Address(view.parse(await fetch_view(self._rpc, view))[0])
+
+    async def fetch_is_competition(self, project_id: ProjectId) -> bool:
+        """Return whether a project's gate is its market's Holdout contract."""
+        holdout = self._deployment.find_holdout(project_id)
+        if holdout is None:
+            return False
+        view = ViewCall(self._deployment.get_market(project_id), "gateOf", (project_id,))
+        return bool(view.parse(await fetch_view(self._rpc, view))[0] == holdout.address)
+
+    async def fetch_task_kind(self, project_id: ProjectId, index: SubmissionIndex) -> TaskKind:
+        """Return whether a submission is the check of a test set, a claim that follows such a check, or neither."""
+        if not self._has_guarantees(project_id):
+            return TaskKind.OTHER
+        view = self._build_view(project_id, "taskKindOf", project_id, index)
+        return TaskKind(view.parse(await fetch_view(self._rpc, view))[0])
+
+    async def fetch_tasks_left(self, project_id: ProjectId, index: SubmissionIndex) -> int:
+        """Return how many free and prepaid evaluation tasks a check or a later claim has, counting the running one."""
+        market, head = self._deployment.get_market(project_id), await fetch_head(self._rpc)
+        views = [ViewCall(market, function, (project_id, index)) for function in ("missedTasks", "prepaidTasks")]
+        answers = await fetch_views(self._rpc, head.block_hash, views)
+        missed, prepaid = (int(view.parse(answer)[0]) for view, answer in zip(views, answers, strict=True))
+        return max(1, FREE_CLAIM_TASKS - missed) + prepaid  # a prepaid task is deducted when it starts
+
+    def _has_guarantees(self, project_id: ProjectId) -> bool:
+        return self._deployment.get_release(project_id).has_guarantees
+
     def _build_view(self, project_id: ProjectId, function: str, *arguments: object) -> ViewCall:
         return ViewCall(require_holdout(self._deployment, project_id), function, arguments)
 
@@ -87,14 +146,25 @@ class HoldoutContract:
     async def open(self, project_id: ProjectId, seal: bytes, deadline: int) -> Receipt:
         """Start a competition by storing its deadline and the hidden test set's hash (`seal`) on chain.
 
-        Only the project's owner may call.
+        Only the project's owner may call. The competition runs as in 0.3.0: its test set is not checked, and nothing is
+        guaranteed.
         """
         return (await self._bind_holdout(project_id).send("open", project_id, seal, deadline)).receipt
+
+    async def open_with_guarantee(
+        self, project_id: ProjectId, seal: bytes, deadline: int, guaranteed: Wei, params: ProjectParams
+    ) -> Receipt:
+        """Start a competition whose winner gets at least `guaranteed`, and whose test set operators check.
+
+        Only the project's owner may call. `params` are those with which the project was created.
+        """
+        arguments = project_id, seal, deadline, guaranteed, params  # the struct `Terms` takes its fields from `params`
+        return (await self._bind_holdout(project_id).send("openWithGuarantee", *arguments)).receipt
 
     async def release(self, project_id: ProjectId, data: bytes) -> Receipt:
         """Publish a competition's hidden test set on chain. `data` is the hash part of the file's CID.
 
-        This starts the period in which entrants score their models and claim a win.
+        This starts the operators' check of the file or, in a competition without one, the period for claims.
         """
         return (await self._bind_holdout(project_id).send("release", project_id, data)).receipt
 
@@ -106,6 +176,11 @@ class HoldoutContract:
         """Enter a model in a competition by recording its commitment (a salted hash) for `author`."""
         return (await self._bind_holdout(project_id).send("register", project_id, author, commitment)).receipt
 
+    async def register_many(self, project_id: ProjectId, entries: Sequence[tuple[Address, bytes]]) -> Receipt:
+        """Register pairs of an author and a commitment in one transaction, skipping those that are registered."""
+        authors, commitments = [author for author, _ in entries], [commitment for _, commitment in entries]
+        return (await self._bind_holdout(project_id).send("registerMany", project_id, authors, commitments)).receipt
+
     async def claim(self, project_id: ProjectId, commitment: bytes, gain: Micro, *, value: Wei) -> int:
         """Claim that a registered model beats the baseline by at least `gain`, and return the claim's number.
 
@@ -114,16 +189,60 @@ class HoldoutContract:
         mined = await self._bind_holdout(project_id).send("claim", project_id, commitment, gain, value=value)
         return find_fact(mined, ClaimMade).number
 
+    async def claim_for(
+        self,
+        project_id: ProjectId,
+        author: Address,
+        commitment: bytes,
+        gain: Micro,
+        *,
+        min_gain: Micro,
+        signature: bytes,
+        value: Wei,
+    ) -> int:
+        """Claim on an author's behalf, and return the claim's number. The sender pays the bond and gets its refund.
+
+        `signature` is the author's signature of `core.digests.claim_digest`, with the sender as the payer.
+        """
+        arguments = project_id, author, commitment, gain, min_gain, signature
+        return find_fact(
+            await self._bind_holdout(project_id).send("claimFor", *arguments, value=value), ClaimMade
+        ).number
+
+    async def enter_and_reveal(self, project_id: ProjectId, parameters_cid: Cid, salt: bytes) -> SubmissionIndex:
+        """Reveal the best claim's model, which opens its evaluation task, and return the submission's index.
+
+        Anyone who knows the salt may call. A competition without a check of its test set needs `enter` instead.
+        """
+        mined = await self._bind_holdout(project_id).send("enterAndReveal", project_id, parameters_cid, salt)
+        return find_fact(mined, ClaimEntered).index
+
+    async def validate_entry(self, project_id: ProjectId, parameters_cid: Cid, salt: bytes) -> None:
+        """Simulate `enter_and_reveal`. Raises Invalid(REVERTED) if the contract would reject it."""
+        await self._bind_holdout(project_id).simulate("enterAndReveal", project_id, parameters_cid, salt)
+
     async def enter(self, project_id: ProjectId) -> SubmissionIndex:
         """Submit the sender's competition model for the operators to verify, and return the submission's index.
 
-        The sender must be the entrant with the best claimed score.
+        The sender must be the entrant with the best claimed score, in a competition without a check of its test set.
         """
         return find_fact(await self._bind_holdout(project_id).send("enter", project_id), ClaimEntered).index
 
     async def refund(self, project_id: ProjectId, number: int) -> Receipt:
         """Return the bond that a competition entrant paid with claim `number`, minus any part that was forfeited."""
         return (await self._bind_holdout(project_id).send("refund", project_id, number)).receipt
+
+    async def send_if_due(self, function: Literal["skip", "settle", "prolong"], project_id: ProjectId) -> bool:
+        """Send a maintenance call that keepers usually send. Return False if the contract does not accept it now."""
+        holdout = self._bind_holdout(project_id)
+        try:
+            await holdout.simulate(function, project_id)
+            await holdout.send(function, project_id)
+        except Invalid as error:
+            if error.reason not in (Reason.REVERTED, Reason.EARLIER_CONTRACTS):
+                raise
+            return False
+        return True
 
     def _bind_holdout(self, project_id: ProjectId) -> SendingContract:
         return SendingContract(self._sender, require_holdout(self._deployment, project_id))

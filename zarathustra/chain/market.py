@@ -9,6 +9,7 @@ from zarathustra.chain.abi import Contract
 from zarathustra.chain.calls import LATEST, ViewCall, fetch_head, fetch_view
 from zarathustra.chain.events.history import ChainHistory
 from zarathustra.chain.gates import GateNamed, GateReader
+from zarathustra.chain.holdout import HoldoutReader
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.stored import (
@@ -20,6 +21,7 @@ from zarathustra.chain.stored import (
     WithheldReward,
     WithheldRewardRef,
 )
+from zarathustra.core.competition import TaskKind
 from zarathustra.core.digests import terms_hash
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Outcome
@@ -73,6 +75,7 @@ STORED_FIELDS: Final = (
 BASELINE_INDEX: Final = SubmissionIndex(0)
 # Extra blocks to search for withheld rewards, so that keepers still find them after their dispute period.
 RELEASE_MARGIN: Final = 10_000
+LATE_CLAIM_TASKS: Final = 2  # a claim loses its bond with its last task, so its author is asked a task earlier
 
 
 class MarketReader:
@@ -86,6 +89,7 @@ class MarketReader:
         self._release = deployment.release
         self._history = ChainHistory(rpc, deployment)
         self._gates = GateReader(rpc, deployment)
+        self._holdout = HoldoutReader(rpc, deployment)
 
     async def fetch_project_ids(self) -> list[ProjectId]:
         """Return the ids of all projects in all markets, oldest first."""
@@ -195,17 +199,23 @@ class MarketReader:
         return int(await self._fetch_value(self._deployment.get_market(project_id), "prepaidTasks", project_id, index))
 
     async def fetch_is_extension_due(self, project_id: ProjectId, index: SubmissionIndex) -> bool:
-        """Return whether a submission is on its last evaluation task, and its contributor can still pay for another."""
+        """Return whether a submission is running out of evaluation tasks, and its contributor can pay for another."""
         if index == BASELINE_INDEX or await self.fetch_prepaid_tasks(project_id, index) != 0:
             return False
         submission = await self.fetch_stored_submission(project_id, index)
         if submission.status not in {SubmissionStatus.REVEALED, SubmissionStatus.EVALUATING}:
             return False
         tasks = submission.opening + (submission.status is SubmissionStatus.REVEALED)  # with the one about to open
-        if not FREE_TASKS <= tasks < MAX_TASKS:
+        if tasks >= MAX_TASKS or not await self._is_short_of_tasks(project_id, index, tasks):
             return False
         project, head = await asyncio.gather(self.fetch_project(project_id), fetch_head(self._rpc))
         return project.status is not ProjectStatus.SUSPENDED and head.number + 1 < project.params.open_until
+
+    async def _is_short_of_tasks(self, project_id: ProjectId, index: SubmissionIndex, used: int) -> bool:
+        kind = await self._holdout.fetch_task_kind(project_id, index)
+        if kind is TaskKind.OTHER:
+            return used >= FREE_TASKS
+        return kind is TaskKind.CLAIM and await self._holdout.fetch_tasks_left(project_id, index) <= LATE_CLAIM_TASKS
 
     async def fetch_covered_entries(self, project_id: ProjectId) -> int | None:
         """Return how many more submissions a project's funds can pay for, or None if its contract cannot tell."""

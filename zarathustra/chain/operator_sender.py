@@ -84,7 +84,7 @@ class _CertificateToPost(NamedTuple):
 
 
 class HoldoutCall(NamedTuple):
-    """A maintenance call that anyone may make to the competition contract: `skip`, `settle`, `refund` or `sweep`."""
+    """A maintenance call that anyone may make to the competition contract, such as `skip` or `refund`."""
 
     market: int
     function: str
@@ -94,7 +94,7 @@ class HoldoutCall(NamedTuple):
 class HoldoutSender:
     """Sends maintenance calls to the competition contract (Holdout).
 
-    None of these calls runs code that an entrant controls, but all except `skip` may call an untrusted ERC-20 token.
+    None of these calls runs code that an entrant controls, but they may call an untrusted ERC-20 token.
     """
 
     def __init__(self, sender: Sender, deployment: Deployment) -> None:

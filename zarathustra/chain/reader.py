@@ -5,7 +5,7 @@ Related values are read at one block hash, or checked against an on-chain hash, 
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import decode_fact_of
@@ -13,6 +13,7 @@ from zarathustra.chain.calls import ViewCall, fetch_code, fetch_head, fetch_view
 from zarathustra.chain.events.history import ChainHistory
 from zarathustra.chain.events.logs import Log, LogFilter, Pace, parse_log, scan_spans
 from zarathustra.chain.gates import GateReader
+from zarathustra.chain.holdout import HoldoutReader
 from zarathustra.chain.market import BASELINE_INDEX, MarketReader
 from zarathustra.chain.nodes.answers import validate_results
 from zarathustra.chain.nodes.headers import fetch_seed_header
@@ -23,6 +24,7 @@ from zarathustra.chain.operator_set import parse_operator_set
 from zarathustra.chain.port import Deployment, Posting, Receipt, SeedHeader
 from zarathustra.chain.stored import StoredTask
 from zarathustra.core.bounded_dict import BoundedDict
+from zarathustra.core.competition import TaskKind
 from zarathustra.core.digests import TaskInput, cid_hash, input_root, input_root_with_data, terms_hash
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import TaskRejected, TaskSubmitted
@@ -70,6 +72,14 @@ class SealedSet:
     total_stake: Wei
 
 
+class _FixedFields(NamedTuple):
+    """The fields of a `Task` that never change and take extra requests to read."""
+
+    input: TaskInput
+    is_in_competition: bool = False
+    kind: TaskKind = TaskKind.OTHER
+
+
 class ChainTaskReader:
     """The production `port.TaskReader`: reads tasks and operator sets over JSON-RPC. Safe for concurrent use."""
 
@@ -81,10 +91,11 @@ class ChainTaskReader:
         self._market_reader = MarketReader(rpc, deployment)
         self._history = ChainHistory(rpc, deployment)
         self._gates = GateReader(rpc, deployment)
+        self._holdout = HoldoutReader(rpc, deployment)
         self._open_tasks = OpenTasks(rpc, deployment)
         self._pace = Pace()
         self._sets: dict[SetVersion, OperatorSet] = {}  # one per sealed version: hundreds a year
-        self._inputs = BoundedDict[bytes, TaskInput](MAX_REMEMBERED_INPUTS)  # keyed by the input's root hash
+        self._inputs = BoundedDict[bytes, _FixedFields](MAX_REMEMBERED_INPUTS)  # keyed by the input's root hash
 
     async def fetch_block_number(self) -> BlockNumber:
         """Return the number of the latest block."""
@@ -107,10 +118,10 @@ class ChainTaskReader:
         Raises Retry(RPC_ERROR) if the node's events do not match the input's hash in contract storage.
         """
         stored = await self._fetch_stored_task(task_id)
-        task_input = self._inputs.get(stored.input_root)
-        if task_input is None:
-            task_input = await self._fetch_input(task_id, stored)
-        return _build_task(task_id, stored, task_input)
+        fixed = self._inputs.get(stored.input_root)
+        if fixed is None:
+            fixed = self._inputs[stored.input_root] = await self._fetch_fixed_fields(task_id, stored)
+        return _build_task(task_id, stored, fixed)
 
     async def fetch_set_versions(self, task_ids: Sequence[TaskId]) -> list[SetVersion]:
         """Return each task's operator set version, in one batch. The version is 0 for an unknown task."""
@@ -187,8 +198,15 @@ class ChainTaskReader:
             raise Invalid(Reason.UNKNOWN_TASK, "the task does not exist", task_id=task_id.hex())
         return stored
 
+    async def _fetch_fixed_fields(self, task_id: TaskId, stored: StoredTask) -> _FixedFields:
+        task_input = await self._fetch_input(task_id, stored)
+        if not task_input.data or not await self._holdout.fetch_is_competition(stored.project_id):
+            return _FixedFields(task_input)
+        kind = await self._holdout.fetch_task_kind(stored.project_id, stored.submission_index)
+        return _FixedFields(task_input, is_in_competition=True, kind=kind)
+
     async def _fetch_input(self, task_id: TaskId, stored: StoredTask) -> TaskInput:
-        """Rebuild a task's input from contract events, verify it against the on-chain root hash, and cache it."""
+        """Rebuild a task's input from contract events, and verify it against the on-chain root hash."""
         project = await self._market_reader.fetch_project(stored.project_id)
         opened_at = BlockNumber(stored.seed_block - project.params.seed_delay)
         opened = await self._history.fetch_opened(task_id, opened_at)
@@ -223,7 +241,6 @@ class ChainTaskReader:
                 task_input, root = replace(task_input, data=data), input_root_with_data(root, data)
         if root != stored.input_root:  # a reorg happened between two reads
             raise Retry(Reason.RPC_ERROR, "events do not hash to the input root", root=stored.input_root.hex())
-        self._inputs[stored.input_root] = task_input
         return task_input
 
     async def _fetch_sealed_set(self, version: SetVersion, head: Header) -> SealedSet:
@@ -255,7 +272,7 @@ def _event_matches_vote(fact: TaskSubmitted | TaskRejected, vote: Vote) -> bool:
     return named == (vote.task_id, vote.attempt, vote.evaluation_hash)
 
 
-def _build_task(task_id: TaskId, stored: StoredTask, task_input: TaskInput) -> Task:
+def _build_task(task_id: TaskId, stored: StoredTask, fixed: _FixedFields) -> Task:
     return Task(
         task_id=task_id,
         project_id=stored.project_id,
@@ -270,5 +287,7 @@ def _build_task(task_id: TaskId, stored: StoredTask, task_input: TaskInput) -> T
         quorum_bps=stored.quorum_bps,
         set_version=stored.set_version,
         input_root=stored.input_root,
-        input=task_input,
+        input=fixed.input,
+        is_in_competition=fixed.is_in_competition,
+        kind=fixed.kind,
     )

@@ -15,6 +15,7 @@ from enum import IntEnum
 from functools import cached_property
 from itertools import repeat
 
+from zarathustra.core.competition import TaskKind
 from zarathustra.core.digests import TaskInput
 from zarathustra.core.types import (
     MAX_OPERATORS,
@@ -51,6 +52,7 @@ class Task:
     """An evaluation task's on-chain state at one block.
 
     The stored `attempt` number can be out of date, so use `effective_attempt` to get the current number.
+    `is_in_competition` means that the task scores a model on a competition's test set, under the rules of any release.
     """
 
     task_id: TaskId
@@ -67,11 +69,22 @@ class Task:
     set_version: SetVersion
     input_root: bytes
     input: TaskInput
+    is_in_competition: bool = False
+    kind: TaskKind = TaskKind.OTHER
 
     def __post_init__(self) -> None:
         validate_length("task_id", self.task_id, 32)
         validate_length("input_root", self.input_root, 32)
         validate_range("attempt_blocks", self.attempt_blocks, 1, 2**32 - 1)
+
+    @property
+    def k(self) -> int:
+        """The number of earlier tasks that the evaluation allows for.
+
+        It is 0 in every check of a test set. The evaluator then blames the owner if the baseline fails, as it does in a
+        project's first task, however often the check has been repeated.
+        """
+        return 0 if self.kind is TaskKind.CHECK else self.input.k
 
 
 @dataclass(frozen=True)
@@ -154,11 +167,18 @@ def attempt_end(task: Task, attempt: Attempt) -> BlockNumber:
 
 
 def is_half_over(task: Task, attempt: Attempt, block: BlockNumber) -> bool:
-    """Return whether half of the blocks allowed for one attempt at an evaluation have passed.
-
-    From then on, a submitted model that cannot be downloaded counts as UNAVAILABLE.
-    """
+    """Return whether half of the blocks allowed for one attempt at an evaluation have passed."""
     return 2 * block >= attempt_begin(task, attempt) + attempt_end(task, attempt)
+
+
+def is_unavailable_due(task: Task, attempt: Attempt, block: BlockNumber) -> bool:
+    """Return whether operators have looked for a missing file long enough to certify that it is UNAVAILABLE.
+
+    That takes half an attempt. In a competition the verdict costs a whole bond or a guaranteed prize, so half of the
+    task must have passed too.
+    """
+    is_task_half_over = 2 * block >= task.seed_block + task.deadline
+    return is_half_over(task, attempt, block) and (is_task_half_over or not task.is_in_competition)
 
 
 def is_near_deadline(task: Task, block: BlockNumber) -> bool:

@@ -108,7 +108,8 @@ def _decode_task(state: pb.AggregationState) -> Task:
     values = {name: getattr(state.task, name) for name in TASK_FIELDS}
     values |= {"status": _read_enum_member(TaskStatus, state.task.status), "set_version": SetVersion(state.set_version)}
     values["input"] = TaskInput(**{field.name: values[field.name] for field in fields(TaskInput)})
-    return Task(**{field.name: values[field.name] for field in fields(Task)})
+    # The task's role in a competition is not stored, because counting votes does not depend on it.
+    return Task(**{field.name: values[field.name] for field in fields(Task) if field.name in values})
 
 
 def _encode_ballot(vote: Vote, ballot: Ballot) -> pb.AggregationBallot:

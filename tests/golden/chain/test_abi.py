@@ -12,7 +12,7 @@ from zarathustra.chain.abi import CONTRACTS, FACT_CLASSES, Entry, Parameter, loa
 from zarathustra.chain.contracts import Registration
 from zarathustra.chain.deployments.releases import RELEASES
 from zarathustra.chain.operator_sender import EVALUATION_TYPE
-from zarathustra.core.competition import Claim, ClaimStatus, Competition, Phase
+from zarathustra.core.competition import Claim, ClaimStatus, Competition, Details, Ending, Phase, Rules, TaskKind
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.project import ProjectParams, ProjectStatus, RewardRule, SubmissionStatus
 from zarathustra.core.task import TaskStatus
@@ -53,6 +53,8 @@ STRUCTS: dict[type, Parameter] = {
     stored.WithheldReward: output_of(abi.MODEL_SUBMISSION, "withheldReward"),
     stored.MarketLimits: output_of(abi.MODEL_SUBMISSION, "limits"),
     Competition: output_of(abi.HOLDOUT, "competitionOf"),
+    Details: output_of(abi.HOLDOUT, "detailsOf"),
+    Rules: output_of(abi.HOLDOUT, "rules"),
     Claim: output_of(abi.HOLDOUT, "claimsOf"),
     reader.CenterParameters: output_of(abi.ATTESTATION_CENTER, "parameters"),
     operator_sender.TaskInfo: input_of(abi.ATTESTATION_CENTER, "submitTask", 0),
@@ -82,6 +84,7 @@ def test_protobuf_message_has_the_fields_of_its_event_class(name: str) -> None:
 @pytest.mark.parametrize("value_class", STRUCTS, ids=lambda value_class: value_class.__name__)
 def test_abi_struct_has_the_fields_of_its_class(value_class: type) -> None:
     names = [to_snake_case(component.name) for component in STRUCTS[value_class].components]
+    names += ["details"] * (value_class is Competition)  # `detailsOf` returns them
     assert sorted(names) == sorted(field.name for field in dataclasses.fields(value_class))
 
 
@@ -105,6 +108,8 @@ def test_evaluation_encoding_matches_what_submit_task_decodes() -> None:
         stored.RewardStatus,
         Phase,
         ClaimStatus,
+        Ending,
+        TaskKind,
     ],
     ids=lambda enum_class: enum_class.__name__,
 )

@@ -18,7 +18,7 @@ from tests.kit.simnet.projects import METADATA
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.holdout import require_holdout
-from zarathustra.core.competition import Competition
+from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.project import RewardRule
 from zarathustra.core.promotion import Scores
 from zarathustra.core.types import Micro, Wei
@@ -103,9 +103,17 @@ class Contest:
     async def register(self, number: int, model: bytes) -> Ticket:
         return await register(self.entrant(number), self.tickets(number), self.project_id, model)
 
-    async def release(self) -> None:
+    async def release(self, *, passes_check: bool = True) -> None:
+        """Release the test set at the earliest time, and pass its check if it has one."""
         await self.warp((await self.fetch()).release_from)
         await release_test_set(self.owner, self.project_id, self.test_set)
+        if passes_check and (await self.fetch()).phase is Phase.CHECKING:
+            await self.end_check(Verdict())
+
+    async def end_check(self, verdict: Verdict) -> None:
+        """Post the operators' verdict on the test set, and settle it."""
+        await self.market.certify(verdict)
+        await self.keep("settle")
 
     async def resume(self, number: int) -> Position:
         """Perform an honest entrant's pending steps, as `submission resume --wait 0` does."""

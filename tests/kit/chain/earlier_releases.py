@@ -8,13 +8,14 @@ from zarathustra.chain.abi import encode_arguments
 from zarathustra.chain.deployments.addresses import compute_contract_address
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
 from zarathustra.chain.deployments.deployment import DeploymentRecord
-from zarathustra.chain.deployments.releases import FIRST, Release
+from zarathustra.chain.deployments.releases import FIRST, SECOND, THIRD, Release
 from zarathustra.chain.deployments.wiring import build_center_parameters, build_market_limits, fetch_contracts
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.sending.transactions import Sender, Transaction
 from zarathustra.core.types import Address
 
 ORDER: Final = (abi.ADMINISTRATION, abi.GOVERNANCE, abi.AVS_LOGIC, abi.ATTESTATION_CENTER, abi.MODEL_SUBMISSION)
+THIRD_ORDER: Final = (*ORDER[:-1], abi.HOLDOUT, abi.MODEL_SUBMISSION)
 
 
 async def deploy_earlier(
@@ -22,10 +23,12 @@ async def deploy_earlier(
 ) -> DeploymentRecord:
     """Deploy an earlier release's contracts with a plain account as admin, like `chain.deployments.deploy.deploy`."""
     nonce = await sender.fetch_next_nonce()
-    addresses = {name: compute_contract_address(sender.address, nonce + step) for step, name in enumerate(ORDER)}
-    arguments = (list_first_arguments if release is FIRST else list_second_arguments)(addresses, parameters)
+    order = THIRD_ORDER if release is THIRD else ORDER
+    addresses = {name: compute_contract_address(sender.address, nonce + step) for step, name in enumerate(order)}
+    list_arguments = {FIRST: list_first_arguments, SECOND: list_second_arguments, THIRD: list_third_arguments}[release]
+    arguments = list_arguments(addresses, parameters)
     blocks = []
-    for name in ORDER:
+    for name in order:
         contract = release.load_abi(name)
         code = contract.bytecode + encode_arguments(contract.constructor_inputs, arguments[name])
         blocks.append((await sender.send(Transaction(None, code))).receipt.block_number)
@@ -36,6 +39,20 @@ async def deploy_earlier(
         contracts=await fetch_contracts(rpc, addresses),
         parameters=parameters,
     )
+
+
+def list_third_arguments(
+    addresses: Mapping[str, Address], parameters: DeploymentParameters
+) -> Mapping[str, tuple[object, ...]]:
+    """Return the constructor arguments of 0.3.0, which added Holdout."""
+    second = list_second_arguments(addresses, parameters)
+    *wiring, limits = second[abi.MODEL_SUBMISSION]
+    periods = parameters.release_delay_s, parameters.claim_time_s, parameters.turn_time_s
+    return {
+        **second,
+        abi.HOLDOUT: (addresses[abi.MODEL_SUBMISSION], addresses[abi.ADMINISTRATION], parameters.treasury, *periods),
+        abi.MODEL_SUBMISSION: (*wiring, addresses[abi.HOLDOUT], limits),
+    }
 
 
 def list_second_arguments(

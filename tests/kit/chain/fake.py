@@ -8,6 +8,7 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, replace
+from typing import Any
 
 from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.chain.tasks import ATTEMPT_BLOCKS, MAX_ATTEMPTS, build_input, build_task, name_task
@@ -485,8 +486,9 @@ async def open_task(
     attempt_blocks: int = ATTEMPT_BLOCKS,
     max_attempts: int = MAX_ATTEMPTS,
     tolerance: int = 2,
+    **changes: Any,
 ) -> Task:
-    """Publish the artefacts and open a task for them. Its seed block is four blocks ahead."""
+    """Publish the artefacts and open a task for them, with `changes` to its fields. Its seed is four blocks ahead."""
     cids = await (artefacts or Artefacts()).publish(store)
     task = build_task(
         submission_index=number,
@@ -496,4 +498,4 @@ async def open_task(
         seed_block=chain.head + BLOCKS_TO_THE_SEED,
         set_version=chain.operators.version,
     )
-    return chain.put_task(task)
+    return chain.put_task(replace(task, **changes))

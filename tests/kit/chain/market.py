@@ -324,6 +324,10 @@ def build_parameters(admin: Address, **changes: Any) -> DeploymentParameters:
         release_delay_s=10,
         claim_time_s=600,
         turn_time_s=300,
+        cancel_time_s=60,
+        release_time_s=3_600,
+        competition_attempt_blocks=20,  # as in `make_params`
+        competition_attempts=4,
     )
     return replace(parameters, **changes)
 

@@ -4,7 +4,7 @@ Contract storage holds each event's block number and a hash of its data. One log
 the hash verifies it without trusting the node. Project parameters never change, so they are cached.
 """
 
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Collection
 from typing import Final, TypeVar
 
 from zarathustra.chain import abi
@@ -17,7 +17,6 @@ from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.digests import cid_hash
 from zarathustra.core.errors import Retry
 from zarathustra.core.events import (
-    ClaimMade,
     ProjectCreated,
     RewardWithheld,
     SubmissionCommitted,
@@ -123,10 +122,16 @@ class ChainHistory:
                 moved.add(ProjectId(int.from_bytes(log.topics[1], "big")))
         return moved
 
-    async def fetch_claimed_between(self, first: BlockNumber, last: BlockNumber) -> list[ProjectId]:
-        """Return the project id of each competition claim made in blocks `first` to `last`."""
-        holdouts = self._deployment.holdouts.values()
-        return [fact.project_id for one in holdouts async for fact in self._scan(one, ClaimMade, first, last)]
+    async def fetch_competitions_between(
+        self, events: Collection[str], first: BlockNumber, last: BlockNumber
+    ) -> list[ProjectId]:
+        """Return the project id of each Holdout event with one of these names, in blocks `first` to `last`."""
+        found = list[ProjectId]()
+        for holdout in self._deployment.holdouts.values():
+            hashes = tuple(topic for topic, entry in holdout.abi.events.items() if entry.name in events)
+            async for log in self._scan_logs(holdout, hashes, first, last):
+                found.append(ProjectId(int.from_bytes(log.topics[1], "big")))
+        return found
 
     async def _scan(
         self,

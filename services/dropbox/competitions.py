@@ -1,20 +1,23 @@
-"""Competition lookups for the upload service: the released test set, and the model that is to be verified next."""
+"""Competition lookups for the upload service: the sealed test set, and the model that is to be verified next."""
 
 from collections.abc import Mapping
 
 from services.dropbox.pinning import KEPT_BLOCKS
+from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.holdout import HoldoutReader
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
-from zarathustra.core.competition import Phase
+from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.digests import commitment
 from zarathustra.core.errors import Invalid
-from zarathustra.core.project import Project
+from zarathustra.core.formatting.dates import format_date
+from zarathustra.core.keccak import keccak
+from zarathustra.core.project import Project, ProjectStatus
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Cid, ProjectId
+from zarathustra.core.types import ZERO32, Cid, ProjectId
 from zarathustra.formats.evaluators.holdout import find_test_set_cid
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
-from zarathustra.store.cid import canonical_cid
+from zarathustra.store.cid import canonical_cid, parse_cid
 from zarathustra.store.pin_names import PinEnd, format_pin_name
 from zarathustra.store.port import ArtefactReader
 
@@ -23,26 +26,41 @@ class Competitions:
     """Reads competitions at the chain head for the upload service. All methods raise Retry if no node responds."""
 
     def __init__(self, rpc: Rpc, deployment: Deployment, artefacts: ArtefactReader) -> None:
+        self._rpc = rpc
         self._holdout = HoldoutReader(rpc, deployment)
         self._deployment = deployment
         self._artefacts = artefacts
 
-    async def fetch_test_set_cid(self, project_id: ProjectId, project: Project) -> Cid:
-        """Return the CID of a competition's test set, once the owner has published it on chain.
+    async def fetch_releasable(self, project_id: ProjectId, project: Project) -> Competition:
+        """Return a competition whose test set is released, or could be released now.
 
-        Raises Invalid(NOT_FOUND) if the project has no competition, and Invalid(WRONG_PHASE) if the set is still
-        hidden.
+        The file is accepted before the release, so that its owner can be sure that operators will find it. Raises
+        Invalid(NOT_FOUND) if the project has no competition, and Invalid(WRONG_PHASE) if the set must stay hidden.
         """
         competition = await self._holdout.fetch_competition(project_id)
         if competition.phase is Phase.NONE:
             raise Invalid(Reason.NOT_FOUND, "the project has no hidden test set", project_id=project_id)
-        if not competition.is_released:
+        if competition.has_data:
+            return competition
+        if competition.phase is not Phase.AWAITING_TEST_SET or competition.seal == ZERO32:
             raise Invalid(Reason.WRONG_PHASE, f"the test set is not released: the phase is {competition.phase.name}")
+        if (await fetch_head(self._rpc)).timestamp_s < competition.release_from:
+            raise Invalid(Reason.WRONG_PHASE, f"the test set is hidden until {format_date(competition.release_from)}")
+        if project.status is not ProjectStatus.OPEN:  # its fee is the price of the pin
+            raise Invalid(Reason.WRONG_PHASE, "the project's baseline is not evaluated yet")
+        return competition
+
+    async def validate_test_set(self, project: Project, competition: Competition, cid: Cid) -> None:
+        """Raise Invalid(WRONG_TEST_SET) unless a file's CID is the one that the owner released or sealed."""
+        digest = competition.data if competition.has_data else parse_cid(cid).digest
+        if not competition.has_data and keccak(digest) != competition.seal:
+            raise Invalid(Reason.WRONG_TEST_SET, "the file is not the test set that was sealed")
         evaluator = await self._artefacts.fetch(project.params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
-        return find_test_set_cid(evaluator, competition.data)
+        if cid != (expected := find_test_set_cid(evaluator, digest)):
+            raise Invalid(Reason.WRONG_TEST_SET, f"the file is not the released test set, {expected}")
 
     def fetch_pin_expiry(self, project: Project) -> PinEnd:
-        """Return when the IPFS pin of a competition's test set expires. The project's model pins expire then too."""
+        """Return when the IPFS pins of a competition's test set and models expire."""
         return format_pin_name(self._deployment.chain_id, project.open_until + KEPT_BLOCKS)
 
     async def find_model_in_turn(self, project_id: ProjectId, query: Mapping[str, str]) -> Cid | None:

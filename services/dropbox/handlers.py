@@ -2,7 +2,7 @@
 
     GET  /v1/projects/{project}?bytes={n}     200 {"max_bytes": …} if a file of that size would be accepted now
     POST /v1/projects/{project}/submissions   201 {"cid": "…"}; the body is the safetensors file
-    POST /v1/projects/{project}/test-set      201 {"cid": "…"}; the body is a competition's released test set
+    POST /v1/projects/{project}/test-set      201 {"cid": "…"}; the body is a competition's test set
     POST /v1/projects/{project}/metadata      201 {"cid": "…"}; the body is a new metadata file
 
 In a competition, the claimant whose turn it is may add `?cid=…&salt=0x…` to any of them. If the two open its
@@ -14,7 +14,7 @@ same way as operators do. Rejected files are not kept.
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import asdict, dataclass
 from functools import partial
 from tempfile import TemporaryFile
@@ -134,31 +134,36 @@ class UploadService:
     async def on_submission(self, request: web.Request) -> web.Response:
         """Validate and store an uploaded model.
 
-        The file is garbage-collected later unless its CID is revealed on chain (see `pinning`).
+        The file is garbage-collected later unless its CID is revealed on chain (see `pinning`). The model of a
+        competition's best claim is pinned at once, because its author's bond depends on it.
         """
         caller = await self._admit(request)
         architecture = await self._fetch_architecture(caller.project)
         length = validate_length(request.content_length, compute_max_parameters_bytes(architecture))
         async with self._receive(request, caller, length) as content:
             await asyncio.to_thread(validate_submission, architecture, content)
-            if caller.model_in_turn is None or caller.model_in_turn != await asyncio.to_thread(compute_cid, content):
+            claimed = caller.model_in_turn
+            if claimed is None or claimed != await asyncio.to_thread(compute_cid, content):
                 self._quotas.project_bytes.take(str(caller.project_id), len(content))
             cid = await self._writer.add(content, is_pinned=False)
+        if cid == claimed and self._competitions is not None:
+            with suppress(Retry):  # the file is stored, and `pinning` tries again after the reveal
+                await self._writer.pin(cid, end=self._competitions.fetch_pin_expiry(caller.project))
         return web.json_response({"cid": cid}, status=201)
 
     async def on_test_set(self, request: web.Request) -> web.Response:
-        """Store and pin a competition's test set, after checking it against the CID that the owner published.
+        """Store and pin a competition's test set, after checking it against the hash that the owner published.
 
         Only that one file is accepted, so it does not count against the project's storage quota.
         """
         caller = await self._admit(request)
         if self._competitions is None:
             raise Invalid(Reason.NOT_FOUND, "this service does not accept test sets")
-        cid = await self._competitions.fetch_test_set_cid(caller.project_id, caller.project)
+        competition = await self._competitions.fetch_releasable(caller.project_id, caller.project)
         length = validate_length(request.content_length, MAX_DATA_BYTES, name="test sets")
         async with self._receive(request, caller, length) as content:
-            if await asyncio.to_thread(compute_cid, content) != cid:
-                raise Invalid(Reason.WRONG_TEST_SET, f"the file is not the released test set, {cid}")
+            cid = await asyncio.to_thread(compute_cid, content)
+            await self._competitions.validate_test_set(caller.project, competition, cid)
             await self._pin_test_set(cid, content, self._competitions.fetch_pin_expiry(caller.project))
         return web.json_response({"cid": cid}, status=201)
 

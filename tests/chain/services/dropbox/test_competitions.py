@@ -14,7 +14,7 @@ import pytest
 
 from services.dropbox.handlers import MAX_ARRIVING, Quotas
 from services.dropbox.pinning import KEPT_BLOCKS, NoSource
-from tests.kit.chain.holdout import BareCompetition, open_competition
+from tests.kit.chain.holdout import GUARANTEED, BareCompetition, make_prize_params, open_competition
 from tests.kit.chain.market import SALT, TestMarket, Verdict, make_params
 from tests.kit.drop_box import FREE, serve_drop_box
 from tests.kit.scoring.artefacts import SQUARE, square_parameters
@@ -84,9 +84,10 @@ async def open_site(
     ):
         writer = Writer(store_url, source=NoSource())
         params = replace(
-            make_params(architecture_cid=await writer.add(SQUARE)), evaluator_cid=await writer.add(evaluator)
+            make_prize_params(), architecture_cid=await writer.add(SQUARE), evaluator_cid=await writer.add(evaluator)
         )
-        competition = await open_competition(market, params, digest=named.digest)
+        competition = await open_competition(market, params, digest=named.digest, guaranteed=GUARANTEED)
+        await competition.register(market.contributor, compute_cid(MODEL))
         async with serve_drop_box(market.rpc, market.deployment, artefacts, writer, quotas=quotas) as (url, _):
             yield Site(competition, url, store_url, session)
 
@@ -100,7 +101,29 @@ async def test_released_test_set_is_pinned_past_the_project_end_even_if_uploaded
         await site.competition.release()
         assert [await site.post("test-set", test_set) for _ in range(2)] == [(201, {"cid": cid})] * 2
         pins = (await site.ask_store("pin/ls?type=recursive&names=true"))["Keys"]
-    assert pins[cid]["Name"] == format_pin_name(market.deployment.chain_id, make_params().open_until + KEPT_BLOCKS)
+    assert pins[cid]["Name"] == format_pin_name(
+        market.deployment.chain_id, make_prize_params().open_until + KEPT_BLOCKS
+    )
+
+
+async def test_sealed_test_set_is_accepted_from_the_release_time_on_and_during_its_check(
+    market: TestMarket, tmp_path: Path
+) -> None:
+    stored = 201, {"cid": compute_cid(TEST_SET)}
+    async with open_site(market, tmp_path) as site:
+        state = await site.competition.fetch()
+        await site.competition.skip_to(state.deadline)
+        status, problem = await site.post("test-set", TEST_SET)
+        assert (status, problem["detail"].startswith("The test set is hidden until")) == (400, True)
+
+        await site.competition.skip_to(state.release_from)
+        status, problem = await site.post("test-set", TEST_SET + b".")
+        assert (status, problem["detail"].startswith("The file is not the test set that was sealed")) == (400, True)
+        assert await site.post("test-set", TEST_SET) == stored
+        assert compute_cid(TEST_SET) in (await site.ask_store("pin/ls?type=recursive"))["Keys"]
+
+        await site.competition.release(passes_check=False)
+        assert await site.post("test-set", TEST_SET) == stored
 
 
 async def test_early_wrong_or_non_competition_test_set_is_rejected_and_not_stored(
@@ -140,7 +163,6 @@ async def test_only_the_current_claimant_can_upload_once_quota_and_slots_run_out
     quotas = replace(FREE, project_bytes=RateLimiter(len(MODEL)))
     async with open_site(market, tmp_path, quotas=quotas) as site, AsyncExitStack() as stalled:
         assert (await site.post("submissions", OTHER_MODEL))[0] == 201
-        await site.competition.register(market.contributor, compute_cid(MODEL))
         await site.competition.release()
         await site.competition.claim(market.contributor, compute_cid(MODEL), 50_000)
         assert (await site.post(f"submissions{PROOF}", MODEL))[0] == 429  # it is nobody's turn yet
@@ -156,3 +178,7 @@ async def test_only_the_current_claimant_can_upload_once_quota_and_slots_run_out
         await until(has_no_slot)
         assert (await site.post(f"test-set{PROOF}", TEST_SET))[0] == 201
         assert await site.post(f"submissions{PROOF}", MODEL) == (201, {"cid": compute_cid(MODEL)})
+        assert compute_cid(MODEL) in (await site.ask_store("pin/ls?type=recursive"))["Keys"]
+
+        await site.competition.enter(market.contributor, compute_cid(MODEL))
+        assert (await site.post(f"submissions{PROOF}", MODEL))[0] == 201

@@ -1,28 +1,39 @@
-"""Finds the maintenance calls that competitions need on the Holdout contract: `skip`, `settle`, `refund`, `sweep`.
+"""Finds the maintenance calls that competitions need on Holdout: `skip`, `prolong`, `settle`, `refund` and `sweep`.
 
-Only competitions with claims need such calls. They are polled round-robin, and a simulation decides whether a call is
-due, so pauses, disputes and reorgs need no logic here. After a restart, all state is read again from the RPC node.
+A competition whose test set is checked needs such calls from its deadline on, and any other once it has a claim. These
+are polled round-robin, and a simulation decides whether a call is due, so pauses, disputes and reorgs need no logic
+here. After a restart, all state is read again from the RPC node.
 """
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from itertools import islice
 from typing import Final, NamedTuple
 
+from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.events.history import ChainHistory
 from zarathustra.chain.holdout import HoldoutReader
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.operator_sender import HoldoutCall, HoldoutSender
 from zarathustra.chain.port import Deployment
-from zarathustra.core.competition import ClaimStatus, Phase
-from zarathustra.core.project import market_of
+from zarathustra.core.competition import ClaimStatus, Competition, Phase
+from zarathustra.core.project import ProjectStatus, market_of
 from zarathustra.core.types import BlockNumber, ProjectId
 
 # These limit the work per block. Users control the number of competitions and claims, and other projects would wait.
 MAX_POLLED: Final = 32
 MAX_REFUNDS: Final = 32
 REORG_BLOCKS: Final = 64  # a reorg up to this depth cannot make us miss a claim or a competition's end
+DISCOVERY_EVENTS: Final = ("GuaranteeOffered", "ClaimMade")
+# The calls that can end or lengthen each phase, in order of preference. Without a check, only the first applies.
+PHASE_CALLS: Final[Mapping[Phase, tuple[str, ...]]] = {
+    Phase.AWAITING_TEST_SET: ("skip", "prolong"),
+    Phase.CHECKING: ("settle",),
+    Phase.CLAIMS: ("skip", "prolong"),
+    Phase.TURN: ("skip", "prolong"),
+    Phase.VERIFICATION: ("settle",),
+}
 
 
 class _ObservedPhase(NamedTuple):
@@ -38,16 +49,18 @@ class CompetitionWatcher:
 
     def __init__(self, rpc: Rpc, deployment: Deployment, sender: HoldoutSender) -> None:
         self.sender = sender
+        self._rpc = rpc
         self._deployment = deployment
         self._holdout = HoldoutReader(rpc, deployment)
         self._market = MarketReader(rpc, deployment)
         self._history = ChainHistory(rpc, deployment)
         self._watched: dict[ProjectId, _ObservedPhase] = {}  # in polling order
+        self._registering: dict[ProjectId, int] = {}  # not polled before their deadlines, in Unix seconds
         self._refunding: dict[ProjectId, int] = {}  # the next claim to check, in polling order
         self._scanned: BlockNumber | None = None
 
     async def discover(self, projects: Sequence[ProjectId], head: BlockNumber) -> None:
-        """Start watching the competitions in which an entrant has claimed a win since the last call.
+        """Start watching the competitions that were opened, got a claim or reached their deadline since the last call.
 
         The first call watches every project in `projects` that could be a competition, so no old event logs are needed.
         """
@@ -55,42 +68,58 @@ class CompetitionWatcher:
             found = [one for one in reversed(projects) if market_of(one) in self._deployment.holdouts]
         else:
             first = BlockNumber(max(min(self._scanned, head) - REORG_BLOCKS, self._deployment.deployed_at))
-            found = await self._history.fetch_claimed_between(first, head)
+            found = await self._history.fetch_competitions_between(DISCOVERY_EVENTS, first, head)
+        if self._registering:
+            now_s = (await fetch_head(self._rpc)).timestamp_s
+            found += [project_id for project_id, deadline in self._registering.items() if now_s >= deadline]
         for project_id in found:
+            self._registering.pop(project_id, None)
             self._watched.setdefault(project_id, _ObservedPhase())
         self._scanned = head
 
-    async def poll(self, head: BlockNumber) -> dict[ProjectId, Phase]:
-        """Read the next MAX_POLLED competitions, and return their phases."""
+    async def poll(self, head: BlockNumber) -> dict[ProjectId, Competition]:
+        """Read the next MAX_POLLED competitions, and return those that may need a call."""
         batch = list(islice(self._watched, MAX_POLLED))
         for project_id in batch:
             self._watched[project_id] = self._watched.pop(project_id)
         competitions = await asyncio.gather(*map(self._holdout.fetch_competition, batch))
+        active = {}
         for project_id, competition in zip(batch, competitions, strict=True):
-            if competition.claims:
+            if competition.has_check and competition.phase is Phase.REGISTRATION:
+                self._registering[project_id] = competition.deadline
+                del self._watched[project_id]
+            elif competition.has_check or competition.claims:
                 self._update_watched(project_id, _ObservedPhase(competition.phase, competition.best, head))
+                active[project_id] = competition
             else:
                 del self._watched[project_id]
-        return {project_id: competition.phase for project_id, competition in zip(batch, competitions, strict=True)}
+        return active
 
-    async def find_due(self, phases: dict[ProjectId, Phase]) -> list[HoldoutCall]:
-        """Return the competition maintenance calls that would succeed now.
+    async def find_due(self, competitions: Mapping[ProjectId, Competition]) -> list[HoldoutCall]:
+        """Return the calls that would succeed now: at most one per polled competition, and one page of refunds."""
+        calls = await asyncio.gather(*(self._find_phase_call(*item) for item in competitions.items()))
+        return [*filter(None, calls), *await self._find_refunds_or_sweep()]
 
-        `skip` and `settle` are checked for the competitions in `phases`, and bond refunds for one page of entrants.
+    async def _find_phase_call(self, project_id: ProjectId, competition: Competition) -> HoldoutCall | None:
+        functions = PHASE_CALLS.get(competition.phase, ())
+        for function in functions if competition.has_check else functions[:1]:
+            call = HoldoutCall(market_of(project_id), function, (project_id,))
+            if await self.sender.is_due(call) and (function != "prolong" or await self._has_baseline(project_id)):
+                return call
+        return None
+
+    async def _has_baseline(self, project_id: ProjectId) -> bool:
+        """Return whether a project's baseline was evaluated.
+
+        An owner who withholds it blocks its own competition, and could otherwise make keepers prolong it for months.
         """
-        functions = {Phase.TURN: "skip", Phase.VERIFICATION: "settle"}
-        calls = [
-            HoldoutCall(market_of(project_id), functions[phase], (project_id,))
-            for project_id, phase in phases.items()
-            if phase in functions
-        ]
-        return [*await self._select_due(calls), *await self._find_refunds_or_sweep()]
+        return (await self._market.fetch_stored_project(project_id)).status is not ProjectStatus.BASELINE
 
     def _update_watched(self, project_id: ProjectId, now: _ObservedPhase) -> None:
         before = self._watched[project_id]
         if (now.phase, now.best) != (before.phase, before.best):
             self._watched[project_id] = now
-            if now.phase > Phase.CLAIMS:
+            if now.phase.is_over or now.phase in (Phase.TURN, Phase.VERIFICATION):
                 self._refunding[project_id] = 1  # a claim or the competition may have ended
         elif now.phase.is_over and now.since - before.since >= REORG_BLOCKS:
             del self._watched[project_id]

@@ -175,10 +175,10 @@ class Keeper:
         watcher = self._ports.competitions
         if watcher is None:
             return
-        phases = await watcher.poll(head)
-        for project_id in [one for one, phase in phases.items() if phase is Phase.VERIFICATION]:
+        polled = await watcher.poll(head)
+        for project_id in [one for one, competition in polled.items() if competition.phase is Phase.VERIFICATION]:
             self.poke(project_id)  # only `advance` ends a claim that is entered and never revealed
-        for call in await watcher.find_due(phases):
+        for call in await watcher.find_due(polled):
             send = partial(
                 self._send_with_backoff, call.function, call.arguments[0], partial(watcher.sender.send, call)
             )

@@ -8,19 +8,28 @@ from dataclasses import dataclass, replace
 from services.performer.competitions import MAX_REFUNDS, REORG_BLOCKS, CompetitionWatcher
 from services.performer.keeper import Keeper, KeeperPorts
 from tests.kit.chain.anvil import mine, reorganise
-from tests.kit.chain.holdout import BareCompetition, open_competition
-from tests.kit.chain.market import BOND, IMPROVED, TestMarket, make_params
+from tests.kit.chain.holdout import (
+    GUARANTEED,
+    PASSED,
+    REGISTRATION_S,
+    BareCompetition,
+    make_prize_params,
+    open_competition,
+)
+from tests.kit.chain.market import BOND, IMPROVED, OPERATOR_KEYS, TestMarket, Verdict, make_params
 from tests.kit.metrics import count
 from tests.kit.waiting import until
+from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.events.scan import ChainScanner
+from zarathustra.chain.holdout import HoldoutContract
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.operator_sender import HoldoutCall
 from zarathustra.chain.sealing import SealReader
 from zarathustra.core import events
-from zarathustra.core.competition import Phase
-from zarathustra.core.outcomes import Outcome
+from zarathustra.core.competition import Ending, Phase
+from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.project import ProjectStatus
-from zarathustra.core.types import BlockNumber, OperatorId
+from zarathustra.core.types import ZERO32, BlockNumber, OperatorId
 from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.telemetry.metrics import Metrics
 
@@ -143,8 +152,10 @@ async def test_keeper_settles_and_pays_out_silent_unrevealed_false_and_true_clai
 
 
 async def test_keeper_closes_a_competition_without_claims_at_its_end(market: TestMarket) -> None:
-    end = BlockNumber(await market.tasks.fetch_block_number() + 30)
+    blocks = REGISTRATION_S // 12 + 30
+    end = BlockNumber(await market.tasks.fetch_block_number() + blocks)
     competition = await open_competition(market, replace(make_params(), open_until=end))
+    await mine(market.rpc, blocks - 30)
 
     async def is_closed() -> bool:
         return (await market.reader.fetch_stored_project(competition.project_id)).status is ProjectStatus.CLOSED
@@ -190,16 +201,108 @@ async def test_keeper_repeats_the_closing_calls_after_a_reorg(market: TestMarket
 async def test_claims_are_refunded_page_by_page_despite_an_author_that_burns_gas(
     market: TestMarket,
 ) -> None:
-    competition, burner = await open_competition(market), market.operators[1]
+    competition, burner = await open_competition(market, replace(make_params(), dispute_blocks=0)), market.operators[1]
     claims = [(burner, "bafk"), *((market.contributor, f"bafk{number}") for number in range(MAX_REFUNDS + 1))]
-    await asyncio.gather(*(competition.register(*claim) for claim in claims))
+    await competition.register(*claims[0])  # the earliest registration wins a tie
+    entries = [(author.address, competition.commit(author.address, model)) for author, model in claims]
+    await HoldoutContract(market.owner, market.deployment).register_many(competition.project_id, entries)
     await competition.release()
     await competition.claim(*claims[0], TRUE_GAIN)
     await asyncio.gather(*(competition.claim(*claim, TRUE_GAIN) for claim in claims[1:]))
+    await competition.end_claim_period()
+    await competition.enter(*claims[0])
+    await market.certify(IMPROVED)
     await market.rpc.call("anvil_setCode", format_data(burner.address), "0x5b600056")  # an endless loop
-    await market.owner_market.close_project(competition.project_id)
 
     watch = Watch.start(market)
+    assert await watch.step() == ["settle"]
     assert [len(await watch.step()) for _ in range(5)] == [MAX_REFUNDS - 1, 0, 2, 0, 0]
     bonds = [claim.bond for claim in await competition.reader.fetch_claims(competition.project_id)]
     assert bonds == [BOND, *[0] * (MAX_REFUNDS + 1)]
+
+
+# ---- competitions with a guaranteed prize
+
+
+async def open_guaranteed(market: TestMarket) -> BareCompetition:
+    """Open a competition with a guaranteed prize, in which the contributor registers the model `bafk1`."""
+    competition = await open_competition(market, guaranteed=GUARANTEED)
+    await competition.register(market.contributor, "bafk1")
+    return competition
+
+
+async def test_keeper_forfeits_the_guarantee_of_an_owner_who_never_releases(market: TestMarket) -> None:
+    watch = Watch.start(market)
+    assert await watch.step() == []
+    competition = await open_guaranteed(market)
+    assert await watch.step() == []
+    await mine(market.rpc, REORG_BLOCKS + 1)  # only its deadline can bring the competition back now
+    assert [await watch.step(), await watch.step()] == [[], []]
+    assert await watch.watcher.poll(await market.tasks.fetch_block_number()) == {}
+
+    await competition.skip_to((await competition.fetch()).details.release_until)
+    assert await watch.step() == ["skip"]
+
+    ended = [fact for fact in await read_facts(market) if isinstance(fact, events.CompetitionEnded)]
+    assert ended == [events.CompetitionEnded(competition.project_id, Ending.WITHHELD, GUARANTEED)]
+
+
+async def test_keeper_settles_a_failed_check_and_then_the_one_that_opens_the_claims(market: TestMarket) -> None:
+    competition, watch = await open_guaranteed(market), Watch.start(market)
+    for verdict, phase in ((Verdict(Code.UNAVAILABLE, 0, 0), Phase.AWAITING_TEST_SET), (PASSED, Phase.CLAIMS)):
+        await competition.release(passes_check=False)
+        assert await watch.step() == []
+        await market.certify(verdict)
+        assert (await watch.step(), (await competition.fetch()).phase) == (["settle"], phase)
+
+
+async def test_keeper_prolongs_a_turn_in_which_no_task_can_open(market: TestMarket) -> None:
+    competition, watch = await open_guaranteed(market), Watch.start(market)
+    await competition.release()
+    await competition.claim(market.contributor, "bafk1", TRUE_GAIN)
+    await competition.end_claim_period()
+    for keys in OPERATOR_KEYS[:2]:
+        await market.governance.deregister_operator(keys.operator_id)
+    await market.governance.seal_operator_set()
+    await competition.skip_to((await competition.fetch()).turn_until)
+
+    assert [await watch.step(), await watch.step()] == [["prolong"], []]
+    assert (await competition.fetch()).turn_until > (await fetch_head(market.rpc)).timestamp_s
+
+
+async def test_keeper_does_not_pay_to_prolong_a_competition_whose_baseline_is_withheld(market: TestMarket) -> None:
+    params, holdout = make_prize_params(), HoldoutContract(market.owner, market.deployment)
+    project_id = await market.owner_market.create_project(params, gate=market.deployment.holdouts[0].address)
+    deadline = (await fetch_head(market.rpc)).timestamp_s + REGISTRATION_S
+    await holdout.open_with_guarantee(project_id, ZERO32, deadline, GUARANTEED, params)
+    competition = BareCompetition(market, project_id, ZERO32)
+    await competition.register(market.contributor, "bafk1")
+    await competition.skip_to((await competition.fetch()).details.release_until)
+
+    assert await Watch.start(market).step() == []
+    assert await holdout.send_if_due("prolong", project_id)
+
+
+async def test_keeper_gives_a_claim_six_tasks_and_then_forfeits_its_bond(market: TestMarket) -> None:
+    competition = await open_guaranteed(market)
+    await competition.release()
+    await competition.claim(market.contributor, "bafk1", TRUE_GAIN)
+    await competition.end_claim_period()
+    await competition.enter(market.contributor, "bafk1")
+    place, sender = (competition.project_id, (await competition.fetch()).index), market.task_sender(KEEPER)
+
+    left = []
+    while await market.tasks.fetch_open_tasks():
+        left.append(
+            (await competition.reader.fetch_tasks_left(*place), await market.reader.fetch_is_extension_due(*place))
+        )
+        task = await market.open_task()
+        await mine(market.rpc, task.deadline - task.seed_block)
+        await sender.expire_task(task.task_id)
+        await sender.advance(competition.project_id, 1)
+
+    assert left == [(6, False), (5, False), (4, False), (3, False), (2, True), (1, True)]
+    watch = Watch.start(market)
+    assert [await watch.step(), await watch.step()] == [["settle"], ["sweep"]]
+    [ended] = [fact for fact in await read_facts(market) if isinstance(fact, events.ClaimEnded)]
+    assert (ended.outcome, ended.lost) == (Outcome.EXPIRED, BOND)

@@ -38,6 +38,8 @@ STAKE = Wei(32 * ETHER)
 FAUCET = Wei(1_000 * ETHER)
 TIMELOCK_SECONDS = 10  # long enough to observe a pending operation
 PERIOD_SECONDS = 120  # a competition's claim period and each turn; long enough to type the commands
+RELEASE_SECONDS = 3_600  # the minimum time in which an owner can release a test set
+ATTEMPT_BLOCKS, ATTEMPTS = 50, 8  # of a competition's task, so a withheld file gets its verdict within four minutes
 HURRY_SECONDS = 0.05  # the block interval during setup
 
 
@@ -72,8 +74,8 @@ async def deploy_contracts(
 ) -> DeploymentRecord:
     """Deploy all contracts, with open registration and a short timelock as their administrator.
 
-    In a competition, `period_s` is the number of seconds in which entrants can claim the prize, and also the time that
-    each claimant gets to reveal a model.
+    In a competition, `period_s` is the number of seconds in which entrants can claim the prize, the time that each
+    claimant gets to reveal a model, and the time in which the owner can cancel.
     """
     deployer = EcdsaSecretKey.generate()
     for address in (compute_address(deployer), administrator.address):
@@ -93,6 +95,10 @@ async def deploy_contracts(
         release_delay_s=1,
         claim_time_s=period_s,
         turn_time_s=period_s,
+        cancel_time_s=period_s,
+        release_time_s=max(7 * period_s, RELEASE_SECONDS),
+        competition_attempt_blocks=ATTEMPT_BLOCKS,
+        competition_attempts=ATTEMPTS,
     )
     record = await deploy(sender, rpc, parameters, chain_id=chain.chain_id)
     await validate_chain(rpc)  # a new chain has too few blocks for this check until now

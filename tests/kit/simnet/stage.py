@@ -36,6 +36,11 @@ REAL_POLL_S: Final = 0.002  # polling interval during setup, in real time
 PASSWORD: Final = "development"
 
 EPOCH_BLOCKS: Final = 10  # minimum number of blocks between two seals of the operator set
+# A competition's day is scaled down to the length of its task.
+ATTEMPT_BLOCKS: Final = 6
+ATTEMPTS: Final = 4
+DAY_BLOCKS: Final = ATTEMPTS * ATTEMPT_BLOCKS
+DAY_S: Final = DAY_BLOCKS * CHAIN_BLOCK_S
 
 
 @dataclass(frozen=True)
@@ -160,9 +165,16 @@ async def _deploy(rpc: Rpc, chain_id: int, operator_count: int) -> Deployment:
         min_stake=Wei(ETHER),
         epoch_blocks=EPOCH_BLOCKS,
         activation_delay=0,
-        min_attempt_blocks=6,
+        min_attempt_blocks=ATTEMPT_BLOCKS,
         min_dispute_blocks=0,
         min_operators=operator_count,
+        release_delay_s=CHAIN_BLOCK_S,
+        claim_time_s=DAY_S,
+        turn_time_s=DAY_S,
+        cancel_time_s=CHAIN_BLOCK_S,
+        release_time_s=2 * DAY_S,
+        competition_attempt_blocks=ATTEMPT_BLOCKS,
+        competition_attempts=ATTEMPTS,
     )
     sender = build_sender(rpc, OWNER_KEY, chain_id, poll_s=REAL_POLL_S)
     return (await deploy(sender, rpc, parameters, chain_id=chain_id)).deployment

@@ -11,24 +11,20 @@ the open tasks on its RPC node and proposes identical bytes.
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
-from functools import partial
-from typing import Final, Protocol
+from typing import Final
 
 from services.performer.evaluations import Evaluations
-from services.performer.pins import compute_pin_end
-from services.performer.places import MAX_NEW_TASKS, MAX_REMEMBERED_TASKS, Origin, Places
+from services.performer.places import MAX_FOLLOWED_TASKS, MAX_NEW_TASKS, MAX_REMEMBERED_TASKS, Origin, Places
 from zarathustra.bus.records import Delivery, Record
 from zarathustra.chain.port import TaskReader
-from zarathustra.chain.stored import StoredProject
 from zarathustra.core.bounded_dict import BoundedDict
+from zarathustra.core.competition import TaskKind
 from zarathustra.core.digests import input_hash, report_hash
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import ChainEvent, Retracted, TaskOpened
 from zarathustra.core.fees import FeeFloors
 from zarathustra.core.messages import EvaluationProposed
-from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import MACHINE_REASONS, Reason
 from zarathustra.core.task import (
     Task,
@@ -36,19 +32,20 @@ from zarathustra.core.task import (
     attempt_end,
     compute_length,
     effective_attempt,
-    is_half_over,
     is_near_deadline,
+    is_unavailable_due,
     next_look,
     performer_of,
 )
 from zarathustra.core.types import Attempt, BlockNumber, Cid, Evaluation, ProjectId, Seed, TaskId, Topic
-from zarathustra.operator.assessment import MAX_HELD_BYTES, Assess, Assessment, ChallengerAbsent, give_up
+from zarathustra.operator.assessment import Assess, Assessment, give_up, is_withheld
 from zarathustra.operator.cancellation import run_while_open
 from zarathustra.operator.chain_state.announced_tasks import fetch_announced_task
 from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.operator.chain_state.seeds import SeedDeriver
 from zarathustra.operator.chain_state.task_updates import TaskUpdates
 from zarathustra.operator.chain_state.view import ChainView
+from zarathustra.operator.input_store import InputStore, Market
 from zarathustra.operator.priority import Deprioritized
 from zarathustra.runtime.records import GetTimeMs, build_record, read_chain_event
 from zarathustra.runtime.stopping import pause
@@ -60,18 +57,9 @@ from zarathustra.telemetry.metrics import Metrics
 from zarathustra.telemetry.tracing import SILENT, Tracer
 from zarathustra.wire.evaluator import Priority
 
-# Store space that is never used for pins. Projects are cheap to create, and their pins could otherwise crowd out the
-# inputs and reports of all tasks.
-MIN_ROOM_BYTES: Final = 2 * MAX_HELD_BYTES
 MAX_EARLY: Final = 32  # concurrent early evaluations; thousands with slow downloads would use up all connections
 
 Send = Callable[[Sequence[Record]], Awaitable[None]]
-
-
-class Market(Protocol):
-    """Interface for the performer's reads of the market contract. Implemented by `chain.market.MarketReader`."""
-
-    async def fetch_stored_project(self, project_id: ProjectId) -> StoredProject: ...
 
 
 @dataclass(frozen=True)
@@ -117,6 +105,9 @@ class Performer:
     def __init__(self, ports: Ports, metrics: Metrics, places: Places | None = None) -> None:
         self._ports = ports
         self._places = Places() if places is None else places
+        # An owner could otherwise keep its winner from being verified, by filling the slots with idle projects.
+        self._competition_places = Places(share=MAX_FOLLOWED_TASKS)
+        self._inputs = InputStore(ports.writer, ports.market, ports.chain_id)
         self._origins = BoundedDict[TaskId, Origin](MAX_REMEMBERED_TASKS)
         self._running: set[asyncio.Task[None]] = set()  # one background asyncio task per tracked task
         self._deprioritized = Deprioritized(metrics)
@@ -129,7 +120,7 @@ class Performer:
         self._unpinned = metrics.counter("unpinned_tasks", "Tasks whose files were not pinned, for lack of space")
         self._seconds = metrics.histogram("evaluation_seconds", "Time to download and evaluate one attempt")
         metrics.gauge("followed_tasks", "Open tasks that the performer is tracking").set_function(
-            lambda: len(self._places)
+            lambda: len(self._places) + len(self._competition_places)
         )
 
     async def on_chain_event(self, delivery: Delivery) -> Sequence[Record]:
@@ -170,7 +161,7 @@ class Performer:
         """
         origin = await self._fetch_project_and_fee(task_id)
         if self._is_wanted(task_id, origin):
-            with self._places.hold(task_id, origin, _get_cancel()):
+            with self._get_places(origin).hold(task_id, origin, _get_cancel()):
                 async with Evaluations(self._ports.assess) as evaluations:
                     await self._track_task(task_id, evaluations)
 
@@ -196,7 +187,11 @@ class Performer:
     def _is_wanted(self, task_id: TaskId, origin: Origin) -> bool:
         """Return whether this replica should start tracking an open task."""
         is_ours = origin.pays_enough and self._ports.owns(origin.project_id)
-        return is_ours and task_id not in self._places and self._places.has_room(origin.owner, origin.price)
+        is_tracked = task_id in self._places or task_id in self._competition_places
+        return is_ours and not is_tracked and self._get_places(origin).has_room(origin.owner, origin.price)
+
+    def _get_places(self, origin: Origin) -> Places:
+        return self._competition_places if origin.is_in_competition else self._places
 
     async def _fetch_project_and_fee(self, task_id: TaskId) -> Origin:
         """Return a task's project, owner and fee-based priority, with caching. Logs once if its fee is too low."""
@@ -208,10 +203,13 @@ class Performer:
         project_id = task.project_id
         project = await ports.market.fetch_stored_project(project_id)
         since = head if known is None else known.since
-        pays_enough = ports.floors.accept(project.token, project.fee)
+        # Passing the check was a promise to verify the claims, whose authors lose their bonds without a verdict.
+        pays_enough = task.kind is TaskKind.CLAIM or ports.floors.accept(project.token, project.fee)
         is_unpaid = project_id in self._deprioritized or (known is not None and known.price == 0)
         price = 0.0 if is_unpaid else ports.floors.weigh(project.token, project.fee) / compute_length(task)
-        origin = Origin(project_id, project.owner, pays_enough, price, since, next_look(since, head))
+        origin = Origin(
+            project_id, project.owner, pays_enough, price, since, next_look(since, head), task.is_in_competition
+        )
         if not pays_enough and task_id not in self._origins and ports.owns(project_id):
             self._note_failure(task_id, Reason.LOW_FEE)
         self._origins[task_id] = origin
@@ -288,11 +286,12 @@ class Performer:
         if origin is not None:
             self._origins[task_id] = replace(origin, price=0)
         self._places.lower(task_id)
+        self._competition_places.lower(task_id)
 
     async def _build_evaluation(self, task: Task, seed: Seed, attempt: Attempt, evaluations: Evaluations) -> Evaluated:
         """Evaluate the task, and store the report and inputs for attesters. Raises Retry on a temporary failure."""
         ports = self._ports
-        end = compute_pin_end(ports.chain_id, await ports.market.fetch_stored_project(task.project_id), task)
+        end = await self._inputs.fetch_pin_end(task)
         with self._seconds.time():
             work = self._assess_while_open(task, seed, evaluations)
             try:
@@ -335,8 +334,8 @@ class Performer:
         The latest block number is read again, because a slow download may have failed many blocks after it started.
         """
         head = self._ports.clock.head
-        if isinstance(error, ChallengerAbsent):
-            return is_half_over(task, attempt, head)
+        if is_withheld(task, error):
+            return is_unavailable_due(task, attempt, head)
         return error.reason in MACHINE_REASONS and self._ports.takes_unfinished and is_near_deadline(task, head)
 
     async def _publish(self, evaluated: Evaluated) -> None:
@@ -356,40 +355,10 @@ class Performer:
         )
 
     async def _store_inputs(self, task: Task, assessment: Assessment, end: PinEnd) -> None:
-        """Copy a task's files to our IPFS store, so that all validators can fetch them.
-
-        A contributor could otherwise serve its model to only some validators. The submitted model is pinned only if it
-        may become the champion, or losing models would fill the store. Raises Retry if a file that the evaluation
-        depends on cannot be stored.
-        """
-        writer, scores = self._ports.writer, assessment.scores
-        owners = (task.input.architecture_cid, task.input.evaluator_cid, task.input.champion_cid)
-        pin = await self._choose_pin(end)
-        keep = pin if scores.gain_lower_bound > 0 else writer.copy
-        # Other result codes do not depend on the challenger's weights, which may be unavailable.
-        is_needed = scores.code in (Code.VALID, Code.INVALID)
-        await asyncio.gather(
-            *(_store_if_valid(pin(cid)) for cid in (*owners, *assessment.named_cids)),
-            _store_if_valid(keep(task.input.challenger_cid), is_needed=is_needed),
-        )
-
-    async def _choose_pin(self, end: PinEnd) -> Callable[[Cid], Awaitable[None]]:
-        """Return a function that stores a file in our IPFS node and pins it until `end`.
-
-        If the node is nearly full, the function stores the file without pinning it.
-        """
-        writer = self._ports.writer
-        try:
-            await writer.validate_room(MIN_ROOM_BYTES, is_pinned=True)
-        except Retry as error:
-            if error.reason is not Reason.STORE_FULL:
-                raise
+        """Copy a task's files to our IPFS store, so that all validators can fetch them."""
+        if not await self._inputs.store(task, assessment, end):
             self._unpinned.inc()
-            self._log.error(
-                "Models are not pinned: raise the IPFS node's quota", reason=error.reason.code, **error.details
-            )
-            return writer.copy
-        return partial(writer.pin, end=end)
+            self._log.error("Models are not pinned: raise the IPFS node's quota", reason=Reason.STORE_FULL.code)
 
     async def _fetch_missing(self) -> list[TaskId]:
         try:
@@ -418,12 +387,6 @@ class Performer:
     def _note_failure(self, task_id: TaskId, reason: Reason) -> None:
         self._failures.labels(reason=reason.code).inc()
         self._log.warning("Attempt not performed", task_id=task_id, reason=reason.code)
-
-
-async def _store_if_valid(keeping: Awaitable[None], *, is_needed: bool = True) -> None:
-    # An invalid artefact cannot be stored, and the evaluation already reports it.
-    with suppress(Invalid) if is_needed else suppress(Invalid, Retry):
-        await keeping
 
 
 def _get_cancel() -> Callable[[], object]:

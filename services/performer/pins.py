@@ -1,25 +1,13 @@
-"""Expiry of the performer's IPFS pins. Each pin's name holds its expiry block, so the performer keeps no state."""
+"""Removes the operator's expired IPFS pins. A pin's name holds its expiry block, so this needs no state."""
 
 import asyncio
 
-from services.performer.keeper import ESCROW_GRACE_BLOCKS
-from zarathustra.chain.stored import StoredProject
 from zarathustra.core.errors import Retry
-from zarathustra.core.task import Task
 from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.runtime.stopping import finishes_before, watch
-from zarathustra.store.pin_names import RELEASE_BLOCKS, PinEnd, format_pin_name
+from zarathustra.store.pin_names import RELEASE_BLOCKS, format_pin_name
 from zarathustra.store.port import ArtefactWriter
 from zarathustra.telemetry.log import get_logger
-
-
-def compute_pin_end(chain_id: int, project: StoredProject, task: Task) -> PinEnd:
-    """Return when the IPFS pins of a task's files expire.
-
-    The pins outlast both the project and the task, whose deadline can be later. That leaves time for disputes, and for
-    the owner to download the winning model.
-    """
-    return format_pin_name(chain_id, max(project.open_until, task.deadline) + ESCROW_GRACE_BLOCKS)
 
 
 async def release_pins(writer: ArtefactWriter, clock: BlockClock, chain_id: int, stop: asyncio.Event) -> None:

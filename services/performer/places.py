@@ -4,6 +4,7 @@
 
 These checks cost two RPC reads per task, which are cached. A rejected task takes no slot. When all slots are taken, the
 task with the lowest fee per block is evicted, so an attacker who wants to fill them must outbid everybody else.
+The tasks of competitions have slots of their own, with no limit per owner.
 """
 
 from collections import Counter
@@ -33,6 +34,7 @@ class Origin:
     price: float  # value of the fee per block that the task may hold a slot; 0 if it is unlikely to be paid
     since: BlockNumber
     next_look: BlockNumber
+    is_in_competition: bool = False
 
 
 @dataclass(frozen=True, eq=False)

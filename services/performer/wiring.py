@@ -27,8 +27,6 @@ from zarathustra.runtime.records import project_key
 from zarathustra.runtime.web.web_api import serve_web_api
 from zarathustra.signing.keystore import load_ecdsa_keystore
 from zarathustra.signing.signer import EcdsaSigner
-from zarathustra.store.port import ArtefactWriter
-from zarathustra.store.writer import Writer
 
 # Shutdown can be quick: unfinished records are redelivered, and the next start finds all open tasks again.
 DRAIN_SECONDS = 1.0
@@ -47,14 +45,6 @@ def open_signer(settings: Settings, domain: Domain) -> Iterator[EcdsaSigner]:
 
 def build_jobs(settings: Settings, runtime: Runtime, parts: Parts, signer: EcdsaSigner) -> dict[str, Job]:
     """Build the service's background jobs from the open chain, Kafka and IPFS clients in `parts`."""
-    writer = Writer(settings.ipfs_api_url, source=parts.artefacts)
-    return build_jobs_with(settings, runtime, parts, signer, writer=writer)
-
-
-def build_jobs_with(
-    settings: Settings, runtime: Runtime, parts: Parts, signer: EcdsaSigner, *, writer: ArtefactWriter
-) -> dict[str, Job]:
-    """Build the service's background jobs with a given `writer`, which stores reports and pins."""
     keeper = build_keeper(settings, runtime, parts, signer)
     may_lack_exact = not parts.chain.deployment.release.has_exact_operators
     performer = Performer(
@@ -67,7 +57,7 @@ def build_jobs_with(
             clock=parts.chain.clock,
             seeds=parts.seeds,
             assess=require_enabled(parts.assess, parts.artefacts, settings.formats, may_lack_exact=may_lack_exact),
-            writer=writer,
+            writer=parts.writer,
             signer=signer,
             chain_id=parts.chain.deployment.chain_id,
             send=parts.bus.producer.send,
@@ -83,7 +73,7 @@ def build_jobs_with(
     jobs = build_task_jobs(runtime, parts)
     jobs["map-loop"] = lambda: run_loop(runtime.stop)
     jobs["sweep"] = lambda: performer.sweep(runtime.stop, every_seconds=settings.sweep_seconds)
-    jobs["pins"] = lambda: release_pins(writer, parts.chain.clock, parts.chain.deployment.chain_id, runtime.stop)
+    jobs["pins"] = lambda: release_pins(parts.writer, parts.chain.clock, parts.chain.deployment.chain_id, runtime.stop)
     if keeper is not None:
         jobs["keeper"] = lambda: parts.bus.candidate.run(
             "keeper", lambda _term, over: keeper.run(over, sweep_blocks=settings.keeper_sweep_blocks)

@@ -28,16 +28,17 @@ from zarathustra.core.messages import Abstained, AttestationSigned, EvaluationPr
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import MACHINE_REASONS, Reason
-from zarathustra.core.task import OperatorSet, Task, attempt_end, is_half_over, is_next_attempt
+from zarathustra.core.task import OperatorSet, Task, attempt_end, is_next_attempt, is_unavailable_due
 from zarathustra.core.types import Attempt, BlockNumber, Cid, Evaluation, OperatorId, Seed, Topic
 from zarathustra.core.vote import Vote
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.formats.report import check_report, has_known_bound
-from zarathustra.operator.assessment import Assess, give_up
+from zarathustra.operator.assessment import Assess, Assessment, give_up, is_withheld
 from zarathustra.operator.cancellation import run_while_open
 from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.operator.chain_state.seeds import SeedDeriver
 from zarathustra.operator.chain_state.view import ChainView
+from zarathustra.operator.input_store import InputStore
 from zarathustra.operator.priority import Deprioritized, use_priority
 from zarathustra.runtime.rate_limits.per_block import PerBlockLimiter
 from zarathustra.runtime.records import GetTimeMs, build_record, read_message
@@ -60,6 +61,7 @@ class Ports:
     seeds: SeedDeriver
     assess: Assess
     artefacts: ArtefactReader
+    inputs: InputStore
     signer: Signer
     domain: Domain  # AttestationCenter's
     get_time_ms: GetTimeMs
@@ -287,20 +289,27 @@ class Validator:
             return Decision(Answer.ABSTAIN, error.reason)
         except Invalid as error:
             return Decision(Answer.REJECT, error.reason)
-        is_late = is_half_over(task, evaluation.attempt, ports.clock.head)
-        gives_up = evaluation.code is Code.UNAVAILABLE and is_late
         with self._seconds.time():
-            try:
-                ours = await ports.assess(task, case.seed, gives_up_on_challenger=gives_up)
-            except Retry as error:
-                if evaluation.code is not Code.UNFINISHED or error.reason not in MACHINE_REASONS:
-                    raise
-                ours = give_up(task, case.seed, error.reason)
+            ours = await self._assess(case)
         is_exact = ours.is_exact and has_known_bound(report)
         decision = decide(Scores.of(evaluation), ours.scores, tolerance=task.input.tolerance, is_exact=is_exact)
+        if decision.answer is Answer.APPROVE:
+            await ports.inputs.keep_checked_files(task, ours)
         if decision.answer is not Answer.ABSTAIN:  # otherwise honest attesters of another release may have no result
             self._proofs.add_result(case.evaluation_hash, ours)
         return decision
+
+    async def _assess(self, case: Case) -> Assessment:
+        """Evaluate a proposal's task. A failure becomes our result only if it is the one that the proposal reports."""
+        task, code = case.task, case.evaluation.code
+        is_late = is_unavailable_due(task, case.evaluation.attempt, self._ports.clock.head)
+        gives_up = code is Code.UNAVAILABLE and is_late
+        try:
+            return await self._ports.assess(task, case.seed, gives_up_on_challenger=gives_up)
+        except Retry as error:
+            if (gives_up and is_withheld(task, error)) or (code is Code.UNFINISHED and error.reason in MACHINE_REASONS):
+                return give_up(task, case.seed, error.reason)
+            raise
 
     async def _vote(self, case: Case, decision: Decision) -> Record:
         evaluation, signer = case.evaluation, self._ports.signer

@@ -8,11 +8,13 @@ from functools import partial
 from services.validator.handlers import Ports, Validator
 from services.validator.settings import Settings
 from services.validator.web_api import build_routes
+from zarathustra.chain.market import MarketReader
 from zarathustra.chain.port import TaskReader
 from zarathustra.core.digests import Domain
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlsPublicKey, Topic
 from zarathustra.operator.chain_state.view import ChainView
+from zarathustra.operator.input_store import InputStore
 from zarathustra.operator.service import Parts, Role, build_task_jobs, build_task_loop, run_role
 from zarathustra.operator.status.membership import log_membership
 from zarathustra.operator.status.stake import watch_stake
@@ -77,17 +79,19 @@ def build_jobs_with(
 
     If `hold` is given, it wraps the Kafka consumer loop, and runs it only while this replica is allowed to vote.
     """
+    chain = parts.chain
     validator = Validator(
         Ports(
-            view=ChainView(parts.chain.reader, parts.chain.clock, parts.seeds),
-            clock=parts.chain.clock,
+            view=ChainView(chain.reader, chain.clock, parts.seeds),
+            clock=chain.clock,
             seeds=parts.seeds,
             assess=parts.assess,
             artefacts=parts.artefacts,
+            inputs=InputStore(parts.writer, MarketReader(chain.rpc, chain.deployment), chain.deployment.chain_id),
             signer=signer,
-            domain=parts.chain.domain,
+            domain=chain.domain,
             get_time_ms=runtime.now_ms,
-            takes_unfinished=parts.chain.deployment.release.takes_unfinished,
+            takes_unfinished=chain.deployment.release.takes_unfinished,
         ),
         runtime.metrics,
     )
@@ -98,7 +102,7 @@ def build_jobs_with(
     run_loop = build_task_loop(settings, runtime, parts, routes, drain_seconds=DRAIN_SECONDS)
     jobs = build_task_jobs(runtime, parts)
     jobs["map-loop"] = lambda: run_loop(runtime.stop) if hold is None else hold(run_loop)
-    jobs["stake"] = partial(watch_stake, parts.chain, signer.operator_id, runtime)
+    jobs["stake"] = partial(watch_stake, chain, signer.operator_id, runtime)
     if settings.web_api_listen is not None:
         jobs["web-api"] = partial(serve_web_api, build_routes(validator.judge), runtime, settings.web_api_listen)
     return jobs

@@ -30,6 +30,7 @@ from zarathustra.core.task import Task
 from zarathustra.core.types import Attempt, Cid, Evaluation, OperatorId, Topic
 from zarathustra.operator.assessment import Assessor, give_up
 from zarathustra.operator.chain_state.view import ChainView
+from zarathustra.operator.input_store import InputStore
 from zarathustra.runtime.records import build_record, read_message
 from zarathustra.signing.bls_fast import FastBls
 from zarathustra.signing.ecdsa import sign_digest
@@ -55,6 +56,7 @@ class Site:
     metrics: Metrics
     artefacts: ArtefactStore
     evaluator: ModelEvaluator
+    node: MemoryStore
 
 
 @dataclass
@@ -90,18 +92,20 @@ class Scene:
         takes_unfinished: bool = True,
     ) -> Site:
         seeds, metrics = self.driver.build_seeds(confirmations=CONFIRMATIONS), Metrics("validator")
+        node = MemoryStore(source=artefacts)
         ports = Ports(
             view=ChainView(self.chain, self.driver.clock, seeds),
             clock=self.driver.clock,
             seeds=seeds,
             assess=Assessor(artefacts, evaluator.evaluate, busy_seconds=0).assess,
             artefacts=artefacts,
+            inputs=InputStore(node, self.chain, DOMAIN.chain_id),
             signer=signer,
             domain=DOMAIN,
             get_time_ms=FakeClock().now_ms,
             takes_unfinished=takes_unfinished,
         )
-        return Site(keys, Validator(ports, metrics), metrics, artefacts, evaluator)
+        return Site(keys, Validator(ports, metrics), metrics, artefacts, evaluator, node)
 
     async def open_task(self, artefacts: Artefacts | None = None, **changes: Any) -> Task:
         """Open a task and mine until its seed block has enough confirmations."""
@@ -115,13 +119,13 @@ class Scene:
         """Evaluate as the attempt's performer, with `drift` added to both scores, and store the report."""
         seed = self.chain.get_seed(task)
         artefacts = ArtefactStore(self.files)
-        if code is Code.UNAVAILABLE:
-            artefacts.missing.add(task.input.challenger_cid)
         assessor = Assessor(artefacts, ModelEvaluator(drift=drift).evaluate)
         if code is Code.UNFINISHED:
             assessment = give_up(task, seed, Reason.TIMEOUT)
+        elif code is Code.UNAVAILABLE:
+            assessment = give_up(task, seed, Reason.UNAVAILABLE)
         else:
-            assessment = await assessor.assess(task, seed, gives_up_on_challenger=code is Code.UNAVAILABLE)
+            assessment = await assessor.assess(task, seed, gives_up_on_challenger=False)
         report = await self.files.add(assessment.report)
         evaluation = Evaluation(
             task_id=task.task_id,

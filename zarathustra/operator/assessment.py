@@ -1,7 +1,8 @@
 """Evaluates a task for a performer or attester: fetches its artefacts, calls the evaluator service, builds a report.
 
 An invalid architecture, evaluator or champion is the project owner's fault and gives the code EVALUATOR_FAILED. An
-invalid challenger is the contributor's fault and gives INVALID. An artefact that no node serves raises Retry.
+invalid challenger is the contributor's fault and gives INVALID. An artefact that no node serves raises Retry, and
+`is_withheld` says whether its absence can become the verdict UNAVAILABLE.
 """
 
 import asyncio
@@ -12,6 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final, TypeVar
 
 from zarathustra.core.bounded_dict import BoundedDict
+from zarathustra.core.competition import TaskKind
 from zarathustra.core.digests import input_hash
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.limits import MAX_DATA_BYTES
@@ -53,6 +55,7 @@ class Assessment:
     - `is_exact` means that every honest machine gets this result: the evaluator is JSON and the engine is bit-exact.
     - `losses_digest` is the secret behind evaluation proofs. It is empty unless the result is exact and VALID.
     - `is_opt_in` means that the task uses a format or engine that releases before 0.3.0 cannot evaluate.
+    - `max_bytes` has the size limit that applied to each weights file, base model and data set.
     """
 
     scores: Scores
@@ -62,6 +65,7 @@ class Assessment:
     is_exact: bool = False
     losses_digest: bytes = field(default=b"", repr=False)
     is_opt_in: bool = False
+    max_bytes: Mapping[Cid, int] = field(default_factory=dict, compare=False)
 
 
 # `Assessor.assess`, or a dishonest variant of it in the development network.
@@ -70,6 +74,16 @@ Assess = Callable[..., Coroutine[Any, Any, Assessment]]
 
 class ChallengerAbsent(Retry):
     """No IPFS node currently serves the challenger's weights."""
+
+
+def is_withheld(task: Task, error: Retry) -> bool:
+    """Return whether an evaluation failed because the party that is being judged does not serve a file.
+
+    That is the contributor's model, or any of the owner's files in the check of a test set. In other tasks a missing
+    file of the owner's gives no verdict, because the contributor would pay for it.
+    """
+    is_absent = error.details.get("is_absent") is True
+    return isinstance(error, ChallengerAbsent) or (is_absent and task.kind is TaskKind.CHECK)
 
 
 def give_up(task: Task, seed: Seed, reason: Reason) -> Assessment:
@@ -117,7 +131,8 @@ class Assessor:
 
         Raises:
             Retry: An artefact or the evaluator service is unreachable, or the evaluation exceeds this machine's limits
-                (one of `MACHINE_REASONS`). The latter is cached, so the same input fails again immediately.
+                (one of `MACHINE_REASONS`). The latter is cached, so the same input fails again immediately. Also
+                raised instead of EVALUATOR_FAILED for a claim whose test set has passed its check.
             Invalid: The evaluator service rejects the request.
             ChallengerAbsent: No node has the challenger's weights. With `gives_up_on_challenger`, the result has
                 the code UNAVAILABLE instead.
@@ -125,12 +140,9 @@ class Assessor:
         key = input_hash(task.input_root, seed)
         if key in self._unfinished:
             raise Retry(self._unfinished[key], "this machine did not finish the evaluation before")
-        named_cids: tuple[Cid, ...] = ()
-        is_exact = is_opt_in = False
+        files = _TaskFiles()
         try:
             files = await self._download_and_measure(task)
-            named_cids = tuple(filter(None, (files.base_cid, files.data_cid)))
-            is_exact, is_opt_in = files.is_exact, files.is_opt_in
             result = await self._evaluate_task(task, seed, files, gives_up_on_challenger)
         except _EarlyResult as end:
             result = end.result
@@ -138,10 +150,21 @@ class Assessor:
             if error.reason in MACHINE_REASONS:
                 self._unfinished[key] = error.reason
             raise
+        if task.kind is TaskKind.CLAIM and result.code is Code.EVALUATOR_FAILED:
+            # The same files passed the check, so the fault is not the entrant's, who would lose its bond.
+            raise Retry(Reason.BAD_EVALUATOR, "the baseline fails on a test set that passed its check")
         conclusion = conclude(result, task_id=task.task_id, input_hash=key)
-        is_exact = is_exact and result.reason not in MACHINE_REASONS  # a worker's malformed response is CRASH
-        digest = result.losses_digest if is_exact else b""
-        return Assessment(conclusion.scores, result.reason, conclusion.report, named_cids, is_exact, digest, is_opt_in)
+        is_exact = files.is_exact and result.reason not in MACHINE_REASONS  # a worker's malformed response is CRASH
+        return Assessment(
+            scores=conclusion.scores,
+            reason=result.reason,
+            report=conclusion.report,
+            named_cids=files.named_cids,
+            is_exact=is_exact,
+            losses_digest=result.losses_digest if is_exact else b"",
+            is_opt_in=files.is_opt_in,
+            max_bytes=files.list_limits(task),
+        )
 
     async def _download_and_measure(self, task: Task) -> "_TaskFiles":
         """Have our IPFS node download the task's files, and return their sizes.
@@ -182,8 +205,7 @@ class Assessor:
 
         given = task.input
         cids = given.architecture_cid, given.evaluator_cid, given.champion_cid, given.challenger_cid
-        named = filter(None, (files.base_cid, files.data_cid))
-        sizes = [files.sizes[cid] for cid in (*cids, *named)]  # a file that is used twice is held twice
+        sizes = [files.sizes[cid] for cid in (*cids, *files.named_cids)]  # a file that is used twice is held twice
         held_bytes = sum(size for size in sizes if isinstance(size, int))
         async with self._reserve(held_bytes, task.project_id) as turn:
             architecture, evaluator = await self._fetch_architecture_and_evaluator(task)
@@ -197,7 +219,7 @@ class Assessor:
                 challenger=await _blame_contributor(fetch(task.input.challenger_cid), gives_up),
                 seed=seed,
                 rounds=task.input.rounds,
-                k=task.input.k,
+                k=task.k,
                 alpha_ppm=task.input.alpha_ppm,
                 formats=OPT_IN_FORMATS,
             )
@@ -258,13 +280,23 @@ class _TaskFiles:
     `base_cid` identifies the base model and `data_cid` the data set, if the task has them.
     """
 
-    base_cid: Cid | None
-    data_cid: Cid | None
-    sizes: Mapping[Cid, int | Retry]
-    max_bytes: int  # for the weights
-    max_base_bytes: int
-    is_exact: bool
-    is_opt_in: bool
+    base_cid: Cid | None = None
+    data_cid: Cid | None = None
+    sizes: Mapping[Cid, int | Retry] = field(default_factory=dict)
+    max_bytes: int = MAX_PARAMETERS_BYTES  # for the weights
+    max_base_bytes: int = MAX_DATA_BYTES
+    is_exact: bool = False
+    is_opt_in: bool = False
+
+    @property
+    def named_cids(self) -> tuple[Cid, ...]:
+        return tuple(filter(None, (self.base_cid, self.data_cid)))
+
+    def list_limits(self, task: Task) -> dict[Cid, int]:
+        """Return the size limit of each weights file, base model and data set."""
+        weights = dict.fromkeys((task.input.challenger_cid, task.input.champion_cid), self.max_bytes)
+        named = ((self.base_cid, self.max_base_bytes), (self.data_cid, MAX_DATA_BYTES))
+        return weights | {cid: limit for cid, limit in named if cid is not None}
 
 
 def _find_data_cid(evaluator: bytes, digest: bytes) -> Cid | None:

@@ -30,7 +30,8 @@ from zarathustra.runtime.web.node_api import serve_node_api
 from zarathustra.signing.signer import LocalSigner
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
-from zarathustra.store.port import ArtefactSource
+from zarathustra.store.port import ArtefactSource, ArtefactWriter
+from zarathustra.store.writer import Writer
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -64,6 +65,7 @@ class Parts:
     bus: Bus
     assess: Assess
     artefacts: ArtefactSource
+    writer: ArtefactWriter
     probes: Mapping[str, Probe] = field(default_factory=dict)  # health checks of dependencies other than the chain
 
 
@@ -100,8 +102,9 @@ async def run_role(
             fetcher, evaluator.evaluate, count_workers=lambda: evaluator.workers, draw=runtime.random.random
         )
         assess = distort(assessor.assess)
+        writer = Writer(settings.ipfs_api_url, source=fetcher)
         parts = replace(
-            assemble(settings, chain, bus, assess=assess, artefacts=fetcher),
+            assemble(settings, chain, bus, assess=assess, artefacts=fetcher, writer=writer),
             probes={
                 "bus": probe_bus(bus.consumer),
                 "store": Probe(fetcher.probe, Reason.UNAVAILABLE),
@@ -113,13 +116,19 @@ async def run_role(
 
 
 def assemble(
-    settings: TaskServiceSettings, chain: OperatorChain, bus: Bus, *, assess: Assess, artefacts: ArtefactSource
+    settings: TaskServiceSettings,
+    chain: OperatorChain,
+    bus: Bus,
+    *,
+    assess: Assess,
+    artefacts: ArtefactSource,
+    writer: ArtefactWriter,
 ) -> Parts:
     """Bundle the open clients of a performer or validator, whether real or simulated, into `Parts`."""
     seeds = SeedDeriver(
         reader=chain.reader, clock=chain.clock, deployment=chain.deployment, confirmations=settings.confirmations
     )
-    return Parts(chain=chain, seeds=seeds, bus=bus, assess=assess, artefacts=artefacts)
+    return Parts(chain=chain, seeds=seeds, bus=bus, assess=assess, artefacts=artefacts, writer=writer)
 
 
 def build_task_loop(

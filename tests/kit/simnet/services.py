@@ -96,9 +96,11 @@ def build_performer(
         chain = _open_chain(net, settings, lifetime)
         bus = lifetime.build_bus(group_name("performer", operator.operator_id), performer.ROLE.topics)
         store = net.stores[operator.number]
-        parts = assemble(settings, chain, bus, assess=assess or build_assess(net, operator), artefacts=store)
+        parts = assemble(
+            settings, chain, bus, assess=assess or build_assess(net, operator), artefacts=store, writer=store
+        )
         with performer.open_signer(settings, chain.domain) as signer:
-            jobs = performer.build_jobs_with(settings, lifetime.runtime, parts, signer, writer=store)
+            jobs = performer.build_jobs(settings, lifetime.runtime, parts, signer)
             await lifetime.runtime.run_jobs(jobs)
 
     return run
@@ -118,7 +120,9 @@ def build_validator(operator: Operator, assess: Assess | None = None, *, signer:
         chain = _open_chain(net, settings, lifetime)
         bus = lifetime.build_bus(group_name("validator", operator.operator_id), validator.ROLE.topics)
         store = net.stores[operator.number]
-        parts = assemble(settings, chain, bus, assess=assess or build_assess(net, operator), artefacts=store)
+        parts = assemble(
+            settings, chain, bus, assess=assess or build_assess(net, operator), artefacts=store, writer=store
+        )
         with validator.open_signer(settings, chain.domain) as own:
             if signer is None:
                 jobs = validator.build_jobs(settings, lifetime.runtime, parts, own)

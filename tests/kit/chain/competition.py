@@ -22,9 +22,8 @@ from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.project import RewardRule
 from zarathustra.core.promotion import Scores
 from zarathustra.core.types import Micro, Wei
-from zarathustra.formats.architecture import OPEN_FORMAT
-from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
+from zarathustra.formats.versions import EVALUATOR_4, OPT_IN_FORMATS
 from zarathustra.sdk.accounts.payments import prepare_payment
 from zarathustra.sdk.competitions.entering import Entrant, Position, register
 from zarathustra.sdk.competitions.hosting import release_test_set
@@ -46,6 +45,8 @@ TERMS = replace(
     rounds=32,
     tolerance=Micro(0),
 )
+PRIZE_ARTEFACTS = replace(ARTEFACTS, evaluator=holdout_evaluator(format=EVALUATOR_4, gain="plain"))
+PRIZE_TERMS = replace(TERMS, guaranteed=Wei(TERMS.max_reward // 2), min_gain=Micro(1))
 ENTRANTS = tuple(EcdsaSecretKey.from_int(0xE000 + number) for number in range(4))
 REGISTRATION_SECONDS = 86_400
 
@@ -64,7 +65,7 @@ class Contest:
 
     def open_client(self, key: EcdsaSecretKey) -> Client:
         client = open_account(self.market, key)
-        network = replace(client.reader.network, formats=(FORMAT, OPEN_FORMAT), upload_url=self.upload_url)
+        network = replace(client.reader.network, formats=OPT_IN_FORMATS, upload_url=self.upload_url)
         return replace(client, reader=replace(client.reader, network=network))
 
     @property

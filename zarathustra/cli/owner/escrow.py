@@ -8,12 +8,16 @@ import click
 
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.port import Receipt
-from zarathustra.cli.context import AMOUNT, ID, Account, F, echo_command_result, signing_options
+from zarathustra.cli.context import ID, Account, F, echo_command_result, signing_options
 from zarathustra.cli.paying import open_payment, paying_once
-from zarathustra.cli.running import act
+from zarathustra.cli.running import act, read
+from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.types import ProjectId, Wei
+from zarathustra.sdk.competitions.closing import close_project
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.listing import fetch_project_token
 from zarathustra.sdk.publishing import owner
 
 
@@ -23,28 +27,41 @@ def call_options(command: F) -> F:
 
 
 @click.command("top-up")
-@click.option("--pool", type=AMOUNT, default=0, help="The amount to add to the reward pool, such as '2 ETH'.")
-@click.option("--budget", type=AMOUNT, default=0, help="The amount to add to the budget for evaluation fees.")
+@click.option("--pool", default="0", metavar="AMOUNT", help="The amount to add to the reward pool, such as '2 ETH'.")
+@click.option("--budget", default="0", metavar="AMOUNT", help="The amount to add to the budget for evaluation fees.")
 @call_options
-def top_up(project_id: int, pool: Wei, budget: Wei, **options: Any) -> None:
-    """Add funds to a project that is not closed.
+def top_up(project_id: int, pool: str, budget: str, **options: Any) -> None:
+    """Add funds to a project that is not closed, in the token that it pays in.
 
     If the command is interrupted, run it again: it pays only once.
     """
-    if pool + budget == 0:
-        raise click.UsageError("pass an amount with --pool or --budget")
     network, account = options["network"], options["account"]
-    payment = open_payment(network.deployment, account.address, f"top up project {project_id}", pool, budget)
+    token = read(network, partial(fetch_project_token, project_id=ProjectId(project_id)))
+    to_pool, to_budget = _parse_amount("--pool", pool, token), _parse_amount("--budget", budget, token)
+    if to_pool + to_budget == 0:
+        raise click.UsageError("pass an amount with --pool or --budget")
+    payment = open_payment(network.deployment, account.address, f"top up project {project_id}", to_pool, to_budget)
     with paying_once(payment, as_json=options["as_json"]):
-        add = partial(owner.top_up, pool=pool, budget=budget, payment=payment)
+        add = partial(owner.top_up, pool=to_pool, budget=to_budget, payment=payment)
         send_call("topped up", project_id, add, **options)
+
+
+def _parse_amount(option: str, text: str, token: Token) -> Wei:
+    try:
+        return token.parse(text)
+    except Invalid as error:
+        raise click.BadParameter(error.message, param_hint=option) from error
 
 
 @click.command()
 @call_options
 def close(project_id: int, **options: Any) -> None:
-    """Stop accepting submissions. Queued ones are still evaluated and paid."""
-    send_call("closed", project_id, lambda client, one: client.market.close_project(one), **options)
+    """Stop accepting submissions. Queued ones are still evaluated and paid.
+
+    A competition with a guaranteed prize can be cancelled only on its first day, and any other until its test set is
+    released. After that, close it once it is over. `project withdraw` then returns what was not spent.
+    """
+    send_call("closed", project_id, close_project, **options)
 
 
 @click.command()

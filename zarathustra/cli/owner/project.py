@@ -1,5 +1,8 @@
 """The `zarathustra project` command group, with `show`, `list` and `watch`."""
 
+import asyncio
+from collections.abc import Mapping
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import click
@@ -18,24 +21,24 @@ from zarathustra.cli.context import (
     wrap,
 )
 from zarathustra.cli.lazy import LazyCommands
+from zarathustra.cli.output import WIDTH
 from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow
-from zarathustra.core.competition import Claim, Competition
+from zarathustra.core.competition import Claim, Competition, Phase
 from zarathustra.core.formatting.amounts import format_score
-from zarathustra.core.formatting.competitions import OWNER_CAVEAT, describe_phase
+from zarathustra.core.formatting.competitions import describe_phase
 from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import Project, ProjectStatus, SubmissionStatus
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.projects.listing import MAX_SHOWN, Entry, Listing, fetch_listing, list_projects
+from zarathustra.sdk.projects.listing import Entry, Listing, fetch_listing, list_projects
 
 if TYPE_CHECKING:
     from zarathustra.formats.measures import Measure
 
 NO_VALUE: Final = "-"
-INDENT: Final = 20  # the column where the values of `show` start
-MAX_TITLE: Final = 28  # characters; the table must fit 80 columns
+MIN_TITLE: Final = 16  # characters; longer titles are cut so that the table fits the terminal
 
 
 @click.group(
@@ -67,32 +70,41 @@ def project() -> None:
 @network_option
 def show(network: Network, project_id: int, as_json: bool) -> None:
     """Show a project's description, terms, champion and latest submissions."""
+    from zarathustra.sdk.competitions.luck import describe_luck
     from zarathustra.sdk.projects.engines import fetch_engine_warning
-    from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure  # loads numpy
+    from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
 
-    async def fetch_project_details(reader: Reader) -> tuple[Listing, "Measure", list[Claim], str]:
+    async def fetch_project_details(reader: Reader) -> tuple[Listing, "Measure", list[Claim], str, str]:
         project = ProjectId(project_id)
         listing, claims = await fetch_listing(reader, project), await reader.holdout.fetch_claims(project)
-        measure = UNKNOWN_MEASURE if as_json else await fetch_measure(reader, project)
-        return listing, measure, claims, await fetch_engine_warning(reader, project)
+        measure = await fetch_measure(reader, project)
+        luck = await describe_luck(reader, project, measure)
+        return listing, measure, claims, luck, await fetch_engine_warning(reader, project)
 
-    found, measure, claims, warning = read(network, fetch_project_details)
+    found, measure, claims, luck, warning = read(network, fetch_project_details)
     if warning:
         click.echo(wrap(f"warning: {warning}", indent=0), err=True)
     if as_json:
-        echo_json({**vars(found), "claims": claims})
-        return
-    echo_rows(_describe(found, measure))
-    click.echo()
-    if claims:
-        best = sorted(enumerate(claims, start=1), key=lambda pair: -pair[1].gain)[:MAX_SHOWN]
-        rows = [
-            (number, format_address(one.author), measure.format_gain(one.gain), one.status.name) for number, one in best
-        ]
-        echo_table(("claim", "author", "claimed gain", "status"), rows)
+        echo_json({**vars(found), "claims": claims, "luck": luck or None})
+    elif found.competition:
+        _show_competition(found, found.competition, measure, claims, luck)
+    else:
+        _echo_project(found, _describe_continuous(found, measure))
         click.echo()
-    names = ("#", "status", "outcome", "champion", "challenger", "gain at least")
-    echo_table(names, [_describe_submission(one) for one in found.submissions])
+        names = ("#", "status", "outcome", "champion", "challenger", "gain at least")
+        echo_table(names, [_describe_submission(one) for one in found.submissions])
+
+
+def _show_competition(
+    found: Listing, competition: Competition, measure: "Measure", claims: list[Claim], luck: str
+) -> None:
+    from zarathustra.cli.owner.competition_view import describe_competition, list_claims, list_submissions
+
+    _echo_project(found, describe_competition(found, competition, measure, luck))
+    for names, table in (list_claims(claims, measure), list_submissions(found, measure)):
+        if table:
+            click.echo()
+            echo_table(names, table)
 
 
 @project.command("list")
@@ -101,12 +113,19 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
 @network_option
 def list_command(network: Network, limit: int, as_json: bool) -> None:
     """List the latest projects."""
-    found = read(network, lambda reader: list_projects(reader, limit=limit))
     if as_json:
-        echo_json(found)
+        echo_json(read(network, lambda reader: list_projects(reader, limit=limit)))
         return
-    names = ("id", "title", "status", "champion", "reward up to", "entries")
-    echo_table(names, [_describe_row(one) for one in found])
+
+    async def fetch_rows(reader: Reader) -> list[tuple[Any, ...]]:
+        return await asyncio.gather(*(_fetch_row(reader, one) for one in await list_projects(reader, limit=limit)))
+
+    names, rows = ("id", "title", "status", "champion", "reward up to", "entries"), read(network, fetch_rows)
+    widths = [max(len(str(value)) for value in column) + 2 for column in zip(names, *rows, strict=True)]
+    room = max(MIN_TITLE, WIDTH - sum(widths) + widths[1])
+    echo_table(
+        names, [(one, title if len(title) <= room else f"{title[: room - 1]}…", *rest) for one, title, *rest in rows]
+    )
 
 
 @project.command()
@@ -133,9 +152,20 @@ def watch(network: Network, project_id: int, until_open: bool, timeout: float | 
             as_json=as_json,
         )
 
-    found, _competition = read(network, follow_project)
+    found, competition = read(network, follow_project)
+    if competition.phase is Phase.WON and (
+        luck := read(network, partial(_fetch_luck, project_id=ProjectId(project_id)))
+    ):
+        click.echo(wrap(luck, indent=0), err=as_json)
     if as_json:
         echo_json({"project_id": project_id, "status": found.status, "champion_index": found.champion_index})
+
+
+async def _fetch_luck(reader: Reader, project_id: ProjectId) -> str:
+    from zarathustra.sdk.competitions.luck import describe_luck
+    from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
+
+    return await describe_luck(reader, project_id, await fetch_measure(reader, project_id))
 
 
 def _describe_change(found: Project, competition: Competition) -> str:
@@ -145,60 +175,63 @@ def _describe_change(found: Project, competition: Competition) -> str:
     return f"{found.status.name}, {champion}, {found.submission_count - 1} submissions"
 
 
-def _describe(found: Listing, measure: "Measure") -> dict[str, Any]:
+def _echo_project(found: Listing, details: Mapping[str, object]) -> None:
+    rows = _describe(found, details)
+    echo_rows({label: wrap(str(value), indent=max(map(len, rows)) + 2) for label, value in rows.items()})
+
+
+def _describe(found: Listing, details: Mapping[str, object]) -> dict[str, object]:
     project, params = found.project, found.project.params
-    gate = None if found.competition else found.gate
     about = {}
     if found.metadata:
-        about = {"title": found.metadata.title, "about": wrap(found.metadata.description, indent=INDENT)}
+        about = {"title": found.metadata.title, "about": found.metadata.description}
     return {
         "project": found.project_id,
         **about,
         "status": project.status.name,
-        **_describe_test_data(found, measure),
-        "reward": f"up to {found.format_amount(params.max_reward)} ({params.reward_rule.name})",
+        **details,
         "pool left": found.format_amount(project.pool_free),
         "budget left": found.format_amount(project.budget_free),
         **({} if found.covered is None or found.competition else {"enough for": f"{found.covered} more submissions"}),
         "bond / fee": f"{found.format_amount(params.bond)} / {found.format_amount(params.fee)}",
-        "gain needed": (measure.format_gain if found.competition else format_score)(params.min_gain),
-        "rounds": params.rounds,
-        "open until block": project.open_until,
-        **({"gate": f"{format_address(gate.gate)}, until block {gate.until}"} if gate else {}),
+        **({} if found.competition else _describe_rules(found)),
         "architecture": params.architecture_cid,
         "evaluator": params.evaluator_cid,
         "initial weights": params.parameters_cid,
     }
 
 
-def _describe_test_data(found: Listing, measure: "Measure") -> dict[str, str]:
-    """Return the output lines of `project show` that describe the test data and the best model's score, by label."""
-    project, index = found.project, found.project.champion_index
-    if found.competition is None:
-        champion = {"champion": f"submission {index}, score {format_score(project.champion_score)}"}
-        if measure.data_cid is None or found.gate is not None:
-            return champion
-        return {"test data": "public rows: contributors can download them, and may overfit", **champion}
-    score = measure.format_score(project.champion_score)
-    rows = "a test set" if measure.test_rows is None else f"{measure.test_rows:,} rows"
+def _describe_continuous(found: Listing, measure: "Measure") -> dict[str, str]:
+    project, params = found.project, found.project.params
+    is_public = measure.data_cid is not None and found.gate is None
     return {
-        "competition": wrap(describe_phase(found.competition), indent=INDENT),
-        "test data": f"{rows}, hidden until after the deadline",
-        "champion": f"submission {index}, {score} on the test set"
-        if index
-        else f"the baseline, {score} on training rows",
-        "note": wrap(OWNER_CAVEAT, indent=INDENT),
+        **({"test data": "public rows: contributors can download them, and may overfit"} if is_public else {}),
+        "champion": f"submission {project.champion_index}, score {format_score(project.champion_score)}",
+        "reward": f"up to {found.format_amount(params.max_reward)} ({params.reward_rule.name})",
     }
 
 
-def _describe_row(found: Listing) -> tuple[Any, ...]:
+def _describe_rules(found: Listing) -> dict[str, object]:
+    params, gate = found.project.params, found.gate
+    return {
+        "gain needed": format_score(params.min_gain),
+        "rounds": params.rounds,
+        "open until block": found.project.open_until,
+        **({"gate": f"{format_address(gate.gate)}, until block {gate.until}"} if gate else {}),
+    }
+
+
+async def _fetch_row(reader: Reader, found: Listing) -> tuple[Any, ...]:
     project = found.project
     title = found.metadata.title if found.metadata else NO_VALUE
-    shown = title if len(title) <= MAX_TITLE else title[: MAX_TITLE - 1] + "…"
-    reward = found.format_amount(project.params.max_reward)
-    score = format_score(project.champion_score)
-    status = found.competition.phase if found.competition else project.status
-    return found.project_id, shown, status.name, score, reward, project.submission_count - 1
+    status, score = project.status.name, format_score(project.champion_score)
+    if found.competition:
+        from zarathustra.cli.owner.competition_view import format_best_score
+        from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
+
+        status = found.competition.phase.name
+        score = format_best_score(found, await fetch_measure(reader, found.project_id))
+    return found.project_id, title, status, score, found.format_amount(project.params.max_reward), found.entries
 
 
 def _describe_submission(entry: Entry) -> tuple[object, ...]:

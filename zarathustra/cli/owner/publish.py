@@ -11,13 +11,16 @@ from zarathustra.cli.output import showing_progress
 from zarathustra.cli.owner.check import check, test_set_option, with_scoring_progress
 from zarathustra.cli.paying import paying_once
 from zarathustra.cli.running import act, read
-from zarathustra.core.formatting.amounts import format_ether, format_payment
+from zarathustra.core.competition import Competition
+from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import ProjectId
+from zarathustra.formats.metadata import parse_metadata
+from zarathustra.sdk.competitions.closing import describe_cancel_period
 from zarathustra.sdk.evaluation.preflight import open_jailed
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.quotes import quote_project
-from zarathustra.sdk.publishing.check_report import describe_rewards
+from zarathustra.sdk.publishing.check_report import describe_competition
 from zarathustra.sdk.publishing.folders import (
     LocalProject,
     fit_to_network,
@@ -32,7 +35,8 @@ __all__ = ["check", "publish", "with_scoring_progress"]
 
 INDENT: Final = 16  # the column where the texts of `Steps` start
 KEEP_IT: Final = (
-    "Keep that file secret, and back it up: without it, nobody can win. A private copy is in your configuration folder."
+    "Keep that file secret, and give a copy to a colleague: anybody who has it can release it. Another copy is in your "
+    "configuration folder."
 )
 
 
@@ -73,7 +77,8 @@ def publish(network: Network, account: Account, folder: Path, test_set: Path | N
     with paying_once(payment, as_json=as_json):
         with showing_progress("uploading the public files and paying"):
             project_id = act(network, key, lambda client: pay_for_project(client, project, payment))
-        _show_next_steps(steps, project, project_id)
+        competition = read(network, lambda reader: reader.holdout.fetch_competition(project_id))
+        _show_next_steps(steps, project, project_id, competition)
 
 
 def _show_offer(steps: Steps, project: LocalProject) -> None:
@@ -82,18 +87,24 @@ def _show_offer(steps: Steps, project: LocalProject) -> None:
     if warning := check_engine_rounding(project.artefacts):
         steps.add("engine", wrap(warning, indent=INDENT), engine_warning=warning)
     if project.test_set:
-        steps.add("deadline", format_date(terms.deadline), deadline=terms.deadline)
-        steps.add("rewards", wrap(describe_rewards(terms, project.measure), indent=INDENT))
-    steps.add("pool", f"{format_payment(terms.token, terms.pool)}: pays rewards", pool=terms.pool)
-    steps.add("budget", f"{format_payment(terms.token, terms.budget)}: pays evaluations", budget=terms.budget)
+        estimate = parse_metadata(project.artefacts.metadata).baseline_score
+        for name, text in describe_competition(project, estimate).items():
+            steps.add(name, wrap(text, indent=INDENT))
+        steps.note(deadline=terms.deadline, guaranteed=terms.guaranteed, bond=terms.bond)
+    steps.add("pool", f"{terms.currency.format(terms.pool)}: pays rewards", pool=terms.pool)
+    steps.add("budget", f"{terms.currency.format(terms.budget)}: pays evaluations", budget=terms.budget)
 
 
-def _show_next_steps(steps: Steps, project: LocalProject, project_id: ProjectId) -> None:
+def _show_next_steps(steps: Steps, project: LocalProject, project_id: ProjectId, competition: Competition) -> None:
     steps.add("published", f"project {project_id}", project_id=project_id)
     if project.test_set:
         steps.add("test set", project.test_set_path, test_set=str(project.test_set_path))
         steps.add("keep it safe", wrap(KEEP_IT, indent=INDENT))
+    if competition.has_check:
+        details = competition.details
+        steps.add("you can cancel", describe_cancel_period(competition), cancel_until=details.cancel_until)
+        steps.add("release by", format_date(details.release_until), release_until=details.release_until)
     steps.add("then run", f"zarathustra project watch {project_id} --until-open")
     if project.test_set:
-        steps.add("after deadline", f"zarathustra project release-test-set {project_id}")
+        steps.add("after deadline", f"zarathustra project release-test-set {project_id} --wait")
     steps.finish()

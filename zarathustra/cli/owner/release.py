@@ -1,12 +1,15 @@
 """`zarathustra project release-test-set`: publishes a competition's hidden test set after the deadline."""
 
+import shlex
 from pathlib import Path
+from typing import Final
 
 import click
 
 from zarathustra.cli.context import FILE, ID, Account, echo_command_result, signing_options
-from zarathustra.cli.output import showing_progress
+from zarathustra.cli.output import showing_progress, wrap
 from zarathustra.cli.running import act
+from zarathustra.core.competition import Competition
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.types import ProjectId
@@ -14,28 +17,48 @@ from zarathustra.sdk.competitions.hosting import release_test_set
 from zarathustra.sdk.files.user_files import read_file
 from zarathustra.sdk.network.config import Network
 
+CHECKING: Final = (
+    "Claims open once operators have scored the baseline on it. If they cannot download it, it must be released again, "
+    "which --wait does for you."
+)
+
 
 @click.command("release-test-set")
 @click.argument("project_id", type=ID)
 @click.argument("file", type=FILE, required=False)
-@click.option("--wait", is_flag=True, help="If it is too early, wait until the test set can be released.")
+@click.option(
+    "--wait", is_flag=True, help="Wait until the test set can be released, and then until operators have checked it."
+)
 @signing_options
 def release(network: Network, account: Account, project_id: int, file: Path | None, wait: bool, as_json: bool) -> None:
     """Publish the hidden test set after the deadline, so that entrants can score their models and claim.
 
     FILE is the .test-set.safetensors file that `project init` wrote. By default, the copy that `project publish` saved
-    on this machine is used. Anyone who has the file can release it, and it is safe to run this more than once.
+    on this machine is used. Anyone who has the file can release it. Claims open once operators have downloaded and
+    checked it. It is safe to run this more than once, and you must do so if they could not download it.
     """
     test_set = None if file is None else read_file(file, max_bytes=MAX_DATA_BYTES)
     key = account.unlock()
-    with showing_progress("waiting for the deadline" if wait else ""):
+    with showing_progress("waiting for the deadline, and for the operators' check" if wait else ""):
         competition = act(
             network, key, lambda client: release_test_set(client, ProjectId(project_id), test_set, wait=wait)
         )
     rows = {
         "released": f"the test set of project {project_id}; it is public now",
-        "claims until": format_date(competition.claims_until),
-        "then run": f"zarathustra project watch {project_id}",
+        **_describe_next_step(project_id, file, competition),
     }
     document = {"project_id": project_id, "data": competition.data, "claims_until": competition.claims_until}
-    echo_command_result(document, rows, as_json=as_json)
+    echo_command_result({**document, "phase": competition.phase}, rows, as_json=as_json)
+
+
+def _describe_next_step(project_id: int, file: Path | None, competition: Competition) -> dict[str, str]:
+    if competition.is_released:
+        return {
+            "claims until": format_date(competition.claims_until),
+            "then run": f"zarathustra project watch {project_id}",
+        }
+    argument = "" if file is None else f" {shlex.quote(str(file))}"
+    return {
+        "checking": wrap(CHECKING, indent=len("checking  ")),
+        "then run": f"zarathustra project release-test-set {project_id}{argument} --wait",
+    }

@@ -1,12 +1,19 @@
-"""Formats block timestamps for display."""
+"""Formats block timestamps and periods for display."""
 
 from datetime import UTC, datetime
 from typing import Final
 
 LAST_SECOND: Final = 253_402_300_799  # of the year 9999; a contract can hold later times than `datetime`
+UNITS: Final = (("day", 86_400), ("hour", 3_600), ("minute", 60), ("second", 1))
 
 
 def format_date(seconds: int) -> str:
     """Format Unix seconds as `2027-02-01 00:00 UTC`, with the seconds unless they are zero."""
     moment = datetime.fromtimestamp(min(seconds, LAST_SECOND), UTC)
     return moment.strftime("%Y-%m-%d %H:%M:%S UTC" if moment.second else "%Y-%m-%d %H:%M UTC")
+
+
+def format_duration(seconds: int) -> str:
+    """Format a period in the largest unit that divides it, such as "7 days" or "90 seconds"."""
+    name, length = next((name, length) for name, length in UNITS if seconds % length == 0)
+    return f"{seconds // length:,} {name}{'' if seconds == length else 's'}"

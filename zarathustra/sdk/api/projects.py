@@ -14,11 +14,13 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.core.types import Micro, ProjectId, SubmissionIndex
 from zarathustra.sdk.api.connection import Connection
 from zarathustra.sdk.api.submissions import SubmissionHandle
+from zarathustra.sdk.competitions.closing import close_project
 from zarathustra.sdk.competitions.entering import Entrant, Position, register
 from zarathustra.sdk.competitions.hosting import release_test_set
+from zarathustra.sdk.competitions.luck import fetch_confidence_bound
 from zarathustra.sdk.evaluation.dry_runs import Trial, try_model
 from zarathustra.sdk.files.user_files import read_file
 from zarathustra.sdk.network.client import Client
@@ -193,14 +195,17 @@ class ProjectHandle:
         )
 
     def release_test_set(self, path: str | PathLike[str] | None = None, *, wait: bool = False) -> Competition:
-        """Publish the hidden test set after the deadline, which starts the period for claims.
+        """Publish the hidden test set after the deadline. Claims open once operators have checked it.
+
+        Anybody who has the file can do this. Call it again if operators could not download the file.
 
         Args:
             path: The test set's file. By default, the private copy that `publish` saved on this machine.
-            wait: If it is too early, block until the test set can be released.
+            wait: Block until the test set can be released, and then until claims are open.
 
         Raises:
             Invalid: It is too early, or this is not the file whose hash was published.
+            Retry: The file could not be stored, so it was not released.
         """
         test_set = None if path is None else read_file(Path(path), max_bytes=MAX_DATA_BYTES)
         return self.network.act(lambda client, _tickets: release_test_set(client, self.project_id, test_set, wait=wait))
@@ -211,13 +216,23 @@ class ProjectHandle:
 
         return self.network.read(lambda reader: fetch_predictor(reader, self.project_id))
 
+    def fetch_confidence_bound(self) -> Micro | None:
+        """Return the 99.9 % lower confidence bound of the winner's gain in millionths, or None without a winner.
+
+        If it is 0 or less, the win may be luck: compare the winner with the baseline on new rows.
+        """
+        return self.network.read(lambda reader: fetch_confidence_bound(reader, self.project_id))
+
     def close(self) -> None:
         """Stop accepting submissions. Queued ones are still evaluated and paid.
+
+        A competition with a guaranteed prize can be cancelled only on its first day, and any other until its test set
+        is released. After that, close it once it is over.
 
         Raises:
             Invalid: You are not the owner, or the project cannot be closed in its current state.
         """
-        self.network.act(lambda client, _tickets: client.market.close_project(self.project_id))
+        self.network.act(lambda client, _tickets: close_project(client, self.project_id))
 
     def reclaim_escrow(self) -> None:
         """Return the unspent reward pool and evaluation budget to the owner's balance in the contract.

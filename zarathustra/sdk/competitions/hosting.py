@@ -2,30 +2,28 @@
 
 from pathlib import Path
 
-from zarathustra.chain.block_time import fetch_block_seconds
-from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.holdout import require_holdout
-from zarathustra.core.competition import Competition, Phase
+from zarathustra.core.competition import Competition
 from zarathustra.core.errors import Invalid
-from zarathustra.core.formatting.dates import format_date
-from zarathustra.core.project import MAX_OPEN_BLOCKS, PROJECTS_OF_MARKET
+from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId
-from zarathustra.formats.evaluators.holdout import BLOCKS, FORMAT, find_holdout
+from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
+from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout, has_plain_gain
+from zarathustra.formats.versions import find_opt_in_format
 from zarathustra.sdk.accounts.profiles import find_folder
+from zarathustra.sdk.competitions.network_rules import count_open_blocks
+from zarathustra.sdk.competitions.releasing import Release
 from zarathustra.sdk.competitions.test_set_copies import LocalTestSetStore, compute_seal
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.polling import wait_for_time
 from zarathustra.sdk.projects.definition import Artefacts, Terms
-from zarathustra.sdk.projects.gates import compute_data_digest
-from zarathustra.sdk.projects.terms import DAYS_AFTER_DEADLINE, MAX_BLOCK_SECONDS
-from zarathustra.sdk.projects.upload_service import find_upload_service
 
 
 def is_competition(artefacts: Artefacts, terms: Terms) -> bool:
     """Return whether a project's evaluator or terms declare a competition on a hidden test set."""
-    return terms.deadline != 0 or find_holdout(artefacts.evaluator) is not None
+    return terms.deadline != 0 or terms.guaranteed != 0 or find_holdout(artefacts.evaluator) is not None
 
 
 def validate_competition_terms(artefacts: Artefacts, terms: Terms) -> None:
@@ -37,6 +35,11 @@ def validate_competition_terms(artefacts: Artefacts, terms: Terms) -> None:
         (terms.gate == ZERO_ADDRESS, "gate: a project with a hidden test set cannot have a gate of its own"),
         (terms.tolerance == 0, "tolerance: must be 0 with a hidden test set, so that a true claim stays true"),
         (terms.rounds == BLOCKS, f"rounds: must be {BLOCKS} with a hidden test set"),
+        (0 <= terms.guaranteed <= terms.max_reward, "guaranteed: must be at most the prize"),
+        (
+            terms.min_gain == 1 or not terms.guaranteed,
+            "min_gain: must be 0.000001, as any gain wins a guaranteed prize",
+        ),
     )
     if problems := [problem for is_fine, problem in rules if not is_fine]:
         raise Invalid(Reason.BAD_TERMS, "; ".join(problems))
@@ -48,11 +51,20 @@ async def validate_competition(reader: Reader, artefacts: Artefacts, terms: Term
         return
     validate_competition_terms(artefacts, terms)
     get_newest_holdout(reader)
-    if FORMAT not in reader.network.formats:
-        raise Invalid(Reason.BAD_TERMS, f"this network's operators have not enabled hidden test sets ({FORMAT})")
+    validate_contracts(reader.network, artefacts, terms)
+    if (name := find_opt_in_format(artefacts.evaluator)) not in reader.network.formats:
+        raise Invalid(Reason.BAD_TERMS, f"this network's operators have not enabled hidden test sets in {name}")
     if not reader.network.upload_url:
         raise Invalid(Reason.NO_DROP_BOX, "the network file has no upload_url, where the winner hands in its model")
     await count_open_blocks(reader, terms.deadline)
+
+
+def validate_contracts(network: Network, artefacts: Artefacts, terms: Terms) -> None:
+    """Raise Invalid(EARLIER_CONTRACTS) if the project was built with `--prize`, and the contracts are too old."""
+    release = network.deployment.get_release(ProjectId(network.deployment.newest_market * PROJECTS_OF_MARKET))
+    if (terms.guaranteed or has_plain_gain(artefacts.evaluator)) and not release.has_guarantees:
+        why = "this network's contracts are older than 0.4.0 and cannot guarantee a prize"
+        raise Invalid(Reason.EARLIER_CONTRACTS, f"{why}: run `project init` without --prize, or use another network")
 
 
 async def validate_baseline_on_test_set(artefacts: Artefacts, test_set: bytes) -> None:
@@ -69,29 +81,23 @@ def get_newest_holdout(reader: Reader) -> Address:
     return require_holdout(reader.deployment, ProjectId(reader.deployment.newest_market * PROJECTS_OF_MARKET)).address
 
 
-async def count_open_blocks(reader: Reader, deadline: int) -> int:
-    """Return the lifetime in blocks that keeps a competition's project on chain active 45 days past its deadline.
+async def open_competition(
+    client: Client, project_id: ProjectId, test_set: bytes, deadline: int, *, guaranteed: Wei | None = None
+) -> None:
+    """Store the test set's hash and the deadline on chain. Does nothing if they are already stored.
 
-    The block time is rounded down, since closing late is harmless and closing early is not. Raises Invalid(BAD_TERMS)
-    if the deadline has passed or is too far away.
+    With `guaranteed`, which may be 0, the competition has the rules of contracts 0.4.0, and its project's terms must
+    satisfy them (see `apply_rules`). Otherwise it runs as in 0.3.0.
     """
-    head = await fetch_head(reader.rpc)
-    if deadline <= head.timestamp_s:
-        raise Invalid(Reason.BAD_TERMS, f"deadline: {format_date(deadline)} has already passed")
-    block_seconds = min(max(1, int(await fetch_block_seconds(reader.rpc))), MAX_BLOCK_SECONDS)
-    overtime = DAYS_AFTER_DEADLINE * 86_400
-    latest = head.timestamp_s + MAX_OPEN_BLOCKS * block_seconds - overtime
-    if deadline > latest:
-        raise Invalid(Reason.BAD_TERMS, f"deadline: the latest one that this chain allows is {format_date(latest)}")
-    return (deadline - head.timestamp_s + overtime) // block_seconds
-
-
-async def open_competition(client: Client, project_id: ProjectId, test_set: bytes, deadline: int) -> None:
-    """Store the test set's hash and the deadline on chain. Does nothing if they are already stored."""
     if (await client.reader.holdout.fetch_competition(project_id)).deadline:
         return
+    seal = compute_seal(test_set)
     try:
-        await client.holdout.open(project_id, compute_seal(test_set), deadline)
+        if guaranteed is None:
+            await client.holdout.open(project_id, seal, deadline)
+        else:
+            params = (await client.reader.market.fetch_project(project_id)).params
+            await client.holdout.open_with_guarantee(project_id, seal, deadline, guaranteed, params)
     except Invalid as error:
         if not (await client.reader.holdout.fetch_competition(project_id)).deadline:
             error.add_note(
@@ -109,28 +115,20 @@ def save_test_set_copy(test_set: bytes) -> Path:
 async def release_test_set(
     client: Client, project_id: ProjectId, test_set: bytes | None = None, *, wait: bool = False
 ) -> Competition:
-    """Publish a competition's test set after the deadline, which starts the period for claiming the prize.
+    """Publish a competition's test set after the deadline. Claims open once operators have checked it.
 
-    It is safe to call this more than once. By default the file is the copy that `save_test_set_copy` saved. Nothing is
-    uploaded until the contract would accept the publication. With `wait`, a call that comes too early sleeps until
-    then.
+    Anybody who has the file can do this, and it is safe to repeat: that uploads the file again, and releases it again
+    if operators could not download it. By default the file is the copy that `save_test_set_copy` saved. It is uploaded
+    only once the contract would accept the release, and the transaction is sent only once the file is stored. With
+    `wait`, a call that comes too early sleeps until then, and returns only when claims are open.
 
     Raises Invalid(WRONG_PHASE | WRONG_TEST_SET), and Retry(DROP_BOX_FAILED) if the upload fails.
     """
     competition = await client.reader.holdout.fetch_competition(project_id)
-    test_set = _require_committed_test_set(competition, test_set)
-    uploads = find_upload_service(client.reader, project_id)
+    release = Release(client, project_id, _require_committed_test_set(competition, test_set))
     if wait and not competition.phase.is_over:
         await wait_for_time(client.reader, competition.release_from)
-        competition = await client.reader.holdout.fetch_competition(project_id)
-    if not competition.is_released:
-        await _validate_release(client, project_id, competition, test_set)
-        await uploads.probe(0)  # the claim period must not start while entrants cannot get the file
-        await client.holdout.release(project_id, compute_data_digest(test_set))
-    await uploads.put_test_set(test_set)
-    if client.writer is not None:
-        await client.writer.add(test_set)
-    return await client.reader.holdout.fetch_competition(project_id)
+    return await release.run(until_checked=wait)
 
 
 def _require_committed_test_set(competition: Competition, test_set: bytes | None) -> bytes:
@@ -146,18 +144,6 @@ def _require_committed_test_set(competition: Competition, test_set: bytes | None
     if compute_seal(test_set) != competition.seal:
         raise Invalid(Reason.WRONG_TEST_SET, "this is not the file that was sealed when the project was published")
     return test_set
-
-
-async def _validate_release(client: Client, project_id: ProjectId, competition: Competition, test_set: bytes) -> None:
-    if competition.phase is Phase.NO_WINNER:
-        raise Invalid(Reason.WRONG_PHASE, "the project was closed before the release, so the competition is over")
-    try:
-        await client.holdout.validate_release(project_id, compute_data_digest(test_set))
-    except Invalid as error:
-        if (await fetch_head(client.reader.rpc)).timestamp_s >= competition.release_from:
-            raise
-        message = f"the test set can be released from {format_date(competition.release_from)}"
-        raise Invalid(Reason.WRONG_PHASE, message) from error
 
 
 def _open_test_set_folder() -> LocalTestSetStore:

@@ -11,7 +11,7 @@ from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, Wei
 from zarathustra.formats.architecture import FLOAT32, OPEN_FORMAT
-from zarathustra.formats.evaluators.holdout import FORMAT
+from zarathustra.formats.evaluators.holdout import FORMAT, has_plain_gain
 from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
 from zarathustra.formats.versions import find_opt_in_format
 from zarathustra.sdk.accounts.amounts import resolve_amount
@@ -95,6 +95,7 @@ def check_competition_support(network: Network | None, evaluator: bytes = b"") -
     newest = ProjectId(deployment.newest_market * PROJECTS_OF_MARKET)
     needs = {
         "a Holdout contract": deployment.find_holdout(newest),
+        "contracts 0.4.0 for --prize": deployment.get_release(newest).has_guarantees or not has_plain_gain(evaluator),
         f"operators who have enabled {needed}": needed in network.formats,
         "an upload_url": network.upload_url,
     }

@@ -12,9 +12,11 @@ from typing import Final
 from zarathustra.core.competition import BOND_DIVISOR, compute_payout
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import Token
+from zarathustra.core.project import ProjectParams, RewardRule
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, Wei
 from zarathustra.formats.measures import Measure
+from zarathustra.sdk.projects.definition import Terms
 
 GUARANTEED: Final = 0.5  # the default share of the prize that any winner gets
 FULL_GAIN: Final = 0.1  # the default share of the baseline's loss that a model must remove to win everything
@@ -75,6 +77,13 @@ def derive_prize(amount: Wei, *, guaranteed: Decimal, full_gain: Decimal, baseli
             "guarantee all of it",
         )
     return prize
+
+
+def find_prize(terms: Terms | ProjectParams, guaranteed: Wei) -> GuaranteedPrize:
+    """Return the prize that a project's terms offer. A fixed reward is guaranteed in full."""
+    if terms.reward_rule is RewardRule.FIXED:
+        return GuaranteedPrize(terms.max_reward, terms.max_reward, Wei(1))
+    return GuaranteedPrize(terms.max_reward, guaranteed, terms.reward_rate)
 
 
 def compute_loss(measure: Measure, score: int) -> Micro:

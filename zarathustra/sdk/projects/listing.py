@@ -8,9 +8,9 @@ from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.gates import GateNamed
 from zarathustra.core.competition import Competition
 from zarathustra.core.errors import ZarathustraError
-from zarathustra.core.formatting.amounts import format_payment
+from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.project import Project, Submission
-from zarathustra.core.types import Cid, ProjectId, SubmissionIndex, Wei
+from zarathustra.core.types import Cid, Micro, ProjectId, SubmissionIndex, Wei
 from zarathustra.formats.metadata import MAX_BYTES, Metadata, parse_metadata
 from zarathustra.sdk.network.client import Reader
 
@@ -33,7 +33,7 @@ class Listing:
 
     `gate` is the optional contract that supplies the test data. `covered` is the number of further submissions that the
     project's funds can pay for. In the results of `list_projects`, `gate` and `covered` are always None. `competition`
-    is None unless the project has a hidden test set.
+    is None unless the project has a hidden test set. `submissions` leaves out the operators' checks of that test set.
     """
 
     project_id: ProjectId
@@ -43,10 +43,17 @@ class Listing:
     gate: GateNamed | None = None
     covered: int | None = None
     competition: Competition | None = None
+    token: Token = ETH
+    baseline_test_score: Micro | None = None  # once operators have scored a competition's baseline on the test set
+
+    @property
+    def entries(self) -> int:
+        """The number of submissions that contributors have made."""
+        return self.project.submission_count - 1 - (self.competition.details.checks if self.competition else 0)
 
     def format_amount(self, amount: Wei) -> str:
         """Format an amount in the currency that the project pays in: ETH or an ERC-20 token."""
-        return format_payment(self.project.params.token, amount)
+        return self.token.format(amount)
 
 
 async def fetch_listing(reader: Reader, project_id: ProjectId) -> Listing:
@@ -54,15 +61,33 @@ async def fetch_listing(reader: Reader, project_id: ProjectId) -> Listing:
     project = await reader.market.fetch_project(project_id)
     indices = range(max(0, project.submission_count - MAX_SHOWN), project.submission_count)
     entries = await asyncio.gather(*(fetch_entry(reader, project_id, SubmissionIndex(index)) for index in indices))
+    competition = await _find_competition(reader, project_id)
     return Listing(
         project_id,
         project,
         await fetch_metadata(reader, project_id, project),
-        tuple(entries),
+        tuple(one for one in entries if not (competition and competition.is_check(one.index))),
         gate=await reader.market.find_gate(project_id),
         covered=await reader.market.fetch_covered_entries(project_id),
-        competition=await _find_competition(reader, project_id),
+        competition=competition,
+        token=await reader.tokens.fetch(project.params.token),
+        baseline_test_score=await _fetch_baseline_test_score(reader, project_id, competition),
     )
+
+
+async def fetch_project_token(reader: Reader, project_id: ProjectId) -> Token:
+    """Return the token that a project pays in. Raises Invalid(REVERTED) if the project does not exist."""
+    return await reader.tokens.fetch((await reader.market.fetch_stored_project(project_id)).token)
+
+
+async def _fetch_baseline_test_score(
+    reader: Reader, project_id: ProjectId, competition: Competition | None
+) -> Micro | None:
+    if competition is None or not (competition.has_check and competition.is_released):
+        return None
+    return (
+        await reader.market.fetch_submission(project_id, SubmissionIndex(competition.details.checks))
+    ).champion_score
 
 
 async def _find_competition(reader: Reader, project_id: ProjectId) -> Competition | None:
@@ -88,7 +113,11 @@ async def list_projects(reader: Reader, *, limit: int) -> list[Listing]:
     async def fetch_summary(project_id: ProjectId) -> Listing:
         project = await reader.market.fetch_project(project_id)
         metadata = await fetch_metadata(reader, project_id, project)
-        return Listing(project_id, project, metadata, competition=await _find_competition(reader, project_id))
+        competition, token = (
+            await _find_competition(reader, project_id),
+            await reader.tokens.fetch(project.params.token),
+        )
+        return Listing(project_id, project, metadata, competition=competition, token=token)
 
     return list(await asyncio.gather(*map(fetch_summary, reversed(latest))))
 

@@ -23,6 +23,7 @@ from zarathustra.runtime.web.connector import build_guarded_connector
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.listing import fetch_metadata_cid, load_metadata
 from zarathustra.store.fetch import read_bounded
+from zarathustra.store.unixfs import compute_cid
 
 ANSWER_SECONDS: Final = 60.0  # timeout, in addition to the time for sending the body
 BYTES_PER_SECOND: Final = 1 << 18  # the service aborts slower uploads
@@ -84,20 +85,22 @@ class UploadService:
         upload from shared quotas.
         """
         proof = f"cid={cid}&salt=0x{salt.hex()}" if salt else ""
-        answer = await self._request("POST", "submissions", body=parameters, query=proof)
-        if answer.get("cid") != cid:
-            raise Retry(Reason.DROP_BOX_FAILED, "the upload service computed a different CID", expected=cid)
+        _validate_cid(await self._request("POST", "submissions", body=parameters, query=proof), cid)
 
     async def put_test_set(self, test_set: bytes) -> None:
-        """Upload a competition's released test set, which the service then pins. Idempotent."""
+        """Upload a competition's test set, which the service then pins, and check its CID. Idempotent.
+
+        The service accepts the file once it may be released. A service of 0.3.0 accepts it only after the release.
+        """
         for attempts_left in reversed(range(LAG_ATTEMPTS)):
             try:
-                await self._request("POST", "test-set", body=test_set)
+                answer = await self._request("POST", "test-set", body=test_set)
             except Retry as error:
                 if error.details.get("answer") != Reason.WRONG_PHASE.code or not attempts_left:
                     raise
-                await asyncio.sleep(LAG_SECONDS)  # the service's node has not seen the release yet
+                await asyncio.sleep(LAG_SECONDS)  # the service's node is behind ours
             else:
+                _validate_cid(answer, compute_cid(test_set))
                 return
 
     def _build_url(self, *path: str) -> URL:
@@ -159,6 +162,11 @@ def validate_upload(length: int, reveal_blocks: int, block_seconds: float = BLOC
             Reason.DROP_BOX_FAILED,
             f"the upload may take {needed:.0f} s, the project gives {given:.0f} s to reveal: use an IPFS node of yours",
         )
+
+
+def _validate_cid(answer: dict[str, Any], cid: Cid) -> None:
+    if answer.get("cid") != cid:
+        raise Retry(Reason.DROP_BOX_FAILED, "the upload service computed a different CID", expected=cid)
 
 
 def _find_known_reason(answer: dict[str, Any]) -> str:

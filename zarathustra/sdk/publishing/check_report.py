@@ -1,9 +1,11 @@
 """The result of checking a project, and its description as text and as JSON."""
 
 from dataclasses import asdict, dataclass, field
+from typing import Final
 
-from zarathustra.core.formatting.amounts import format_payment, format_score
-from zarathustra.core.formatting.dates import format_date
+from zarathustra.core.competition import Rules
+from zarathustra.core.formatting.amounts import format_score
+from zarathustra.core.formatting.dates import format_date, format_duration
 from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
@@ -22,9 +24,14 @@ from zarathustra.sdk.evaluation.preflight import (
 from zarathustra.sdk.evaluation.ranking import Reversal
 from zarathustra.sdk.projects.defaults import choose_fee
 from zarathustra.sdk.projects.definition import Terms
+from zarathustra.sdk.projects.guarantees import MIN_FULL_GAIN, check_fees, compute_loss, find_prize
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.publishing.folders import LocalProject
 from zarathustra.sdk.publishing.owner import check_engine_rounding
+
+AMOUNTS: Final = ("pool", "budget", "guaranteed", "bond", "fee")
+# The baseline's loss on the test set may differ from the estimate by this factor before it counts as another model.
+MAX_LOSS_RATIO: Final = 1.5
 
 
 @dataclass(frozen=True)
@@ -72,8 +79,8 @@ def _to_document(report: CheckReport) -> dict[str, object]:
         "flops_per_sample": architecture.flops,
         "ceilings": ceilings,
         "rounds": terms.rounds,
-        "pool": terms.pool,
-        "budget": terms.budget,
+        **{name: getattr(terms, name) if terms.are_amounts_known else None for name in AMOUNTS},
+        "warnings": _list_warnings(report),
         "deadline": terms.deadline or None,
         "level": float(find_level(project.artefacts.evaluator) or 0) or None,
         "measure": asdict(project.measure),
@@ -96,7 +103,9 @@ def _describe(report: CheckReport) -> dict[str, str]:
     if warning := check_engine_rounding(project.artefacts):
         rows["engine"] = warning
     if project.test_set:
-        rows |= {"rewards": describe_rewards(terms, project.measure), "deadline": format_date(terms.deadline)}
+        baseline = tried.test_score if isinstance(tried, CompetitionPreflight) else None
+        rows |= describe_competition(project, baseline)
+        rows |= {"warning": " ".join(warnings)} if (warnings := _list_warnings(report)) else {}
     else:
         rows["rewards"] = describe_rewards(terms, project.measure) + _warn_of_split_improvements(project, tried)
         rows["level"] = _describe_level(project)
@@ -105,11 +114,47 @@ def _describe(report: CheckReport) -> dict[str, str]:
         )
     return rows | {
         "terms": "accepted",
-        "pool": f"{format_payment(terms.token, terms.pool)}: pays rewards",
-        "budget": f"{format_payment(terms.token, terms.budget)}: pays {terms.budget // terms.fee} evaluations",
+        "pool": f"{terms.currency.format(terms.pool)}: pays rewards",
+        "budget": f"{terms.currency.format(terms.budget)}: pays {terms.budget // terms.fee} evaluations",
         "fee": _describe_fee(project, tried),
         **({"not checked": report.not_checked} if report.not_checked else {}),
     }
+
+
+def describe_competition(project: LocalProject, baseline: Micro | None) -> dict[str, str]:
+    """Describe what a competition offers and what its owner commits to, by topic. `baseline` is the score to beat."""
+    terms, licence = project.terms, parse_metadata(project.artefacts.metadata).licence
+    return {
+        "rewards": describe_rewards(terms, project.measure, baseline),
+        "deadline": format_date(terms.deadline),
+        "bond": f"{terms.currency.format(terms.bond)}: an entrant loses this for a false claim",
+        "licence": f"{licence}, for the winning model" if licence else 'none: add "licence" to metadata.json',
+        **({"your part": _describe_commitment(terms, project.rules)} if project.rules and terms.guaranteed else {}),
+    }
+
+
+def _describe_commitment(terms: Terms, rules: Rules) -> str:
+    return (
+        f"You can cancel only within {format_duration(rules.cancel_time)} of publishing. Release the test set within "
+        f"{format_duration(rules.release_time)} of the deadline, or you lose {terms.currency.format(terms.guaranteed)}."
+    )
+
+
+def _list_warnings(report: CheckReport) -> list[str]:
+    """Return warnings about a competition with a prize: expensive fees, or estimates for another baseline."""
+    project, terms, tried = report.project, report.project.terms, report.tried
+    if not project.measure.is_plain_gain or not isinstance(tried, CompetitionPreflight):
+        return []
+    warnings = check_fees(terms.max_reward, terms.fee, terms.currency)
+    estimate = parse_metadata(project.artefacts.metadata).baseline_score
+    loss = compute_loss(project.measure, tried.test_score)
+    low, high = sorted((loss, loss if estimate is None else compute_loss(project.measure, estimate)))
+    if high > MAX_LOSS_RATIO * low + MIN_FULL_GAIN:
+        warnings.append(
+            f"The baseline scores differently than `project init` estimated. If you have replaced it, set "
+            f'baseline_loss = {loss / ONE:.6f} in terms.toml, and "baselineScore": {tried.test_score} in metadata.json.'
+        )
+    return warnings
 
 
 def _describe_artefacts(project: LocalProject) -> dict[str, str]:
@@ -127,14 +172,14 @@ def _describe_artefacts(project: LocalProject) -> dict[str, str]:
 
 def _describe_fee(project: LocalProject, tried: Preflight | CompetitionPreflight | Reason) -> str:
     terms, architecture = project.terms, project.artefacts.architecture
-    text = f"{format_payment(terms.token, terms.fee)} per evaluation"
+    text = f"{terms.currency.format(terms.fee)} per evaluation"
     if isinstance(tried, Reason):
         return text
     if not is_open_architecture(architecture):
         return f"{text}, which takes each operator {2 * tried.seconds:.1f} s on a similar CPU"
     usual = choose_fee(architecture, samples=project.measure.samples, rounds=terms.rounds)
-    is_low = terms.token == ZERO_ADDRESS and terms.fee < usual
-    advice = f". With this max_work, the default is {format_payment(terms.token, usual)}" if is_low else ""
+    is_low = terms.token == ZERO_ADDRESS and terms.fee < usual and not project.measure.is_plain_gain
+    advice = f". With this max_work, the default is {terms.currency.format(usual)}" if is_low else ""
     return f"{text}, which takes each operator up to {2 * tried.seconds:.1f} s{advice}"
 
 
@@ -148,9 +193,13 @@ def _describe_scoring(
         rows = {"baseline": f"{test} on the hidden test set, and {training} on training rows"}
     else:
         rows = _describe_preflight(tried)
-    blocks = (
-        f"{tried.needed_blocks} blocks of {block_seconds:.3g} s, and attempt_blocks is {project.terms.attempt_blocks}"
+    terms, is_networks = project.terms, project.rules or project.measure.is_plain_gain
+    limit = (
+        f"the network allows {terms.attempt_blocks * terms.max_attempts:,}"
+        if is_networks
+        else f"attempt_blocks is {terms.attempt_blocks}"
     )
+    blocks = f"{tried.needed_blocks} blocks of {block_seconds:.3g} s, and {limit}"
     model = "for a model at the ceiling" if is_open_architecture(project.artefacts.architecture) else "per model here"
     return {**rows, "time": f"{tried.seconds:.1f} s {model}; an attempt needs {blocks}"}
 
@@ -173,15 +222,19 @@ def _warn_of_split_improvements(project: LocalProject, tried: Preflight | Compet
     return ". A larger gain earns more in several steps: lower reward_rate, or raise max_reward" if is_steep else ""
 
 
-def describe_rewards(terms: Terms, measure: Measure) -> str:
+def describe_rewards(terms: Terms, measure: Measure, baseline: Micro | None = None) -> str:
     """Describe the smallest gain that is paid, and the gain that earns the maximum reward."""
-    least = f"a proven gain of {measure.format_gain(terms.min_gain)} in {measure.name}"
+    if measure.is_plain_gain and terms.min_gain == 1:
+        return find_prize(terms, terms.guaranteed).describe(terms.currency, measure, baseline)
+    least = (
+        f"a {'' if measure.is_plain_gain else 'proven '}gain of {measure.format_gain(terms.min_gain)} in {measure.name}"
+    )
     reward = compute_reward(terms, terms.min_gain)
     if terms.reward_rule is RewardRule.FIXED or reward == terms.max_reward:
-        return f"{least} or more earns {format_payment(terms.token, reward)}"
-    enough = measure.format_gain(Micro(-(-terms.max_reward // terms.reward_rate)))
-    most = format_payment(terms.token, terms.max_reward)
-    return f"{least} earns {format_payment(terms.token, reward)}, rising linearly to {most} for a gain of {enough}"
+        return f"{least} or more earns {terms.currency.format(reward)}"
+    enough = measure.format_gain(find_prize(terms, terms.guaranteed).full_gain)
+    most = terms.currency.format(terms.max_reward)
+    return f"{least} earns {terms.currency.format(reward)}, rising linearly to {most} for a gain of {enough}"
 
 
 def _describe_preflight(tried: Preflight) -> dict[str, str]:

@@ -16,14 +16,19 @@ from zarathustra.sdk.evaluation.preflight import (
     OpenScorer,
     Preflight,
     open_jailed,
-    run_competition_preflight,
     run_evaluator_preflight,
 )
 from zarathustra.sdk.evaluation.ranking import find_reversal
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.publishing.check_report import CheckReport
-from zarathustra.sdk.publishing.folders import LocalProject, fit_to_network
+from zarathustra.sdk.publishing.folders import (
+    ANY_LIMITS,
+    LocalProject,
+    fit_to_network,
+    score_baseline,
+    validate_amounts,
+)
 from zarathustra.sdk.publishing.owner import validate_engine
 
 ON_CHAIN: Final = "the minimum fee, the token, and the limits on attempt_blocks and dispute_blocks"
@@ -43,11 +48,11 @@ async def run_checks(
     The report lists what could not be checked, such as the contracts' limits if no node responds.
     """
     progress("asking the network for its limits")
-    not_checked, block_seconds = await _check_network(project, network, connect)
+    project, not_checked, block_seconds = await _check_network(project, network, connect)
     artefacts, terms = project.artefacts, project.terms
     if project.test_set:
         progress("scoring the baseline on the hidden test set, locally")
-        scored = await run_competition_preflight(artefacts, terms, project.test_set, block_seconds=block_seconds)
+        scored = await score_baseline(project, block_seconds)
         return CheckReport(project, scored, block_seconds, not_checked)
     tried = await _try_evaluator(project, open_scorer, seed, block_seconds)
     progress("checking for memorization")
@@ -58,8 +63,10 @@ async def run_checks(
     return CheckReport(project, tried, block_seconds, not_checked, recall, reversal)
 
 
-async def _check_network(project: LocalProject, network: Network | None, connect: OpenReader) -> tuple[str, float]:
-    """Validate a project against the network's limits. Return the skipped checks with reasons, and the block time."""
+async def _check_network(
+    project: LocalProject, network: Network | None, connect: OpenReader
+) -> tuple[LocalProject, str, float]:
+    """Return the project as it would be published, the skipped checks with reasons, and the block time."""
     if network is None:
         support = "the engine and hidden test sets" if project.test_set else "the engine"
         not_checked = f"the operators' support for {support}, {ON_CHAIN}: no network is configured"
@@ -68,13 +75,13 @@ async def _check_network(project: LocalProject, network: Network | None, connect
         try:
             async with connect(network) as reader:
                 await validate_competition(reader, project.artefacts, project.terms)
-                await fit_to_network(reader, project)
-                return "", await fetch_block_seconds(reader.rpc)
+                return await fit_to_network(reader, project), "", await fetch_block_seconds(reader.rpc)
         except Retry as error:
             not_checked = f"{ON_CHAIN}: the RPC node did not answer ({error.reason.code})"
     if 0 < project.terms.deadline <= time.time():
         raise Invalid(Reason.BAD_TERMS, f"deadline: {format_date(project.terms.deadline)} has already passed")
-    return not_checked, ETHEREUM_BLOCK_SECONDS
+    validate_amounts(project.artefacts, project.terms, ANY_LIMITS, ANY_LIMITS.coin_min_fee)
+    return project, not_checked, ETHEREUM_BLOCK_SECONDS
 
 
 async def _try_evaluator(

@@ -8,11 +8,12 @@ from zarathustra.chain.block_time import fetch_block_seconds
 from zarathustra.chain.deployments.fitness import validate_chain
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.stored import MarketLimits
+from zarathustra.core.competition import Rules
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
-from zarathustra.formats.evaluators.holdout import find_holdout
+from zarathustra.formats.evaluators.holdout import find_holdout, has_plain_gain
 from zarathustra.formats.measures import Measure, describe_evaluator, describe_test_data
 from zarathustra.sdk.accounts.payment_journal import Payment, PaymentFolder
 from zarathustra.sdk.accounts.profiles import find_folder
@@ -22,9 +23,11 @@ from zarathustra.sdk.competitions.hosting import (
     validate_competition,
     validate_competition_terms,
 )
+from zarathustra.sdk.competitions.network_rules import apply_rules, fetch_rules
 from zarathustra.sdk.evaluation.holdout import validate_test_set
 from zarathustra.sdk.evaluation.preflight import (
     CANNOT_SCORE,
+    CompetitionPreflight,
     OpenScorer,
     open_jailed,
     run_competition_preflight,
@@ -36,7 +39,7 @@ from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.folder import load_artefacts, load_terms, locate_test_set
 from zarathustra.sdk.projects.quotes import quote_project, validate_funds
 from zarathustra.sdk.projects.significance import validate_level
-from zarathustra.sdk.projects.terms import MAX_COUNT, validate_terms
+from zarathustra.sdk.projects.terms import MAX_COUNT, validate_reward_rate, validate_terms
 from zarathustra.sdk.publishing.owner import check_artefacts, publish_project, validate_engine
 from zarathustra.store.unixfs import compute_cid
 
@@ -57,13 +60,17 @@ ANY_LIMITS: Final = MarketLimits(
 
 @dataclass(frozen=True)
 class LocalProject:
-    """A project loaded from its owner's folder. `test_set` is empty unless the project has a hidden test set."""
+    """A project loaded from its owner's folder. `test_set` is empty unless the project has a hidden test set.
+
+    `rules` are the network's rules for a competition, once `fit_to_network` has applied them to the terms.
+    """
 
     folder: Path
     artefacts: Artefacts
     terms: Terms
     test_set: bytes = b""
     test_set_path: Path | None = None
+    rules: Rules | None = None
 
     @property
     def measure(self) -> Measure:
@@ -93,17 +100,26 @@ async def publish_folder(client: Client, folder: Path, *, test_set: Path | None 
 def load_project(folder: Path, test_set: Path | None = None) -> LocalProject:
     """Read a project's files from its folder, and run the checks that need no network. Raises Invalid on failure."""
     artefacts, terms = load_artefacts(folder), load_terms(folder, ANY_LIMITS)
-    validate_terms(terms, ANY_LIMITS, ANY_LIMITS.coin_min_fee)
+    if terms.are_amounts_known:  # otherwise `fit_to_network` does this
+        validate_amounts(artefacts, terms, ANY_LIMITS, ANY_LIMITS.coin_min_fee)
     if is_competition(artefacts, terms):
         validate_competition_terms(artefacts, terms)
     check_artefacts(artefacts, rounds=terms.rounds)
-    validate_level(artefacts.evaluator, terms)
+    if terms.guaranteed and not has_plain_gain(artefacts.evaluator):
+        raise Invalid(Reason.BAD_TERMS, "prize: this evaluator scores a proven gain; run `project init` with --prize")
     if find_holdout(artefacts.evaluator):
         path = test_set or locate_test_set(folder)
         return LocalProject(folder, artefacts, terms, _load_test_set(artefacts, path), path)
     if test_set is not None:
         raise Invalid(Reason.BAD_ARGUMENT, "a test set was given, but the evaluator declares no hidden test set")
     return LocalProject(folder, artefacts, terms)
+
+
+def validate_amounts(artefacts: Artefacts, terms: Terms, limits: MarketLimits, min_fee: Wei) -> None:
+    """Raise Invalid(BAD_TERMS) if the contracts would reject the terms, or if they would pay for luck by mistake."""
+    validate_terms(terms, limits, min_fee)
+    validate_reward_rate(terms)
+    validate_level(artefacts.evaluator, terms)
 
 
 def _load_test_set(artefacts: Artefacts, path: Path) -> bytes:
@@ -121,13 +137,18 @@ def _load_test_set(artefacts: Artefacts, path: Path) -> bytes:
 
 
 async def fit_to_network(reader: Reader, project: LocalProject) -> LocalProject:
-    """Return the project with the network's default terms. Raises Invalid if it cannot run there."""
+    """Return the project with its amounts in their token, and the network's defaults and rules.
+
+    Raises Invalid if it cannot run there.
+    """
     validate_engine(project.artefacts, project.terms, reader.network)
     await validate_chain(reader.rpc)
     limits = await reader.market.fetch_limits()
     terms = load_terms(project.folder, limits, await reader.tokens.fetch(project.terms.token))
-    validate_terms(terms, limits, await reader.market.fetch_min_fee(terms.token))
-    return replace(project, terms=terms)
+    rules = await fetch_rules(reader) if project.test_set else None
+    terms = apply_rules(terms, rules)
+    validate_amounts(project.artefacts, terms, limits, await reader.market.fetch_min_fee(terms.token))
+    return replace(project, terms=terms, rules=rules)
 
 
 class _UnquotedString(str):
@@ -167,8 +188,7 @@ async def validate_unpaid(
     await validate_competition(reader, project.artefacts, project.terms)
     validate_funds(await quote_project(reader, account, project.terms))
     if project.test_set:
-        block_seconds = await fetch_block_seconds(reader.rpc)
-        await run_competition_preflight(project.artefacts, project.terms, project.test_set, block_seconds=block_seconds)
+        await score_baseline(project, await fetch_block_seconds(reader.rpc))
         return None
     try:
         await score_on_random_seeds(project.artefacts, project.terms, open_scorer)
@@ -177,6 +197,22 @@ async def validate_unpaid(
             raise
         return error.reason
     return None
+
+
+async def score_baseline(project: LocalProject, block_seconds: float) -> CompetitionPreflight:
+    """Score a competition's baseline locally. Raises Invalid if that fails, or if operators would run out of time."""
+    artefacts, terms = project.artefacts, project.terms
+    if project.rules is None and not has_plain_gain(artefacts.evaluator):
+        return await run_competition_preflight(artefacts, terms, project.test_set, block_seconds=block_seconds)
+    # The owner cannot lengthen an attempt. All operators evaluate from the start, so any later one can be in time.
+    whole = replace(terms, attempt_blocks=terms.attempt_blocks * terms.max_attempts)
+    try:
+        return await run_competition_preflight(artefacts, whole, project.test_set, block_seconds=block_seconds)
+    except Invalid as error:
+        if "needed_blocks" not in error.details:
+            raise
+        why = f"the network gives operators {whole.attempt_blocks} blocks to score a model, which is too few"
+        raise Invalid(error.reason, f"{why}: hide fewer rows, or allow only smaller models", **error.details) from error
 
 
 async def pay_for_project(client: Client, project: LocalProject, payment: Payment) -> ProjectId:

@@ -25,13 +25,14 @@ from zarathustra.formats.work import prepare_evaluator
 from zarathustra.sdk.accounts.payment_journal import Payment
 from zarathustra.sdk.accounts.payments import prepare_payment, validate_token
 from zarathustra.sdk.competitions.hosting import (
-    count_open_blocks,
     get_newest_holdout,
     is_competition,
     open_competition,
     validate_baseline_on_test_set,
     validate_competition,
+    validate_contracts,
 )
+from zarathustra.sdk.competitions.network_rules import apply_rules, count_open_blocks, fetch_rules
 from zarathustra.sdk.evaluation.rare_data import validate_integers
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import Network
@@ -114,10 +115,11 @@ def check_engine_rounding(artefacts: Artefacts) -> str:
 
 
 def validate_engine(artefacts: Artefacts, terms: Terms, network: Network) -> None:
-    """Raise Invalid unless the network's operators support the project's scoring engine and file formats.
+    """Raise Invalid unless the network supports the project's prize, scoring engine and file formats.
 
     A project on the CUDA engine must also allow enough tolerance between operators' scores.
     """
+    validate_contracts(network, artefacts, terms)
     engine = parse_any_architecture(artefacts.architecture).engine
     if engine not in network.engines:
         why = f"no operator of this network runs the architecture's engine; available: {', '.join(network.engines)}"
@@ -138,8 +140,9 @@ async def publish_project(
     """Check and upload a project's files, then create and fund the project on chain. Return its id.
 
     The baseline's evaluation starts right away if possible. A competition needs its `test_set`: the baseline is scored
-    on it locally, and only its hash is published. With a `payment` journal, a repeated call finds the project that an
-    interrupted call paid for, and finishes setting it up.
+    on it locally, and only its hash is published. Its quorum and tasks are the network's, and its bond and budget are
+    raised to the network's minimum. With a `payment` journal, a repeated call finds the project that an interrupted
+    call paid for, and finishes setting it up.
 
     Raises Invalid if a check fails or the account cannot pay. In particular, it raises Invalid(REVERTED) if the market
     does not accept the token, Invalid(BAD_SETTING) without an IPFS node, and Retry if a temporary failure interrupts a
@@ -166,6 +169,8 @@ async def publish_project(
 async def _publish_competition(
     client: Client, artefacts: Artefacts, terms: Terms, payment: Payment | None, test_set: bytes
 ) -> ProjectId:
+    rules = await fetch_rules(client.reader)
+    terms = apply_rules(terms, rules)
     if not await _is_paid(client, payment):
         await validate_competition(client.reader, artefacts, terms)
         terms = replace(terms, open_blocks=await count_open_blocks(client.reader, terms.deadline))
@@ -173,7 +178,7 @@ async def _publish_competition(
     project_id = await _upload_and_create_project(
         client, artefacts, terms, payment, gate=get_newest_holdout(client.reader)
     )
-    await open_competition(client, project_id, test_set, terms.deadline)
+    await open_competition(client, project_id, test_set, terms.deadline, guaranteed=terms.guaranteed if rules else None)
     return project_id
 
 

@@ -1,0 +1,188 @@
+"""Tests of the owner's side of a competition on the real contracts: publishing, cancelling and releasing."""
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import pytest_asyncio
+from aiohttp import web
+
+from tests.kit.chain.competition import BEST, PRIZE_ARTEFACTS, PRIZE_TERMS, TERMS, Contest, prepare_contest
+from tests.kit.chain.market import TestMarket, Verdict, deploy_release, open_market
+from tests.kit.scoring.holdout import TEST_SET
+from tests.kit.store.stores import serve_store
+from tests.kit.waiting import until, within
+from zarathustra.chain.contract_releases import THIRD
+from zarathustra.chain.nodes.rpc import HttpRpc
+from zarathustra.core.competition import Phase
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.outcomes import Code
+from zarathustra.core.reasons import Reason
+from zarathustra.runtime.http import serve_http
+from zarathustra.sdk.competitions.closing import close_project
+from zarathustra.sdk.competitions.hosting import release_test_set
+from zarathustra.sdk.projects import upload_service
+from zarathustra.sdk.projects.listing import fetch_listing
+from zarathustra.sdk.publishing.owner import top_up
+from zarathustra.store.unixfs import compute_cid
+from zarathustra.store.writer import Writer
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+UNAVAILABLE = Verdict(Code.UNAVAILABLE, 0, 0, 0)
+
+
+@pytest_asyncio.fixture
+async def prepared(market: TestMarket, tmp_path: Path) -> AsyncIterator[Contest]:
+    async with prepare_contest(market, tmp_path) as contest:
+        yield contest
+
+
+@pytest_asyncio.fixture
+async def contest(prepared: Contest) -> Contest:
+    """A competition with a guaranteed prize and one entry."""
+    contest = await replace(prepared, artefacts=PRIZE_ARTEFACTS).publish(PRIZE_TERMS)
+    await contest.register(0, BEST)
+    return contest
+
+
+@asynccontextmanager
+async def serve_uploads(answer) -> AsyncIterator[str]:
+    """Run a stand-in for the upload service, whose responses come from `answer(request)`."""
+    app = web.Application()
+    app.router.add_route("*", "/{path:.*}", answer)
+    async with serve_http(app, "127.0.0.1:0") as port:
+        yield f"http://127.0.0.1:{port}"
+
+
+async def reject_as_too_large(request: web.Request) -> web.Response:
+    return web.Response(status=413, text="too large") if await request.read() else web.json_response({})
+
+
+async def store_another_file(request: web.Request) -> web.Response:
+    return web.json_response({"cid": compute_cid((await request.read())[:-1])}, status=201)
+
+
+async def test_terms_of_an_earlier_release_are_published_under_the_networks_rules(prepared: Contest) -> None:
+    old = replace(TERMS, quorum_bps=9_000, attempt_blocks=33, bond=2 * TERMS.fee, budget=2 * TERMS.fee)
+    contest = await prepared.publish(replace(old, max_reward=100 * old.fee, pool=100 * old.fee, owner_pays_misses=True))
+    params = (await contest.reader.market.fetch_project(contest.project_id)).params
+    assert (await contest.fetch()).has_check
+    assert (params.quorum_bps, params.attempt_blocks, params.bond, params.budget) == (
+        6_600,
+        20,
+        5 * old.fee,
+        4 * old.fee,
+    )
+
+    await contest.warp((await contest.fetch()).release_from)
+    with pytest.raises(Invalid, match="nobody registered a model: keep the test set"):
+        await release_test_set(contest.owner, contest.project_id, TEST_SET)
+
+
+async def test_guaranteed_prize_can_be_cancelled_only_at_first(contest: Contest) -> None:
+    second = await contest.publish(PRIZE_TERMS)
+    await close_project(second.owner, second.project_id)
+    assert (await second.fetch()).phase is Phase.NO_WINNER
+
+    await contest.warp((await contest.fetch()).details.cancel_until)
+    with pytest.raises(Invalid, match=r"could cancel this competition only until \d{4}-.* open for registration"):
+        await close_project(contest.owner, contest.project_id)
+
+
+async def test_test_set_is_neither_uploaded_early_nor_released_before_it_is_stored(contest: Contest) -> None:
+    requests = []
+
+    async def record(request: web.Request) -> web.Response:
+        requests.append(request)
+        return web.json_response({})
+
+    await contest.warp((await contest.fetch()).release_from - 5)
+    async with serve_uploads(record) as url:
+        with pytest.raises(Invalid, match="can be released from"):
+            await release_test_set(replace(contest, upload_url=url).owner, contest.project_id, TEST_SET)
+    assert not requests
+
+    await contest.warp((await contest.fetch()).release_from)
+    for answer in (reject_as_too_large, store_another_file):
+        async with serve_uploads(answer) as url:
+            with pytest.raises(Retry, match="or the owner loses the guaranteed prize"):
+                await release_test_set(replace(contest, upload_url=url).owner, contest.project_id, TEST_SET)
+        assert not (await contest.fetch()).has_data
+
+
+async def test_own_node_replaces_the_upload_service_only_if_a_gateway_serves_the_file(
+    contest: Contest, tmp_path
+) -> None:
+    async def release(gateway: str) -> Phase:
+        owner = replace(contest, upload_url=url).owner
+        reader = replace(owner.reader, network=replace(owner.reader.network, ipfs_gateway_urls=(gateway,)))
+        owner = replace(owner, reader=reader, writer=Writer(own, source=reader.artefacts))
+        return (await release_test_set(owner, contest.project_id, TEST_SET)).phase
+
+    await contest.warp((await contest.fetch()).release_from)
+    async with (
+        serve_uploads(reject_as_too_large) as url,
+        serve_store(tmp_path / "own") as own,
+        serve_store(tmp_path / "other") as other,
+    ):
+        with pytest.raises(Retry):
+            await release(other)
+        assert await release(own) is Phase.CHECKING
+
+
+async def test_colleague_releases_again_after_an_unavailable_check_until_the_budget_is_spent(prepared: Contest) -> None:
+    async def is_checking(number: int) -> bool:
+        return (await contest.fetch()).details.checks == number
+
+    contest = await replace(prepared, artefacts=PRIZE_ARTEFACTS).publish(replace(PRIZE_TERMS, budget=4 * TERMS.fee))
+    await contest.register(0, BEST)
+    await contest.warp((await contest.fetch()).release_from)
+    colleague = contest.entrant(1)
+    releasing = asyncio.create_task(release_test_set(colleague, contest.project_id, TEST_SET, wait=True))
+    for number in (1, 2):
+        await until(lambda number=number: is_checking(number))
+        await contest.end_check(UNAVAILABLE)
+    with pytest.raises(Invalid, match="top-up 1 --budget"):
+        await within(releasing)
+
+    await top_up(contest.owner, contest.project_id, budget=TERMS.fee)
+    assert (await release_test_set(colleague, contest.project_id, TEST_SET)).phase is Phase.CHECKING
+    await contest.market.certify(Verdict(champion_score=-7, challenger_score=-7))
+    assert (await release_test_set(colleague, contest.project_id, TEST_SET)).phase is Phase.CLAIMS  # it settles
+    listing = await fetch_listing(contest.reader, contest.project_id)
+    assert ([one.index for one in listing.submissions], listing.entries, listing.baseline_test_score) == ([0], 0, -7)
+
+
+async def test_contracts_0_3_0_refuse_a_prize_and_release_through_their_upload_service(
+    rpc: HttpRpc, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    stored = []
+
+    async def accept_only_after_the_release(request: web.Request) -> web.Response:
+        if request.method == "POST" and not (await contest.fetch()).is_released:
+            return web.json_response({"reason": "wrong_phase"}, status=400)
+        stored.append(await request.read())
+        return web.json_response({"cid": compute_cid(stored[-1])}, status=201)
+
+    monkeypatch.setattr(upload_service, "LAG_SECONDS", 0)
+    market = open_market(rpc, await deploy_release(rpc, THIRD))
+    await market.register_operators()
+    async with prepare_contest(market, tmp_path) as prepared:
+        with pytest.raises(Invalid, match="without --prize") as refused:
+            await replace(prepared, artefacts=PRIZE_ARTEFACTS).publish(PRIZE_TERMS)
+        assert refused.value.reason is Reason.EARLIER_CONTRACTS
+        contest = await prepared.publish()
+        assert (contest.project_id, (await contest.fetch()).has_check) == (1, False)
+
+    await contest.warp((await contest.fetch()).release_from)
+    async with serve_uploads(reject_as_too_large) as url:
+        with pytest.raises(Retry):
+            await release_test_set(replace(contest, upload_url=url).owner, contest.project_id, TEST_SET)
+    assert not (await contest.fetch()).is_released
+    async with serve_uploads(accept_only_after_the_release) as url:
+        released = await release_test_set(replace(contest, upload_url=url).owner, contest.project_id, TEST_SET)
+    assert (released.phase, stored[-1]) == (Phase.CLAIMS, TEST_SET)

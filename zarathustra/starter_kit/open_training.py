@@ -9,8 +9,7 @@ from zarathustra.formats.evaluators.goals import ERROR_POWERS, NEXT_TOKEN
 from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.preprocessing import RawPreprocessing, list_features, parse_preprocessing
 from zarathustra.formats.python_evaluator import is_python
-from zarathustra.starter_kit.install_source import build_install_hint
-from zarathustra.starter_kit.scripts import Script, Step, write_loss
+from zarathustra.starter_kit.scripts import Script, Step, build_import_step, write_loss
 
 MAX_ROUNDS: Final = 3_000
 MAX_TREES: Final = 12_000  # of all classes together; these fit the default ceilings
@@ -139,7 +138,7 @@ def _build_table_script(table: RawPreprocessing, metric: str, *, rows: int) -> S
     renaming = RENAMING if is_ambiguous or any(map(UNUSABLE_NAME.search, names)) else ""
     loading = TABLE_LOADING.format(codes=".cat.codes" if classes else "", renaming=renaming)
     steps = (
-        Step(f"This needs LightGBM and pandas: {build_install_hint('train', is_public=True)}", TABLE_IMPORTS),
+        build_import_step("LightGBM and pandas", "train", TABLE_IMPORTS),
         Step("The target is the last column. LightGBM handles categories and missing values itself.", loading),
         Step(VALIDATE, TABLE_VALIDATION),
         Step(
@@ -155,10 +154,7 @@ def _build_torch_script(architecture: OpenArchitecture, metric: str) -> Script:
     model = TORCH_MODEL.replace("{layers}\n", layers).format(input=item.id, outputs=outputs)
     loss = write_loss(metric, outputs, "model(inputs[batch])", "targets[batch]")
     steps = (
-        Step(
-            f"This needs torch and onnxscript: {build_install_hint('torch', is_public=True)}",
-            TORCH_IMPORTS,
-        ),
+        build_import_step("torch and onnxscript", "torch", TORCH_IMPORTS),
         Step("Any model within the project's ceilings will do.", model),
         Step(f"Train, and write the file to submit. {VALIDATE}", TORCH_TRAINING.format(loss=loss)),
     )

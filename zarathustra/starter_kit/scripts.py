@@ -3,14 +3,22 @@
 import json
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from textwrap import indent
 from typing import Final
 
 from zarathustra.formats.evaluators.goals import NEXT_TOKEN, RMSE
+from zarathustra.starter_kit.install_source import build_install_hint
 
 SCRIPT: Final = "train.py"
 NOTEBOOK: Final = "train.ipynb"
 MODEL: Final = "model.safetensors"
 REGRESSION: Final = {"r2": "mse_loss", "mse": "mse_loss", RMSE: "mse_loss", "mae": "l1_loss"}
+GUARDED_IMPORTS: Final = """\
+try:
+{imports}
+except ModuleNotFoundError as error:
+    hint = {hint!r}
+    raise SystemExit(f"{{error.name}} is not installed: {{hint}}") from None"""
 
 
 @dataclass(frozen=True)
@@ -31,6 +39,17 @@ class Script:
 
     steps: Sequence[Step]
     settings: str
+
+
+def build_import_step(packages: str, extra: str, imports: str) -> Step:
+    """Return a script's first step, which stops with the command that installs `extra` if a package is missing.
+
+    `imports` has three paragraphs: the standard library, the `packages`, and Zarathustra.
+    """
+    standard, optional, own = imports.strip().split("\n\n")
+    hint = build_install_hint(extra, is_public=True)
+    guarded = GUARDED_IMPORTS.format(imports=indent(optional, "    "), hint=hint)
+    return Step(f"This needs {packages}.", f"{standard}\n\n{guarded}\n\n{own}")
 
 
 def write_loss(metric: str, columns: int, output: str, target: str) -> str:

@@ -15,7 +15,6 @@ from zarathustra.formats.evaluators.goals import RMSE, Goal
 from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
 from zarathustra.formats.python_evaluator import is_python
-from zarathustra.starter_kit.install_source import build_install_hint
 from zarathustra.starter_kit.open_training import build_open_script
 from zarathustra.starter_kit.scripts import (
     MODEL,
@@ -23,14 +22,13 @@ from zarathustra.starter_kit.scripts import (
     SCRIPT,
     Script,
     Step,
+    build_import_step,
     build_notebook,
     build_script,
     write_loss,
 )
 
 __all__ = ["MODEL", "NOTEBOOK", "SCRIPT", "write_owner_script", "write_training"]
-
-NEEDS_TORCH: Final = f"This needs torch: {build_install_hint('evaluation', is_public=True)}"
 
 DECLARED_IMPORTS: Final = """
 import secrets
@@ -286,7 +284,7 @@ def build_steps(architecture: bytes, evaluator: bytes, *, champion: str = "champ
         code = DRAWING.format(losses="\n".join(f"    {line}" for line in losses))
         imports, judging = DECLARED_IMPORTS, Step("Train on the same kind of samples as you are scored on.", code)
     return (
-        Step(NEEDS_TORCH, imports),
+        build_import_step("torch", "evaluation", imports),
         Step(
             "Start from the champion. Delete the last line to start from random weights.",
             LOADING.format(champion=champion),
@@ -305,7 +303,7 @@ def _build_holdout_steps(architecture: Architecture, evaluator: bytes, baseline:
         negated = "-(loss**0.5)" if goal.metric == RMSE else "-loss" if goal.unit == 1 else f"-{goal.unit:.6g} * loss"
         imports, score = "", SCORE_OF_LOSS.format(score=negated)
     return (
-        Step(NEEDS_TORCH, HOLDOUT_IMPORTS.format(metrics=imports)),
+        build_import_step("torch", "evaluation", HOLDOUT_IMPORTS.format(metrics=imports)),
         Step("Load the baseline that you have to beat.", LOADING.format(champion=baseline)),
         Step(
             "The test set is hidden, so validate on the last training rows. That keeps groups and time order intact.",

@@ -13,7 +13,7 @@ from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid, escape
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.formats.preprocessing import Supervised
+from zarathustra.formats.preprocessing import Supervised, list_targets
 from zarathustra.sdk.files.user_files import WriteFile, reserve_file
 from zarathustra.sdk.inference.loading import fetch_predictor, load_predictor
 from zarathustra.sdk.inference.predictor import Predictor
@@ -36,11 +36,8 @@ def predict(network: Network | None, project: str, data: Path, output: Path | No
     """
     with _reserve_output_file(output, force) if output else nullcontext(partial(click.echo, nl=False)) as write:
         predictions = _open_model(network, project).predict(data)
-        for column, count in predictions.unseen.items():
-            rows = f"{count} of {len(predictions.values)} rows"
-            _print_to_stderr(
-                "warning", f"{column}: {rows} have a category that was not seen in training; treated as missing"
-            )
+        for warning in predictions.warnings:
+            _print_to_stderr("warning", warning)
         write(predictions.to_csv())
     if output:
         _print_to_stderr("wrote", f"{output}, {len(predictions.values)} rows")
@@ -61,9 +58,8 @@ def export(network: Network | None, project: str, output: Path, force: bool) -> 
         predictor = _open_model(network, project)
         write(predictor.to_onnx())
     if isinstance(predictor.preprocessing, Supervised):
-        _print_to_stderr(
-            "wrote", f"{output}, which takes raw inputs and predicts {predictor.preprocessing.target.name}"
-        )
+        targets = ", ".join(list_targets(predictor.preprocessing))
+        _print_to_stderr("wrote", f"{output}, which takes raw inputs and predicts {targets}")
     else:
         _print_to_stderr("wrote", f"{output}, the model only, without preprocessing")
 

@@ -21,7 +21,7 @@ from zarathustra.sdk.datasets.tables.table import Kind, RawTable, Request, Table
 from zarathustra.sdk.datasets.tables.workbooks import read_workbook
 from zarathustra.sdk.files.user_files import describe_content
 
-__all__ = ["Kind", "Table", "is_image_folder", "load_fitted_rows", "load_rows", "load_table"]
+__all__ = ["Kind", "Table", "is_image_folder", "is_parquet", "load_fitted_rows", "load_rows", "load_table"]
 
 MAX_TABLE_BYTES: Final = 1 << 30  # unpacked; a CSV file needs about four times its size in memory. Parquet is streamed
 HEAD_BYTES: Final = 4_096  # from which the format is recognized
@@ -122,14 +122,15 @@ def _read(source: Any, request: Request) -> RawTable:
     path = Path(source)
     if is_image_folder(path):
         raise refuse("the folder holds no Parquet files: name a table's file", path=path)
-    if path.is_dir() or _is_parquet(path):
+    if is_parquet(path):
         return arrow_files.read_parquet(path, request)
     return _parse(read_unpacked(path, max_bytes=MAX_TABLE_BYTES), request, path)
 
 
-def _is_parquet(path: Path) -> bool:
+def is_parquet(path: Path) -> bool:
+    """Return whether a table's path is a Parquet file, or a folder of them."""
     if not path.is_file():
-        return False
+        return path.is_dir()
     with path.open("rb") as file:
         return re.match(rb"PAR[1E][^ -~]", file.read(5)) is not None
 

@@ -2,6 +2,7 @@
 
 import csv
 import io
+import warnings
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from math import prod
@@ -28,10 +29,12 @@ from zarathustra.formats.preprocessing import (
     count_unseen,
     decode_target,
     list_features,
+    list_targets,
 )
 from zarathustra.scoring.engines import build_graph
 from zarathustra.sdk.datasets.images import load_images
-from zarathustra.sdk.datasets.sources import load_fitted_rows, load_rows
+from zarathustra.sdk.datasets.sources import is_parquet, load_fitted_rows, load_rows
+from zarathustra.sdk.inference.lost_categories import find_lost_categories
 
 ARRAY_FILES: Final = (".npz", ".parquet")  # images that are stored as arrays
 IMAGE_MODES: Final = {1: "L", 3: "RGB"}  # Pillow's, by the number of channels
@@ -43,10 +46,13 @@ class Predictions:
 
     Attributes:
         target: The name of the predicted column.
-        values: Class names, or numbers in the target's own unit.
+        values: Class names, or numbers in the target's own unit. With several targets, it has a column for each.
         probabilities: An array for each class. It is empty for a regression.
         files: The names of the images, if the input was files.
         unseen: For each column, how many values were not among the training categories. They count as missing.
+            This includes missing values where pandas may have replaced a category such as "None".
+        other_targets: The names of the further columns of `values`.
+        warnings: A sentence for each column in `unseen`.
     """
 
     target: str
@@ -54,12 +60,14 @@ class Predictions:
     probabilities: Mapping[str, NDArray[np.float64]] = field(default_factory=dict)
     files: Sequence[str] = ()
     unseen: Mapping[str, int] = field(default_factory=dict)
+    other_targets: Sequence[str] = ()
+    warnings: Sequence[str] = ()
 
     def to_csv(self) -> str:
         """Return the predictions as CSV with a header."""
-        values = self.values.tolist() if self.probabilities else _format_numbers(self.values, digits=10)
         columns = [("file", self.files)] if self.files else []
-        columns += [(self.target, values)]
+        for name, values in zip((self.target, *self.other_targets), np.atleast_2d(self.values.T), strict=True):
+            columns += [(name, values.tolist() if self.probabilities else _format_numbers(values, digits=10))]
         columns += [(f"probability_{name}", _format_numbers(one, digits=6)) for name, one in self.probabilities.items()]
         text = io.StringIO()
         csv.writer(text, lineterminator="\n").writerows(zip(*([name, *cells] for name, cells in columns), strict=True))
@@ -110,19 +118,22 @@ class Predictor:
         source = Path(rows) if isinstance(rows, str | PathLike) else rows
         files: Sequence[str] = ()
         unseen: Mapping[str, int] = {}
+        remarks: Sequence[str] = ()
         columns: Columns
         if isinstance(preprocessing, Tabular):
             columns = load_fitted_rows(source, preprocessing)
-            unseen = count_unseen(preprocessing, columns)
+            unseen, remarks = _check_categories(preprocessing, columns, source)
         else:
             columns, files = _read_images(preprocessing, source)
 
         outputs, target = self._run(apply_preprocessing(preprocessing, columns)), preprocessing.target
         if not target.classes:
-            return Predictions(target.name, decode_target(target, outputs), files=files, unseen=unseen)
+            others = list_targets(preprocessing)[1:]
+            values = outputs.reshape(len(outputs), -1).astype(np.float64) if others else decode_target(target, outputs)
+            return Predictions(target.name, values, {}, files, unseen, others, remarks)
         logits = np.hstack([np.zeros_like(outputs), outputs]) if outputs.shape[1] == 1 else outputs
         probabilities = dict(zip(target.classes, compute_softmax(np, logits, 1).T, strict=True))
-        return Predictions(target.name, decode_target(target, logits), probabilities, files, unseen)
+        return Predictions(target.name, decode_target(target, logits), probabilities, files, unseen, warnings=remarks)
 
     def to_onnx(self) -> bytes:
         """Return the model as an ONNX file, with the preprocessing inside if it has any. Needs the extra `data`."""
@@ -147,6 +158,25 @@ class Predictor:
         return outputs
 
 
+def _check_categories(table: Tabular, columns: Columns, source: Any) -> tuple[Mapping[str, int], Sequence[str]]:
+    """Count each column's categories that reach the model as missing, and describe them."""
+    unseen, rows = count_unseen(table, columns), len(columns[table.columns[0].name])
+    remarks = [
+        f"{name}: {count} of {rows} rows have a category that was not seen in training; treated as missing"
+        for name, count in unseen.items()
+    ]
+    is_from_pandas = not isinstance(source, Path) or is_parquet(source)
+    for name, (category, count) in (find_lost_categories(table, columns) if is_from_pandas else {}).items():
+        unseen[name] = unseen.get(name, 0) + count
+        remarks.append(
+            f"{name}: {count} of {rows} rows are missing, and none has the category {category!r}, which pandas reads "
+            'as missing. Pass the CSV file itself, or read it with keep_default_na=False, na_values=[""]'
+        )
+        if not isinstance(source, Path):  # the command line prints its own warnings
+            warnings.warn(remarks[-1], stacklevel=3)
+    return unseen, remarks
+
+
 def _validate_preprocessing_shape(architecture: Architecture, preprocessing: Supervised) -> None:
     shape = (
         preprocessing.shape if isinstance(preprocessing, ImagePreprocessing) else (len(list_features(preprocessing)),)
@@ -155,10 +185,11 @@ def _validate_preprocessing_shape(architecture: Architecture, preprocessing: Sup
         message = "the architecture does not take the input that preprocessing.json describes"
         raise Invalid(Reason.BAD_SHAPE, message, found=[one.shape for one in architecture.inputs], expected=shape)
     classes = len(preprocessing.target.classes)
+    expected = classes or len(list_targets(preprocessing))
     sizes = [prod(one) for one in architecture.output_shapes]
-    if sizes != [classes or 1] and (sizes, classes) != ([1], 2):  # as in the metrics, two classes may share one logit
+    if sizes != [expected] and (sizes, classes) != ([1], 2):  # as in the metrics, two classes may share one logit
         message = "the architecture's output does not fit the target that preprocessing.json describes"
-        raise Invalid(Reason.BAD_SHAPE, message, found=sizes, expected=classes or 1)
+        raise Invalid(Reason.BAD_SHAPE, message, found=sizes, expected=expected)
 
 
 def _read_images(images: ImagePreprocessing, source: Any) -> tuple[Columns, Sequence[str]]:

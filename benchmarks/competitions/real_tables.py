@@ -32,7 +32,7 @@ from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import Array, RawPreprocessing, parse_preprocessing
 from zarathustra.scoring.engines import build_graph
 from zarathustra.sdk.baselines.networks import INPUT, TARGET
-from zarathustra.sdk.baselines.selection import find_scale
+from zarathustra.sdk.baselines.problem import find_scale
 from zarathustra.sdk.baselines.sklearn_models import predict_outputs
 from zarathustra.sdk.baselines.validation import PseudoValues, score_outputs
 from zarathustra.sdk.competitions.creation import Encoded, build_competition, encode_rows

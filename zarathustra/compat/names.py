@@ -189,6 +189,7 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.sdk.baselines.network_training.name_layers": (
         "zarathustra.sdk.baselines.network_training.to_named_tensors"
     ),
+    "zarathustra.sdk.baselines.selection.find_scale": "zarathustra.sdk.baselines.problem.find_scale",
     "zarathustra.sdk.competitions.drafts.CONSTANT": "zarathustra.sdk.baselines.validation.CONSTANT",
     "zarathustra.sdk.competitions.drafts.DataFile": "zarathustra.sdk.datasets.data_file.DataFile",
     "zarathustra.sdk.competitions.drafts.Progress": "zarathustra.sdk.baselines.validation.Progress",

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from zarathustra.formats.metadata import clean_text
-from zarathustra.formats.preprocessing import ImagePreprocessing, Supervised
+from zarathustra.formats.preprocessing import ImagePreprocessing, Supervised, list_targets
 
 MAX_NAMES: Final = 15
 SHOWN_OF_MANY: Final = 8
@@ -21,7 +21,7 @@ def describe_problem(preprocessing: Supervised) -> str:
         names = list(dict.fromkeys(column.name for column in preprocessing.columns))
         source = f"{len(names):,} columns: {_list_names(names)}" if len(names) > 1 else _list_names(names)
     classes = f" There are {len(target.classes):,} classes: {_list_names(target.classes)}." if target.classes else ""
-    return f"Predict {_list_names([target.name])} from {source}.{classes}"
+    return f"Predict {_list_names(list_targets(preprocessing))} from {source}.{classes}"
 
 
 def _list_names(names: Sequence[str]) -> str:

@@ -6,13 +6,20 @@ from dataclasses import dataclass
 from textwrap import indent
 from typing import Final
 
-from zarathustra.formats.evaluators.goals import NEXT_TOKEN, RMSE
+from zarathustra.formats.metrics import Objective, get_metric
 from zarathustra.starter_kit.install_source import build_install_hint
 
 SCRIPT: Final = "train.py"
 NOTEBOOK: Final = "train.ipynb"
 MODEL: Final = "model.safetensors"
-REGRESSION: Final = {"r2": "mse_loss", "mse": "mse_loss", RMSE: "mse_loss", "mae": "l1_loss"}
+VALIDATE: Final = "Validate on the last rows, which keeps groups and time order intact."
+REGRESSION_LOSSES: Final = {
+    Objective.SQUARED_ERROR: "functional.mse_loss({output}.flatten(1), {target})",
+    Objective.ABSOLUTE_ERROR: "functional.l1_loss({output}.flatten(1), {target})",
+    # asinh grows like a logarithm, but also has a gradient for negative outputs.
+    Objective.SQUARED_LOG_ERROR: "functional.mse_loss({output}.flatten(1).asinh(), {target}.asinh())",
+    Objective.RELATIVE_ERROR: "(({output}.flatten(1) - {target}).abs() / {target}.abs().clamp(1e-6)).mean()",
+}
 GUARDED_IMPORTS: Final = """\
 try:
 {imports}
@@ -54,9 +61,10 @@ def build_import_step(packages: str, extra: str, imports: str) -> Step:
 
 def write_loss(metric: str, columns: int, output: str, target: str) -> str:
     """Return the source code of the torch loss for one model output, which has `columns` values per sample."""
-    if metric in REGRESSION:
-        return f"functional.{REGRESSION[metric]}({output}.flatten(1), {target})"
-    if metric == NEXT_TOKEN:
+    definition = get_metric(metric)
+    if definition.is_regression:
+        return REGRESSION_LOSSES[definition.objective].format(output=output, target=target)
+    if definition.is_language_model:
         return f"functional.cross_entropy({output}.flatten(0, 1), {target}.flatten().long(), ignore_index=-1)"
     if columns == 1:
         return f"functional.binary_cross_entropy_with_logits({output}.flatten(1), {target})"

@@ -11,7 +11,7 @@ from typing import Final
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
-from zarathustra.formats.evaluators.goals import RMSE, Goal
+from zarathustra.formats.evaluators.goals import Goal
 from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
 from zarathustra.formats.python_evaluator import is_python
@@ -185,8 +185,7 @@ SCORE_OF_LOSS: Final = """\
 SCORE_OF_OUTPUTS: Final = """\
     batches = [predict(batch) for batch in validation_rows.split(BATCH_SIZE)]
     outputs, targets = (torch.cat(parts).flatten(1).double().numpy() for parts in zip(*batches))
-    return score_round("{metric}", outputs, targets, loss_range=1000).score / 1e6"""
-NOT_A_LOSS: Final = ("r2", "accuracy", "f1", "auroc")
+    return score_rows(evaluator.goals[0], outputs, targets) / 1e6"""
 
 EARLY_STOPPING: Final = """
 baseline = validate()
@@ -297,17 +296,15 @@ def build_steps(architecture: bytes, evaluator: bytes, *, champion: str = "champ
 def _build_holdout_steps(architecture: Architecture, evaluator: bytes, baseline: str) -> Sequence[Step]:
     (goal,) = parse_evaluator(evaluator, architecture.engine).goals
     loss = write_loss(goal.metric, prod(architecture.output_shapes[0]), "outputs", "targets")
-    if goal.metric in NOT_A_LOSS:
-        imports, score = "from zarathustra.scoring.metrics import score_round\n", SCORE_OF_OUTPUTS
-    else:
-        negated = "-(loss**0.5)" if goal.metric == RMSE else "-loss" if goal.unit == 1 else f"-{goal.unit:.6g} * loss"
-        imports, score = "", SCORE_OF_LOSS.format(score=negated)
+    imports, score = "from zarathustra.scoring.holdout import score_rows\n", SCORE_OF_OUTPUTS
+    if goal.definition.is_language_model:  # the logits of all rows would not fit in memory
+        imports, score = "", SCORE_OF_LOSS.format(score="-loss" if goal.unit == 1 else f"-{goal.unit:.6g} * loss")
     return (
         build_import_step("torch", "evaluation", HOLDOUT_IMPORTS.format(metrics=imports)),
         Step("Load the baseline that you have to beat.", LOADING.format(champion=baseline)),
         Step(
             "The test set is hidden, so validate on the last training rows. That keeps groups and time order intact.",
-            SPLITTING.format(loss=loss, score=score.format(metric=goal.metric)),
+            SPLITTING.format(loss=loss, score=score),
         ),
         Step("Train with early stopping, and write the best weights.", EARLY_STOPPING.format(model=MODEL)),
     )

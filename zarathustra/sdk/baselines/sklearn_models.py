@@ -4,29 +4,37 @@ import warnings
 from typing import Any, Final
 
 import numpy as np
+from scipy import sparse
 from sklearn.compose import ColumnTransformer
 from sklearn.ensemble import HistGradientBoostingClassifier, HistGradientBoostingRegressor
-from sklearn.exceptions import ConvergenceWarning
 from sklearn.impute import SimpleImputer
-from sklearn.linear_model import LogisticRegression, RidgeCV
+from sklearn.linear_model import LogisticRegression, Ridge, RidgeCV
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import MinMaxScaler, OneHotEncoder, StandardScaler
 
+from zarathustra.formats.metrics import get_metric
 from zarathustra.formats.preprocessing import Array, RawPreprocessing
+from zarathustra.sdk.baselines.calendar_columns import list_calendar_steps
 from zarathustra.sdk.baselines.network_training import ABSENT_LOGIT, has_classes
+from zarathustra.sdk.baselines.objectives import MEDIAN_OBJECTIVES
+from zarathustra.sdk.baselines.problem import LARGE_TABLE, sample_rows
 from zarathustra.sdk.datasets.features import MAX_FREQUENT
 
 MAX_TREE_CATEGORIES: Final = 255  # scikit-learn's limit; rarer ones count as missing
 # scikit-learn's early stopping makes a stratified split, which fails on a class with one row.
 BOOSTING: Final = {"early_stopping": False, "l2_regularization": 1.0, "random_state": 0}
-SMALL_TREES: Final = {
-    "max_leaf_nodes": 16,
-    "min_samples_leaf": 10,
-    "max_features": 0.5,
-}  # these overfit less than scikit-learn's defaults
+ALPHAS: Final = np.logspace(-1, 4, 11)
 
 
-def fit_boosted_trees(table: RawPreprocessing, inputs: Array, targets: Array, *, metric: str, **tuning: float) -> Any:
+def fit_boosted_trees(
+    table: RawPreprocessing,
+    inputs: Array,
+    targets: Array,
+    *,
+    metric: str,
+    weights: Array | None = None,
+    **tuning: float,
+) -> Any:
     """Fit gradient-boosted trees, which handle categories and missing values themselves.
 
     `tuning` holds extra hyperparameters for scikit-learn.
@@ -38,47 +46,70 @@ def fit_boosted_trees(table: RawPreprocessing, inputs: Array, targets: Array, *,
     inputs[:, is_empty] = 0  # scikit-learn cannot bin a column without values
     options = {**BOOSTING, **tuning, "categorical_features": is_categorical}
     if has_classes(targets):
-        return HistGradientBoostingClassifier(**options).fit(inputs, targets)
-    loss = "absolute_error" if metric == "mae" else "squared_error"
-    return HistGradientBoostingRegressor(loss=loss, **options).fit(inputs, targets)
+        return HistGradientBoostingClassifier(**options).fit(inputs, targets, sample_weight=weights)
+    return HistGradientBoostingRegressor(loss=choose_loss(metric), **options).fit(
+        inputs, targets, sample_weight=weights
+    )
 
 
-def find_best_round(model: Any, inputs: Array, targets: Array, *, metric: str) -> int:
+def choose_loss(metric: str) -> str:
+    """Return scikit-learn's name for the loss with which to fit a regression metric."""
+    return "absolute_error" if get_metric(metric).objective in MEDIAN_OBJECTIVES else "squared_error"
+
+
+def find_best_round(model: Any, inputs: Array, targets: Array, *, metric: str, weights: Array | None = None) -> int:
     """Return the number of boosting rounds with the lowest loss on these rows."""
     if has_classes(targets):
         is_label = targets[:, np.newaxis] == model.classes_
-        losses = [-np.log(one[is_label].clip(1e-12)).sum() for one in model.staged_predict_proba(inputs)]
+        losses = (-np.log((one * is_label).sum(axis=1).clip(1e-12)) for one in model.staged_predict_proba(inputs))
     else:
-        losses = [
-            (np.abs(one - targets) ** (1 if metric == "mae" else 2)).sum() for one in model.staged_predict(inputs)
-        ]
-    return int(np.argmin(losses)) + 1
+        power = 1 if get_metric(metric).objective in MEDIAN_OBJECTIVES else 2
+        losses = (np.abs(one - targets) ** power for one in model.staged_predict(inputs))
+    return int(np.argmin([np.average(one, weights=weights) for one in losses])) + 1
 
 
-def fit_linear_pipeline(table: RawPreprocessing, inputs: Array, targets: Array) -> Any:
-    """Fit ridge or logistic regression.
+def fit_linear_pipeline(table: RawPreprocessing, inputs: Array, targets: Array, *, weights: Array | None = None) -> Any:
+    """Fit ridge or logistic regression, with indicators for the month, weekday and hour of each date.
 
     Inputs are clipped to their training range, so that one extreme typo cannot dominate the score.
     """
+    encoder = _build_linear_encoder(table, inputs)
+    with warnings.catch_warnings(action="ignore"):  # nearly converged is good enough, and a column may be empty
+        if len(inputs) <= LARGE_TABLE:
+            features, regressor = encoder.fit_transform(inputs.astype(np.float64)), RidgeCV(ALPHAS)
+        else:  # a dense matrix, and the copies that RidgeCV makes of it, would take gigabytes
+            encoder.fit(inputs[sample_rows(np.arange(len(inputs)), LARGE_TABLE)].astype(np.float64))
+            parts = np.array_split(inputs, len(inputs) // LARGE_TABLE)
+            features = sparse.vstack([sparse.csr_matrix(encoder.transform(one.astype(np.float64))) for one in parts])
+            regressor = Ridge(tol=1e-6, max_iter=200)
+        model = LogisticRegression() if has_classes(targets) else regressor
+        return make_pipeline(encoder, model.fit(features, targets, sample_weight=weights))
+
+
+def _build_linear_encoder(table: RawPreprocessing, inputs: Array) -> Any:
     numbers = [position for position, column in enumerate(table.columns) if not column.categories]
     texts = [position for position, column in enumerate(table.columns) if column.categories]
     imputer = SimpleImputer(strategy="median", keep_empty_features=True)
+    scaling = make_pipeline(_Center(with_std=False), imputer, MinMaxScaler(clip=True), StandardScaler())
     categories = [_find_frequent_codes(inputs[:, position], MAX_FREQUENT) for position in texts]
-    encoder = ColumnTransformer(
-        [
-            ("numbers", make_pipeline(imputer, MinMaxScaler(clip=True), StandardScaler()), numbers),
-            ("categories", OneHotEncoder(categories=categories, handle_unknown="ignore"), texts),
-        ]
-    )
-    model = LogisticRegression() if has_classes(targets) else RidgeCV(alphas=np.logspace(-1, 4, 11))
-    with warnings.catch_warnings(action="ignore", category=ConvergenceWarning):  # nearly converged is good enough
-        return make_pipeline(encoder, model).fit(inputs.astype(np.float64), targets)
+    one_hot = OneHotEncoder(categories=categories, handle_unknown="ignore")
+    calendar = list_calendar_steps(table, is_one_hot=True)
+    return ColumnTransformer([("numbers", scaling, numbers), ("categories", one_hot, texts), *calendar])
+
+
+class _Center(StandardScaler):
+    """Subtracts a mean that float32 holds exactly, so that conversion keeps the last digits of large numbers."""
+
+    def fit(self, inputs: Array, _targets: Any = None) -> Any:
+        super().fit(inputs)
+        self.mean_: Array = np.nan_to_num(self.mean_).astype(np.float32).astype(np.float64)
+        return self
 
 
 def predict_outputs(model: Any, inputs: Array, outputs: int) -> Array:
     """Return a model's values, or a logit for each of the project's classes: rows × outputs."""
     if not hasattr(model, "classes_"):
-        return np.asarray(model.predict(inputs))[:, np.newaxis]
+        return np.asarray(model.predict(inputs)).reshape(len(inputs), -1)
     logits = np.full((len(inputs), outputs), ABSENT_LOGIT)
     logits[:, model.classes_] = np.log(model.predict_proba(inputs).clip(1e-12))
     return logits

@@ -9,10 +9,13 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
+from zarathustra.formats.metrics import get_metric
 from zarathustra.formats.preprocessing import Array
 from zarathustra.scoring.holdout import compute_pseudo_values
 
 CONSTANT: Final = "constant"
+LINEAR, BOOSTED, UNTUNED, MLP, OWN = "linear model", "boosted trees", "untuned boosting", "MLP", "your model"
+CLEAR_LEAD: Final = 2  # standard errors
 Progress = Callable[[str], None]  # receives a short description of each step
 PseudoValues = Sequence[Micro]
 
@@ -28,15 +31,57 @@ class Validation:
     runs: Mapping[str, PseudoValues]
     baseline: str
     remark: str = ""
+    warnings: Sequence[str] = ()
 
 
-def score_outputs(metric: str, outputs: Array, targets: Array, where: str, *, scale: float = 1.0) -> PseudoValues:
+def score_outputs(
+    metric: str,
+    outputs: Array,
+    targets: Array,
+    where: str,
+    *,
+    scale: float = 1.0,
+    weights: Array | None = None,
+    positive_class: int | None = None,
+) -> PseudoValues:
     """Score a model's outputs as jackknife pseudo-values, with regression errors in units of `scale`.
 
     Raises Invalid(BAD_DATA) if the metric is undefined on these rows. `where` names the rows in that message.
     """
+    columns = targets.astype(np.float64).reshape(len(targets), -1)
     try:
-        return compute_pseudo_values(metric, outputs / scale, targets.astype(np.float64).reshape(-1, 1) / scale)
+        return compute_pseudo_values(
+            metric,
+            outputs.astype(np.float64),
+            columns,
+            unit=get_metric(metric).compute_unit(scale),
+            weights=None if weights is None else weights.astype(np.float64),
+            positive_class=1 if positive_class is None else positive_class,
+            target_count=columns.shape[1],
+        )
     except Invalid as error:
         why = f"the {where} are too few or their target varies too little for this metric: add rows, or change --metric"
         raise Invalid(Reason.BAD_DATA, why, cause=error.message) from error
+
+
+def require_useful_own_model(validation: Validation) -> None:
+    """Raise Invalid(BAD_DATA) unless the owner's own baseline scores better than a constant."""
+    if sum(validation.runs[OWN]) <= sum(validation.runs[CONSTANT]):
+        raise Invalid(
+            Reason.BAD_DATA,
+            "your model is no better than a constant on the public rows, so anybody could take the prize. Are its "
+            "classes swapped? They are numbered in sorted order. Does it predict a transformed target, such as a "
+            "logarithm? It must predict in the target's own unit",
+        )
+
+
+def warn_about_useless_baseline(validation: Validation) -> list[str]:
+    """Return a warning unless the baseline is clearly better than a constant."""
+    leads = np.subtract(validation.runs[validation.baseline], validation.runs[CONSTANT])
+    if leads.mean() > CLEAR_LEAD * leads.std(ddof=1) / len(leads) ** 0.5:
+        return []
+    return [
+        "The baseline is not clearly better than a constant. Either the inputs say little about the target and luck "
+        "picks the winner, or the baseline misses something and the prize is easy to win. Check the target, the split "
+        "and the columns that were left out, or pass a better --model."
+    ]

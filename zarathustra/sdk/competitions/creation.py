@@ -23,17 +23,23 @@ from zarathustra.formats.preprocessing import (
     Tabular,
     apply_preprocessing,
     count_unseen,
-    encode_target,
+    fold_text,
     is_present,
+    list_targets,
     match_categories,
 )
 from zarathustra.scoring.holdout import OUT_OF_RANGE
-from zarathustra.scoring.metrics import REGRESSION
 from zarathustra.sdk.baselines.networks import INPUT, OUTPUT, TARGET, describe_network
-from zarathustra.sdk.baselines.selection import Problem, find_scale, train_baseline, validate_own_model
-from zarathustra.sdk.baselines.validation import Validation, score_outputs
+from zarathustra.sdk.baselines.objectives import fit_constant
+from zarathustra.sdk.baselines.problem import LARGE_TABLE, Folds, Problem, find_scale, sample_rows
+from zarathustra.sdk.baselines.selection import train_baseline, validate_own_model
+from zarathustra.sdk.baselines.validation import (
+    Validation,
+    require_useful_own_model,
+    score_outputs,
+    warn_about_useless_baseline,
+)
 from zarathustra.sdk.competitions.drafts import (
-    METRICS,
     Draft,
     Options,
     Parts,
@@ -41,9 +47,18 @@ from zarathustra.sdk.competitions.drafts import (
     count_scorable_rows,
     describe_scoring,
 )
+from zarathustra.sdk.competitions.labels import (
+    Encoded,
+    attach_labels,
+    check_target_precision,
+    choose_group_name,
+    encode_targets,
+    number_groups,
+    select_complete_rows,
+)
+from zarathustra.sdk.competitions.metric_choice import choose_scoring
 from zarathustra.sdk.competitions.texts import build_text_parts
 from zarathustra.sdk.datasets.categories import list_categories
-from zarathustra.sdk.datasets.data_file import DataFile
 from zarathustra.sdk.datasets.features import (
     Features,
     Rows,
@@ -66,42 +81,24 @@ from zarathustra.sdk.datasets.splits import (
     split_by_time,
 )
 from zarathustra.sdk.datasets.tables.columns import encode_texts
-from zarathustra.sdk.datasets.tables.table import find_column
+from zarathustra.sdk.datasets.tables.table import find_column, fold_name
 from zarathustra.sdk.datasets.tokens import is_text_file
-from zarathustra.sdk.files.arrays import encode_data_set
 from zarathustra.sdk.projects.documents import encode_document
 from zarathustra.sdk.projects.folder import require_empty
 from zarathustra.sdk.templates.ceilings import describe_open_architecture, import_own_model
 from zarathustra.sdk.templates.folders import upgrade_engine, write_competition
 from zarathustra.sdk.templates.public_rows import build_default_title, describe_inputs, describe_project
+from zarathustra.starter_kit.table import WEIGHT
 
-__all__ = ["Draft", "Options", "build_competition", "init_competition"]
+__all__ = ["Draft", "Encoded", "Options", "build_competition", "init_competition"]
 
 TEST_SET_IS: Final = "The hidden test set is"
-# Ratio of the largest class to the smallest; above it, accuracy rewards ignoring the small class.
-IMBALANCE: Final = 1.5
-MIN_AUC_ROWS: Final = 100  # AUC is the default only if the smaller class has this many training rows
 RARE_ROWS: Final = 10  # a class with fewer hidden rows is reported
 MANY_DUPLICATES: Final = 0.01  # fraction of the hidden rows
 SEEN_TEST_SET: Final = (
     "If your model was trained on rows that are now hidden, no honest entry can beat it. The split is the same in "
     "every run: train the model on the public rows in FOLDER, and run this command again."
 )
-
-
-@dataclass(frozen=True)
-class Encoded:
-    """Preprocessed inputs and targets, as a data set file stores them."""
-
-    inputs: Array
-    targets: Array
-
-    def to_file(self) -> DataFile:
-        return DataFile(encode_data_set({INPUT: self.inputs, TARGET: self.targets}), len(self.targets))
-
-    @property
-    def row_bytes(self) -> int:
-        return int(self.inputs[0].nbytes + self.targets.itemsize)
 
 
 def init_competition(folder: Path, data: Path | Any, options: Options) -> Draft:
@@ -139,13 +136,31 @@ def _load_table_and_split_keys(data: Path | Any, options: Options) -> tuple[Tabl
 
     The group column is dropped from the features, because no test group occurs in training.
     """
-    key = options.group or options.time
+    key, labels = options.group or options.time, [*options.other_targets, *filter(None, [options.weight])]
     early = [name for name in options.dropped if key is None or name.casefold() != key.casefold()]
     texts, kept = ([] if name is None else [name] for name in (options.group, key))
-    table = load_table(data, options.target, decimal=options.decimal, dropped=early, texts=texts, kept=kept)
+    table = load_table(
+        data, options.target, decimal=options.decimal, dropped=early, texts=texts, kept=kept + labels, time=options.time
+    )
+    roles = [table.target, *(find_column(name, list(table.columns)) for name in kept + labels)]
+    if labels and (repeated := [name for name in roles if roles.count(name) > 1]):
+        raise Invalid(
+            Reason.BAD_SETTING, f"{repeated[0]!r} is named twice among --target, --weight, --group and --time"
+        )
     keys = find_keys(table.columns, table.target, options)
+    if options.group and (merged := _find_merged_groups(table.columns[roles[1]])):
+        table = replace(table, notes={**table.notes, "merged groups": merged})
     is_feature = key is None or (options.time is not None and len(early) == len(options.dropped))
     return (table if is_feature else drop_columns(table, kept)), keys
+
+
+def _find_merged_groups(values: Array) -> str:
+    """Return an example of two spellings that name the same group, or an empty string."""
+    seen: dict[str, str] = {}
+    for name in encode_texts(values)[1]:
+        if (first := seen.setdefault(fold_text(name), name)) != name:
+            return f"{first[:30]!r} and {name[:30]!r}, for example, count as one group"
+    return ""
 
 
 def find_keys(columns: Columns, target: str, options: Options) -> Array | None:
@@ -160,50 +175,58 @@ def find_keys(columns: Columns, target: str, options: Options) -> Array | None:
         return values
     if options.time:
         raise Invalid(Reason.BAD_DATA, f"--time needs dates or numbers, but {name!r} holds text")
-    codes, _ = encode_texts(values)
-    return np.where(codes < 0, np.nan, codes)
+    codes, names = encode_texts(values)
+    firsts: dict[str, int] = {}  # P7 and p7 are one patient, who must not be in both sets
+    merged = [firsts.setdefault(fold_text(one), code) for code, one in enumerate(names)]
+    return np.asarray(np.array([*merged, np.nan])[codes])
+
+
+@dataclass(frozen=True)
+class _Layout:
+    """A split of the table, its encoded training rows, and the architecture and evaluator that fit them."""
+
+    split: Split
+    features: Features
+    preprocessing: Supervised
+    columns: Columns  # of all rows, with the group numbers
+    training: Encoded
+    architecture: bytes
+    own_model: bytes
+    evaluator: Mapping[str, Any]
+
+    @property
+    def public(self) -> Rows:
+        """The rows of `training`, which are fewer than the split's if a data set cannot hold them all."""
+        return self.split.public[-len(self.training.targets) :]
 
 
 def _build_competition_files(table: Table, keys: Array | None, options: Options, *, title: str) -> Parts:
-    rows = find_labelled_rows(table)
-    has_classes = is_classification(table, forced=options.has_classes)
-    labels = table.columns[table.target][rows]
-    classes = match_categories(list_categories(labels), labels) if has_classes else None
-    most = MAX_HIDDEN_ROWS
-    while True:  # the row limit depends on the features, which depend on the split
-        split = split_rows(rows, keys, options, classes=classes, most=most)
-        _require_training_rows(split)
-        features = fit_features(
-            table, split.public, has_classes=has_classes, is_competition=True, is_raw=not options.is_fixed
-        )
-        training = Encoded(features.inputs, features.targets)
-        architecture, own = _build_architecture_and_own_model(features, options)
-        metric = _choose_metric(table.target, features, options.metric)
-        evaluator = describe_scoring(INPUT, {"labels": {TARGET: 1}}, {"target": TARGET, "metric": metric})
-        allowed = count_scorable_rows(architecture, evaluator, rows=len(training.targets), row_bytes=training.row_bytes)
-        if len(split.hidden) <= allowed:
-            break
-        most = min(allowed, most - 1)
-    fitted = cast(Supervised, features.preprocessing)
-    notes = {**describe_inputs(features), **features.notes, **split.notes}
-    hidden = encode_rows(fitted, take_rows(table.columns, split.hidden), table.target, notes)
-    public_keys = None if keys is None else keys[split.public[-len(training.targets) :]]
-    folds = list_folds(len(training.targets), public_keys, is_by_time=options.time is not None)
-    problem = Problem(architecture, fitted, training.inputs, training.targets, metric, folds)
-    warnings = check_test_set(problem, hidden, notes)
-    if own:
-        baseline, validation = own, validate_own_model(problem, own, options.progress)
-        warnings.append(SEEN_TEST_SET)
+    layout = _lay_out_within_limits(table, keys, options)
+    fitted, training, evaluator = layout.preprocessing, layout.training, layout.evaluator
+    notes = {**describe_inputs(layout.features), **_describe_labels(fitted), **layout.features.notes}
+    notes |= layout.split.notes
+    hidden = encode_rows(fitted, take_rows(layout.columns, layout.split.hidden), table.target, notes)
+    folds = list_folds(len(layout.public), None if keys is None else keys[layout.public], is_by_time=bool(options.time))
+    folds = [(rows, sample_rows(validation, LARGE_TABLE)) for rows, validation in folds]
+    problem = build_problem(layout.architecture, fitted, training, evaluator, folds)
+    targets = {name: table.columns[name] for name in (table.target, *list_targets(fitted)[1:])}
+    warnings = check_target_precision(fitted, take_rows(targets, layout.public), table.target)
+    warnings += check_test_set(problem, hidden, notes)
+    if baseline := layout.own_model:
+        validation = validate_own_model(problem, baseline, options.progress)
+        require_useful_own_model(validation)
     else:
-        is_linear = options.baseline == "linear"
-        baseline, validation = train_baseline(problem, is_linear=is_linear, progress=options.progress)
+        baseline, validation = train_baseline(
+            problem, is_linear=options.baseline == "linear", progress=options.progress
+        )
+    warnings += [*validation.warnings, *warn_about_useless_baseline(validation)]
+    warnings += [SEEN_TEST_SET] if layout.own_model else []
+    details = describe_test_set(options, layout.architecture, evaluator, validation)
     return Parts(
-        architecture=architecture,
+        architecture=layout.architecture,
         baseline=baseline,
         evaluator=evaluator,
-        metadata=describe_project(
-            features, title, details=describe_test_set(options, architecture, evaluator, validation)
-        ),
+        metadata=describe_project(replace(layout.features, preprocessing=fitted), title, details=details),
         preprocessing=fitted,
         training=training.to_file(),
         test_set=hidden.to_file(),
@@ -213,17 +236,114 @@ def _build_competition_files(table: Table, keys: Array | None, options: Options,
     )
 
 
-def _build_architecture_and_own_model(features: Features, options: Options) -> tuple[bytes, bytes]:
+def build_problem(
+    architecture: bytes, fitted: Supervised, rows: Encoded, evaluator: Mapping[str, Any], folds: Folds
+) -> Problem:
+    """Return the problem of predicting these rows, as the evaluator scores it."""
+    metric, positive_class = evaluator["metric"], evaluator.get("positive_class")
+    return Problem(architecture, fitted, rows.inputs, rows.targets, metric, folds, rows.weights, positive_class)
+
+
+def _lay_out_within_limits(table: Table, keys: Array | None, options: Options) -> _Layout:
+    """Split and encode a table. The limit on hidden rows depends on the features, which depend on the split."""
+    names, notes = list(table.columns), dict(table.notes)
+    others = [find_column(name, names) for name in options.other_targets]
+    weight = options.weight and find_column(options.weight, names)
+    rows = select_complete_rows(
+        table.columns, find_labelled_rows(table), other_targets=others, weight=weight, notes=notes
+    )
+    table, labels = replace(table, notes=notes), table.columns[table.target][rows]
+    if others and (options.has_classes or labels.dtype == object):
+        raise Invalid(Reason.BAD_SETTING, "several targets must all be numeric: to predict classes, name one --target")
+    has_classes = not others and is_classification(table, forced=options.has_classes)
+    classes = match_categories(list_categories(labels), labels) if has_classes else None
+    options, most = replace(options, other_targets=others, weight=weight, has_classes=has_classes), MAX_HIDDEN_ROWS
+    while True:
+        split = split_rows(rows, keys, options, classes=classes, most=most)
+        _require_training_rows(split)
+        layout = _lay_out(table, keys, split, options)
+        rows_and_bytes = {"rows": len(layout.public), "row_bytes": layout.training.row_bytes}
+        allowed = count_scorable_rows(layout.architecture, layout.evaluator, **rows_and_bytes)
+        if len(split.hidden) <= allowed:
+            return layout
+        most = min(allowed, most - 1)
+
+
+def _lay_out(table: Table, keys: Array | None, split: Split, options: Options) -> _Layout:
+    """Encode the public rows of a split. The column names in `options` are spelled as in the table."""
+    options.progress(f"encoding {len(split.public):,} rows")
+    labels = [*options.other_targets, *filter(None, [options.weight])]
+    features = fit_features(
+        drop_columns(table, labels),
+        split.public,
+        has_classes=options.has_classes,
+        is_competition=True,
+        is_raw=not options.is_fixed,
+        time=next((name for name in table.columns if fold_name(name) == fold_name(options.time or "")), None),
+        extra_bytes=4 * (len(labels) + bool(options.group)),
+    )
+    fitted, columns = cast(Supervised, features.preprocessing), dict(table.columns)
+    if isinstance(fitted, RawPreprocessing):
+        fitted = replace(fitted, weight=options.weight, other_targets=tuple(options.other_targets))
+    elif labels:
+        why = "--weight and several targets need a table on which any model can enter, without --fixed-architecture"
+        raise Invalid(Reason.BAD_SETTING, why)
+    if options.group and keys is not None and isinstance(fitted, Tabular):
+        fitted = replace(fitted, group=(group := choose_group_name(columns)))
+        columns[group] = number_groups(keys, np.concatenate([split.public, split.hidden]))
+    needed = {
+        name: values for name, values in columns.items() if name in (table.target, *labels) or name not in table.columns
+    }
+    public = take_rows(needed, split.public[-len(features.targets) :])
+    training = attach_labels(features.inputs, fitted, public, table.target)
+    architecture, own = _build_architecture_and_own_model(fitted, training, options)
+    hidden = take_rows(needed, split.hidden)
+    evaluator = _build_evaluator(fitted, training, hidden, table.target, options)
+    return _Layout(split, features, fitted, columns, training, architecture, own, evaluator)
+
+
+def _build_evaluator(
+    fitted: Supervised, training: Encoded, hidden: Columns, target: str, options: Options
+) -> dict[str, Any]:
+    targets = training.targets
+    if not fitted.target.classes:  # a hidden zero or negative number also rules out some metrics
+        targets = np.concatenate([targets, encode_targets(fitted, hidden, target)])
+    scoring = choose_scoring(
+        fitted.target,
+        targets,
+        metric=options.metric,
+        positive_class=options.positive_class,
+        weight=WEIGHT if options.weight else None,
+        is_raw=isinstance(fitted, RawPreprocessing),
+    )
+    labels = {TARGET: targets[0].size, **dict.fromkeys(training.extras, 1)}
+    return describe_scoring(INPUT, {"labels": labels}, {"target": TARGET, **scoring})
+
+
+def _describe_labels(fitted: Supervised) -> dict[str, str]:
+    notes = {}
+    if isinstance(fitted, RawPreprocessing) and fitted.other_targets:
+        notes["target"] = f"{len(list_targets(fitted))} numeric columns, whose scores are averaged"
+    if isinstance(fitted, RawPreprocessing) and fitted.weight:
+        notes["weights"] = f"each row counts by its {fitted.weight}, which is not an input"
+    if isinstance(fitted, Tabular) and fitted.group:
+        notes["group numbers"] = f"contributors get them for validation, anonymized, in the column {fitted.group!r}"
+    return notes
+
+
+def _build_architecture_and_own_model(fitted: Supervised, training: Encoded, options: Options) -> tuple[bytes, bytes]:
     """Return the competition's architecture file, and the owner's converted model (empty if there is none)."""
-    shape, classes = features.inputs.shape[1:], len(features.classes)
-    if options.model is None and not isinstance(features.preprocessing, RawPreprocessing):
+    shape, classes, targets = training.inputs.shape[1:], len(fitted.target.classes), training.targets
+    if options.model is None and not isinstance(fitted, RawPreprocessing):
         return upgrade_engine(describe_network(shape, classes, is_competition=True), options.engines), b""
-    output = Output(OUTPUT, (classes,)) if classes else Output(OUTPUT, (1,), _measure_target_scale(features.targets))
+    output = (
+        Output(OUTPUT, (classes,)) if classes else Output(OUTPUT, (targets[0].size,), _measure_target_scale(targets))
+    )
     architecture = describe_open_architecture([Input(INPUT, shape, is_integer=False)], [output])
     if options.model is None:
         return architecture, b""
     options.progress("importing your model")
-    return import_own_model(options.model, architecture, rows=features.inputs, preprocessing=features.preprocessing)
+    return import_own_model(options.model, architecture, rows=training.inputs, preprocessing=fitted)
 
 
 def _measure_target_scale(targets: Array) -> float:
@@ -231,7 +351,7 @@ def _measure_target_scale(targets: Array) -> float:
 
     The scale is at least 1/100,000 of the largest absolute target, so that no scaled target is clipped.
     """
-    scale = float(f"{max(targets.std(dtype=np.float64), np.abs(targets).max() / 1e5):.3g}")
+    scale = float(f"{max(targets.std(axis=0, dtype=np.float64).mean(), np.abs(targets).max() / 1e5):.3g}")
     if not MIN_SCALE <= scale <= MAX_SCALE:
         raise Invalid(Reason.BAD_DATA, f"the target's standard deviation, {scale:g}, is too extreme: change its unit")
     return scale
@@ -267,27 +387,6 @@ def _require_training_rows(split: Split) -> None:
         raise Invalid(Reason.BAD_DATA, why)
 
 
-def _choose_metric(name: str, features: Features, wanted: str | None) -> str:
-    """Return the evaluator's name for the metric. Raises Invalid(BAD_SETTING) if it does not fit the target."""
-    classes = len(features.classes)
-    if wanted is None:
-        if not classes:
-            return METRICS["rmse"]
-        sizes = np.bincount(features.targets, minlength=classes)
-        if sizes.max() <= IMBALANCE * sizes.min():
-            return METRICS["accuracy"]
-        return METRICS["auc" if classes == 2 and sizes.min() >= MIN_AUC_ROWS else "log-loss"]
-    if classes and wanted in REGRESSION:
-        why = f"is for a numeric target, but {name!r} has {classes} classes: use accuracy, log-loss, f1 or auc"
-    elif not classes and wanted not in REGRESSION:
-        why = f"is for classes, but {name!r} is numeric: use rmse, mae or r2, or add --classes"
-    elif wanted == "auc" and classes > 2:
-        why = f"is for two classes, but {name!r} has {classes}: use log-loss or f1"
-    else:
-        return METRICS[wanted]
-    raise Invalid(Reason.BAD_SETTING, f"--metric {wanted} {why}")
-
-
 def encode_rows(fitted: Supervised, columns: Columns, target: str, notes: dict[str, str]) -> Encoded:
     """Apply the fitted preprocessing to new rows. Rows whose class did not occur in training are left out."""
     if fitted.target.classes:
@@ -299,7 +398,7 @@ def encode_rows(fitted: Supervised, columns: Columns, target: str, notes: dict[s
         counts = ", ".join(f"{name} ({format_count(count)})" for name, count in unseen.items())
         how = "count as missing" if isinstance(fitted, RawPreprocessing) else "are encoded as zeros"
         notes["other values"] = f"new or rare categories in the test set {how}: {counts}"
-    return Encoded(apply_preprocessing(fitted, columns), encode_target(fitted, columns[target]))
+    return attach_labels(apply_preprocessing(fitted, columns), fitted, columns, target)
 
 
 def check_test_set(problem: Problem, hidden: Encoded, notes: dict[str, str]) -> list[str]:
@@ -308,14 +407,18 @@ def check_test_set(problem: Problem, hidden: Encoded, notes: dict[str, str]) -> 
     Raises Invalid(BAD_DATA) if it cannot be scored.
     """
     training, target, rows = Encoded(problem.inputs, problem.targets), problem.preprocessing.target, len(hidden.targets)
-    center, scale = 0 if target.classes else training.targets.mean(dtype=np.float64), find_scale(problem.architecture)
+    center, scale = fit_constant(problem), find_scale(problem.architecture)
     if rows < MIN_ROWS:
         raise Invalid(Reason.BAD_DATA, f"only {rows} hidden rows have a class from training; {MIN_ROWS} are needed")
     # When the project opens, operators also score the baseline on the first training rows.
-    for where, targets in (("hidden rows", hidden.targets), ("first training rows", training.targets[:rows])):
-        constant = np.full((len(targets), problem.outputs), center, np.float64)
-        if score_outputs(problem.metric, constant, targets, where, scale=scale) == OUT_OF_RANGE:
-            extreme = targets[np.abs(targets - center).argmax()] * target.scale + target.mean
+    first = training.targets[:rows], None if problem.weights is None else problem.weights[:rows]
+    for where, (targets, weights) in (
+        ("hidden rows", (hidden.targets, hidden.weights)),
+        ("first training rows", first),
+    ):
+        constant = np.tile(center, (len(targets), 1))
+        if score_outputs(problem.metric, constant, targets, where, scale=scale, weights=weights) == OUT_OF_RANGE:
+            extreme = targets.flat[np.abs(targets - center).argmax()] * target.scale + target.mean
             why = f"{target.name!r} has outliers too extreme to score, such as {extreme:.6g}: remove or transform them"
             raise Invalid(Reason.BAD_DATA, why)
     if target.classes:
@@ -338,9 +441,12 @@ def check_test_set(problem: Problem, hidden: Encoded, notes: dict[str, str]) -> 
 
 def count_duplicates(training: Encoded, hidden: Encoded) -> int:
     """Count the hidden rows that equal a training row."""
-    seen = {hash((row.tobytes(), label)) for row, label in zip(training.inputs, training.targets.tolist(), strict=True)}
-    pairs = zip(hidden.inputs, hidden.targets.tolist(), strict=True)
-    return sum(hash((row.tobytes(), label)) in seen for row, label in pairs)
+    return int(np.isin(_hash_rows(hidden), _hash_rows(training)).sum())
+
+
+def _hash_rows(rows: Encoded) -> Array:
+    pairs = zip(rows.inputs, rows.targets.reshape(len(rows.targets), -1), strict=True)
+    return np.fromiter((hash(inputs.tobytes() + targets.tobytes()) for inputs, targets in pairs), np.int64)
 
 
 def describe_rows(training: Encoded, hidden: Encoded, options: Options) -> dict[str, str]:

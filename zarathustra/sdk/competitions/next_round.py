@@ -31,6 +31,7 @@ from zarathustra.formats.preprocessing import (
     RawColumn,
     RawPreprocessing,
     Supervised,
+    Tabular,
     TextPreprocessing,
     is_present,
     match_categories,
@@ -42,11 +43,11 @@ from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import score_blocks
 from zarathustra.sdk.baselines.bigrams import validate_counts
 from zarathustra.sdk.baselines.networks import INPUT, TARGET
-from zarathustra.sdk.baselines.selection import Problem, validate_references
+from zarathustra.sdk.baselines.selection import validate_references
 from zarathustra.sdk.baselines.validation import PseudoValues, Validation
 from zarathustra.sdk.competitions.creation import (
     TEST_SET_IS,
-    Encoded,
+    build_problem,
     check_test_set,
     count_duplicates,
     describe_rows,
@@ -56,6 +57,7 @@ from zarathustra.sdk.competitions.creation import (
     split_rows,
 )
 from zarathustra.sdk.competitions.drafts import Draft, Options, Parts, build_draft, count_scorable_rows
+from zarathustra.sdk.competitions.labels import Encoded, number_groups, select_complete_rows, to_encoded
 from zarathustra.sdk.competitions.texts import check_text_overlap, split_text
 from zarathustra.sdk.datasets.categories import list_categories, list_input_categories
 from zarathustra.sdk.datasets.features import HEADER_BYTES, take_rows
@@ -71,6 +73,7 @@ from zarathustra.sdk.projects.download import fetch_files
 from zarathustra.sdk.projects.scoring import fetch_test_set
 from zarathustra.sdk.templates.folders import upgrade_engine, write_competition
 from zarathustra.sdk.templates.texts import encode_text
+from zarathustra.starter_kit.table import GROUP, WEIGHT
 
 MAX_EXTRA_DUPLICATES: Final = 0.2  # fraction of the hidden rows, on top of the last round's fraction
 REMARK: Final = "The validation rows are the last round's test set."
@@ -134,14 +137,22 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
 
 def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: Path, options: Options) -> Parts:
     old, released = (_decode_data_set(content) for content in (last.artefacts.data, last.test_set))
-    known, target, metric = _concatenate_rows(old, released), fitted.target.name, last.evaluator["metric"]
-    columns = _load_columns(fitted, data, options)
+    known, target = _concatenate_rows(old, released), fitted.target.name
+    columns, notes = dict(_load_columns(fitted, data, options)), dict[str, str]()
     rows = np.flatnonzero(is_present(columns[target]))
+    if isinstance(fitted, RawPreprocessing):
+        rows = select_complete_rows(
+            columns, rows, other_targets=fitted.other_targets, weight=fitted.weight, notes=notes
+        )
     capacity = (MAX_DATA_BYTES - HEADER_BYTES) // old.row_bytes
     allowed = count_scorable_rows(last.artefacts.architecture, last.evaluator, rows=capacity, row_bytes=old.row_bytes)
     keys = find_keys(columns, target, options)
     split = split_rows(rows, keys, options, classes=None, most=min(MAX_HIDDEN_ROWS, allowed), is_first=False)
-    notes = dict(split.notes)
+    notes |= split.notes
+    if isinstance(fitted, Tabular) and fitted.group:  # without --group, each new row is a group of its own
+        groups = keys if options.group and keys is not None else np.arange(len(columns[target]))
+        first = int(np.max(known.extras.get(GROUP, 0))) + 1
+        columns[fitted.group] = number_groups(groups, np.concatenate([split.public, split.hidden]), first=first)
     public = take_rows(columns, split.public[-capacity:])
     if isinstance(fitted, RawPreprocessing):
         fitted = replace(fitted, columns=tuple(_add_categories(one, public[one.name]) for one in fitted.columns))
@@ -149,10 +160,11 @@ def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: P
     training = _concatenate_rows(known, encode_rows(fitted, public, target, {}))
     if len(training.targets) > capacity:
         notes["too large"] = f"using the last {capacity:,} training rows, the most that a data set can hold"
-        training = Encoded(training.inputs[-capacity:], training.targets[-capacity:])
+        training = to_encoded({name: values[-capacity:] for name, values in training.tensors.items()})
     earlier, later = np.split(np.arange(len(known.targets)), [len(old.targets)])
-    problem = Problem(last.artefacts.architecture, fitted, known.inputs, known.targets, metric, [(earlier, later)])
-    warnings = check_test_set(replace(problem, inputs=training.inputs, targets=training.targets), hidden, notes)
+    architecture = last.artefacts.architecture
+    problem = build_problem(architecture, fitted, known, last.evaluator, [(earlier, later)])
+    warnings = check_test_set(build_problem(architecture, fitted, training, last.evaluator, []), hidden, notes)
     repeated = count_duplicates(known, hidden) / len(hidden.targets)
     if repeated > count_duplicates(old, released) / len(released.targets) + MAX_EXTRA_DUPLICATES:
         raise Invalid(Reason.BAD_DATA, f"{repeated:.0%} of the rows to hide are public already: give only new rows")
@@ -235,13 +247,15 @@ def _score_last_best_model(last: FinishedRound, references: Mapping[str, PseudoV
 
 def _decode_data_set(content: bytes) -> Encoded:
     tensors = load(content)
-    if tensors.keys() != {INPUT, TARGET}:
+    if tensors.keys() - {GROUP, WEIGHT} != {INPUT, TARGET}:
         raise _unknown_data_set_error()
-    return Encoded(tensors[INPUT], tensors[TARGET])
+    return to_encoded(tensors)
 
 
 def _concatenate_rows(first: Encoded, second: Encoded) -> Encoded:
-    return Encoded(np.concatenate([first.inputs, second.inputs]), np.concatenate([first.targets, second.targets]))
+    if first.tensors.keys() != second.tensors.keys():
+        raise _unknown_data_set_error()
+    return to_encoded({name: np.concatenate([values, second.tensors[name]]) for name, values in first.tensors.items()})
 
 
 def _unknown_data_set_error() -> Invalid:
@@ -258,6 +272,9 @@ def _load_columns(fitted: Supervised, data: Path, options: Options) -> Columns:
         channels, height, width = fitted.shape
         pixels, names = load_images(data, (width, height), "L" if channels == 1 else "RGB")
         return {fitted.name: pixels, target.name: np.array([(data / name).parent.name for name in names], object)}
+
+    if isinstance(fitted, RawPreprocessing):
+        kinds |= dict.fromkeys((*fitted.other_targets, *filter(None, [fitted.weight])), "number")
 
     def read(extra: Mapping[str, Kind]) -> Columns:
         return load_fitted_rows(data, fitted, {**extra, **kinds}, decimal=options.decimal)

@@ -29,8 +29,9 @@ _LEAP_YEARS: Final = [year for year in range(0, 400, 4) if year not in (100, 200
 
 
 def extract_date_part(part: str, day: Value, second: Value | None = None) -> Value:
-    """Return one of DATE_PARTS, as pandas' `.dt` computes it. A missing date gives NaN. Without `second`, it is 0."""
-    zero = clip(day, 0, 0)  # NaN for a missing date, which a lookup would lose
+    """Return one of DATE_PARTS, as pandas' `.dt` computes it. Without `second`, the time is midnight."""
+    # This is NaN if either element is missing, as in `join_dates`. A lookup would lose a NaN.
+    zero = clip(day if second is None else add(day, second), 0, 0)
     if part in _CLOCK_PARTS:
         return zero if second is None else add(_CLOCK_PARTS[part](second), zero)
     return add(_CALENDAR_PARTS[part](day), zero)

@@ -18,7 +18,7 @@ from zarathustra.formats.evaluators.evaluator import MIN_DEALT_SAMPLES
 from zarathustra.formats.measures import ONE
 from zarathustra.formats.metadata import FORMAT as METADATA_FORMAT
 from zarathustra.formats.metadata import MAX_TEXT, MAX_TITLE, clean_text, link_preprocessing
-from zarathustra.formats.preprocessing import encode_preprocessing
+from zarathustra.formats.preprocessing import RawPreprocessing, encode_preprocessing
 from zarathustra.sdk.baselines.networks import INPUT, OUTPUT, TARGET, describe_network
 from zarathustra.sdk.datasets.features import Features, format_count
 from zarathustra.sdk.datasets.sources import Table
@@ -107,8 +107,10 @@ def describe_inputs(features: Features) -> dict[str, str]:
     """Return notes on the shape of the inputs and the kind of target."""
     shape, classes = features.inputs.shape[1:], len(features.classes)
     kind = f"{classes} classes" if classes else "numeric (add --classes if the numbers are labels)"
+    table = features.preprocessing
+    seconds = sum(one.part == "second" for one in table.columns) if isinstance(table, RawPreprocessing) else 0
     inputs = (
-        format_count(shape[0], "feature")
+        format_count(shape[0] - seconds, "feature")
         if len(shape) == 1
         else f"{' × '.join(map(str, shape))} (channels, height, width)"
     )

@@ -38,4 +38,4 @@ def test_every_part_of_a_date_equals_that_of_pandas() -> None:
 
 
 def test_every_part_of_a_missing_date_is_missing() -> None:
-    assert np.isnan(compute_parts(np.full(64, np.nan), np.full(64, np.nan))).all()
+    assert np.isnan(compute_parts(np.resize([np.nan, 1], 64), np.resize([1, np.nan], 64))).all()

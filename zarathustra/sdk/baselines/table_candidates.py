@@ -1,0 +1,136 @@
+"""The scikit-learn baseline candidates for a tabular competition that accepts any architecture."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from math import ceil
+from typing import Any, Final
+
+import numpy as np
+from sklearn.compose import ColumnTransformer, TransformedTargetRegressor
+from sklearn.frozen import FrozenEstimator
+from sklearn.multioutput import MultiOutputRegressor
+from sklearn.pipeline import make_pipeline
+
+from zarathustra.formats.metrics import Objective, get_metric
+from zarathustra.formats.open_architecture import parse_open_architecture
+from zarathustra.formats.preprocessing import Array, RawColumn, RawPreprocessing
+from zarathustra.sdk.baselines.calendar_columns import list_calendar_steps
+from zarathustra.sdk.baselines.objectives import fit_constant, prepare_target
+from zarathustra.sdk.baselines.problem import LARGE_TABLE, Problem
+from zarathustra.sdk.baselines.sklearn_models import (
+    find_best_round,
+    fit_boosted_trees,
+    fit_linear_pipeline,
+    predict_outputs,
+)
+from zarathustra.sdk.baselines.validation import BOOSTED, CONSTANT, LINEAR, UNTUNED
+from zarathustra.sdk.converters import import_model
+from zarathustra.sdk.converters.arithmetic import to_value
+from zarathustra.sdk.converters.builder import declare_input, write_model
+from zarathustra.sdk.datasets.features import Rows
+
+# These limits keep `project init` to seconds for most tables, and to about two minutes for a million rows. A cell is
+# one column of one row, for one tree of a boosting round.
+VALIDATION_CELLS: Final = 4_000_000  # a larger table is compared on a sample
+SMALL_WORK: Final = 1_000_000_000  # cells × rounds, for the first LARGE_TABLE rows
+TOTAL_WORK: Final = 4_000_000_000  # for all rows
+ROUNDS: Final = (30, 300)  # minimum and maximum number of boosting rounds
+UNTUNED_ROUNDS: Final = 100
+SMALL_TREES: Final = {"max_leaf_nodes": 16, "min_samples_leaf": 10, "max_features": 0.5}  # these rarely overfit
+LARGE_TREES: Final = {"max_leaf_nodes": 63, "min_samples_leaf": 20, "max_features": 0.7}
+
+
+class TableCandidates:
+    """Fits a linear model and boosted trees with calendar columns, one model for each target.
+
+    The number of boosting rounds is chosen on the first fold.
+    """
+
+    remark = ""
+    # Untuned boosting makes similar errors to a contributor's trees, so it shows how small a provable gain can be.
+    names: Sequence[str] = (CONSTANT, LINEAR, UNTUNED, BOOSTED)
+    eligible: Sequence[str] = (BOOSTED, UNTUNED, LINEAR, CONSTANT)  # the first of equally good models wins
+
+    def __init__(self, problem: Problem, table: RawPreprocessing) -> None:
+        self._problem, self._table, self._objective = problem, table, get_metric(problem.metric).objective
+        self._targets = problem.targets.reshape(len(problem.targets), -1).T
+        self._calendar, width = None, problem.inputs.shape[1]
+        if steps := list_calendar_steps(table, is_one_hot=False):
+            self._calendar = ColumnTransformer([("columns", "passthrough", list(range(width))), *steps])
+            width = self._calendar.fit_transform(problem.inputs[:1]).shape[1]
+        added = (RawColumn("calendar"),) * (width - len(table.columns))
+        self._wide_table = replace(table, columns=table.columns + added)
+        rows, cells = len(problem.targets), width * (1 if len(table.target.classes) == 2 else problem.outputs)
+        self.max_validation_rows = max(LARGE_TABLE, VALIDATION_CELLS // cells)
+        affordable = min(SMALL_WORK // (min(rows, LARGE_TABLE) * cells), TOTAL_WORK // (rows * cells))
+        self._max_rounds = int(np.clip(affordable, *ROUNDS))
+        self._rounds: list[int] = []  # for each target, once they are tuned
+
+    def predict(self, name: str, training: Rows, validation: Rows) -> Array:
+        """Fit a candidate on the training rows, and return its outputs on the validation rows."""
+        model = self._tune(training, validation) if name == BOOSTED and not self._rounds else self._fit(name, training)
+        return predict_outputs(model, self._problem.inputs[validation], self._problem.outputs)
+
+    def build_baseline(self, name: str, rows: Rows) -> bytes:
+        """Fit a candidate on these rows, and return its model file. Raises Invalid if it cannot be converted."""
+        architecture = parse_open_architecture(self._problem.architecture)
+        if name == CONSTANT:
+            constant = to_value(fit_constant(self._problem), declare_input(architecture.inputs[0]))
+            return write_model({architecture.outputs[0]: constant})
+        return import_model(self._fit(name, rows), architecture, rows=self._problem.inputs, preprocessing=self._table)
+
+    def _fit(self, name: str, rows: Rows) -> Any:
+        columns = range(len(self._targets))
+        if name == LINEAR:
+            inputs, prepared = self._problem.inputs[rows], (self._prepare(column, rows) for column in columns)
+            return self._combine([fit_linear_pipeline(self._table, inputs, y, weights=w) for y, w in prepared])
+        if name == UNTUNED:
+            tunings = [{"max_iter": min(self._max_rounds, UNTUNED_ROUNDS)} for _ in columns]
+        else:  # more rows than in validation support more rounds
+            rounds = self._rounds or [self._max_rounds for _ in columns]  # no fold had two different targets
+            growth = max(1, len(rows) / self.max_validation_rows) ** 0.5
+            tunings = [self._choose_tuning(min(self._max_rounds, ceil(growth * one))) for one in rounds]
+        return self._combine([self._add_calendar(self._fit_trees(one, rows, tunings[one])) for one in columns])
+
+    def _tune(self, training: Rows, validation: Rows) -> Any:
+        """Fit boosted trees, and keep the rounds up to the best one on the validation rows."""
+        models, inputs = [], self._widen(validation)
+        for column in range(len(self._targets)):
+            trees = self._fit_trees(column, training, self._choose_tuning(self._max_rounds))
+            targets, weights = self._prepare(column, validation)
+            self._rounds.append(find_best_round(trees, inputs, targets, metric=self._problem.metric, weights=weights))
+            del trees._predictors[self._rounds[-1] :]  # fitting again would give the same trees
+            models.append(self._add_calendar(trees))
+        return self._combine(models)
+
+    def _choose_tuning(self, rounds: int) -> dict[str, Any]:
+        return {"max_iter": rounds, **(SMALL_TREES if len(self._problem.targets) <= LARGE_TABLE else LARGE_TREES)}
+
+    def _fit_trees(self, column: int, rows: Rows, tuning: dict[str, Any]) -> Any:
+        (targets, weights), metric = self._prepare(column, rows), self._problem.metric
+        return fit_boosted_trees(self._wide_table, self._widen(rows), targets, metric=metric, weights=weights, **tuning)
+
+    def _prepare(self, column: int, rows: Rows) -> tuple[Array, Array | None]:
+        weights = self._problem.weights
+        return prepare_target(self._objective, self._targets[column][rows], None if weights is None else weights[rows])
+
+    def _widen(self, rows: Rows) -> Array:
+        inputs = self._problem.inputs[rows]
+        return inputs if self._calendar is None else np.asarray(self._calendar.transform(inputs))
+
+    def _add_calendar(self, trees: Any) -> Any:
+        return trees if self._calendar is None else make_pipeline(self._calendar, trees)
+
+    def _combine(self, models: Sequence[Any]) -> Any:
+        """Combine the fitted models of all targets into one, which predicts in the targets' own units."""
+        sample = self._problem.inputs[:2]
+        if self._objective is Objective.SQUARED_LOG_ERROR:
+            functions = {"func": np.log1p, "inverse_func": np.expm1}
+            models = [
+                TransformedTargetRegressor(FrozenEstimator(one), **functions).fit(sample, [0, 1]) for one in models
+            ]
+        if len(models) == 1:
+            return models[0]
+        combined = MultiOutputRegressor(models[0])
+        combined.estimators_, combined.n_features_in_ = list(models), sample.shape[1]
+        return combined

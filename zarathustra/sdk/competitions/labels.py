@@ -1,0 +1,129 @@
+"""The encoded rows of a competition, with everything that is not an input: targets, row weights and group numbers."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.evaluators.numbers import MAX_BOUND
+from zarathustra.formats.preprocessing import (
+    Array,
+    Columns,
+    RawPreprocessing,
+    Supervised,
+    Tabular,
+    encode_target,
+    is_present,
+    list_targets,
+)
+from zarathustra.sdk.datasets.data_file import DataFile
+from zarathustra.sdk.datasets.features import Rows, format_count
+from zarathustra.sdk.files.arrays import encode_data_set
+from zarathustra.starter_kit.table import GROUP, INPUT, TARGET, WEIGHT, list_extra_columns
+
+NOTABLE_ROUNDING: Final = 1e-3  # of a target's standard deviation
+MAX_ROUNDING: Final = 0.25
+
+
+@dataclass(frozen=True)
+class Encoded:
+    """Preprocessed inputs and targets, as a data set file stores them. `extras` has any weights and group numbers."""
+
+    inputs: Array
+    targets: Array
+    extras: Mapping[str, Array] = field(default_factory=dict)
+
+    @property
+    def tensors(self) -> dict[str, Array]:
+        return {INPUT: self.inputs, TARGET: self.targets, **self.extras}
+
+    @property
+    def weights(self) -> Array | None:
+        return self.extras.get(WEIGHT)
+
+    @property
+    def row_bytes(self) -> int:
+        return sum(values[:1].nbytes for values in self.tensors.values())
+
+    def to_file(self) -> DataFile:
+        return DataFile(encode_data_set(self.tensors), len(self.targets))
+
+
+def to_encoded(tensors: Mapping[str, Array]) -> Encoded:
+    """Wrap the tensors of a competition's data set."""
+    extras = {name: values for name, values in tensors.items() if name not in (INPUT, TARGET)}
+    return Encoded(tensors[INPUT], tensors[TARGET], extras)
+
+
+def attach_labels(inputs: Array, fitted: Supervised, columns: Columns, target: str) -> Encoded:
+    """Combine encoded inputs with the targets, weights and group numbers of the same rows."""
+    names = list_extra_columns(fitted) if isinstance(fitted, Tabular) else {}
+    extras = {one: columns[name].astype(np.int32 if one == GROUP else np.float32) for one, name in names.items()}
+    return Encoded(inputs, encode_targets(fitted, columns, target), extras)
+
+
+def encode_targets(fitted: Supervised, columns: Columns, target: str) -> Array:
+    """Encode the column `target`. If the project has several targets, the result has a column for each."""
+    targets = [encode_target(fitted, columns[name]) for name in (target, *list_targets(fitted)[1:])]
+    return targets[0] if len(targets) == 1 else np.column_stack(targets)
+
+
+def select_complete_rows(
+    columns: Columns, rows: Rows, *, other_targets: Sequence[str], weight: str | None, notes: dict[str, str]
+) -> Rows:
+    """Return the rows that also have all other targets and a weight, and note how many do not.
+
+    Raises Invalid(BAD_DATA) unless these columns hold numbers, and the weights are valid.
+    """
+    for name in (*other_targets, *filter(None, [weight])):
+        if columns[name].dtype == object or columns[name].ndim > 1:
+            role = "--weight" if name == weight else "with several targets, each"
+            raise Invalid(Reason.BAD_DATA, f"{role} must be a column of numbers, but {name!r} is not")
+        if missing := len(rows) - len(known := rows[is_present(columns[name][rows])]):
+            notes[f"without {name}"] = f"{format_count(missing)} left out"
+        rows = known
+    weights = np.ones(1) if weight is None or not len(rows) else columns[weight][rows]
+    if weights.min() < 0 or not 1e-30 < weights.max() < 1e30:
+        found = f"{weights.min():g} to {weights.max():g}"
+        raise Invalid(Reason.BAD_DATA, f"weights must not be negative, all zero or huge, but {weight!r} has {found}")
+    return rows
+
+
+def number_groups(keys: Array, rows: Rows, *, first: int = 0) -> Array:
+    """Return a column of anonymous group numbers, which count the groups in the order of `rows`.
+
+    Each group's rows must be adjacent in `rows`.
+    """
+    numbers, ordered = np.zeros(len(keys), np.int64), keys[rows]
+    # A fixed architecture's data set holds no larger value. Two groups may share a number without leaking.
+    numbers[rows] = (first + np.append(0, np.cumsum(ordered[1:] != ordered[:-1]))) % int(MAX_BOUND)
+    return numbers
+
+
+def choose_group_name(columns: Columns) -> str:
+    """Return a name for the column of group numbers that no other column has."""
+    name, taken = GROUP, {one.casefold() for one in columns}
+    while name in taken:
+        name += "_"
+    return name
+
+
+def check_target_precision(fitted: Supervised, columns: Columns, target: str) -> list[str]:
+    """Warn about targets whose differences float32 blurs. Raises Invalid(BAD_DATA) if little of them is left."""
+    if not isinstance(fitted, RawPreprocessing) or fitted.target.classes:  # any other target is standardized
+        return []
+    warnings = []
+    for name in (target, *fitted.other_targets):
+        values = columns[name]
+        error, spread = np.sqrt(np.mean((values.astype(np.float32) - values) ** 2)), values.std()
+        text = (
+            f"Models compute in float32, which rounds the target {name!r} by about {error:.2g}, while its standard "
+            f"deviation is {spread:.3g}. Subtract an offset such as {np.floor(values.min()):.0f} from it."
+        )
+        if error > MAX_ROUNDING * spread > 0:
+            raise Invalid(Reason.BAD_DATA, text)
+        warnings += [text] if error > NOTABLE_ROUNDING * spread else []
+    return warnings

@@ -27,8 +27,12 @@ def call_options(command: F) -> F:
 
 
 @click.command("top-up")
-@click.option("--pool", default="0", metavar="AMOUNT", help="The amount to add to the reward pool, such as '2 ETH'.")
-@click.option("--budget", default="0", metavar="AMOUNT", help="The amount to add to the budget for evaluation fees.")
+@click.option(
+    "--pool", type=str, default=0, metavar="AMOUNT", help="The amount to add to the reward pool, such as '2 ETH'."
+)
+@click.option(
+    "--budget", type=str, default=0, metavar="AMOUNT", help="The amount to add to the budget for evaluation fees."
+)
 @call_options
 def top_up(project_id: int, pool: str, budget: str, **options: Any) -> None:
     """Add funds to a project that is not closed, in the token that it pays in.

@@ -141,18 +141,23 @@ def _describe_commitment(terms: Terms, rules: Rules) -> str:
 
 
 def _list_warnings(report: CheckReport) -> list[str]:
-    """Return warnings about a competition with a prize: expensive fees, or estimates for another baseline."""
+    """Return warnings about a competition: too little time, expensive fees, or estimates for another baseline."""
     project, terms, tried = report.project, report.project.terms, report.tried
-    if not project.measure.is_plain_gain or not isinstance(tried, CompetitionPreflight):
+    if not isinstance(tried, CompetitionPreflight):
         return []
     warnings = check_fees(terms.max_reward, terms.fee, terms.currency)
+    if tried.needed_blocks > terms.attempt_blocks * terms.max_attempts:
+        warnings.append(
+            "Operators may not score the largest allowed model in time: lower the ceilings, or hide fewer rows."
+        )
     estimate = parse_metadata(project.artefacts.metadata).baseline_score
     loss = compute_loss(project.measure, tried.test_score)
     low, high = sorted((loss, loss if estimate is None else compute_loss(project.measure, estimate)))
     if high > MAX_LOSS_RATIO * low + MIN_FULL_GAIN:
+        in_terms = f", and baseline_loss = {loss / ONE:.6f} in terms.toml" if project.measure.is_plain_gain else ""
         warnings.append(
-            f"The baseline scores differently than `project init` estimated. If you have replaced it, set "
-            f'baseline_loss = {loss / ONE:.6f} in terms.toml, and "baselineScore": {tried.test_score} in metadata.json.'
+            "The baseline scores differently than `project init` estimated. If you have replaced it, set "
+            f'"baselineScore": {tried.test_score} in metadata.json{in_terms}.'
         )
     return warnings
 
@@ -193,15 +198,13 @@ def _describe_scoring(
         rows = {"baseline": f"{test} on the hidden test set, and {training} on training rows"}
     else:
         rows = _describe_preflight(tried)
-    terms, is_networks = project.terms, project.rules or project.measure.is_plain_gain
-    limit = (
-        f"the network allows {terms.attempt_blocks * terms.max_attempts:,}"
-        if is_networks
-        else f"attempt_blocks is {terms.attempt_blocks}"
-    )
-    blocks = f"{tried.needed_blocks} blocks of {block_seconds:.3g} s, and {limit}"
+    terms, time = project.terms, f"{tried.needed_blocks} blocks of {block_seconds:.3g} s"
+    if project.has_network_tasks:
+        blocks = f"operators need {time}, and the network allows {terms.attempt_blocks * terms.max_attempts:,}"
+    else:
+        blocks = f"an attempt needs {time}, and attempt_blocks is {terms.attempt_blocks}"
     model = "for a model at the ceiling" if is_open_architecture(project.artefacts.architecture) else "per model here"
-    return {**rows, "time": f"{tried.seconds:.1f} s {model}; an attempt needs {blocks}"}
+    return {**rows, "time": f"{tried.seconds:.1f} s {model}; {blocks}"}
 
 
 def _describe_level(project: LocalProject) -> str:

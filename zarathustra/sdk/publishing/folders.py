@@ -77,6 +77,11 @@ class LocalProject:
         return describe_evaluator(self.artefacts.evaluator, self.artefacts.preprocessing, self.artefacts.architecture)
 
     @property
+    def has_network_tasks(self) -> bool:
+        """Whether the network, and not the owner, decides how long operators have for an evaluation."""
+        return self.rules is not None or has_plain_gain(self.artefacts.evaluator)
+
+    @property
     def test_data(self) -> str:
         """A description of the data that models are scored on."""
         return describe_test_data(self.measure, is_gated=self.terms.gate != ZERO_ADDRESS)
@@ -200,19 +205,9 @@ async def validate_unpaid(
 
 
 async def score_baseline(project: LocalProject, block_seconds: float) -> CompetitionPreflight:
-    """Score a competition's baseline locally. Raises Invalid if that fails, or if operators would run out of time."""
-    artefacts, terms = project.artefacts, project.terms
-    if project.rules is None and not has_plain_gain(artefacts.evaluator):
-        return await run_competition_preflight(artefacts, terms, project.test_set, block_seconds=block_seconds)
-    # The owner cannot lengthen an attempt. All operators evaluate from the start, so any later one can be in time.
-    whole = replace(terms, attempt_blocks=terms.attempt_blocks * terms.max_attempts)
-    try:
-        return await run_competition_preflight(artefacts, whole, project.test_set, block_seconds=block_seconds)
-    except Invalid as error:
-        if "needed_blocks" not in error.details:
-            raise
-        why = f"the network gives operators {whole.attempt_blocks} blocks to score a model, which is too few"
-        raise Invalid(error.reason, f"{why}: hide fewer rows, or allow only smaller models", **error.details) from error
+    """Score a competition's baseline locally. Raises Invalid if that fails, or if the owner allows too little time."""
+    terms = replace(project.terms, attempt_blocks=MAX_COUNT) if project.has_network_tasks else project.terms
+    return await run_competition_preflight(project.artefacts, terms, project.test_set, block_seconds=block_seconds)
 
 
 async def pay_for_project(client: Client, project: LocalProject, payment: Payment) -> ProjectId:

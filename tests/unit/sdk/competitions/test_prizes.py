@@ -20,6 +20,7 @@ from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_rou
 from zarathustra.sdk.projects.guarantees import check_fees, compute_fee, derive_prize
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.projects.terms import parse_terms
+from zarathustra.sdk.publishing.checking import run_checks
 from zarathustra.sdk.publishing.folders import ANY_LIMITS, load_project
 from zarathustra.sdk.templates.folders import write_competition
 
@@ -107,6 +108,21 @@ def test_prize_in_the_terms_needs_an_evaluator_with_the_plain_gain(draft: Draft,
     write_competition(tmp_path / "credit", artefacts, terms=draft.terms, test_set=draft.test_set)
     with pytest.raises(Invalid, match="this evaluator scores a proven gain"):
         load_project(tmp_path / "credit")
+
+
+async def test_check_without_a_network_withholds_token_amounts_and_notices_a_replaced_baseline(
+    draft: Draft, tmp_path: Path
+) -> None:
+    folder, terms = tmp_path / "credit", f'token = "0x{"70" * 20}"\n'.encode() + draft.terms.replace(b"ETH", b"USDC")
+    write_competition(folder, draft.artefacts, terms=terms, test_set=draft.test_set)
+    report = await run_checks(load_project(folder), None)
+    assert report.describe()["pool"] == "2 USDC: pays rewards"
+    assert (report.to_dict()["pool"], report.to_dict()["warnings"]) == (None, [])
+
+    metadata = json.loads(draft.artefacts.metadata)
+    (folder / "metadata.json").write_text(json.dumps({**metadata, "baselineScore": 2 * metadata["baselineScore"]}))
+    warning = (await run_checks(load_project(folder), None)).describe()["warning"]
+    assert f"baseline_loss = {-report.tried.test_score / 1e6:.6f} in terms.toml" in warning
 
 
 def test_accepted_prize_is_paid_in_full_at_its_full_gain_and_not_much_earlier() -> None:

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Final
 
+from zarathustra.core.competition import TaskKind
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 
@@ -51,6 +52,7 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
 )
 
 _FALSE_CLAIM: Final = "The claim loses its bond, and the next best claim gets its turn."
+_ALL_BACK: Final = "The competition ends, and the prize and all bonds go back."
 _NO_VERDICT: Final = "The claim keeps its bond and its place; `zarathustra submission resume --wait` enters it again."
 CLAIM_MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
     {
@@ -69,11 +71,45 @@ CLAIM_MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
     }
 )
 
+# Once operators have checked the test set, a claim either wins or loses its bond.
+_CHECKED_CLAIM_MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
+    {
+        **CLAIM_MEANINGS,
+        Outcome.NOT_IMPROVED: f"The model's gain is smaller than its author claimed. {_FALSE_CLAIM}",
+        Outcome.EVALUATOR_FAILED: f"The evaluation failed with this model, but not with the baseline. {_FALSE_CLAIM}",
+        Outcome.EXPIRED: f"None of its free or prepaid tasks got a verdict. {_FALSE_CLAIM}",
+        Outcome.CANCELLED: f"No evaluation could start for months. {_ALL_BACK}",
+    }
+)
 
-def explain_outcome(outcome: Outcome, reason: Reason | None = None, *, is_claim: bool = False) -> str:
+_CHECK: Final = "This is the check of the test set, in which operators score the owner's baseline."
+_UNUSABLE: Final = "It failed, so the competition ends and the owner forfeits the guaranteed prize."
+_CHECK_MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
+    {
+        Outcome.NONE: "It is not final.",
+        Outcome.NOT_IMPROVED: "It passed: operators have the test set, so claims can open.",
+        Outcome.UNAVAILABLE: (
+            "They could not fetch the owner's files. Unless the owner releases the test set again in time, it forfeits "
+            "the guaranteed prize."
+        ),
+        Outcome.EXPIRED: f"None of its tasks got a verdict. {_ALL_BACK}",
+        Outcome.CANCELLED: f"No evaluation could start for months. {_ALL_BACK}",
+    }
+)
+
+
+def explain_outcome(
+    outcome: Outcome, reason: Reason | None = None, *, is_claim: bool = False, kind: TaskKind = TaskKind.OTHER
+) -> str:
     """Explain a submission's outcome and what to do next.
 
-    `reason` is the reason in the evaluation report, if any. Set `is_claim` for a submission in a competition.
+    `reason` is the reason in the evaluation report, if any. Set `is_claim` for a submission in a competition, and
+    `kind` if operators check that competition's test set.
     """
-    meaning = (CLAIM_MEANINGS if is_claim else MEANINGS)[outcome]
+    if kind is TaskKind.CHECK:
+        meaning = f"{_CHECK} {_CHECK_MEANINGS.get(outcome, _UNUSABLE)}"
+    elif kind is TaskKind.CLAIM:
+        meaning = _CHECKED_CLAIM_MEANINGS[outcome]
+    else:
+        meaning = (CLAIM_MEANINGS if is_claim else MEANINGS)[outcome]
     return meaning if reason is None else f"{reason.code}: {reason.long} {meaning}"

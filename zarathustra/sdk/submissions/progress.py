@@ -2,13 +2,14 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import TypeVar
+from typing import Final, TypeVar
 
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.stored import StoredProject
+from zarathustra.core.competition import Competition, TaskKind
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.events import TaskOpened, TaskSubmitted
+from zarathustra.core.events import SubmissionCommitted, TaskOpened, TaskSubmitted
 from zarathustra.core.formatting.explanations import explain_outcome
 from zarathustra.core.project import Submission
 from zarathustra.core.reasons import Reason
@@ -18,7 +19,8 @@ from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.listing import Entry, fetch_entry
-from zarathustra.sdk.projects.scoring import is_in_competition
+
+WIDENING: Final = 8  # the factor by which the search for a commit grows
 
 F = TypeVar("F")
 
@@ -32,6 +34,7 @@ class Progress:
         steps: The stages that the submission has reached, in order.
         reason: Why the evaluation produced no scores, if it did not.
         report_cid: The IPFS address of the operators' evaluation report, once there is one.
+        kind: In a competition with a checked test set, whether the submission is that check or an entrant's claim.
     """
 
     project_id: ProjectId
@@ -41,6 +44,7 @@ class Progress:
     reason: Reason | None
     report_cid: Cid | None
     is_claim: bool = False  # it is a claim in a competition on a hidden test set
+    kind: TaskKind = TaskKind.OTHER
 
     @property
     def status(self) -> str:
@@ -50,15 +54,15 @@ class Progress:
     @property
     def explanation(self) -> str:
         """What the outcome means and what to do next."""
-        return explain_outcome(self.submission.outcome, self.reason, is_claim=self.is_claim)
+        return explain_outcome(self.submission.outcome, self.reason, is_claim=self.is_claim, kind=self.kind)
 
 
 async def fetch_progress(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Progress:
     """Read a submission's state and timeline from the chain. Raises Invalid(REVERTED) if it does not exist."""
     project = await reader.market.fetch_stored_project(project_id)
     submission = await reader.market.fetch_submission(project_id, index)
-    search = EventSearch(reader.rpc, reader.deployment)
-    seen = await search.find_of_submission(project_id, index, _find_first_block(project, submission, index))
+    competition = await reader.holdout.fetch_competition(project_id)
+    seen = await _find_events(reader, project_id, index, project, submission)
     posted = _find_last_event(seen, TaskSubmitted)
     report_cid = None if posted is None else Cid(posted.proof_of_task)
     situation = Situation(
@@ -73,7 +77,8 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
         steps=build_timeline(seen, situation),
         reason=None if report_cid is None else await _fetch_reason(reader, report_cid),
         report_cid=report_cid,
-        is_claim=index != BASELINE_INDEX and await is_in_competition(reader, project_id),
+        is_claim=index != BASELINE_INDEX and competition.deadline != 0 and not competition.is_check(index),
+        kind=classify_submission(competition, index),
     )
 
 
@@ -81,8 +86,7 @@ async def fetch_events(reader: Reader, project_id: ProjectId, index: SubmissionI
     """Return a submission's on-chain events in order. Raises Invalid(REVERTED) if it does not exist."""
     project = await reader.market.fetch_stored_project(project_id)
     submission = await reader.market.fetch_submission(project_id, index)
-    first = _find_first_block(project, submission, index)
-    return await EventSearch(reader.rpc, reader.deployment).find_of_submission(project_id, index, first)
+    return await _find_events(reader, project_id, index, project, submission)
 
 
 async def list_submissions(
@@ -95,14 +99,28 @@ async def list_submissions(
     return [await fetch_entry(reader, fact.project_id, fact.index) for fact in own]
 
 
-def _find_first_block(project: StoredProject, submission: Submission, index: SubmissionIndex) -> BlockNumber:
-    """Return a block number that is early enough to start searching for a submission's events.
+def classify_submission(competition: Competition, index: SubmissionIndex) -> TaskKind:
+    """Return whether a submission is the check of a test set, a claim on a checked test set, or neither."""
+    if index == BASELINE_INDEX or not competition.has_check:
+        return TaskKind.OTHER
+    return TaskKind.CHECK if competition.is_check(index) else TaskKind.CLAIM
 
-    After a reveal, `submission.since` is the reveal's block, so the reveal period is subtracted.
+
+async def _find_events(
+    reader: Reader, project_id: ProjectId, index: SubmissionIndex, project: StoredProject, submission: Submission
+) -> Sequence[Seen]:
+    """Return a submission's events from its commit on.
+
+    The contract stores only the block of the reveal, which can be any time after the commit. The search therefore
+    starts shortly before that block, and goes further back until it includes the commit.
     """
-    if index == BASELINE_INDEX:
-        return project.created_at
-    return BlockNumber(max(project.created_at, submission.since - project.reveal_blocks))
+    search, blocks = EventSearch(reader.rpc, reader.deployment), max(1, project.reveal_blocks)
+    while True:
+        first = project.created_at if index == BASELINE_INDEX else max(project.created_at, submission.since - blocks)
+        seen = await search.find_of_submission(project_id, index, BlockNumber(first))
+        if first == project.created_at or any(isinstance(one.fact, SubmissionCommitted) for one in seen):
+            return seen
+        blocks *= WIDENING
 
 
 def _find_last_event(seen: Sequence[Seen], kind: type[F]) -> F | None:

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from zarathustra.sdk.api.projects import ProjectHandle
     from zarathustra.sdk.api.submissions import SubmissionHandle
     from zarathustra.sdk.competitions.drafts import Draft, Estimate
-    from zarathustra.sdk.competitions.entering import Position
+    from zarathustra.sdk.competitions.positions import Position
     from zarathustra.sdk.converters.torch.convert import from_adapted, from_torch, to_torch
     from zarathustra.sdk.evaluation.dry_runs import Trial
     from zarathustra.sdk.files.arrays import encode_data_set
@@ -88,7 +88,7 @@ _MODULES: Final = {
     "OpenFolder": "zarathustra.sdk.training.open_folder",
     "Outcome": "zarathustra.core.outcomes",
     "Phase": "zarathustra.core.competition",
-    "Position": "zarathustra.sdk.competitions.entering",
+    "Position": "zarathustra.sdk.competitions.positions",
     "Predictions": "zarathustra.sdk.inference.predictor",
     "Predictor": "zarathustra.sdk.inference.predictor",
     "Progress": "zarathustra.sdk.submissions.progress",

@@ -5,19 +5,16 @@ from enum import StrEnum
 from typing import Final
 
 from zarathustra.core.competition import Claim, ClaimStatus, Competition, Phase
-from zarathustra.core.types import Micro
-
-# With the default terms, 21 bonds are worth more than the prize. So nobody profits from scaring others off with false
-# claims, and a claim that is this far down would almost never get its turn.
-MAX_BETTER_CLAIMS: Final = 20
+from zarathustra.core.types import Micro, Wei
 
 
 class Stage(StrEnum):
     """The stage of one account in one competition. The values appear in `--json` output."""
 
     UNREGISTERED = "unregistered"  # a ticket exists, but its registration is not on chain yet
-    REGISTERED = "registered"  # waiting for the test set
+    REGISTERED = "registered"  # waiting for the test set, and for the operators' check of it
     CLAIMABLE = "claimable"  # the test set is released: score the models, and claim if one wins
+    STANDING_BY = "standing_by"  # claims are open, but so many are better that one more is not worth a bond
     CLAIMED = "claimed"  # the bond is staked; waiting for the turn
     YOUR_TURN = "your_turn"
     REVEALING = "revealing"  # the claim is in the market, and the model is still private
@@ -26,7 +23,7 @@ class Stage(StrEnum):
 
     WON = "won"
     OUTRANKED = "outranked"  # a better claim won, or there are too many better claims
-    NO_GAIN = "no_gain"  # no model provably beats the baseline
+    NO_GAIN = "no_gain"  # no model beats the baseline
     FAILED = "failed"  # the claim was false, or its author missed the turn
     MISSED = "missed"  # the deadline or the claim period passed
     CALLED_OFF = "called_off"  # the competition ended without a winner
@@ -41,13 +38,22 @@ class Stage(StrEnum):
         return self in (Stage.CLAIMED, Stage.YOUR_TURN, Stage.REVEALING)
 
 
+# An account can have several claims, and its client attends to the one whose stage comes first here.
+_BY_URGENCY: Final = (Stage.YOUR_TURN, Stage.REVEALING, Stage.VERIFYING, Stage.REFUNDABLE, Stage.CLAIMED, Stage.WON)
+
+
+def rank_stage(stage: Stage) -> int:
+    """Return a sort key that puts the most urgent stage of an account's claims first, and a win before a loss."""
+    return _BY_URGENCY.index(stage) if stage in _BY_URGENCY else len(_BY_URGENCY)
+
+
 def find_stage_without_claim(competition: Competition, *, has_registered: bool, has_unregistered: bool) -> Stage:
     """Return the competition stage of an entrant that has not claimed the prize, from its registered models."""
     if competition.phase is Phase.REGISTRATION:
         return Stage.UNREGISTERED if has_unregistered else Stage.REGISTERED
     if not has_registered:
         return Stage.MISSED
-    if competition.phase is Phase.AWAITING_TEST_SET:
+    if competition.phase in (Phase.AWAITING_TEST_SET, Phase.CHECKING):
         return Stage.REGISTERED
     if competition.phase is Phase.CLAIMS:
         return Stage.CLAIMABLE
@@ -76,3 +82,12 @@ def count_better_claims(claims: Sequence[Claim], gain: Micro, registered_at: int
     """Return how many pending prize claims would be verified before a new claim of this gain over the baseline."""
     standing = (claim for claim in claims if claim.status is ClaimStatus.STANDING)
     return sum((claim.gain, -claim.registered_at) > (gain, -registered_at) for claim in standing)
+
+
+def is_worth_claiming(better_claims: int, *, prize: Wei, bond: Wei, are_false_claims_free: bool) -> bool:
+    """Return whether to stake a bond on a claim that ranks behind `better_claims` others.
+
+    They may all be false, and made to scare off honest entrants. That stops paying once their bonds are worth the whole
+    prize, and never stops if a false claim can get its bond back.
+    """
+    return are_false_claims_free or better_claims == 0 or better_claims * bond < prize

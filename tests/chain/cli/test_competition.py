@@ -2,6 +2,8 @@
 
 import asyncio
 import json
+import re
+import shutil
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -12,15 +14,17 @@ from safetensors.numpy import load
 
 from devnet.parts.anvil import Anvil
 from tests.kit.chain.competition import BAD, BEST, ENTRANTS, Contest, prepare_contest
-from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket
-from tests.kit.command_line import PASSWORD, run_command
+from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict
+from tests.kit.command_line import PASSWORD, run_command, start_command
 from tests.kit.scoring.holdout import TRAINING_FILE
 from tests.kit.store.stores import serve_store
+from tests.kit.waiting import within
 from zarathustra import Zarathustra
 from zarathustra.core.competition import Phase
 from zarathustra.core.entrant import Stage
 from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.sdk.accounts.profiles import Profile
+from zarathustra.sdk.competitions.entering import register
 from zarathustra.sdk.competitions.hosting import save_test_set_copy
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import NetworkFile, load_network, save_network
@@ -81,8 +85,9 @@ async def test_commands_show_winner_and_loser_each_stage_and_the_next_step(shell
     await contest.warp((await contest.fetch()).release_from)
     wrong = await shell.run("owner", "project", "release-test-set", "1", "training.safetensors", status=1)
     assert "wrong_test_set" in wrong
-    for _ in range(2):
-        assert "claims until" in await shell.run("owner", "project", "release-test-set", "1")
+    assert "Claims open once" in await shell.run("owner", "project", "release-test-set", "1")
+    await contest.end_check(Verdict())
+    assert "claims until" in await shell.run("owner", "project", "release-test-set", "1")
     assert "never left this machine" in await shell.run("loser", "submission", "resume")
     assert await shell.resume("winner") == "claimed"
 
@@ -91,8 +96,29 @@ async def test_commands_show_winner_and_loser_each_stage_and_the_next_step(shell
     await contest.verify()
     await contest.keep("settle")
     assert "You won project 1" in await shell.run("winner", "submission", "resume")
-    assert "won by submission 1" in await shell.run("owner", "project", "show", "1")
-    assert "won by submission 1" in await shell.run("owner", "project", "watch", "1")
+    assert re.search(r"IMPROVED RMSE 0\.\d+ \+\d", await shell.run("winner", "submission", "list"))
+    assert "won by submission 2" in await shell.run("owner", "project", "show", "1")
+    assert "won by submission 2" in await shell.run("owner", "project", "watch", "1")
+
+
+async def test_waiting_resume_takes_over_a_competition_that_is_entered_later(shell: Shell) -> None:
+    second = await shell.contest.publish()
+    tickets, client = TicketFolder(shell.folder / "tickets of winner"), shell.contest.entrant(0)
+    await register(client, tickets, 1, BAD)
+    process = await start_command(shell.folder, "winner", "submission", "resume", "--wait")
+    try:
+        await within(process.stdout.readuntil(b"registered in project 1"))
+        await register(client, tickets, 2, BEST)
+        await second.release()
+        await within(process.stdout.readuntil(b"staked in project 2"))
+    finally:
+        process.kill()
+        await process.communicate()
+
+    shutil.rmtree(tickets.path)  # as on another machine
+    error = await shell.run("winner", "submission", "resume", "--wait", "0", status=1)
+    assert "bond at stake with claim 1 in project 2" in error
+    assert "Project 1 has 1 registration of this account with no ticket" in error
 
 
 async def test_python_api_registers_releases_wins_and_loads_the_champion(shell: Shell) -> None:
@@ -103,7 +129,8 @@ async def test_python_api_registers_releases_wins_and_loads_the_champion(shell: 
     contest, owner, winner = shell.contest, open_project("owner"), open_project("winner")
     assert (await asyncio.to_thread(winner.submit, "best.safetensors")).stage is Stage.REGISTERED
     await contest.warp((await contest.fetch()).release_from)
-    assert (await asyncio.to_thread(owner.release_test_set)).phase is Phase.CLAIMS
+    assert (await asyncio.to_thread(owner.release_test_set)).phase is Phase.CHECKING
+    await contest.end_check(Verdict())
     assert (await asyncio.to_thread(winner.resume, seconds=0)).stage is Stage.CLAIMED
     await contest.end_claims()
     assert (await asyncio.to_thread(winner.resume)).stage is Stage.VERIFYING

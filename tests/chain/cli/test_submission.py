@@ -20,7 +20,7 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.types import Cid, ProjectId, Wei
 from zarathustra.sdk.network.client import open_client, open_reader
 from zarathustra.sdk.network.config import NetworkFile, save_network
-from zarathustra.sdk.submissions.contributor import save_or_reuse_ticket
+from zarathustra.sdk.submissions.contributor import commit, create_ticket, save_or_reuse_ticket
 from zarathustra.sdk.submissions.tickets import TicketFolder
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
@@ -112,6 +112,17 @@ async def test_second_submit_of_the_same_file_waits_for_its_turn_and_can_be_stop
     stopped = await shell.finish(process)
     assert (stopped.status, len(shell.tickets)) == (INTERRUPTED, 2)
     assert "submission 2 is committed; it is revealed when its turn comes" in stopped.err
+
+
+async def test_resume_without_tickets_names_the_folder_and_fails_if_a_reveal_needs_one(shell: Shell) -> None:
+    idle = await shell.run("resume")
+    assert (idle.status, f"no open ticket for this network in {TICKETS}" in idle.err) == (0, True)
+    async with open_client(shell.network.network, ACCOUNTS[CONTRIBUTOR], poll_seconds=0.01) as client:
+        await commit(client, await create_ticket(client, ProjectId(1), CID))
+    run = await shell.run("resume", "--json")
+    [report] = json.loads(run.out)
+    assert (run.status, report["error"]["reason"]) == (1, "bad_ticket")
+    assert "bond at stake with submission 1 of project 1" in run.err
 
 
 async def test_submit_reports_the_submissions_status_on_timeout(shell: Shell) -> None:

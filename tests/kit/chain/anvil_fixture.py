@@ -8,11 +8,13 @@
 from collections.abc import AsyncIterator
 from pathlib import Path
 
+import pytest
 import pytest_asyncio
 
 from devnet.parts.anvil import Anvil
 from tests.kit.chain.anvil import REORGANISABLE_BLOCKS
-from tests.kit.chain.market import TestMarket, deploy_market
+from tests.kit.chain.market import TestMarket, deploy_market, deploy_release, open_market
+from zarathustra.chain.contract_releases import NEWEST
 from zarathustra.chain.nodes.rpc import HttpRpc
 
 
@@ -29,8 +31,9 @@ async def rpc(anvil: Anvil) -> AsyncIterator[HttpRpc]:
 
 
 @pytest_asyncio.fixture
-async def market(rpc: HttpRpc) -> TestMarket:
-    """Deploy the current contracts and seal an operator set."""
-    deployed = await deploy_market(rpc)
+async def market(rpc: HttpRpc, request: pytest.FixtureRequest) -> TestMarket:
+    """Deploy the contracts and seal an operator set. An indirect parameter can name an earlier `Release`."""
+    release = getattr(request, "param", NEWEST)
+    deployed = await deploy_market(rpc) if release is NEWEST else open_market(rpc, await deploy_release(rpc, release))
     await deployed.register_operators()
     return deployed

@@ -33,12 +33,6 @@ def options(tmp_path: Path) -> list[str]:
     return [word for name, path in files.items() for word in (f"--{name}", str(path))]
 
 
-def test_resume_without_tickets_names_the_folder_it_searched(options: list[str], tmp_path: Path) -> None:
-    ended = CliRunner().invoke(submission, ["resume", *options])
-    assert ended.exit_code == 0
-    assert f"no open ticket for this network in {tmp_path / 'tickets'}" in ended.stderr
-
-
 def test_submit_with_a_wrong_password_says_that_nothing_was_paid(options: list[str], tmp_path: Path) -> None:
     (tmp_path / "model").write_bytes(bytes(8) + b"{}")
     (tmp_path / "password-file").write_text("battery staple")
@@ -67,6 +61,7 @@ def test_json_list_includes_interrupted_submissions(
     monkeypatch.setattr(follow, "is_in_competition", lambda *_: answer(value=False))
     monkeypatch.setattr(follow, "is_unfinished", lambda *_: answer(value=True))
     monkeypatch.setattr(follow, "list_submissions", lambda *_, **__: answer(value=[]))
+    monkeypatch.setattr(follow, "find_missing_tickets", lambda *_: answer(value=[]))
     record, me = build_record(), read_address(tmp_path / "key-file")
     place = record.chain_id, record.deployment.model_submission, me
     path = TicketFolder(tmp_path / "tickets").create(Ticket(*place, ProjectId(1), CID, bytes(32), BlockNumber(1)))

@@ -6,8 +6,14 @@ from itertools import product
 
 import pytest
 
-from zarathustra.core.competition import NO_COMPETITION, Claim, ClaimStatus, Phase
-from zarathustra.core.entrant import Stage, count_better_claims, find_stage_of_claim, find_stage_without_claim
+from zarathustra.core.competition import NO_COMPETITION, Claim, ClaimStatus, Details, Ending, Phase
+from zarathustra.core.entrant import (
+    Stage,
+    count_better_claims,
+    find_stage_of_claim,
+    find_stage_without_claim,
+    is_worth_claiming,
+)
 from zarathustra.core.formatting.competitions import describe_phase, explain_stage
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import ZERO32, ZERO_ADDRESS
@@ -21,6 +27,7 @@ CLAIM = Claim(ZERO_ADDRESS, 5, ZERO32, 100, 10, ClaimStatus.STANDING)
     [
         (replace(NO_COMPETITION, phase=Phase.REGISTRATION), Stage.REGISTERED),
         (replace(NO_COMPETITION, phase=Phase.AWAITING_TEST_SET), Stage.REGISTERED),
+        (replace(NO_COMPETITION, phase=Phase.CHECKING), Stage.REGISTERED),
         (replace(NO_COMPETITION, phase=Phase.NO_WINNER), Stage.CALLED_OFF),
         (replace(RELEASED, phase=Phase.CLAIMS), Stage.CLAIMABLE),
         (replace(RELEASED, phase=Phase.TURN), Stage.MISSED),
@@ -80,6 +87,20 @@ def test_claims_are_ranked_by_gain_and_then_by_registration(seed):
     failed = replace(CLAIM, gain=9, status=ClaimStatus.FAILED)
     ranking = sorted([own, *others], key=lambda claim: (-claim.gain, claim.registered_at))
     assert count_better_claims([failed, *others], own.gain, own.registered_at) == ranking.index(own)
+
+
+@pytest.mark.parametrize(
+    ("better", "bond", "are_free", "expected"),
+    [(19, 5, False, True), (20, 5, False, False), (99, 1, False, True), (0, 200, False, True), (999, 5, True, True)],
+)
+def test_claim_is_made_until_the_better_claims_have_staked_the_prize(better, bond, are_free, expected):
+    assert is_worth_claiming(better, prize=100, bond=bond, are_false_claims_free=are_free) is expected
+
+
+def test_each_ending_of_a_checked_competition_is_explained_differently():
+    ended = [replace(RELEASED, details=Details(version=2, ending=ending)) for ending in Ending]
+    assert len({explain_stage(Stage.CALLED_OFF, one, 7) for one in ended}) == len(Ending)
+    assert len({explain_stage(stage, ended[0], 7) for stage in Stage}) == len(Stage)
 
 
 def test_every_phase_and_stage_has_a_distinct_description():

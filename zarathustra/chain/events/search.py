@@ -17,6 +17,7 @@ from zarathustra.core.events import (
     Credited,
     Fact,
     MetadataChanged,
+    ModelRegistered,
     RewardPaid,
     RewardWithheld,
     SubmissionCommitted,
@@ -76,6 +77,16 @@ class EventSearch:
         logs = await self._scan(holdout, ("ClaimEntered",), first, (_to_topic(project_id),))
         entered = (_decode_as(ClaimEntered, holdout, log) for log in logs)
         return next((fact.number for fact in entered if fact.index == index), None)
+
+    async def find_registrations(self, project_id: ProjectId, author: Address, first: BlockNumber) -> list[bytes]:
+        """Return the commitments that anybody has registered for an author in a competition since block `first`."""
+        holdout = self._deployment.find_holdout(project_id)
+        if holdout is None:
+            return []
+        logs = await self._scan(
+            holdout, ("ModelRegistered",), first, (_to_topic(project_id), author.rjust(WORD, b"\0"))
+        )
+        return [_decode_as(ModelRegistered, holdout, log).commitment for log in logs]
 
     async def find_reward(self, project_id: ProjectId, index: SubmissionIndex, block: BlockNumber) -> Wei:
         """Return the reward that was paid or withheld for a submission in the block that settled it; 0 if none was."""

@@ -8,10 +8,11 @@ from zarathustra.cli.context import FILE, ID, NEW_FILE, echo_command_result, jso
 from zarathustra.cli.contributor.notices import print_engine_warning
 from zarathustra.cli.output import showing_progress
 from zarathustra.cli.running import read
-from zarathustra.core.formatting.amounts import format_payment, format_score
+from zarathustra.core.formatting.amounts import ETH, Token, format_score
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.types import ProjectId, Wei
 from zarathustra.formats.measures import Measure
+from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.evaluation.dry_runs import ScoredOn, Trial, try_model
 from zarathustra.sdk.files.user_files import write_file
 from zarathustra.sdk.network.config import Network
@@ -30,7 +31,7 @@ def dry_run(network: Network, project_id: int, parameters: Path, save: Path | No
     PARAMETERS can be any model that `submission submit` accepts.
 
     In a competition, this uses the training rows until the test set is released. After that, it gives the exact
-    verdict.
+    verdict, and what the model would earn.
     """
     read(network, lambda reader: print_engine_warning(reader, ProjectId(project_id)))
     with showing_progress("downloading the project and scoring the model"):
@@ -39,17 +40,22 @@ def dry_run(network: Network, project_id: int, parameters: Path, save: Path | No
     if save is not None:
         write_file(save, content)
     document = {"project_id": project_id, "is_promoted": trial.is_promoted, **vars(trial)}
-    rows = describe_trial(trial) | ({"size": trial.usage.describe()} if trial.usage else {})
+    if trial.scored_on in (ScoredOn.TRAINING_ROWS, ScoredOn.TEST_SET):
+        terms = read(network, lambda reader: fetch_prize_terms(reader, ProjectId(project_id)))
+        rows = describe_trial(trial, terms.token) | {"prize": terms.describe()}
+    else:
+        rows = describe_trial(trial)
+    rows |= {"size": trial.usage.describe()} if trial.usage else {}
     indent = max(map(len, rows)) + 2
     echo_command_result(document, {name: wrap(text, indent=indent) for name, text in rows.items()}, as_json=as_json)
 
 
-def describe_trial(trial: Trial) -> dict[str, str]:
+def describe_trial(trial: Trial, token: Token = ETH) -> dict[str, str]:
     """Format the result of a local trial evaluation as the labelled lines that `submission dry-run` prints."""
     if trial.measure and trial.outcome is Outcome.NONE:
         return _describe_training_rows(trial, trial.measure)
     if trial.measure and trial.outcome in SCORED and trial.scored_on is ScoredOn.TEST_SET:
-        return _describe_test_set(trial, trial.measure)
+        return _describe_test_set(trial, trial.measure, token)
     verdict = "it would be the new champion" if trial.is_promoted else "it would not be promoted"
     rows = {"outcome now": f"{trial.outcome.name}: {verdict}"}
     if trial.outcome not in SCORED:
@@ -77,17 +83,17 @@ def _describe_training_rows(trial: Trial, measure: Measure) -> dict[str, str]:
     }
 
 
-def _describe_test_set(trial: Trial, measure: Measure) -> dict[str, str]:
-    reward = format_payment(trial.token, trial.reward or Wei(0))
+def _describe_test_set(trial: Trial, measure: Measure, token: Token) -> dict[str, str]:
+    reward = token.format(trial.reward or Wei(0))
     verdict = "it beats the baseline" if trial.is_promoted else "it has no gain to claim"
     bound, needed = measure.format_gain(trial.gain_lower_bound), measure.format_gain(trial.min_gain)
+    proof = "" if measure.is_plain_gain else f", with a lower bound of {bound}; the bound must reach {needed}"
     return {
         "outcome": f"{trial.outcome.name}: {verdict}",
         "scored on": "the released test set, exactly as operators score it",
         "baseline": measure.format_score(trial.champion_score),
         "your model": measure.format_score(trial.challenger_score),
-        "gain": f"{measure.format_gain(trial.challenger_score - trial.champion_score)}, "
-        f"with a lower bound of {bound}; the bound must reach {needed}",
+        "gain": measure.format_gain(trial.challenger_score - trial.champion_score) + proof,
         "reward": f"{reward}, if it was registered before the deadline, is claimed in time "
         "(`submission resume --wait`), "
         "and no better claim is verified"

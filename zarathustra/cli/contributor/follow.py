@@ -1,7 +1,9 @@
 """`zarathustra submission quote`, `list`, `show` and `watch`: the cost and progress of submissions."""
 
-from collections.abc import Awaitable, Callable, Sequence
+import asyncio
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from datetime import timedelta
+from functools import partial
 from itertools import zip_longest
 from typing import Final
 
@@ -25,25 +27,29 @@ from zarathustra.cli.context import (
     signing_options,
     wrap,
 )
-from zarathustra.cli.contributor.notices import print_engine_warning
+from zarathustra.cli.contributor.notices import print_engine_warning, print_notice
 from zarathustra.cli.contributor.session import GO_ON, tickets_option
 from zarathustra.cli.errors import describe_error, to_document
 from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow
-from zarathustra.core.competition import Competition
+from zarathustra.core.competition import TaskKind
 from zarathustra.core.errors import Retry
-from zarathustra.core.formatting.amounts import format_ether, format_payment, format_score
+from zarathustra.core.formatting.amounts import Token, format_ether
 from zarathustra.core.formatting.competitions import describe_phase
+from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.outcomes import SCORED, Outcome
-from zarathustra.core.project import Project, ProjectParams, SubmissionStatus
+from zarathustra.core.project import Project, SubmissionStatus
 from zarathustra.core.timeline import Step
 from zarathustra.core.types import ProjectId, SubmissionIndex
-from zarathustra.sdk.competitions.entering import Position, fetch_position
+from zarathustra.formats.measures import Measure
+from zarathustra.sdk.competitions.entrant_warnings import fetch_weak_rules, find_missing_tickets
+from zarathustra.sdk.competitions.positions import Position, fetch_position
+from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.listing import Entry
 from zarathustra.sdk.projects.quotes import EntryQuote, quote_submission
-from zarathustra.sdk.projects.scoring import is_in_competition
+from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure, is_in_competition
 from zarathustra.sdk.submissions.contributor import is_unfinished
 from zarathustra.sdk.submissions.progress import Progress, fetch_progress, list_submissions
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
@@ -59,31 +65,33 @@ def quote(network: Network, account: Account, project_id: int, as_json: bool) ->
     """Show what it costs to submit a model to a project, and what you can win."""
     address = account.address
 
-    async def fetch_quote(reader: Reader) -> tuple[EntryQuote, Project]:
+    async def fetch_quote(reader: Reader) -> tuple[EntryQuote, Project, Token, Measure]:
         await print_engine_warning(reader, ProjectId(project_id))
         project = await reader.market.fetch_project(ProjectId(project_id))
-        return await quote_submission(reader, address, ProjectId(project_id)), project
+        found = await quote_submission(reader, address, ProjectId(project_id))
+        return (
+            found,
+            project,
+            await reader.tokens.fetch(found.token),
+            await fetch_measure(reader, ProjectId(project_id)),
+        )
 
-    competition = read(network, lambda reader: reader.holdout.fetch_competition(ProjectId(project_id)))
-    if competition.deadline:
-        project = read(network, lambda reader: reader.market.fetch_project(ProjectId(project_id)))
-        _echo_competition_quote(project_id, project.params, competition, as_json=as_json)
+    if read(network, lambda reader: is_in_competition(reader, ProjectId(project_id))):
+        read(network, lambda reader: _echo_competition_quote(reader, ProjectId(project_id), as_json=as_json))
         return
-    found, project = read(network, fetch_quote)
+    found, project, token, measure = read(network, fetch_quote)
     params = project.params
     ahead = project.submission_count - project.head
     terms = {"max_reward": params.max_reward, "fee": params.fee, "min_gain": params.min_gain, "ahead": ahead}
     offer = {"reward": found.offer.reward, "obstacle": found.offer.obstacle}
-    won = f"up to {format_payment(found.token, found.offer.reward)}; the project can pay {found.offer.winners} winners"
-    kept = (
-        "the owner pays the fee" if params.owner_pays_misses else f"you pay {format_payment(params.token, params.fee)}"
-    )
+    won = f"up to {token.format(found.offer.reward)}; the project can pay {found.offer.winners} winners"
+    kept = "the owner pays the fee" if params.owner_pays_misses else f"you pay {token.format(params.fee)}"
     rows = {
-        "bond": f"{format_payment(found.token, found.payment)}; refunded if your model wins or narrowly misses",
+        "bond": f"{token.format(found.payment)}; refunded if your model wins or narrowly misses",
         "after a miss": f"{kept}; a worse or invalid model loses the bond",
         "gas": f"at most {format_ether(found.gas_cost)}",
         "reward": f"none: {found.offer.obstacle}" if found.offer.obstacle else won,
-        "gain needed": format_score(params.min_gain),
+        "gain needed": _format_gain(measure, params.min_gain),
         "queue": f"{ahead} ahead",
         "your balance": format_ether(found.balance),
     }
@@ -91,16 +99,23 @@ def quote(network: Network, account: Account, project_id: int, as_json: bool) ->
     echo_command_result(document, rows, as_json=as_json)
 
 
-def _echo_competition_quote(project_id: int, params: ProjectParams, competition: Competition, *, as_json: bool) -> None:
+async def _echo_competition_quote(reader: Reader, project_id: ProjectId, *, as_json: bool) -> None:
+    terms, weak_rules = await fetch_prize_terms(reader, project_id), await fetch_weak_rules(reader, project_id)
+    project, competition = terms.project, terms.competition
     rows = {
         "competition": describe_phase(competition),
         "registering": "gas only",
-        "bond": f"{format_payment(params.token, params.bond)} per claim; lost if it is false or you miss your turn",
-        "reward": f"up to {format_payment(params.token, params.max_reward)}, for one winner",
-        "gain needed": format_score(params.min_gain),
+        "bond": f"{terms.token.format(project.bond)} per claim; lost if it is false or you miss your turn",
+        "reward": terms.describe(),
     }
-    terms = {"bond": params.bond, "max_reward": params.max_reward, "min_gain": params.min_gain}
-    echo_command_result({"project_id": project_id, **terms, "competition": competition}, rows, as_json=as_json)
+    if competition.details.guaranteed:
+        rows["cancelling"] = f"the owner cannot cancel after {format_date(competition.details.cancel_until)}"
+    numbers = {"bond": project.bond, "max_reward": project.max_reward, "min_gain": project.min_gain}
+    document = {"project_id": project_id, **numbers, "competition": competition, "warnings": weak_rules}
+    indent = max(map(len, rows)) + 2
+    echo_command_result(document, {name: wrap(text, indent=indent) for name, text in rows.items()}, as_json=as_json)
+    for rule in weak_rules:
+        click.echo(wrap(f"warning: {rule}", indent=0), err=True)
 
 
 @click.command("list")
@@ -112,7 +127,7 @@ def _echo_competition_quote(project_id: int, params: ProjectParams, competition:
 def list_command(
     network: Network, account: Account, tickets: TicketFolder, project_id: int | None, as_json: bool
 ) -> None:
-    """List your submissions, and warn if one must be resumed."""
+    """List your submissions, and warn if one must be resumed or has no ticket on this machine."""
     address = account.address
     chosen = None if project_id is None else ProjectId(project_id)
     found = tickets.list_open(network.deployment, address)
@@ -129,17 +144,27 @@ def list_command(
         return await list_submissions(reader, address, project_id=chosen), left, positions
 
     entries, unfinished, positions = read(network, fetch_submissions)
+    notify = partial(print_notice, Steps(as_json=as_json))
+    failures = found.failures + read(network, lambda reader: find_missing_tickets(reader, tickets, address, notify))
     if as_json:
         stages = [{"project_id": one.project_id, "stage": one.stage.value} for one in positions]
-        echo_json([*entries, *unfinished, *stages, *({"error": to_document(failure)} for failure in found.failures)])
+        echo_json([*entries, *unfinished, *stages, *({"error": to_document(failure)} for failure in failures)])
         return
-    echo_table(("project", "#", "status", "outcome", "gain at least"), [_describe_entry(one) for one in entries])
+    scored = {one.project_id for one in entries if one.submission.outcome in SCORED}
+    measures = read(network, lambda reader: _fetch_measures(reader, scored))
+    names = ("project", "#", "status", "outcome", "score", "gain at least")
+    echo_table(names, [_describe_entry(one, measures) for one in entries])
     for one in positions:
         click.echo("\n" + wrap(one.status, indent=0))
-    for failure in found.failures:
+    for failure in failures:
         click.echo(describe_error(failure), err=True)
     if unfinished:
         click.echo(f"\ninterrupted: {len(unfinished)}; finish with `{GO_ON}`, or you may lose a bond")
+
+
+async def _fetch_measures(reader: Reader, project_ids: Collection[ProjectId]) -> dict[ProjectId, Measure]:
+    measures = await asyncio.gather(*(fetch_measure(reader, one) for one in project_ids))
+    return dict(zip(project_ids, measures, strict=True))
 
 
 @click.command()
@@ -150,7 +175,11 @@ def list_command(
 def show(network: Network, project_id: int, index: int, as_json: bool) -> None:
     """Show a submission's status, its timeline, and what its outcome means."""
     place = ProjectId(project_id), SubmissionIndex(index)
-    _echo_progress(read(network, lambda reader: fetch_progress(reader, *place)), as_json=as_json)
+    progress = read(network, lambda reader: fetch_progress(reader, *place))
+    _echo_progress(progress, as_json=as_json)
+    if not as_json and progress.submission.outcome is not Outcome.NONE:
+        click.echo()
+        _echo_outcome(network, progress)
 
 
 @click.command()
@@ -170,7 +199,12 @@ def watch(network: Network, project_id: int, index: int, timeout: float | None, 
     if as_json:
         _echo_progress(progress, as_json=True)
     else:
-        print_outcome(Steps(as_json=False), progress)
+        _echo_outcome(network, progress)
+
+
+def _echo_outcome(network: Network, progress: Progress) -> None:
+    measure = read(network, lambda reader: fetch_measure(reader, progress.project_id))
+    print_outcome(Steps(as_json=False), progress, measure)
 
 
 async def follow_progress(
@@ -195,14 +229,15 @@ async def follow_progress(
         raise Retry(error.reason, error.message, **details) from error
 
 
-def print_outcome(steps: Steps, progress: Progress) -> None:
+def print_outcome(steps: Steps, progress: Progress, measure: Measure = UNKNOWN_MEASURE) -> None:
     """Print a final submission's outcome, its scores if it has any, and what to do next."""
     final = progress.submission
     steps.add("outcome", final.outcome.name, outcome=final.outcome)
     if final.outcome in SCORED:
-        steps.add("champion", format_score(final.champion_score), champion_score=final.champion_score)
-        steps.add("challenger", format_score(final.challenger_score), challenger_score=final.challenger_score)
-        steps.add("gain at least", format_score(final.gain_lower_bound), gain_lower_bound=final.gain_lower_bound)
+        steps.add("champion", measure.format_score(final.champion_score), champion_score=final.champion_score)
+        steps.add("challenger", measure.format_score(final.challenger_score), challenger_score=final.challenger_score)
+        label = "gain" if measure.is_plain_gain else "gain at least"
+        steps.add(label, _format_gain(measure, final.gain_lower_bound), gain_lower_bound=final.gain_lower_bound)
     steps.add("this means", wrap(progress.explanation, indent=16), explanation=progress.explanation)
 
 
@@ -211,10 +246,10 @@ def _echo_progress(progress: Progress, *, as_json: bool) -> None:
         derived = {"status": progress.status, "explanation": progress.explanation}
         echo_json({**vars(progress), **derived})
         return
-    submission = progress.submission
+    submission, is_check = progress.submission, progress.kind is TaskKind.CHECK
     rows = {
         "submission": f"{progress.index} of project {progress.project_id}",
-        "contributor": format_data(submission.contributor),
+        "contributor": "none: this is the check of the test set" if is_check else format_data(submission.contributor),
         "status": progress.status,
         "model": submission.parameters_cid or "hidden until the reveal",
     }
@@ -223,9 +258,6 @@ def _echo_progress(progress: Progress, *, as_json: bool) -> None:
     names = ("UTC", "took", "by", "sent in", "stage")
     followed = zip_longest(progress.steps, progress.steps[1:])
     echo_table(names, [_describe_step(step, after) for step, after in followed])
-    if submission.outcome is not Outcome.NONE:
-        click.echo()
-        print_outcome(Steps(as_json=False), progress)
 
 
 def _describe_step(step: Step, after: Step | None) -> tuple[str, str, str, str, str]:
@@ -237,8 +269,17 @@ def _describe_step(step: Step, after: Step | None) -> tuple[str, str, str, str, 
     return format_time(step.since_ms)[YEAR:], took, actor, transaction, step.text
 
 
-def _describe_entry(entry: Entry) -> tuple[object, ...]:
-    submission = entry.submission
+def _describe_entry(entry: Entry, measures: Mapping[ProjectId, Measure]) -> tuple[object, ...]:
+    submission, score, gain = entry.submission, "-", "-"
     outcome = submission.outcome.name if submission.status is SubmissionStatus.FINAL else "-"
-    gain = format_score(submission.gain_lower_bound) if submission.outcome in SCORED else "-"
-    return entry.project_id, entry.index, submission.status.name, outcome, gain
+    if submission.outcome in SCORED:
+        measure = measures[entry.project_id]
+        score, gain = (
+            measure.format_score(submission.challenger_score),
+            _format_gain(measure, submission.gain_lower_bound),
+        )
+    return entry.project_id, entry.index, submission.status.name, outcome, score, gain
+
+
+def _format_gain(measure: Measure, gain: int) -> str:
+    return ("+" if gain > 0 else "") + measure.format_gain(gain)

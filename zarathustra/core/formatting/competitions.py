@@ -4,10 +4,10 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Final
 
-from zarathustra.core.competition import Competition, Phase
+from zarathustra.core.competition import Competition, Ending, Phase
 from zarathustra.core.entrant import Stage
 from zarathustra.core.formatting.dates import format_date
-from zarathustra.core.types import ProjectId
+from zarathustra.core.types import ProjectId, SubmissionIndex
 
 OWNER_CAVEAT: Final = (
     "The owner knows the test rows, and could enter and win, or call the competition off. The entrants' work would "
@@ -19,11 +19,22 @@ _PHASES: Final[Mapping[Phase, str]] = MappingProxyType(
         Phase.NONE: "not open yet",
         Phase.REGISTRATION: "open for registration until {deadline}",
         Phase.AWAITING_TEST_SET: "registration is closed; the owner can release the test set from {release_from}",
+        Phase.CHECKING: "operators are checking the released test set; claims open once it passes",
         Phase.CLAIMS: "the test set is released; entrants can claim until {claims_until}",
         Phase.TURN: "the best claimant must reveal its model by {turn_until}",
         Phase.VERIFICATION: "the best claim is being verified, or can still be disputed",
         Phase.WON: "won by submission {index}",
-        Phase.NO_WINNER: "ended without a winner",
+        Phase.NO_WINNER: "ended without a winner{why}",
+    }
+)
+
+_ENDINGS: Final[Mapping[Ending, str]] = MappingProxyType(
+    {
+        Ending.NONE: "",
+        Ending.WITHHELD: ", because the owner did not provide the test set in time",
+        Ending.UNUSABLE: ", because the owner's test set is unusable",
+        Ending.UNCHECKED: ", because operators gave no verdict on the test set",
+        Ending.ABANDONED: ", because the network could not run it",
     }
 )
 
@@ -36,6 +47,10 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
             "a limited time."
         ),
         Stage.CLAIMABLE: "The test set of project {project} is released. Claims are open until {claims_until}.",
+        Stage.STANDING_BY: (
+            "Your model beats the baseline of project {project}, but the bonds of the better claims are worth the "
+            "whole prize, so no claim is made for it. Your models are kept until claims close at {claims_until}."
+        ),
         Stage.CLAIMED: (
             "Your bond is staked in project {project}. Claims are verified best first, from {claims_until}. Keep "
             "`zarathustra submission resume --wait` running, or run it with `--wait 0` at least twice a day: if you "
@@ -60,29 +75,69 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
         ),
         Stage.OUTRANKED: "Other entrants claimed larger gains in project {project}. You keep your bond.",
         Stage.NO_GAIN: (
-            "Your model does not provably beat the baseline of project {project} by the minimum gain. You paid only "
-            "gas, and the model never left this machine."
+            "Your model does not beat the baseline of project {project} by enough to win. You paid only gas, and the "
+            "model never left this machine."
         ),
         Stage.FAILED: (
             "Your claim in project {project} has ended without a win: operators did not confirm it, or you missed your "
             "turn. `zarathustra project show {project}` has the details."
         ),
         Stage.MISSED: "The time to register or to claim in project {project} has passed. You paid only gas.",
-        Stage.CALLED_OFF: "The competition of project {project} ended without a winner. You keep your bond.",
+        Stage.CALLED_OFF: "The competition of project {project} ended without a winner{why}. You keep your bond.",
     }
+)
+
+# These replace the texts above in a competition whose test set is checked.
+_CHECKED_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
+    {
+        **_STAGES,
+        Stage.REGISTERED: (
+            "Your model is registered in project {project} and stays on this machine. The owner must release the test "
+            "set between {release_from} and {release_until}. Run `zarathustra submission resume --wait` by the first "
+            "of these dates: claims are only open for a limited time."
+        ),
+        Stage.YOUR_TURN: (
+            "Yours is the best claim in project {project}. `zarathustra submission resume --wait` must reveal the "
+            "model by {turn_until}, or you lose the bond."
+        ),
+        Stage.VERIFYING: (
+            "Operators are verifying submission {index} of project {project}. Keep `zarathustra submission resume "
+            "--wait` running: it uploads the model again if need be, and buys more time if there is no verdict."
+        ),
+    }
+)
+_CHECKING: Final = (
+    "Operators are checking the test set of project {project}, and claims open once it passes. Keep `zarathustra "
+    "submission resume --wait` running."
 )
 
 
 def describe_phase(competition: Competition) -> str:
     """Return a one-line description of a competition's current phase, including the relevant date."""
-    return _PHASES[competition.phase].format_map(_build_template_fields(competition))
+    is_release_due = competition.has_check and competition.phase is Phase.AWAITING_TEST_SET
+    text = _PHASES[competition.phase] + (" until {release_until}" if is_release_due else "")
+    return text.format_map(_build_template_fields(competition))
 
 
 def explain_stage(stage: Stage, competition: Competition, project_id: ProjectId) -> str:
     """Return a message that gives an entrant's status in a competition, the next step and its deadline."""
-    return _STAGES[stage].format(project=project_id, **_build_template_fields(competition))
+    text = (_CHECKED_STAGES if competition.has_check else _STAGES)[stage]
+    if stage is Stage.REGISTERED and competition.phase is Phase.CHECKING:
+        text = _CHECKING
+    return text.format(project=project_id, **_build_template_fields(competition))
+
+
+def describe_last_tasks(project_id: ProjectId, index: SubmissionIndex, left: int) -> str:
+    """Return the offer to extend a claim that has only `left` evaluation tasks to go."""
+    tasks = "its last task" if left == 1 else f"its last {left} tasks"
+    return (
+        f"Your claim has no verdict yet, and loses its bond if it gets none in {tasks}. Before you go offline, buy "
+        f"more with `zarathustra submission extend {project_id} {index} --tasks N`. Unused fees come back."
+    )
 
 
 def _build_template_fields(competition: Competition) -> dict[str, object]:
-    times = ("deadline", "release_from", "claims_until", "turn_until")
-    return {"index": competition.index, **{name: format_date(getattr(competition, name)) for name in times}}
+    times = {name: getattr(competition, name) for name in ("deadline", "release_from", "claims_until", "turn_until")}
+    times["release_until"] = competition.details.release_until
+    dates = {name: format_date(time) for name, time in times.items()}
+    return {"index": competition.index, "why": _ENDINGS[competition.details.ending], **dates}

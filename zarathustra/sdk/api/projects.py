@@ -144,7 +144,8 @@ class ProjectHandle:
         async def submit_model(client: Client, tickets: TicketFolder) -> SubmissionHandle | Position:
             if await is_in_competition(client.reader, self.project_id):
                 await register(client, tickets, self.project_id, content)
-                return await Entrant(client, tickets, self.project_id).resume(until_final=wait)
+                entrant = Entrant(client, tickets, self.project_id, max_extensions=max_extensions)
+                return await entrant.resume(until_final=wait)
             entered = await enter(client, tickets, self.project_id, content)
             if wait:
                 await Extender(client, self.project_id, entered.index, limit=max_extensions).wait_for_outcome()
@@ -177,22 +178,28 @@ class ProjectHandle:
         number = SubmissionIndex(parse_number(index, "a submission", MAX_COUNT))
         return SubmissionHandle(self.network, self.project_id, number)
 
-    def resume(self, *, wait: bool = False, seconds: float = inf) -> Position:
+    def resume(self, *, wait: bool = False, seconds: float = inf, max_extensions: int | None = None) -> Position:
         """Take your next steps in a competition. It is safe to call this more than once.
 
-        Once the test set is released, this scores your models on it. If the best one beats the baseline, it claims the
-        prize with the bond, and blocks until it has revealed the model or got the bond back.
+        Once claims are open, this scores your models on the test set. If the best one beats the baseline, it claims the
+        prize with the bond, and blocks until it has revealed the model or got the bond back. Warnings, such as about a
+        balance that cannot cover the bond, are logged.
 
         Args:
             wait: Block until the competition is over for you, even if the test set is not released yet.
             seconds: Return after this time at the latest. If you have claimed, call again before your turn ends.
+            max_extensions: How many extra evaluations to pay for if operators give no verdict in time.
 
         Raises:
-            Invalid: This machine has no unfinished entry of yours in the competition.
+            Invalid: This machine has no unfinished entry of yours in the competition, or lacks the ticket or the model
+                that a claim needs.
         """
-        return self.network.act(
-            lambda client, tickets: Entrant(client, tickets, self.project_id).resume(until_final=wait, seconds=seconds)
-        )
+
+        async def take_steps(client: Client, tickets: TicketFolder) -> Position:
+            entrant = Entrant(client, tickets, self.project_id, max_extensions=max_extensions)
+            return await entrant.resume(until_final=wait, seconds=seconds)
+
+        return self.network.act(take_steps)
 
     def release_test_set(self, path: str | PathLike[str] | None = None, *, wait: bool = False) -> Competition:
         """Publish the hidden test set after the deadline. Claims open once operators have checked it.

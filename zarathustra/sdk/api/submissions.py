@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Outcome
-from zarathustra.core.project import SubmissionStatus
+from zarathustra.core.project import MAX_TASKS, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.timeline import Step
 from zarathustra.core.types import ProjectId, SubmissionIndex
@@ -13,7 +13,7 @@ from zarathustra.sdk.api.connection import Connection
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import wait_for_outcome
 from zarathustra.sdk.projects.scoring import is_in_competition
-from zarathustra.sdk.submissions.extending import Extender
+from zarathustra.sdk.submissions.extending import Extender, extend
 from zarathustra.sdk.submissions.flow import Entered, find_ticket, resume_submission
 from zarathustra.sdk.submissions.progress import Progress, fetch_progress
 from zarathustra.sdk.submissions.tickets import TicketFolder
@@ -91,6 +91,18 @@ class SubmissionHandle:
             return final.outcome
 
         return self.network.act(lambda client, tickets: asyncio.wait_for(reveal_and_wait(client, tickets), timeout))
+
+    def extend(self, tasks: int = 1) -> None:
+        """Prepay more evaluations, so that the submission does not expire while operators give no verdict.
+
+        Each costs one fee, which comes back unless that evaluation also expires. In a competition, each lasts a day.
+
+        Raises:
+            Invalid: The submission is final, `tasks` is not between 1 and 255, or your balance is too low.
+        """
+        if not isinstance(tasks, int) or not 1 <= tasks <= MAX_TASKS:
+            raise Invalid(Reason.BAD_SETTING, f"tasks is a whole number from 1 to {MAX_TASKS}, not {tasks!r}")
+        self.network.act(lambda client, _tickets: extend(client, self.project_id, self.index, tasks))
 
     async def _reveal(self, client: Client, tickets: TicketFolder) -> Entered | None:
         """Reveal the submission's model, using the copy that was saved on this machine when it was committed.

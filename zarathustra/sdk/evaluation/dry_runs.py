@@ -134,7 +134,8 @@ async def _try_in_competition(
 
     It uses the test set if that is released, and otherwise the training rows.
     """
-    is_released = (await reader.holdout.fetch_competition(project_id)).is_released
+    competition = await reader.holdout.fetch_competition(project_id)
+    is_released = competition.is_released
     if project.champion_index:
         limit = compute_parameters_limit(parse_any_architecture(request.architecture))
         baseline = await reader.artefacts.fetch(project.params.parameters_cid, max_bytes=limit)
@@ -143,18 +144,24 @@ async def _try_in_competition(
         request = replace(request, data=await fetch_test_set(reader, project_id))
         validate_test_set(Artefacts(request.architecture, request.champion, request.evaluator, b""), request.data)
     result = await evaluate(score_in_process, request, "")
-    return build_competition_trial(compute_scores(result), result.reason, project, is_released=is_released)
+    scores, guaranteed = compute_scores(result), competition.details.guaranteed
+    return build_competition_trial(scores, result.reason, project, is_released=is_released, guaranteed=guaranteed)
 
 
 def build_competition_trial(
-    scores: Scores, reason: Reason | LaterReason | None, project: Project, *, is_released: bool
+    scores: Scores,
+    reason: Reason | LaterReason | None,
+    project: Project,
+    *,
+    is_released: bool,
+    guaranteed: Wei = Wei(0),
 ) -> Trial:
     """Build a competition dry run's result, which has a verdict only if the scores are from the test set."""
     trial = replace(build_trial(scores, reason, project), token=project.params.token)
     if not is_released:
         outcome = FAILURES.get(scores.code, Outcome.NONE)
         return replace(trial, outcome=outcome, promotion_chance=None, scored_on=ScoredOn.TRAINING_ROWS)
-    reward = compute_reward(project.params, scores.gain_lower_bound) if trial.is_promoted else Wei(0)
+    reward = compute_reward(project.params, scores.gain_lower_bound, guaranteed) if trial.is_promoted else Wei(0)
     return replace(trial, promotion_chance=float(trial.is_promoted), scored_on=ScoredOn.TEST_SET, reward=reward)
 
 

@@ -9,6 +9,7 @@ from fractions import Fraction
 from math import ceil
 from typing import Final
 
+from zarathustra.chain.stored import StoredProject
 from zarathustra.core.competition import BOND_DIVISOR, compute_payout
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import Token
@@ -79,7 +80,7 @@ def derive_prize(amount: Wei, *, guaranteed: Decimal, full_gain: Decimal, baseli
     return prize
 
 
-def find_prize(terms: Terms | ProjectParams, guaranteed: Wei) -> GuaranteedPrize:
+def find_prize(terms: Terms | ProjectParams | StoredProject, guaranteed: Wei) -> GuaranteedPrize:
     """Return the prize that a project's terms offer. A fixed reward is guaranteed in full."""
     if terms.reward_rule is RewardRule.FIXED:
         return GuaranteedPrize(terms.max_reward, terms.max_reward, Wei(1))

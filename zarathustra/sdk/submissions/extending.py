@@ -8,15 +8,17 @@ ends without a verdict.
 import asyncio
 
 from zarathustra.chain.events.history import ChainHistory
-from zarathustra.core.errors import ZarathustraError
+from zarathustra.chain.stored import StoredProject
+from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.events import SubmissionExtended
-from zarathustra.core.formatting.amounts import format_payment
 from zarathustra.core.project import Submission, SubmissionStatus
+from zarathustra.core.reasons import Reason
 from zarathustra.core.turn import limit_extensions
-from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.core.types import ProjectId, SubmissionIndex, Wei
 from zarathustra.sdk.accounts.payments import prepare_payment
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
+from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.submissions.retrying import Notice, Notify, log_notice, retry
 
 
@@ -71,24 +73,53 @@ class Extender:
             self._failure = error.reason.code
 
     async def _pay_for_extra_evaluation(self) -> None:
-        reader, (project_id, index) = self._client.reader, self._place
-        project = await reader.market.fetch_stored_project(project_id)
-        revealed_at = (await reader.market.fetch_stored_submission(project_id, index)).since
-        facts = await ChainHistory(reader.rpc, reader.deployment).fetch_since(
-            SubmissionExtended, project_id, revealed_at
-        )
-        paid = sum(fact.tasks for fact in facts if fact.index == index)
-        limit = limit_extensions(self._limit, bond=project.bond, fee=project.fee)
+        project = await self._client.reader.market.fetch_stored_project(self._place[0])
+        paid, limit = await self._count_paid(project), limit_extensions(self._limit, bond=project.bond, fee=project.fee)
         if paid >= limit:
             self._is_exhausted = True
-            text = f"the limit of {limit} paid tasks is reached; the submission expires if this task gets no verdict"
+            text = (
+                f"the limit of {limit} paid tasks is reached, and the submission expires if its last task gets no "
+                f"verdict; `zarathustra submission extend {self._place[0]} {self._place[1]}` pays for more"
+            )
             self._notify(Notice("last task", text))
             return
-        market = reader.deployment.get_market(project_id).address
-        await prepare_payment(self._client, project.token, project.fee, to=market)
-        await self._client.market.extend(project_id, index, 1, project.token, project.fee)
         text = (
-            f"no verdict so far: prepaid {format_payment(project.token, project.fee)} for a further task, {paid + 1} "
+            f"no verdict so far: prepaid {await extend(self._client, *self._place, 1)} for a further task, {paid + 1} "
             f"of at most {limit}. The fee comes back unless that task also expires."
         )
         self._notify(Notice("extended", text, {"extensions": paid + 1}))
+
+    async def _count_paid(self, project: StoredProject) -> int:
+        """Count the tasks that are paid for so far.
+
+        A competition can enter one claim as several submissions. They share the limit, or a long outage could cost
+        more than the prize.
+        """
+        reader, (project_id, index) = self._client.reader, self._place
+        submission = await reader.market.fetch_stored_submission(project_id, index)
+        is_claim = await is_in_competition(reader, project_id)
+        first = project.created_at if is_claim else submission.since
+        paid = 0
+        for fact in await ChainHistory(reader.rpc, reader.deployment).fetch_since(
+            SubmissionExtended, project_id, first
+        ):
+            if fact.index == index or is_claim:
+                extended = await reader.market.fetch_stored_submission(project_id, fact.index)
+                paid += fact.tasks if extended.contributor == submission.contributor else 0
+        return paid
+
+
+async def extend(client: Client, project_id: ProjectId, index: SubmissionIndex, tasks: int) -> str:
+    """Prepay one fee for each of `tasks` more evaluations of a submission, and return the amount as text.
+
+    Unused fees are credited to the submission's contributor. Raises Invalid if the submission is final or the balance
+    is too low.
+    """
+    reader = client.reader
+    if (await reader.market.fetch_stored_submission(project_id, index)).status is SubmissionStatus.FINAL:
+        raise Invalid(Reason.WRONG_PHASE, f"submission {index} is final, so it needs no more evaluations")
+    project = await reader.market.fetch_stored_project(project_id)
+    token, amount = await reader.tokens.fetch(project.token), Wei(tasks * project.fee)
+    await prepare_payment(client, project.token, amount, to=reader.deployment.get_market(project_id).address)
+    await client.market.extend(project_id, index, tasks, project.token, project.fee)
+    return token.format(amount)

@@ -33,6 +33,22 @@ def log_notice(notice: Notice) -> None:
     get_logger(component="contributor").warning("Submission update", step=notice.label, text=notice.text)
 
 
+def skip_repeats(notify: Notify) -> Notify:
+    """Return a callback that passes on each distinct notice only once, for loops that would repeat it."""
+    seen: set[str] = set()
+
+    def notify_once(notice: Notice) -> None:
+        if notice.text not in seen:
+            seen.add(notice.text)
+            notify(notice)
+
+    return notify_once
+
+
+def build_warning(text: str) -> Notice:
+    return Notice("warning", text, is_warning=True)
+
+
 def is_invalid(error: ZarathustraError) -> bool:
     return isinstance(error, Invalid)
 

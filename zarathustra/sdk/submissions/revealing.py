@@ -17,7 +17,6 @@ from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.events.history import ChainHistory
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.events import ModelImproved
-from zarathustra.core.formatting.amounts import format_payment
 from zarathustra.core.formatting.turns import describe_plan, describe_stopping, describe_turn
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
@@ -86,10 +85,11 @@ class Revealer:
         safe_until = now + int(
             block_seconds * (project.reveal_blocks if turn.blocks_left is None else turn.blocks_left)
         )
+        token = await reader.tokens.fetch(project.token)
         stopping = describe_stopping(
             safe_until,
-            bond=format_payment(project.token, project.bond),
-            fee=format_payment(project.token, project.fee),
+            bond=token.format(project.bond),
+            fee=token.format(project.fee),
             has_gate=await reader.market.find_gate(self._project_id) is not None,
             can_forfeit=self._can_forfeit,
         )
@@ -119,7 +119,8 @@ class Revealer:
             return Plan.REVEAL
         chance, is_free = trial.promotion_chance, project.owner_pays_misses
         plan = choose_plan(trial.outcome, chance, can_forfeit=self._can_forfeit, owner_pays_misses=is_free)
-        text = describe_plan(plan, chance or 0, fee=format_payment(project.token, project.fee))
+        token = await self._reader.tokens.fetch(project.token)
+        text = describe_plan(plan, chance or 0, fee=token.format(project.fee))
         self._notify(Notice("new champion", text, {"promotion_chance": chance, "plan": plan.name.lower()}))
         return plan
 

@@ -62,7 +62,7 @@ class Ticket:
     @property
     def name(self) -> str:
         """The ticket's file name."""
-        return f"{self.chain_id}-{self.project_id}-{self.commitment.hex()}.json"
+        return _name_ticket(self.chain_id, self.project_id, self.commitment)
 
 
 @dataclass(frozen=True)
@@ -234,6 +234,17 @@ class TicketFolder:
                 found.tickets.append((path, ticket))
         return found
 
+    def is_archived(self, ticket: Ticket) -> bool:
+        """Return whether a ticket was finished, and has not been put back since."""
+        return not (self._folder / ticket.name).exists() and (self._folder / FINISHED / ticket.name).exists()
+
+    def has_ticket(self, chain_id: int, project_id: ProjectId, commitment: bytes) -> bool:
+        """Return whether the folder has a readable ticket for a commitment, open or archived."""
+        for folder in (self._folder, self._folder / FINISHED):
+            with suppress(Invalid):
+                return load_ticket(folder / _name_ticket(chain_id, project_id, commitment)).commitment == commitment
+        return False
+
     def _list_files(self, pattern: str) -> list[Path]:
         """Return the files that match a pattern. Unlike `Path.glob`, this raises if the folder is unreadable."""
         try:
@@ -273,6 +284,10 @@ class TicketFolder:
             return
         except OSError as error:
             raise Invalid(Reason.BAD_TICKET, "cannot archive the ticket", path=path, error=error.strerror) from error
+
+
+def _name_ticket(chain_id: int, project_id: ProjectId, commitment: bytes) -> str:
+    return f"{chain_id}-{project_id}-{commitment.hex()}.json"
 
 
 def _get_model_path(path: Path) -> Path:

@@ -14,26 +14,27 @@ from tests.kit.chain.anvil import mine
 from tests.kit.chain.competition import ARTEFACTS, BAD, BEST, ENTRANTS, GOOD, TERMS, Contest, prepare_contest
 from tests.kit.chain.hooked_rpc import HookedRpc
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict
+from tests.kit.chain.releases import on_both_contracts, on_old_contracts
 from tests.kit.effects import Effects, Killed, MortalRpc, watch_folder
 from tests.kit.scoring.holdout import TEST_SET, TRAINING_FILE
 from tests.kit.waiting import within
 from zarathustra.chain import abi
+from zarathustra.chain.contract_releases import NEWEST, THIRD
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.chain.tokens import TokenContract
 from zarathustra.core.competition import Phase
-from zarathustra.core.entrant import MAX_BETTER_CLAIMS, Stage
+from zarathustra.core.entrant import Stage
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Micro
 from zarathustra.sdk.accounts.payment_journal import PaymentFolder
 from zarathustra.sdk.competitions.entering import Entrant, register
-from zarathustra.sdk.competitions.hosting import open_competition, release_test_set, save_test_set_copy
+from zarathustra.sdk.competitions.hosting import open_competition, release_test_set
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.gates import compute_data_digest
 from zarathustra.sdk.publishing.owner import publish_project
-from zarathustra.sdk.submissions.contributor import create_ticket
 from zarathustra.sdk.submissions.flow import enter
 from zarathustra.sdk.submissions.progress import fetch_progress
 from zarathustra.store.unixfs import compute_cid
@@ -42,6 +43,10 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 LARGE_GAIN = 5_000_000
 UNREACHABLE = "http://127.0.0.1:1"
+# Only the older sequence can enter a claim without revealing it.
+unentered_or_entered = pytest.mark.parametrize(
+    ("market", "has_entered"), [(NEWEST, False), (THIRD, True)], ids=["unentered", "entered"], indirect=["market"]
+)
 
 
 @pytest_asyncio.fixture
@@ -88,6 +93,7 @@ async def win(contest: Contest, number: int = 0) -> None:
     assert await fetch_reward(contest, number) == TERMS.reward_rate * scores.gain_lower_bound > 0
 
 
+@on_both_contracts
 async def test_best_entrant_is_paid_despite_a_false_claim_and_losers_stay_private(contest):
     for number, model in enumerate((BEST, GOOD, BAD)):
         await contest.register(number, model)
@@ -120,7 +126,7 @@ async def test_claim_overstated_by_a_millionth_fails_with_an_explanation(contest
     await contest.end_claims()
     await contest.resume(1)
     await contest.verify()
-    progress = await fetch_progress(contest.reader, contest.project_id, 1)
+    progress = await fetch_progress(contest.reader, contest.project_id, (await contest.fetch()).index)
     assert (progress.submission.outcome, progress.submission.gain_lower_bound) == (Outcome.NOT_IMPROVED, gain)
     assert "smaller than its author claimed" in progress.explanation
     await contest.keep("settle")
@@ -135,7 +141,7 @@ async def test_resume_claims_only_the_best_of_several_models(contest):
     assert await fetch_bonds(contest) == TERMS.bond
 
 
-@pytest.mark.parametrize("has_entered", [False, True])
+@unentered_or_entered
 async def test_next_claim_wins_when_the_better_one_is_never_revealed(contest, has_entered):
     silent = await contest.register(1, GOOD)
     await claim_best(contest)
@@ -154,21 +160,7 @@ async def test_next_claim_wins_when_the_better_one_is_never_revealed(contest, ha
     await win(contest)
 
 
-@pytest.mark.parametrize(
-    "better, stage", [(MAX_BETTER_CLAIMS, Stage.CLAIMED), (MAX_BETTER_CLAIMS + 1, Stage.OUTRANKED)]
-)
-async def test_resume_claims_unless_more_than_twenty_claims_are_better(contest, better, stage):
-    rival = contest.entrant(1)
-    tickets = [await create_ticket(rival, contest.project_id, compute_cid(BAD)) for _ in range(better)]
-    for ticket in tickets:
-        await rival.holdout.register(contest.project_id, rival.address, ticket.commitment)
-    await contest.register(0, BEST)
-    await contest.release()
-    for ticket in tickets:
-        await contest.claim(1, ticket, LARGE_GAIN)
-    assert (await contest.resume(0)).stage is stage
-
-
+@on_old_contracts
 async def test_claim_keeps_its_rank_and_wins_after_its_task_expires_twice(contest):
     await claim_best(contest)
     await contest.end_claims()
@@ -183,7 +175,7 @@ async def test_claim_keeps_its_rank_and_wins_after_its_task_expires_twice(contes
     assert await fetch_bonds(contest) == 0
 
 
-@pytest.mark.parametrize("has_entered", [False, True])
+@unentered_or_entered
 async def test_model_stays_private_during_a_pause_and_wins_afterwards(contest, has_entered):
     await claim_best(contest)
     await contest.end_claims()
@@ -201,6 +193,7 @@ async def test_model_stays_private_during_a_pause_and_wins_afterwards(contest, h
     await win(contest)
 
 
+@on_old_contracts
 async def test_closing_after_the_claims_refunds_the_bond_and_keeps_the_model_private(contest):
     await claim_best(contest)
     await contest.market.owner_market.close_project(contest.project_id)
@@ -208,6 +201,7 @@ async def test_closing_after_the_claims_refunds_the_bond_and_keeps_the_model_pri
     assert (await fetch_bonds(contest), await is_stored(contest, BEST)) == (0, False)
 
 
+@on_old_contracts
 async def test_unreleased_test_set_cancels_the_competition_and_refunds_the_owner(contest):
     await contest.register(0, BEST)
     await contest.warp((await contest.fetch()).release_from + 40 * 86_400)
@@ -221,6 +215,7 @@ async def test_unreleased_test_set_cancels_the_competition_and_refunds_the_owner
     assert credit == TERMS.pool + TERMS.budget - TERMS.fee
 
 
+@on_old_contracts
 async def test_resume_pays_no_bond_until_the_test_set_is_available(contest):
     await contest.register(0, BEST)
     await contest.warp((await contest.fetch()).release_from)
@@ -232,6 +227,7 @@ async def test_resume_pays_no_bond_until_the_test_set_is_available(contest):
     assert (await contest.resume(0)).stage is Stage.CLAIMED
 
 
+@on_old_contracts
 async def test_resume_pays_no_bond_if_the_sealed_test_set_is_malformed(prepared):
     garbage, owner = TEST_SET[:-4], prepared.owner
     template = await prepared.reader.market.fetch_project((await prepared.publish()).project_id)
@@ -250,6 +246,7 @@ async def test_resume_pays_no_bond_if_the_sealed_test_set_is_malformed(prepared)
     assert (await contest.fetch()).phase is Phase.NO_WINNER
 
 
+@on_old_contracts
 async def test_resume_does_not_claim_while_the_upload_service_is_unreachable(contest):
     await contest.register(0, BEST)
     await contest.release()
@@ -258,6 +255,7 @@ async def test_resume_does_not_claim_while_the_upload_service_is_unreachable(con
     assert (raised.value.reason, await fetch_bonds(contest)) == (Reason.DROP_BOX_FAILED, 0)
 
 
+@on_old_contracts
 async def test_entrant_uploads_its_copy_of_a_test_set_lost_after_the_claim(contest):
     await claim_best(contest)
     await contest.end_claims()
@@ -268,6 +266,7 @@ async def test_entrant_uploads_its_copy_of_a_test_set_lost_after_the_claim(conte
     assert await is_stored(contest, TEST_SET)
 
 
+@on_old_contracts
 async def test_resume_retries_a_node_failure_and_uploads_after_an_early_reveal(contest):
     await claim_best(contest)
     await contest.end_claims()
@@ -326,23 +325,6 @@ async def test_late_registration_or_ordinary_submit_is_rejected_without_a_ticket
     assert not [*contest.folder.rglob("*.json")]
 
 
-async def test_release_uploads_nothing_if_too_early_or_given_the_wrong_file(contest):
-    save_test_set_copy(TEST_SET)
-    with pytest.raises(Invalid, match="can be released from"):
-        await release_test_set(contest.owner, contest.project_id)
-    await contest.warp((await contest.fetch()).release_from)
-    with pytest.raises(Invalid, match="not the file that was sealed"):
-        await release_test_set(contest.owner, contest.project_id, TRAINING_FILE)
-    with pytest.raises(Retry):
-        await release_test_set(replace(contest, upload_url=UNREACHABLE).owner, contest.project_id)
-    assert not await is_stored(contest, TEST_SET)
-    assert not (await contest.fetch()).is_released
-
-    first, again = [await release_test_set(contest.owner, contest.project_id) for _ in range(2)]
-    assert (first.phase, first) == (Phase.CLAIMS, again)
-    assert await is_stored(contest, TEST_SET)
-
-
 async def test_unrunnable_competition_is_rejected_before_any_payment(prepared):
     terms, owner = await prepared.add_deadline(TERMS), prepared.owner
 
@@ -393,6 +375,7 @@ async def test_publish_killed_at_any_step_pays_once_and_opens_the_competition(pr
     assert allowed == 3  # before the payment, while it was pending, and while `open` was pending
 
 
+@on_both_contracts
 async def test_entrant_killed_at_any_step_resumes_and_pays_one_bond(contest):
     """Each step is killed after 0, 1, 2, … side effects, and resumes from the state that the last attempt left."""
     rpc, tickets, kills = contest.market.rpc, contest.tickets(0), 0

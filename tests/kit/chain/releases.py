@@ -1,0 +1,8 @@
+"""Pytest marks that choose which release of the contracts the `market` fixture deploys."""
+
+import pytest
+
+from zarathustra.chain.contract_releases import NEWEST, THIRD
+
+on_old_contracts = pytest.mark.parametrize("market", [THIRD], ids=["0.3.0"], indirect=True)
+on_both_contracts = pytest.mark.parametrize("market", [NEWEST, THIRD], ids=["current", "0.3.0"], indirect=True)

@@ -1,0 +1,167 @@
+"""The steps of an entrant that stakes a bond: claim the prize, reveal the model in its turn, and see it verified.
+
+A model is uploaded only after a simulated call shows that its reveal would succeed.
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from typing import Final
+
+from zarathustra.chain.calls import fetch_head
+from zarathustra.chain.holdout import require_holdout
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.formatting.competitions import describe_last_tasks
+from zarathustra.core.turn import Action, choose_action
+from zarathustra.core.types import BlockNumber, Micro, ProjectId, SubmissionIndex
+from zarathustra.sdk.accounts.payments import prepare_payment
+from zarathustra.sdk.competitions.local_models import LocalModels
+from zarathustra.sdk.competitions.positions import Position
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.projects.upload_service import find_upload_service
+from zarathustra.sdk.submissions.contributor import upload_model, uploading_model
+from zarathustra.sdk.submissions.extending import Extender
+from zarathustra.sdk.submissions.retrying import Notify, build_warning
+from zarathustra.sdk.submissions.tickets import Ticket
+from zarathustra.sdk.submissions.turns import fetch_turn
+
+LAST_TASKS: Final = 2  # with no more than these left, which is on the fifth day, the entrant is offered an extension
+MIN_UPLOAD_SECONDS: Final = 10
+
+
+class Claimant:
+    """Sends one account's transactions and uploads in a competition. Every method is safe to repeat."""
+
+    def __init__(
+        self, client: Client, project_id: ProjectId, models: LocalModels, notify: Notify, max_extensions: int | None
+    ) -> None:
+        self._client = client
+        self._reader = client.reader
+        self._project_id = project_id
+        self._models = models
+        self._notify = notify
+        self._max_extensions = max_extensions
+        self._extenders: dict[SubmissionIndex, Extender] = {}
+        self._next_upload: dict[Ticket, BlockNumber] = {}
+
+    async def prepare_claim(self, position: Position) -> None:
+        """Give the test set to the operators, unless they have already proved that they hold it.
+
+        If that fails, the claim goes ahead as long as the model can be uploaded, since operators may well find the test
+        set on the owner's node.
+        """
+        if position.competition.has_check:
+            return
+        try:
+            await self._upload_test_set(position)
+        except Retry:
+            await self._probe_uploads(position)
+            text = "The upload service did not take the test set, so operators must find it elsewhere on IPFS."
+            self._notify(build_warning(text))
+
+    async def claim(self, position: Position, gain: Micro) -> None:
+        """Pay the bond and claim the prize."""
+        project = await self._reader.market.fetch_stored_project(self._project_id)
+        holdout = require_holdout(self._reader.deployment, self._project_id).address
+        value = await prepare_payment(self._client, project.token, project.bond, to=holdout)
+        await self._client.holdout.claim(self._project_id, _get_ticket(position).commitment, gain, value=value)
+
+    async def enter(self, position: Position) -> None:
+        """Take the claim's turn. With a checked test set, this also uploads and reveals the model."""
+        ticket, holdout = _get_ticket(position), self._client.holdout
+        if position.competition.has_check:
+            opening = self._project_id, ticket.parameters_cid, ticket.salt
+            await holdout.validate_entry(*opening)
+            await self._require_unless_late(position, self._upload_model_if_due)
+            await holdout.enter_and_reveal(*opening)
+        else:
+            await self._require_unless_late(position, self._prepare_reveal)  # entering starts a much shorter deadline
+            await holdout.enter(self._project_id)
+
+    async def reveal(self, position: Position) -> None:
+        """Upload and reveal the model of a claim that was entered without it."""
+        client, ticket, index = self._client, _get_ticket(position), position.competition.index
+        reveal = self._project_id, index, ticket.parameters_cid, ticket.salt
+        try:
+            await client.market.validate_reveal(*reveal)
+        except Invalid:
+            if choose_action(await fetch_turn(self._reader, ticket, index)) is Action.STOP_CLOCK:
+                await client.market.advance_if_due(self._project_id)
+            raise
+        async with uploading_model(client, ticket, index, self._models.read_model(ticket)):
+            await client.market.reveal(*reveal)
+        await self._schedule_upload(ticket)
+
+    async def support_verification(self, position: Position) -> None:
+        """Keep a revealed claim from expiring, and keep its files available to the operators."""
+        ticket, index = _get_ticket(position), position.competition.index
+        action = choose_action(await fetch_turn(self._reader, ticket, index))
+        if action is Action.NOTHING:
+            return
+        await self._extend_if_due(position)
+        if action is Action.UPLOAD and self._models.has_model(ticket) and await self._upload_model_if_due(position):
+            with suppress(ZarathustraError):  # a missing test set delays the verdict, but is not the entrant's fault
+                await self._upload_test_set(position)
+
+    async def refund(self, position: Position) -> None:
+        await self._client.holdout.refund(self._project_id, position.number)
+
+    async def _require_unless_late(self, position: Position, prepare: Callable[[Position], Awaitable[object]]) -> None:
+        """Run `prepare`, and raise its error only in the first half of the turn.
+
+        A missed turn loses the bond for certain, whereas an upload can still succeed after the reveal.
+        """
+        seconds_left = position.competition.turn_until - (await fetch_head(self._reader.rpc)).timestamp_s
+        is_late = seconds_left <= (await self._reader.holdout.fetch_periods(self._project_id)).turn_time / 2
+        try:
+            async with asyncio.timeout(max(MIN_UPLOAD_SECONDS, seconds_left / 2)):
+                await prepare(position)
+        except TimeoutError:
+            return
+        except ZarathustraError:
+            if not is_late:
+                raise
+
+    async def _prepare_reveal(self, position: Position) -> None:
+        await self._probe_uploads(position)
+        with suppress(Retry):  # a precaution only: the service pinned the file before the claim
+            await self._upload_test_set(position)
+
+    async def _probe_uploads(self, position: Position) -> None:
+        """Raise if the model is missing, or the upload service is down."""
+        self._models.read_model(_get_ticket(position))
+        await find_upload_service(self._reader, self._project_id).probe(0)
+
+    async def _upload_model_if_due(self, position: Position) -> bool:
+        """Upload the model once for each of the operators' attempts, in case it was lost. Return whether it was due."""
+        ticket = _get_ticket(position)
+        if await self._reader.tasks.fetch_block_number() < self._next_upload.get(ticket, 0):
+            return False
+        await upload_model(self._client, ticket, self._models.read_model(ticket))
+        await self._schedule_upload(ticket)
+        return True
+
+    async def _schedule_upload(self, ticket: Ticket) -> None:
+        project = await self._reader.market.fetch_stored_project(self._project_id)
+        self._next_upload[ticket] = BlockNumber(await self._reader.tasks.fetch_block_number() + project.attempt_blocks)
+
+    async def _upload_test_set(self, position: Position) -> None:
+        test_set = await self._models.load_test_set(position.competition)
+        await find_upload_service(self._reader, self._project_id).put_test_set(test_set)
+
+    async def _extend_if_due(self, position: Position) -> None:
+        place = self._project_id, position.competition.index
+        if position.competition.has_check:
+            if (left := await self._reader.holdout.fetch_tasks_left(*place)) <= LAST_TASKS:
+                self._notify(build_warning(describe_last_tasks(*place, left)))
+        elif self._reader.deployment.get_release(self._project_id).has_guarantees:
+            return  # an expired claim gets another turn for free, and the owner cannot close the project meanwhile
+        if place[1] not in self._extenders:
+            self._extenders[place[1]] = Extender(self._client, *place, limit=self._max_extensions, notify=self._notify)
+        await self._extenders[place[1]].extend_if_due()
+
+
+def _get_ticket(position: Position) -> Ticket:
+    if position.ticket is None:
+        raise ValueError("a claim has a ticket")
+    return position.ticket

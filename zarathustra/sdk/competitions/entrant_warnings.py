@@ -1,0 +1,174 @@
+"""Finds the problems that an entrant can still fix: weak rules, too little money, and tickets on another machine."""
+
+import asyncio
+from collections.abc import Collection, Sequence
+from typing import Final
+
+from zarathustra.chain.block_time import fetch_block_seconds
+from zarathustra.chain.calls import fetch_head
+from zarathustra.chain.contracts import COIN
+from zarathustra.chain.events.search import EventSearch
+from zarathustra.chain.sending.pool import AccountView
+from zarathustra.chain.stored import StoredProject
+from zarathustra.chain.tokens import fetch_token_balance
+from zarathustra.core.competition import BOND_DIVISOR, Phase
+from zarathustra.core.entrant import Stage
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.formatting.amounts import ETH
+from zarathustra.core.formatting.dates import format_date
+from zarathustra.core.project import ProjectStatus, SubmissionStatus
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address, ProjectId, SubmissionIndex, Wei
+from zarathustra.sdk.competitions.positions import Entries, Position, fetch_entries
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.terms import MIN_QUORUM_BPS
+from zarathustra.sdk.submissions.retrying import Notify, build_warning
+from zarathustra.sdk.submissions.tickets import TicketFolder
+
+# Gas estimates with a margin. The measurements are in `contracts/snapshots`.
+CLAIM_GAS: Final = 300_000  # with a token's approval
+TURN_GAS: Final = 700_000  # entering and revealing
+PROJECTS_AT_ONCE: Final = 20  # anybody can create projects, and requests for all of them could flood the node
+BEFORE_CLAIMS_CLOSE: Final = frozenset({Phase.REGISTRATION, Phase.AWAITING_TEST_SET, Phase.CHECKING, Phase.CLAIMS})
+_MOVE: Final = "Run `zarathustra submission resume` where the ticket is, or name its folder with --tickets."
+
+
+async def fetch_weak_rules(reader: Reader, project_id: ProjectId) -> list[str]:
+    """Return a sentence for each rule of a competition that protects entrants less than the current defaults do."""
+    competition = await reader.holdout.fetch_competition(project_id)
+    project = await reader.market.fetch_stored_project(project_id)
+    has_guarantees = reader.deployment.get_release(project_id).has_guarantees
+    rules = {
+        "On these contracts (0.3.0), the owner can close the project at any time. If your revealed model then gets no "
+        "verdict, the owner has it without paying. False claims can also get their bonds back.": not has_guarantees,
+        "No part of the prize is guaranteed, and the owner can call the competition off until it releases the test "
+        "set.": has_guarantees and not competition.details.guaranteed,
+        "The test set is not sealed, so the owner can still choose it.": not any(competition.seal),
+        "The bond is less than a twentieth of the prize, so false claims that delay yours are cheap.": (
+            project.bond < project.max_reward // BOND_DIVISOR
+        ),
+        f"A verdict needs more than {project.quorum_bps / 100:g} % of the operators' stake, so a few operators can "
+        "block it.": project.quorum_bps > MIN_QUORUM_BPS,
+    }
+    found = [text for text, applies in rules.items() if applies]
+    return found if competition.has_check else [*found, await _describe_unchecked_sequence(reader, project)]
+
+
+async def _describe_unchecked_sequence(reader: Reader, project: StoredProject) -> str:
+    head, block_seconds = await fetch_head(reader.rpc), await fetch_block_seconds(reader.rpc)
+    minutes = max(1, round(project.max_attempts * project.attempt_blocks * block_seconds / 60))
+    end = format_date(int(head.timestamp_s + (project.open_until - head.number) * block_seconds) // 60 * 60)
+    return (
+        f"Claims open before operators have checked the test set. An evaluation lasts {minutes:,} min, and an outage "
+        f"of half that time can cost you the bond. A claim that has no verdict by about {end} is not paid."
+    )
+
+
+async def fetch_balance_warning(reader: Reader, account: Address, project: StoredProject, stage: Stage) -> str:
+    """Return a warning if an account cannot pay for the steps that it has ahead in a competition, and else ""."""
+    if stage.is_final or stage in (Stage.VERIFYING, Stage.REFUNDABLE):
+        return ""
+    view, has_claimed = AccountView(reader.rpc, account), stage.is_bond_at_risk
+    gas = Wei((TURN_GAS if has_claimed else CLAIM_GAS + TURN_GAS) * (await view.fetch_fees()).max_fee)
+    token, bond = await reader.tokens.fetch(project.token), Wei(0 if has_claimed else project.bond)
+    balance = await view.fetch_balance()
+    if project.token != COIN and (held := await fetch_token_balance(reader.rpc, project.token, account)) < bond:
+        holding = token.format(held)
+    elif balance < gas + (bond if project.token == COIN else 0):
+        holding = ETH.format(balance)
+    else:
+        return ""
+    if has_claimed:
+        return f"Your balance of {holding} may not cover the gas at your turn. Add ETH, or you may lose the bond."
+    return (
+        f"Your balance of {holding} cannot cover the bond of {token.format(bond)} and gas. Add funds before claims "
+        "open, or you cannot claim the prize."
+    )
+
+
+async def fetch_registration_warning(reader: Reader, folder: TicketFolder, account: Address, entries: Entries) -> str:
+    """Return a warning if an account has registrations that could still claim, but not their tickets, and else "".
+
+    This is no error, because anybody can register a commitment for any author.
+    """
+    if entries.competition.phase not in BEFORE_CLAIMS_CLOSE:
+        return ""
+    project_id, chain_id = entries.project_id, reader.deployment.chain_id
+    search = EventSearch(reader.rpc, reader.deployment)
+    try:
+        registered = await search.find_registrations(project_id, account, entries.project.created_at)
+    except Retry:  # many public nodes serve no old logs
+        return f"The node cannot list your registrations in project {project_id}, so some may have no ticket here."
+    unclaimed = set(registered) - {one.claim.commitment for one in entries.claimed if one.claim}
+    missing = sum(not folder.has_ticket(chain_id, project_id, one) for one in unclaimed)
+    if not missing:
+        return ""
+    return (
+        f"Project {project_id} has {missing} registration{'s' * (missing > 1)} of this account with no ticket in "
+        f"{folder.path}. This machine cannot claim with such a model. {_MOVE} If you did not register it, ignore this."
+    )
+
+
+def find_claim_without_ticket(folder: TicketFolder, claimed: Sequence[Position]) -> Invalid | None:
+    """Return an error if one of an account's claims still needs its author, and its ticket is not on this machine."""
+    for one in claimed:
+        if one.ticket is None and (one.stage.is_bond_at_risk or one.stage is Stage.VERIFYING):
+            what = f"claim {one.number} in project {one.project_id}"
+            return _build_error(folder, what, one.project_id, stage=one.stage.value)
+    return None
+
+
+async def find_missing_tickets(
+    reader: Reader, folder: TicketFolder, account: Address, notify: Notify, *, attended: Collection[ProjectId] = ()
+) -> list[Invalid]:
+    """Search all projects for bonds that an account will lose because their tickets are not in `folder`.
+
+    Returns an error for each, and warns about registrations without a ticket. The competitions in `attended` are
+    skipped. Bonds are read from the contracts' state, so this also works with a node that has pruned its logs.
+    """
+
+    async def search(project_id: ProjectId) -> list[Invalid]:
+        project = await reader.market.fetch_stored_project(project_id)
+        is_live = project.status in (ProjectStatus.BASELINE, ProjectStatus.OPEN)
+        if not is_live and project.head == project.submission_count:
+            return []
+        competition = await reader.holdout.fetch_competition(project_id)
+        if not competition.deadline:
+            return await _find_commits_without_ticket(reader, folder, account, project_id, project)
+        if competition.phase.is_over:
+            return []
+        found = folder.list_open(reader.deployment, account).tickets
+        own = [ticket for _path, ticket in found if ticket.project_id == project_id]
+        entries = await fetch_entries(reader, project_id, account, own)
+        if warning := await fetch_registration_warning(reader, folder, account, entries):
+            notify(build_warning(warning))
+        error = find_claim_without_ticket(folder, entries.claimed)
+        return [error] if error else []
+
+    ids = [one for one in await reader.market.fetch_project_ids() if one not in attended]
+    errors: list[Invalid] = []
+    for first in range(0, len(ids), PROJECTS_AT_ONCE):
+        for found in await asyncio.gather(*map(search, ids[first : first + PROJECTS_AT_ONCE])):
+            errors += found
+    return errors
+
+
+async def _find_commits_without_ticket(
+    reader: Reader, folder: TicketFolder, account: Address, project_id: ProjectId, project: StoredProject
+) -> list[Invalid]:
+    hidden = {}
+    for index in range(project.head, project.submission_count):
+        stored = await reader.market.fetch_stored_submission(project_id, SubmissionIndex(index))
+        if stored.contributor == account and stored.status is SubmissionStatus.COMMITTED:
+            hidden[index] = stored.content
+    # The folder is read last, because a ticket is saved before its commit.
+    known = {ticket.commitment for _path, ticket in folder.list_open(reader.deployment, account).tickets}
+    missing = [index for index, commitment in hidden.items() if commitment not in known]
+    return [_build_error(folder, f"submission {index} of project {project_id}", project_id) for index in missing]
+
+
+def _build_error(folder: TicketFolder, what: str, project_id: ProjectId, **details: object) -> Invalid:
+    message = f"this account has a bond at stake with {what}, but its ticket is not in {folder.path}"
+    error = Invalid(Reason.BAD_TICKET, message, project_id=project_id, **details)
+    error.add_note(f"Without the ticket and its model, you can lose the bond. {_MOVE}")
+    return error

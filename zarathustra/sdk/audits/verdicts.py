@@ -9,7 +9,11 @@
 A claim in a competition must reach its claimed gain to be IMPROVED, and has two more checks:
 
     claim      the model was registered before the deadline, and scored on the committed test set
-    reward     the market paid the reward that the project's terms give for the lower confidence bound
+    reward     the market paid the reward that the project's terms give for the gain
+
+The operators' check of a released test set has one more:
+
+    test set   the owner's baseline was scored on the committed test set
 """
 
 from collections.abc import Callable, Mapping
@@ -25,7 +29,7 @@ from zarathustra.core.digests import Domain, evaluation_hash, input_hash, report
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import TaskSubmitted
 from zarathustra.core.keccak import keccak
-from zarathustra.core.outcomes import Outcome
+from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.promotion import Scores, scores_agree
 from zarathustra.core.quorum import is_approved
 from zarathustra.core.reasons import Reason
@@ -43,7 +47,6 @@ from zarathustra.sdk.evaluation.dry_runs import Evaluate, evaluate_jailed, judge
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.download import fetch_referenced_file
 from zarathustra.sdk.projects.quotes import compute_reward
-from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.submissions.progress import fetch_events
 from zarathustra.signing.backends import FAST, load_backend
 from zarathustra.wire.evaluator import EvaluateRequest
@@ -81,6 +84,7 @@ class Evidence:
     worse_tolerance: Micro
     outcome: Outcome
     claimed: ClaimEvidence | None = None
+    checked: Competition | None = None  # set if the submission is the check of this competition's test set
 
     @property
     def seed(self) -> Seed:
@@ -93,6 +97,8 @@ def check_evidence(evidence: Evidence) -> Mapping[str, str]:
     problems = {name: _run_check(check, evidence) for name, check in CHECKS.items()}
     if evidence.claimed is not None:
         problems |= {name: _run_check(check, evidence, evidence.claimed) for name, check in CLAIM_CHECKS.items()}
+    if evidence.checked is not None:
+        problems["test set"] = _run_check(_check_test_set, evidence, evidence.checked)
     return problems
 
 
@@ -119,6 +125,7 @@ async def collect_evidence(
     task = await reader.tasks.fetch_task(task_id)
     header = await reader.tasks.fetch_seed_header(task.seed_block)
     project = await reader.market.fetch_stored_project(project_id)
+    competition = await reader.holdout.fetch_competition(project_id)
     deployment = reader.deployment
     task_seed = deployment.derive_seed(task, header)
     return Evidence(
@@ -134,15 +141,16 @@ async def collect_evidence(
         min_gain=project.min_gain,
         worse_tolerance=project.worse_tolerance,
         outcome=(await reader.market.fetch_submission(project_id, index)).outcome,
-        claimed=await _fetch_claim_evidence(reader, project, task, last.block_number),
+        claimed=await _fetch_claim_evidence(reader, project, competition, task, last.block_number),
+        checked=competition if competition.is_check(index) else None,
     )
 
 
 async def _fetch_claim_evidence(
-    reader: Reader, project: StoredProject, task: Task, settled_at: BlockNumber | None
+    reader: Reader, project: StoredProject, competition: Competition, task: Task, settled_at: BlockNumber | None
 ) -> ClaimEvidence | None:
     project_id, index = task.project_id, task.submission_index
-    if not task.input.data or not await is_in_competition(reader, project_id):  # a baseline has no gate data
+    if not task.input.data or not competition.deadline or competition.is_check(index):  # a baseline has no data
         return None
     search = EventSearch(reader.rpc, reader.deployment)
     number = await search.find_claim(project_id, index, project.created_at)
@@ -150,7 +158,7 @@ async def _fetch_claim_evidence(
         raise Retry(Reason.RPC_ERROR, "the node lacks the events of the claim", submission=index)
     return ClaimEvidence(
         project=project,
-        competition=await reader.holdout.fetch_competition(project_id),
+        competition=competition,
         number=number,
         claim=await reader.holdout.fetch_claim(project_id, number),
         reward=await search.find_reward(project_id, index, settled_at),
@@ -169,7 +177,7 @@ async def _fetch_request(reader: Reader, task: Task, task_seed: Seed) -> Evaluat
         challenger=await fetch(given.challenger_cid, max_bytes=MAX_PARAMETERS_BYTES),
         seed=task_seed,
         rounds=given.rounds,
-        k=given.k,
+        k=task.k,
         alpha_ppm=given.alpha_ppm,
         data=await fetch_referenced_file(reader, evaluator, data=given.data),
         base=await fetch_referenced_file(reader, architecture),
@@ -217,6 +225,8 @@ def _check_outcome(evidence: Evidence) -> None:
     scores = Scores.of(evidence.posted.evaluation)
     required = evidence.min_gain if evidence.claimed is None else evidence.claimed.claim.gain
     expected = judge(scores, min_gain=required, worse_tolerance=evidence.worse_tolerance)
+    if evidence.checked is not None and scores.code is Code.VALID:
+        expected = Outcome.NOT_IMPROVED  # the baseline against itself cannot win, whatever the minimum gain
     if evidence.outcome is not expected:
         raise _wrong_verdict_error(
             "the contract's outcome does not follow from the scores",
@@ -226,18 +236,22 @@ def _check_outcome(evidence: Evidence) -> None:
 
 
 def _check_claim(evidence: Evidence, claimed: ClaimEvidence) -> None:
-    competition, data = claimed.competition, evidence.task.input.data
-    if claimed.claim.registered_at >= competition.deadline:
+    if claimed.claim.registered_at >= claimed.competition.deadline:
         raise _wrong_verdict_error(
             "the model was registered after the deadline", registered_at=claimed.claim.registered_at
         )
+    _check_test_set(evidence, claimed.competition)
+
+
+def _check_test_set(evidence: Evidence, competition: Competition) -> None:
+    data = evidence.task.input.data
     if data != competition.data or (any(competition.seal) and keccak(data) != competition.seal):
         raise _wrong_verdict_error("the model was not scored on the sealed test set", scored_on=data.hex())
 
 
 def _check_reward(evidence: Evidence, claimed: ClaimEvidence) -> None:
-    bound = evidence.posted.evaluation.gain_lower_bound
-    expected = compute_reward(claimed.project, bound) if evidence.outcome is Outcome.IMPROVED else 0
+    gain, guaranteed = evidence.posted.evaluation.gain_lower_bound, claimed.competition.details.guaranteed
+    expected = compute_reward(claimed.project, gain, guaranteed) if evidence.outcome is Outcome.IMPROVED else 0
     if claimed.reward != expected:
         raise _wrong_verdict_error("the market granted another reward", expected=expected, found=claimed.reward)
 
@@ -252,7 +266,7 @@ CHECKS: Mapping[str, Callable[[Evidence], None]] = {
 CLAIM_CHECKS: Mapping[str, Callable[[Evidence, ClaimEvidence], None]] = {"claim": _check_claim, "reward": _check_reward}
 
 
-def _run_check(check: Callable[..., None], *evidence: Evidence | ClaimEvidence) -> str:
+def _run_check(check: Callable[..., None], *evidence: Evidence | ClaimEvidence | Competition) -> str:
     try:
         check(*evidence)
     except Invalid as error:

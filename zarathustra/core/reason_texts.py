@@ -45,7 +45,7 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
     "bad_graph": "Nodes must have unique ids, take only earlier nodes as inputs, and contribute to an output.",
     "not_finite": "A weight or an output is not a finite number.",
     "out_of_range": "A weight or a score is outside its allowed range.",
-    "bad_evaluator": "The file is neither a valid JSON evaluator nor an accepted Python evaluator.",
+    "bad_evaluator": "The evaluator is malformed, or does not fit the project's architecture or data.",
     "bad_data": "The project's data set or base model is malformed, or does not match its declaration.",
     "unstable": "The score depends on rounding, so different machines would disagree.",
     "timeout": "This machine did not finish the evaluation in time. This is not a verdict on the model.",

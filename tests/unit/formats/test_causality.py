@@ -48,6 +48,9 @@ CAUSAL: list[list[Layer]] = [
     convolve(padding=4, dilation=2),
     convolve(padding=3),
     regroup(("Softmax", {}), shape=(SIZE, 2, 2)),
+    regroup(("MatMul", {}), shape=(SIZE, 2, 2)),
+    regroup(("Softmax", {}), shape=(2 * SIZE, 2)),
+    [TRANSPOSE, *regroup(("Tanh", {}), shape=(SIZE * SIZE,)), TRANSPOSE],
     regroup(("MeanPool", {"dim": 1}), shape=(1, SIZE, SIZE)),
 ]
 LEAKY: list[list[Layer]] = [
@@ -62,6 +65,8 @@ LEAKY: list[list[Layer]] = [
     convolve(padding=2, start=1),
     convolve(padding=2, dilation=2),
     regroup(("Softmax", {}), shape=(2, 2 * SIZE)),
+    regroup(TRANSPOSE, shape=(2 * SIZE, 2)),
+    [TRANSPOSE, *regroup(("GRU", {"input_size": 1, "hidden_size": 1}), shape=(SIZE * SIZE, 1)), TRANSPOSE],
 ]
 TWO_INPUTS = ("Add", "Concat", "MatMul")
 

@@ -12,6 +12,7 @@ from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, Cid, Micro, ProjectId, Wei
 from zarathustra.formats.architecture import CUDA, OPEN_FORMAT, SUCCESSORS, Architecture
+from zarathustra.formats.causality import validate_causality
 from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.goals import Goal
 from zarathustra.formats.legacy import describe_small_columns, validate_no_leak
@@ -20,7 +21,7 @@ from zarathustra.formats.model_file import read_model
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
 from zarathustra.formats.python_evaluator import is_python, prepare_python
-from zarathustra.formats.versions import EVALUATOR_3, find_level
+from zarathustra.formats.versions import find_level, find_opt_in_format
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.sdk.accounts.payment_journal import Payment
 from zarathustra.sdk.accounts.payments import prepare_payment, validate_token
@@ -62,7 +63,8 @@ CUDA_TOLERANCE = Micro(10)  # GPU models use different kernels, so their scores 
 def check_artefacts(artefacts: Artefacts, *, rounds: int) -> None:
     """Validate a project's files as operators will, before anything is paid. Raises Invalid with the cause.
 
-    This also rejects a causal model on the `exact` engine, which operators would score incorrectly.
+    In any format, this also rejects a language model that could see the tokens that it predicts, and a causal model on
+    the `exact` engine, which operators would score incorrectly.
     """
     architecture = parse_any_architecture(artefacts.architecture)
     if isinstance(architecture, Architecture):
@@ -73,6 +75,8 @@ def check_artefacts(artefacts: Artefacts, *, rounds: int) -> None:
         prepare_python(architecture, artefacts.evaluator, artefacts.data, rounds)
     else:
         evaluator = prepare_evaluator(architecture, artefacts.evaluator, artefacts.data, rounds)
+        if evaluator.goals[0].definition.is_language_model:
+            validate_causality(architecture)
         validate_integers(architecture, evaluator)
         shapes = dict(zip(architecture.outputs, architecture.output_shapes, strict=True))
         for goal in evaluator.goals:
@@ -127,8 +131,8 @@ def validate_engine(artefacts: Artefacts, terms: Terms, network: Network) -> Non
     if is_open_architecture(artefacts.architecture) and OPEN_FORMAT not in network.formats:
         why = f"this network's operators have not enabled open architectures ({OPEN_FORMAT})"
         raise Invalid(Reason.BAD_TERMS, f"{why}: for a table, run `project init` with --fixed-architecture")
-    if find_level(artefacts.evaluator) and EVALUATOR_3 not in network.formats:
-        why = f"this network's operators have not enabled {EVALUATOR_3}: remove the level, and use the earlier format"
+    if find_level(artefacts.evaluator) and (needed := find_opt_in_format(artefacts.evaluator)) not in network.formats:
+        why = f"this network's operators have not enabled {needed}: remove the level, and use the earlier format"
         raise Invalid(Reason.BAD_TERMS, why)
     if engine == CUDA and terms.tolerance < CUDA_TOLERANCE:
         raise Invalid(Reason.BAD_TERMS, f"tolerance: must be at least {CUDA_TOLERANCE} for the engine {CUDA}")

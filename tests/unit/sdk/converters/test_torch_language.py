@@ -3,6 +3,7 @@
 import json
 import os
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +15,7 @@ from torch.nn import functional
 
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import LARGE, parse_architecture
+from zarathustra.formats.causality import validate_causality
 from zarathustra.scoring.model import save_parameters
 from zarathustra.sdk.converters.torch import from_adapted, from_torch, to_torch
 from zarathustra.sdk.files.weights import encode_model, fit_parameters
@@ -85,6 +87,7 @@ def test_primitive_operations_are_fused_into_the_equivalent_ops() -> None:
     assert list_ops(architecture) == ["Embedding", "RMSNorm", *attention, *gated, "RMSNorm", "Linear"]
     turns = {node["args"]["base"] for node in json.loads(architecture)["nodes"] if node["op"] == "Rotary"}
     assert turns == {500.0}
+    validate_causality(replace(parse_architecture(architecture), engine="float32"))
     torch.testing.assert_close(to_torch(architecture, parameters)(tokens), model(tokens), atol=1e-4, rtol=1e-4)
 
 
@@ -171,6 +174,7 @@ def test_rotary_embedding_traced_on_padding_works_for_other_tokens(
     architecture, parameters = from_torch(model, torch.zeros(1, 40, dtype=torch.int64))
 
     torch.testing.assert_close(to_torch(architecture, parameters)(tokens), model(tokens), atol=1e-5, rtol=1e-4)
+    validate_causality(replace(parse_architecture(architecture), engine="float32"))
     if added is not None:
         assert parse_architecture(architecture).parameters == sum(one.numel() for one in model.parameters()) + added
 
@@ -238,6 +242,7 @@ def test_transformers_model_converts_without_changes(family: str, length: int, t
     architecture, parameters = from_torch(model, torch.zeros_like(tokens), engine=LARGE)
 
     parsed = parse_architecture(architecture)
+    validate_causality(replace(parsed, engine="float32"))
     assert parsed.parameters <= 1.01 * sum(one.numel() for one in model.parameters())
     torch.testing.assert_close(to_torch(architecture, parameters)(tokens), model(tokens).logits, atol=1e-4, rtol=1e-3)
 

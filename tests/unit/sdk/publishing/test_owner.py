@@ -11,12 +11,14 @@ from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.paths import ROOT
 from tests.kit.scoring.adapters import ADAPTED, BASE, build_adapter
 from tests.kit.scoring.artefacts import SQUARE_ROWS, build_squares, data_evaluator, python_data_evaluator
+from tests.kit.scoring.languages import language_job
 from tests.kit.simnet.projects import ARTEFACTS
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Micro, Wei
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.publishing.owner import check_artefacts, check_engine_rounding, validate_engine
+from zarathustra.store.unixfs import compute_cid
 
 DATA = build_squares()
 ADAPTER = replace(ARTEFACTS, architecture=ADAPTED, parameters=build_adapter(0.5), base=BASE)
@@ -71,6 +73,14 @@ def test_causal_model_on_the_exact_engine_is_rejected_with_a_fix() -> None:
     language = (ROOT / "examples" / "language" / "architecture.json").read_bytes()
     with pytest.raises(Invalid, match=r'see later tokens.*set "engine": "float32".*node=block1_mixed'):
         check_artefacts(replace(ARTEFACTS, architecture=language.replace(b'"float32"', b'"exact"')), rounds=16)
+
+
+def test_language_model_that_can_look_ahead_is_rejected_in_an_older_format_too() -> None:
+    job = language_job()
+    model = job.architecture.replace(b'"exact"', b'"float32"').replace(b'"causal": true', b'"causal": false')
+    evaluator = job.evaluator.replace(b"bafk", compute_cid(job.data).encode())
+    with pytest.raises(Invalid, match=r"node 'mixed' \(Attention\) is not provably causal"):
+        check_artefacts(Artefacts(model, job.parameters, evaluator, ARTEFACTS.metadata, job.data), rounds=16)
 
 
 def test_engine_warning_for_an_unscaled_table_suggests_a_fix() -> None:

@@ -10,10 +10,14 @@ from safetensors.numpy import load
 from tests.kit.scoring.artefacts import SEED
 from tests.kit.scoring.engines import score_job
 from zarathustra.core.errors import Invalid
+from zarathustra.core.promotion import LEVEL
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.token_stream import TOKENIZER
+from zarathustra.formats.versions import EVALUATOR_4, OPT_IN_FORMATS, find_format, find_level
 from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.publishing.owner import check_artefacts
+from zarathustra.sdk.templates.folders import create_from_data
 from zarathustra.sdk.templates.texts import build_text_start
 
 TEXT = "".join(f"{number} is followed by {number + 1}.\n" for number in range(600))
@@ -44,6 +48,11 @@ def test_byte_level_text_project_is_scored_in_bits_per_byte(tmp_path: Path) -> N
 
     assert all(-5_000_000 < score < -3_500_000 for score in run.scores)  # about the entropy of letter frequencies
     assert run.largest_difference > 0
+
+    create_from_data(tmp_path / "new", artefacts, start.rounds, formats=OPT_IN_FORMATS)
+    written = load_project(tmp_path / "new").artefacts
+    check_artefacts(written, rounds=start.rounds)
+    assert (find_format(written.evaluator), find_level(written.evaluator)) == (EVALUATOR_4, LEVEL)
 
 
 @pytest.mark.skipif(find_spec("tokenizers") is None, reason="`python -m tools.models` installs tokenizers")

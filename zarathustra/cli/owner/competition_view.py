@@ -28,6 +28,7 @@ def describe_competition(found: Listing, competition: Competition, measure: Meas
     winner = f"submission {project.champion_index}, {measure.format_score(project.champion_score)} on the test set"
     is_lost = details.guaranteed and details.ending in (Ending.WITHHELD, Ending.UNUSABLE)
     is_early = competition.phase in (Phase.REGISTRATION, Phase.AWAITING_TEST_SET)
+    caveat = GUARANTEE_CAVEAT if details.guaranteed else OWNER_CAVEAT
     described = {
         "competition": describe_phase(competition),
         "deadline": "" if competition.phase is Phase.REGISTRATION else format_date(competition.deadline),
@@ -38,7 +39,7 @@ def describe_competition(found: Listing, competition: Competition, measure: Meas
         "forfeited": f"{found.format_amount(details.guaranteed)}, to the network's treasury" if is_lost else "",
         "licence": found.metadata.licence if found.metadata else "",
         "can be cancelled": describe_cancel_period(competition) if is_early and competition.has_check else "",
-        "note": "" if competition.phase.is_over else GUARANTEE_CAVEAT if details.guaranteed else OWNER_CAVEAT,
+        "note": "" if competition.phase.is_over else caveat,
     }
     return {label: text for label, text in described.items() if text}
 

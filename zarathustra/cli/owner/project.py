@@ -70,19 +70,22 @@ def project() -> None:
 @network_option
 def show(network: Network, project_id: int, as_json: bool) -> None:
     """Show a project's description, terms, champion and latest submissions."""
+    from zarathustra.sdk.competitions.entrant_warnings import fetch_weak_rules
     from zarathustra.sdk.competitions.luck import describe_luck
     from zarathustra.sdk.projects.engines import fetch_engine_warning
     from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
 
-    async def fetch_project_details(reader: Reader) -> tuple[Listing, "Measure", list[Claim], str, str]:
+    async def fetch_project_details(reader: Reader) -> tuple[Listing, "Measure", list[Claim], str, list[str]]:
         project = ProjectId(project_id)
         listing, claims = await fetch_listing(reader, project), await reader.holdout.fetch_claims(project)
         measure = await fetch_measure(reader, project)
-        luck = await describe_luck(reader, project, measure)
-        return listing, measure, claims, luck, await fetch_engine_warning(reader, project)
+        warnings = [await fetch_engine_warning(reader, project)]
+        if listing.competition and listing.competition.phase is Phase.REGISTRATION:
+            warnings += await fetch_weak_rules(reader, project)
+        return listing, measure, claims, await describe_luck(reader, project, measure), warnings
 
-    found, measure, claims, luck, warning = read(network, fetch_project_details)
-    if warning:
+    found, measure, claims, luck, warnings = read(network, fetch_project_details)
+    for warning in filter(None, warnings):
         click.echo(wrap(f"warning: {warning}", indent=0), err=True)
     if as_json:
         echo_json({**vars(found), "claims": claims, "luck": luck or None})

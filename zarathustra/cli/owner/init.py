@@ -90,12 +90,13 @@ class DeadlineType(click.ParamType):
     help="Your data: a table (CSV, Parquet, Feather, Excel, JSON or npz, also compressed), a folder with a "
     "subfolder of images for each class, or a .txt file.",
 )
+@click.option("--target", metavar="COLUMN", help="The column to predict.")
 @click.option(
-    "--target",
-    "targets",
+    "--extra-target",
+    "other_targets",
     multiple=True,
     metavar="COLUMN",
-    help="The column to predict. Repeat it for several numeric targets, whose scores are averaged.",
+    help="Another numeric column to predict. Can be repeated. The score is the mean over all targets.",
 )
 @click.option(
     "--holdout", type=float, metavar="SHARE", help="The fraction of the rows to hide as the test set, e.g. 0.3."
@@ -176,8 +177,6 @@ def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bo
 
     Without --data, it is a small example that you can publish as it is, or adapt.
     """
-    targets = options.pop("targets")
-    options |= {"target": targets[0] if targets else None, "other_targets": targets[1:]}
     given = {name: value for name, value in options.items() if _is_given(name, value)}
     _validate_options(context, given, has_data=data is not None)
     path = load_context_profile(context).network
@@ -216,7 +215,6 @@ def _is_given(name: str, value: object) -> bool:
 def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_data: bool) -> None:
     """Raise a usage error for an option that would have no effect."""
     flags = {parameter.name: parameter.opts[0] for parameter in context.command.params}
-    flags |= {"target": "--target", "other_targets": "a second --target"}
     is_competition = "holdout" in given or "after" in given
     rules = (
         (not has_data, (*COLUMN_OPTIONS, *COMPETITION_OPTIONS, "tokenizer", "holdout", "after"), "needs --data"),

@@ -85,11 +85,14 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.cli.context.WholeRange": "zarathustra.cli.context.StrictIntRange",
     "zarathustra.cli.contributor.follow.tell_outcome": "zarathustra.cli.contributor.follow.print_outcome",
     "zarathustra.cli.contributor.session.Desk": "zarathustra.cli.contributor.session.Session",
+    "zarathustra.cli.contributor.submission.Failures": "zarathustra.cli.contributor.resuming.Failures",
+    "zarathustra.cli.contributor.submission.Run": "zarathustra.cli.contributor.resuming.Run",
     "zarathustra.cli.output.echo_answer": "zarathustra.cli.output.echo_command_result",
     "zarathustra.cli.output.outlive_output": "zarathustra.cli.output.ignore_output_errors",
     "zarathustra.cli.owner.check.show_models": "zarathustra.cli.owner.check.with_scoring_progress",
     "zarathustra.compat.project_folder.fetch_named": "zarathustra.sdk.projects.download.fetch_referenced_file",
     "zarathustra.core.bounded_dict.Newest": "zarathustra.core.bounded_dict.BoundedDict",
+    "zarathustra.core.entrant.MAX_BETTER_CLAIMS": "zarathustra.compat.replaced.MAX_BETTER_CLAIMS",
     "zarathustra.core.ssrf.may_reach": "zarathustra.core.ssrf.is_allowed_host",
     "zarathustra.core.task.is_last_time": "zarathustra.core.task.is_near_deadline",
     "zarathustra.core.unknown_keys.add_back": "zarathustra.core.unknown_keys.restore_unknown_entries",
@@ -196,6 +199,7 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.sdk.competitions.drafts.PseudoValues": "zarathustra.sdk.baselines.validation.PseudoValues",
     "zarathustra.sdk.competitions.drafts.Validation": "zarathustra.sdk.baselines.validation.Validation",
     "zarathustra.sdk.competitions.drafts.score_outputs": "zarathustra.sdk.baselines.validation.score_outputs",
+    "zarathustra.sdk.competitions.entering.TEST_SETS": "zarathustra.sdk.competitions.local_models.TEST_SETS",
     "zarathustra.sdk.competitions.hosting.keep_test_set": "zarathustra.sdk.competitions.hosting.save_test_set_copy",
     "zarathustra.sdk.competitions.hosting.try_test_set": (
         "zarathustra.sdk.competitions.hosting.validate_baseline_on_test_set"

@@ -1,8 +1,8 @@
-"""Released functions that are no longer used, because standard Ethereum libraries now do their job."""
+"""Released names that are no longer used, mostly because standard Ethereum libraries now do their job."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Final
 
 from zarathustra.system.recursion_limit import preserve_recursion_limit
 
@@ -10,6 +10,8 @@ with preserve_recursion_limit():
     import rlp
     from eth_account import Account
     from eth_keyfile.keyfile import decode_keyfile_json
+
+MAX_BETTER_CLAIMS: Final = 20  # deprecated: the limit now follows from a competition's prize and bond
 
 
 def encode_list(fields: Sequence[Any]) -> bytes:

@@ -43,7 +43,7 @@ from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.projects.upload_service import find_upload_service, validate_upload
 from zarathustra.sdk.submissions.contributor import create_ticket, find_open_tickets, fit_to_project
-from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice, skip_repeats
+from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning, log_notice, skip_repeats
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.store.unixfs import compute_cid
 
@@ -137,8 +137,9 @@ class Entrant:
         """Load the local records (tickets) of the models that the account has registered in a competition.
 
         The callback `tell` receives each update of the account's `Position`, and each temporary error that will be
-        retried. `notify` receives each warning once. `max_extensions` limits the evaluations that are prepaid if
-        operators give no verdict. Raises Invalid(BAD_TICKET) if the folder has no unfinished entry in the project.
+        retried. `notify` receives each warning once, and those errors too if there is no `tell`. `max_extensions`
+        limits the evaluations that are prepaid if operators give no verdict. Raises Invalid(BAD_TICKET) if the folder
+        has no unfinished entry in the project.
         """
         self._client = client
         self._folder = tickets
@@ -177,10 +178,11 @@ class Entrant:
                 is_waiting = until_final or is_staked
                 position = await self._choose_position(entries)
                 self._tell(position)
+                if position.stage is Stage.CLAIMABLE:  # a claim that fails would keep the warnings from being shown
+                    await self._warn(entries, position)
                 if await self._take_due_step(entries, position):
                     continue
-                with suppress(ZarathustraError):
-                    await self._warn(entries, position)
+                await self._warn(entries, position)
             except ZarathustraError as error:
                 may_wait = (is_waiting or self._may_have_claimed) and clock() < end
                 if not may_wait or not self._report(error, is_staked=is_staked):
@@ -192,10 +194,10 @@ class Entrant:
 
     def _report(self, error: ZarathustraError, *, is_staked: bool) -> bool:
         """Report an error that waiting may cure, and return whether it is one."""
-        if isinstance(error, Retry):
+        if isinstance(error, Retry) and self._tell is not tell_nobody:
             self._tell(error)
-        elif error.reason in FIXABLE or is_staked or self._may_have_claimed:
-            self._notify(build_warning(f"{error}. This is retried."))
+        elif isinstance(error, Retry) or error.reason in FIXABLE or is_staked or self._may_have_claimed:
+            self._notify(Notice("retrying", str(error), is_warning=True))
         else:
             return False
         return True
@@ -337,17 +339,20 @@ class Entrant:
 
     async def _warn(self, entries: Entries, position: Position) -> None:
         """Warn about anything that will stop a later step, at each new stage and now and then while waiting."""
+        with suppress(ZarathustraError):  # advice must not stop a step, and the next pass tries again
+            moment = position.stage, await self._client.reader.tasks.fetch_block_number() // WARNING_BLOCKS
+            if moment != self._warned_at:
+                for text in await self._find_warnings(entries, position.stage):
+                    self._notify(build_warning(text))
+                self._warned_at = moment
+
+    async def _find_warnings(self, entries: Entries, stage: Stage) -> list[str]:
         reader, account = self._client.reader, self._client.address
-        moment = position.stage, await reader.tasks.fetch_block_number() // WARNING_BLOCKS
-        if moment == self._warned_at:
-            return
         warnings = [
-            await fetch_balance_warning(reader, account, entries.project, position.stage),
+            await fetch_balance_warning(reader, account, entries.project, stage),
             await fetch_registration_warning(reader, self._folder, account, entries),
         ]
         if entries.competition.phase in BEFORE_CLAIMS_CLOSE - {Phase.CLAIMS}:  # later, it is an error
             missing = [one for one in entries.unclaimed if not self._models.has_model(one)]
             warnings += [str(build_missing_model_error(one)) for one in missing]
-        for text in filter(None, warnings):
-            self._notify(build_warning(text))
-        self._warned_at = moment
+        return [text for text in warnings if text]

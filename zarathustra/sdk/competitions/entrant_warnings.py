@@ -81,8 +81,8 @@ async def fetch_balance_warning(reader: Reader, account: Address, project: Store
     if has_claimed:
         return f"Your balance of {holding} may not cover the gas at your turn. Add ETH, or you may lose the bond."
     return (
-        f"Your balance of {holding} cannot cover the bond of {token.format(bond)} and gas. Add funds before claims "
-        "open, or you cannot claim the prize."
+        f"Your balance of {holding} cannot cover the bond of {token.format(bond)} and gas. Add funds, or you "
+        "cannot claim the prize."
     )
 
 

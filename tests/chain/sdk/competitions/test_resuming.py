@@ -28,6 +28,7 @@ from tests.kit.waiting import until, within
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.chain.tokens import TokenContract
 from zarathustra.core.competition import Phase
+from zarathustra.core.digests import Domain, claim_digest
 from zarathustra.core.entrant import Stage
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
@@ -35,11 +36,13 @@ from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.sdk.competitions import entering
 from zarathustra.sdk.competitions.entering import GRACE_BLOCKS, Entrant, Position, register
 from zarathustra.sdk.competitions.entrant_warnings import fetch_weak_rules, find_missing_tickets
+from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.submissions.contributor import create_ticket
 from zarathustra.sdk.submissions.extending import extend
 from zarathustra.sdk.submissions.progress import fetch_progress
 from zarathustra.sdk.submissions.retrying import Notice
 from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.store.unixfs import compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
@@ -260,9 +263,10 @@ async def test_winning_model_that_could_not_pay_its_bond_in_time_is_no_success(c
     await screen.start().resume()
     assert screen.shows("Your balance of 0.001 ETH cannot cover the bond")
     await contest.release()
+    later = Screen(contest)
     with pytest.raises((Invalid, Retry)) as raised:
-        await contest.resume(0)
-    assert raised.value.reason is Reason.LOW_BALANCE
+        await later.start().resume()
+    assert (raised.value.reason, later.shows("cannot cover the bond")) == (Reason.LOW_BALANCE, True)
     await contest.end_claims()
     with pytest.raises(Invalid, match="closed before your model's gain could be claimed"):
         await contest.resume(0)
@@ -396,6 +400,20 @@ async def test_client_waits_for_the_check_and_wins_the_guarantee_and_more(contes
     await contest.end_claims()
     await contest.resume(0)
     assert (await pay_winner(contest)).reward == claimed.reward > PRIZE_TERMS.guaranteed
+
+
+async def test_author_reveals_a_claim_that_a_sponsor_paid_for_and_leaves_the_refund_to_it(contest):
+    ticket, sponsor = await contest.register(0, BEST), contest.entrant(1)
+    await contest.release()
+    [scores] = await score_test_set(contest.artefacts, contest.test_set, [BEST])
+    domain = Domain(ticket.chain_id, require_holdout(contest.market.deployment, 1).address)
+    signature = sign_digest(contest.keys[0], claim_digest(domain, ticket.commitment, 0, sponsor.address))
+    claim = 1, ticket.contributor, ticket.commitment, scores.gain_lower_bound
+    await sponsor.holdout.claim_for(*claim, min_gain=0, signature=signature, value=PRIZE_TERMS.bond)
+    await contest.end_claims()
+    await contest.resume(0)
+    await pay_winner(contest)
+    assert (await contest.reader.holdout.fetch_claim(1, 1)).bond == PRIZE_TERMS.bond
 
 
 async def test_blocked_claimant_prolongs_its_turn_and_keeps_its_model_private(prepared):

@@ -2,7 +2,9 @@
 
 from collections.abc import Sequence
 
+from zarathustra.core.types import Cid
 from zarathustra.store.cid import BlockId, Codec, compute_block_id
+from zarathustra.store.memory import MemoryStore
 from zarathustra.wire.varint import encode_varint
 
 FILE, DIRECTORY, SYMLINK, HAMT = 2, 1, 4, 5
@@ -55,3 +57,11 @@ class Dag:
         """Add a file node that declares `size`, or else the sum of its children's sizes."""
         declared = sum(child_sizes) if size is None else size
         return self.put(encode_node(encode_unixfs(size=declared, child_sizes=child_sizes), children))
+
+
+def add_oversized_file(store: MemoryStore) -> Cid:
+    """Store the root block of a file whose content nobody has. It is too large for a model or a data set."""
+    dag = Dag()
+    root = dag.branch([compute_block_id(Codec.RAW, b"nobody has this")], [100 << 20])
+    store.put_block(root, dag.blocks[root])
+    return root.cid

@@ -2,7 +2,8 @@
 
 Each seed gives one scenario ("history") of up to 200 faults. Consecutive seeds run until M faults have been injected. A
 seed always reproduces the same scenario, record by record. A failing scenario is shrunk to a short failing prefix, and
-the report ends with the command that reproduces it.
+the report ends with the command that reproduces it. With `--competitions`, each scenario is a competition with a
+hostile owner, hostile entrants and long outages.
 """
 
 import argparse
@@ -25,6 +26,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.simnet", description=__doc__)
     parser.add_argument("--seed", type=int, default=1, help="of the first history (default: 1)")
     parser.add_argument("--faults", type=int, default=1_000, help="in all histories together (default: 1000)")
+    parser.add_argument("--competitions", action="store_true", help="run competitions instead of open projects")
     parser.add_argument("--log", default="CRITICAL", help="lowest level of the services' logs that is shown")
     arguments = parser.parse_args()
     level = logging.getLevelNamesMapping()[arguments.log.upper()]
@@ -33,7 +35,9 @@ def main() -> int:
     with TemporaryDirectory() as directory, open_in_real_time(Path(directory)) as stage:
         run = partial(run_history, stage)
         started = time.monotonic()
-        for result in run_campaign(run, seed=arguments.seed, faults=arguments.faults):
+        for result in run_campaign(
+            run, seed=arguments.seed, faults=arguments.faults, is_competition=arguments.competitions
+        ):
             say(describe(result))
             if result.breaches:
                 failed += 1

@@ -286,19 +286,36 @@ class CrashableRpc(Rpc):
         return answers
 
 
-class OperatorStore:
-    """An operator's artefact store (see `store.port`), which can be made unreachable. All share their content."""
+@dataclass
+class Peers:
+    """The operators' stores, and the files that nobody else serves."""
 
-    def __init__(self, shared: MemoryStore) -> None:
+    stores: "list[OperatorStore]" = field(default_factory=list)
+    withheld: set[Cid] = field(default_factory=set)
+
+    def serve(self, cid: Cid | str) -> bool:
+        return cid not in self.withheld or any(store.is_reachable and cid in store.held for store in self.stores)
+
+
+class OperatorStore:
+    """An operator's artefact store (see `store.port`), which can be made unreachable.
+
+    All stores share their content, except that a withheld file is found only if one of `peers` has copied it.
+    """
+
+    def __init__(self, shared: MemoryStore, peers: Peers | None = None) -> None:
         self._shared = shared
+        self._peers = peers or Peers()
+        self._peers.stores.append(self)
         self.is_reachable = True
+        self.held: set[Cid | str] = set()  # files that were copied or pinned
 
     async def fetch(self, cid: Cid | str, *, max_bytes: int) -> bytes:
-        self._check()
+        self._check_served(cid)
         return await self._shared.fetch(cid, max_bytes=max_bytes)
 
     async def prepare(self, cid: Cid | str, *, max_bytes: int) -> int:
-        self._check()
+        self._check_served(cid)
         return await self._shared.prepare(cid, max_bytes=max_bytes)
 
     async def probe(self) -> None:
@@ -313,12 +330,14 @@ class OperatorStore:
         return await self._shared.add(data, is_pinned=is_pinned)
 
     async def pin(self, cid: Cid | str, **limits: Any) -> None:
-        self._check()
+        self._check_served(cid)
         await self._shared.pin(cid, **limits)
+        self.held.add(cid)
 
     async def copy(self, cid: Cid | str, **limits: Any) -> None:
-        self._check()
+        self._check_served(cid)
         await self._shared.copy(cid, **limits)
+        self.held.add(cid)
 
     async def release(self, head: PinEnd) -> int:
         self._check()
@@ -326,6 +345,11 @@ class OperatorStore:
 
     async def validate_room(self, length: int, *, is_pinned: bool = False) -> None:
         self._check()
+
+    def _check_served(self, cid: Cid | str) -> None:
+        self._check()
+        if not self._peers.serve(cid):
+            raise Retry(Reason.UNAVAILABLE, "no node has the file", is_absent=True)
 
     def _check(self) -> None:
         if not self.is_reachable:

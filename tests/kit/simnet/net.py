@@ -25,7 +25,7 @@ from services.notifier.settings import Settings as NotifierSettings
 from tests.kit.metrics import count
 from tests.kit.simnet.accounts import build_client
 from tests.kit.simnet.ailments import Ailments, LateBroker
-from tests.kit.simnet.connections import CrashPlan, Lifetime, OperatorStore, open_lifetime
+from tests.kit.simnet.connections import CrashPlan, Lifetime, OperatorStore, Peers, open_lifetime
 from tests.kit.simnet.stage import Operator, Stage, mine_block
 from tests.kit.simulated_time import now_ms
 from zarathustra.bus.records import Delivery, Header, Record
@@ -145,13 +145,15 @@ class Simnet:
     services: dict[str, Service] = field(default_factory=dict)
     retry_delay_ms: int = 1_000  # delay before a record's first retry
     open_tracer: Callable[[str], Tracer] = lambda _service: SILENT  # called when a service starts
+    outdated: set[int] = field(default_factory=set)  # operators that treat competitions as release 0.3.0 does
     head: BlockNumber = field(default=BlockNumber(0))
 
     def __post_init__(self) -> None:
         self.deployment = self.stage.deployment
         self.operators = self.stage.operators
         self.domain = Domain(self.deployment.chain_id, self.deployment.attestation_center)
-        self.stores = {operator.number: OperatorStore(self.artefacts) for operator in self.operators}
+        self.peers = Peers()
+        self.stores = {operator.number: OperatorStore(self.artefacts, self.peers) for operator in self.operators}
         self.reader = ChainTaskReader(self.rpc, self.deployment)
         self.market = MarketReader(self.rpc, self.deployment)
         self.changing_chain = asyncio.Lock()  # mining takes several requests

@@ -4,6 +4,7 @@ Other tiers test what is left out here: Kafka, Faust (the reducer uses a dict), 
 """
 
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -28,7 +29,10 @@ from tests.kit.simnet.stage import PASSWORD, Operator
 from zarathustra.bus.topics import group_name
 from zarathustra.chain.events.scan import ChainScanner
 from zarathustra.chain.nodes.rpc import Rpc
-from zarathustra.core.types import Topic
+from zarathustra.chain.reader import ChainTaskReader
+from zarathustra.core.competition import TaskKind
+from zarathustra.core.task import Task
+from zarathustra.core.types import TaskId, Topic
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.operator.assessment import Assess, Assessor
 from zarathustra.operator.service import assemble
@@ -93,7 +97,7 @@ def build_performer(
             sweep_seconds=5 * BLOCK_S,
             keeper_sweep_blocks=5,
         )
-        chain = _open_chain(net, settings, lifetime)
+        chain = _open_chain(net, operator, settings, lifetime)
         bus = lifetime.build_bus(group_name("performer", operator.operator_id), performer.ROLE.topics)
         store = net.stores[operator.number]
         parts = assemble(
@@ -117,7 +121,7 @@ def build_validator(operator: Operator, assess: Assess | None = None, *, signer:
         }
         voting = own_key if signer is None else {"signer_urls": ("unix:/nowhere",)}
         settings = ValidatorSettings(**_operator_settings(net, operator), **voting, **DUTY)
-        chain = _open_chain(net, settings, lifetime)
+        chain = _open_chain(net, operator, settings, lifetime)
         bus = lifetime.build_bus(group_name("validator", operator.operator_id), validator.ROLE.topics)
         store = net.stores[operator.number]
         parts = assemble(
@@ -139,7 +143,7 @@ def build_aggregator(operator: Operator) -> RunService:
     async def run(net: Simnet, lifetime: Lifetime) -> None:
         runtime = lifetime.runtime
         settings = AggregatorSettings(**_operator_settings(net, operator), data_dir=net.directory, takeover_blocks=0)
-        chain = _open_chain(net, settings, lifetime)
+        chain = _open_chain(net, operator, settings, lifetime)
         key = load_operator_key(settings)
         bus = lifetime.build_bus(group_name(POSTER, operator.operator_id), [Topic.CERTIFICATES])
         async with lifetime.consumer(group_name("aggregator", operator.operator_id), SOURCES) as consumer:
@@ -176,5 +180,15 @@ def _open_rpc(net: Simnet, lifetime: Lifetime) -> Rpc:
     return CrashableRpc(net.rpc, lifetime)
 
 
-def _open_chain(net: Simnet, settings: OperatorSettings, lifetime: Lifetime) -> OperatorChain:
-    return build_chain(settings, lifetime.runtime, _open_rpc(net, lifetime), net.deployment)
+def _open_chain(net: Simnet, operator: Operator, settings: OperatorSettings, lifetime: Lifetime) -> OperatorChain:
+    chain = build_chain(settings, lifetime.runtime, _open_rpc(net, lifetime), net.deployment)
+    return (
+        replace(chain, reader=_OutdatedReader(chain.rpc, net.deployment)) if operator.number in net.outdated else chain
+    )
+
+
+class _OutdatedReader(ChainTaskReader):
+    """Reads every task as an ordinary one, so that an operator gives up on a missing model as early as 0.3.0 does."""
+
+    async def fetch_task(self, task_id: TaskId) -> Task:
+        return replace(await super().fetch_task(task_id), is_in_competition=False, kind=TaskKind.OTHER)

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from typing import Final
 
 from tests.kit.simulator.history import Result
@@ -12,10 +13,10 @@ HISTORY_FAULTS: Final = 200  # about 20 blocks; shorter scenarios would be domin
 RunHistory = Callable[[Plan], Result]
 
 
-def run_campaign(run: RunHistory, *, seed: int, faults: int) -> Iterator[Result]:
+def run_campaign(run: RunHistory, *, seed: int, faults: int, is_competition: bool = False) -> Iterator[Result]:
     """Run scenarios with consecutive seeds and yield their results, until `faults` faults have been injected."""
     while faults > 0:
-        plan = draw_plan(seed, min(faults, HISTORY_FAULTS))
+        plan = draw_plan(seed, min(faults, HISTORY_FAULTS), is_competition=is_competition)
         yield run(plan)
         seed, faults = seed + 1, faults - len(plan.faults)
 
@@ -28,7 +29,7 @@ def find_shortest(run: RunHistory, failed: Result) -> Result:
     longest_good = 0
     while (length := len(failed.plan.faults)) - longest_good > 1:
         middle = (longest_good + length) // 2
-        result = run(draw_plan(failed.plan.seed, middle))
+        result = run(replace(failed.plan, faults=failed.plan.faults[:middle]))
         if result.breaches:
             failed = result
         else:
@@ -50,4 +51,5 @@ def describe_failure(result: Result) -> str:
     """Describe a failure: the violated invariants, the injected faults and the command that reproduces it."""
     faults = len(result.plan.faults)
     command = f"python -m tests.simnet --seed {result.plan.seed} --faults {faults}"
+    command += " --competitions" if result.plan.script else ""
     return "\n".join([f"after {faults} faults:", *result.breaches, str(result.plan), f"again: {command}"])

@@ -1,6 +1,8 @@
 """Runs one fault scenario: contributors submit models during the faults, then the invariants are checked.
 
 project open ─▶ submissions and faults ─▶ all faults end ─▶ one more submission ─▶ all are final ─▶ invariants
+
+A competition's scenario follows its script instead (see `contest`), with the faults beginning at its deadline.
 """
 
 import asyncio
@@ -34,16 +36,19 @@ from tests.kit.simnet.services import (
     build_validator,
     run_indexer,
 )
-from tests.kit.simnet.stage import Operator, Stage
+from tests.kit.simnet.stage import DAY_BLOCKS, Operator, Stage
 from tests.kit.simulated_time import simulate
 from tests.kit.simulator.causes import Causes
+from tests.kit.simulator.contest import PROJECT, Contest
 from tests.kit.simulator.plan import Plan
-from tests.kit.simulator.rules import check_progress, fetch_submissions, find_breaches
+from tests.kit.simulator.prizes import find_prize_breaches
+from tests.kit.simulator.rules import check_progress, check_votes, fetch_submissions, find_breaches
+from tests.kit.simulator.script import Script
 from zarathustra.bus.records import Header
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import SubmissionStatus
-from zarathustra.core.types import SubmissionIndex, Topic, Wei
+from zarathustra.core.types import Topic, Wei
 from zarathustra.sdk.submissions import contributor
 from zarathustra.store.unixfs import compute_cid
 
@@ -56,6 +61,7 @@ RETRY_DELAY_MS: Final = 100  # records are retried for two minutes, far longer t
 # Enough for four queued submissions, each with two openings of three attempts, plus the keepers' sweeps.
 PATIENCE_BLOCKS: Final = 90
 PATIENCE_S: Final = 2 * PATIENCE_BLOCKS * BLOCK_S  # timeout after the last fault
+COMPETITION_BLOCKS: Final = 10 * DAY_BLOCKS  # more than a day for each stage of a script
 
 
 @dataclass(frozen=True)
@@ -82,13 +88,14 @@ def run_history(stage: Stage, plan: Plan, *, spoil: Callable[[Simnet], None] | N
     async def play() -> Result:
         async with open_simnet(stage) as net:
             liar = None if plan.liar is None else net.operators[plan.liar - 1]
+            net.retry_delay_ms = RETRY_DELAY_MS
             _add_cast(net, plan, liar)
             if spoil is not None:
                 spoil(net)
             try:
-                async with asyncio.timeout(plan.last_s + PATIENCE_S):
-                    await _play(net, plan, Causes(net, liar))
-                breaches = await find_breaches(net, liar)
+                breaches = await (
+                    _play(net, plan, liar) if plan.script is None else _compete(net, plan, plan.script, liar)
+                )
             except Exception as error:  # noqa: BLE001  # whatever it is, it is what this history found
                 breaches = ("".join(traceback.format_exception(error)),)
             outcomes = tuple([one.outcome for one in await fetch_submissions(net)])
@@ -97,25 +104,46 @@ def run_history(stage: Stage, plan: Plan, *, spoil: Callable[[Simnet], None] | N
     return simulate(play())
 
 
-async def _play(net: Simnet, plan: Plan, causes: Causes) -> None:
-    net.retry_delay_ms = RETRY_DELAY_MS
-    published = await open_project(net, terms=HISTORY_TERMS)
-    is_over = asyncio.Event()
-    people = asyncio.create_task(_submit_models(published, Random(plan.seed), is_over))
-    await _bring_about(causes, plan)
-    is_over.set()
-    await people
-    await enter(published, BEST_PARAMETERS, by=0, name="last")
-    with suppress(TimeoutError):  # the invariants will report what is unfinished
-        await net.wait_until(lambda: _is_done(net), blocks=PATIENCE_BLOCKS)
+async def _play(net: Simnet, plan: Plan, liar: Operator | None) -> tuple[str, ...]:
+    async with asyncio.timeout(plan.last_s + PATIENCE_S):
+        published = await open_project(net, terms=HISTORY_TERMS)
+        is_over = asyncio.Event()
+        people = asyncio.create_task(_submit_models(published, Random(plan.seed), is_over))
+        await _bring_about(Causes(net, liar), plan)
+        is_over.set()
+        await people
+        await enter(published, BEST_PARAMETERS, by=0, name="last")
+        with suppress(TimeoutError):  # the invariants will report what is unfinished
+            await net.wait_until(lambda: _is_done(net), blocks=PATIENCE_BLOCKS)
+    return await find_breaches(net, liar)
+
+
+async def _compete(net: Simnet, plan: Plan, script: Script, liar: Operator | None) -> tuple[str, ...]:
+    contest = Contest(net, script)
+    net.start()
+    await contest.open()
+
+    async def is_paid_out() -> bool:
+        is_over = (await contest.fetch()).phase.is_over
+        is_empty = is_over and not await net.market.fetch_balance(net.deployment.holdouts[0].address)
+        is_refunded = is_empty and not any(claim.bond for claim in await contest.holdout.fetch_claims(PROJECT))
+        return is_refunded and not await check_progress(net, None)
+
+    async with asyncio.TaskGroup() as jobs:
+        playing = jobs.create_task(contest.play())
+        await _bring_about(Causes(net, liar), plan)
+        with suppress(TimeoutError):
+            await net.wait_until(is_paid_out, blocks=COMPETITION_BLOCKS)
+        playing.cancel()
+    return *await find_prize_breaches(contest), *await check_votes(net, liar), *await check_progress(net, liar)
 
 
 def _add_cast(net: Simnet, plan: Plan, liar: Operator | None) -> None:
     net.add("indexer-b", run_indexer)
     net.add("aggregator-2", build_aggregator(net.operators[1]))
     if liar is not None:
-        honest = build_assess(net, liar)
-        net.add(f"performer-{liar.number}", build_performer(liar, build_performers_lie(honest, SubmissionIndex(1))))
+        honest, index = build_assess(net, liar), 1 if plan.script is None else 2  # the first one that can win
+        net.add(f"performer-{liar.number}", build_performer(liar, build_performers_lie(honest, index)))
         net.add(f"validator-{liar.number}", build_validator(liar, build_attesters_lie(honest)))
     if plan.replicated is not None:
         operator = net.operators[plan.replicated - 1]

@@ -11,10 +11,12 @@ from random import Random
 from typing import Final
 
 from tests.kit.simnet.connections import Moment
+from tests.kit.simulator.script import Script, draw_script
 from zarathustra.core.types import Topic
 
 OPERATORS: Final = (1, 2, 3)
 MEAN_PAUSE_MS: Final = 200  # ten faults per block
+COMPETITION_PAUSE_MS: Final = 1_000  # a competition takes about five times as long as a plain scenario
 MOST_SECONDS: Final = 5  # a fault lasts at most 2.5 blocks, less than one attempt
 SERVICES: Final = (
     *("indexer", "indexer-b", "notifier", "aggregator-1", "aggregator-2"),
@@ -99,31 +101,33 @@ class Fault:
 
 @dataclass(frozen=True)
 class Plan:
-    """A fault scenario: the roles of the operators and the schedule of faults."""
+    """A fault scenario: the roles of the operators and the schedule of faults. With `script`, it is a competition."""
 
     seed: int
     liar: int | None  # the number of the dishonest operator
     replicated: int | None  # the number of the operator that runs two replicas of each service
     faults: tuple[Fault, ...]
+    script: Script | None = None
 
     @property
     def last_s(self) -> float:
         """The time of the last fault, in seconds."""
-        return self.faults[-1].at_ms / 1000
+        return self.faults[-1].at_ms / 1000 if self.faults else 0.0
 
     def __str__(self) -> str:
         cast = f"seed {self.seed}; hostile operator: {self.liar}; with replicas: {self.replicated}"
-        return "\n".join([cast, *map(str, self.faults)])
+        return "\n".join([cast, *map(str, filter(None, (self.script, *self.faults)))])
 
 
-def draw_plan(seed: int, length: int) -> Plan:
+def draw_plan(seed: int, length: int, *, is_competition: bool = False) -> Plan:
     """Generate the scenario for a seed, with its first `length` faults."""
     random = Random(seed)
     liar, replicated = random.choice((None, *OPERATORS)), random.choice((None, *OPERATORS))
+    script = draw_script(random) if is_competition else None
     faults: list[Fault] = []
     at_ms = 0
     for _ in range(length):
-        at_ms += random.randrange(2 * MEAN_PAUSE_MS)
+        at_ms += random.randrange(2 * (COMPETITION_PAUSE_MS if is_competition else MEAN_PAUSE_MS))
         (kind,) = random.choices(list(CHOICES), [choice.weight for choice in CHOICES.values()])
         faults.append(Fault(at_ms, kind, random.choice(CHOICES[kind].targets), random.choice(CHOICES[kind].sizes)))
-    return Plan(seed, liar, None if replicated == liar else replicated, tuple(faults))
+    return Plan(seed, liar, None if replicated == liar else replicated, tuple(faults), script)

@@ -91,7 +91,7 @@ async def _check_end(net: Simnet, submission: Submission) -> list[str]:
 
 async def check_events(net: Simnet, _: Operator | None) -> Iterable[str]:
     """Check that the indexer's published events, minus its retractions, equal the events on the chain."""
-    on_chain = {chain_record_id(event): event for event in await _fetch_events(net)}
+    on_chain = {chain_record_id(event): event for event in await fetch_events(net)}
     on_bus = {}
     for message in net.messages(Topic.CHAIN_EVENTS):
         if isinstance(message, ChainEvent):
@@ -105,7 +105,7 @@ async def check_events(net: Simnet, _: Operator | None) -> Iterable[str]:
     ]
 
 
-async def _fetch_events(net: Simnet) -> list[ChainEvent]:
+async def fetch_events(net: Simnet) -> list[ChainEvent]:
     scanner = ChainScanner(net.rpc, net.deployment)
     numbers = [BlockNumber(number) for number in range(net.deployment.deployed_at, net.head + 1)]
     blocks = await scanner.fetch_blocks(await scanner.fetch_headers(numbers))
@@ -148,7 +148,7 @@ async def check_money(net: Simnet, _: Operator | None) -> Iterable[str]:
     """Check that every balance matches the table of outcomes to the wei, apart from rounding remainders."""
     project, submissions = await net.fetch_project(PROJECT), await fetch_submissions(net)
     expected = Counter({TREASURY: 0, **dict.fromkeys(map(compute_address, CONTRIBUTOR_KEYS), 0)})
-    facts = [event.fact for event in await _fetch_events(net)]
+    facts = [event.fact for event in await fetch_events(net)]
     overtaken = _find_overtaken(facts)
     for index, submission in enumerate(submissions[1:], start=1):
         contributor, treasury = share_bond(project, submission.outcome, is_overtaken=index in overtaken)

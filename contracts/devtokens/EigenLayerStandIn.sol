@@ -74,10 +74,14 @@ contract EigenLayerStandIn {
     mapping(address => Account) private _accounts;
     mapping(address => Avs) private _avses;
     address[] private _avsList;
+    address[] private _operators;
     uint256 private _totalShares;
     uint256 private _pauseFlags;
 
+    event AVSMetadataURIUpdated(address indexed avs, string metadataURI);
+
     error CurrentlyPaused();
+    error NotMemberOfSet();
     error InsufficientMagnitude();
     error InvalidCaller();
     error InvalidOperator();
@@ -108,6 +112,7 @@ contract EigenLayerStandIn {
 
     function registerAsOperator(address, uint32 allocationDelay, string calldata) external {
         isOperator[msg.sender] = true;
+        _operators.push(msg.sender);
         _accounts[msg.sender].maxMagnitude = 1e18;
         _accounts[msg.sender].allocationDelay = allocationDelay;
     }
@@ -155,14 +160,18 @@ contract EigenLayerStandIn {
     }
 
     function deregisterFromOperatorSets(Leaving calldata leaving) external unlessPaused(REGISTERING) {
-        if (msg.sender != leaving.operator) revert InvalidCaller();
-        _accounts[msg.sender].slashableUntil[leaving.avs] = block.number + DEALLOCATION_DELAY;
-        IRegistrar(leaving.avs).deregisterOperator(msg.sender, leaving.avs, leaving.setIds);
+        if (msg.sender != leaving.operator && msg.sender != leaving.avs) revert InvalidCaller();
+        if (_accounts[leaving.operator].slashableUntil[leaving.avs] != MEMBER) revert NotMemberOfSet();
+        _accounts[leaving.operator].slashableUntil[leaving.avs] = block.number + DEALLOCATION_DELAY;
+        IRegistrar(leaving.avs).deregisterOperator(leaving.operator, leaving.avs, leaving.setIds);
     }
 
     // ---- AVSs
 
-    function updateAVSMetadataURI(address, string calldata) external {}
+    function updateAVSMetadataURI(address avs, string calldata metadataURI) external {
+        if (msg.sender != avs) revert InvalidCaller();
+        emit AVSMetadataURIUpdated(avs, metadataURI);
+    }
 
     function createRedistributingOperatorSets(
         address avs,
@@ -268,6 +277,17 @@ contract EigenLayerStandIn {
 
     function isMemberOfOperatorSet(address operator, EigenSet calldata set) external view returns (bool) {
         return _accounts[operator].slashableUntil[set.avs] == MEMBER;
+    }
+
+    function getMembers(EigenSet calldata set) external view returns (address[] memory members) {
+        members = new address[](_operators.length);
+        uint256 count = 0;
+        for (uint256 i = 0; i < _operators.length; ++i) {
+            if (_accounts[_operators[i]].slashableUntil[set.avs] == MEMBER) members[count++] = _operators[i];
+        }
+        assembly ("memory-safe") {
+            mstore(members, count)
+        }
     }
 
     function isOperatorSlashable(address operator, EigenSet memory set) public view returns (bool) {

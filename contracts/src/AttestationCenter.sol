@@ -26,6 +26,7 @@ import {
     CertifiedTask,
     Code,
     Evaluation,
+    FeeShare,
     Operator,
     OperatorStatus,
     SealedSet,
@@ -162,9 +163,8 @@ contract AttestationCenter is IAttestationCenter, EIP712, BlsSignatureVerifier, 
         if (span.market == 0) emit FeesClaimed(operator, span.from, span.end);
         else emit FeesClaimedIn(span.market, operator, span.from, span.end);
 
-        Settlements.Earned memory earned = _center.earnedBy(governance, record, span);
-        if (earned.shares.length != 0) _logicIn(span.market).payOperator(record.rewardsReceiver, earned.shares);
-        if (earned.slashed != 0) governance.payFromPot(record.rewardsReceiver, earned.slashed);
+        FeeShare[] memory shares = _center.earnedBy(governance, record, span);
+        if (shares.length != 0) _logicIn(span.market).payOperator(record.rewardsReceiver, shares);
     }
 
     // ---- disputes and proofs
@@ -313,8 +313,6 @@ contract AttestationCenter is IAttestationCenter, EIP712, BlsSignatureVerifier, 
         Evaluation memory evaluation = posting.evaluation;
         _center.endAttempt(evaluation.taskId, posting.effectiveAttempt);
         emit TaskRejected(evaluation.taskId, evaluation.attempt, evaluation.performer, posting.evaluationHash, bitmap);
-        if (!posting.isGuilty()) return;
-        _center.punish(posting, bitmap, governance, marketOf(posting.task.projectId), treasury);
     }
 
     // ---- markets

@@ -190,7 +190,7 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
         uint8 slot = _operators.records[operator].slot;
         uint96 before = _operators.backings.backings[slot].votes;
         votes = _operators.backings.read(slot, activationDelay);
-        if (votes < before) _sets.isDue = true; // withdrawn stake must not keep voting until the epoch ends
+        if (votes < before) _sets.noteLoss(slot, uint256(_operators.entries[slot].stake) + votes);
         emit BackingRead(operator, votes);
     }
 
@@ -332,7 +332,9 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
     function _openCase(address operator, bytes32 caseId, Cases.Kind kind) private returns (bool) {
         if (!_operators.isSeated(operator)) return false;
         uint8 slot = _operators.records[operator].slot;
-        return _cases.openLimited(caseId, slot, kind, _operators.isLeaving(operator), epochBlocks);
+        // An operator that is still in the latest set can vote on new tasks, so it has not left yet.
+        bool hasLeft = _operators.isLeaving(operator) && _operators.lastVersionOf(operator) != _sets.latest;
+        return _cases.openLimited(caseId, slot, kind, hasLeft, epochBlocks);
     }
 
     /// @dev Move `bps` of the operator's stake, plus the fixed amount `extra`, to the pot.

@@ -58,7 +58,15 @@ PRODUCT = Export(
 DEVELOPMENT = Export(
     "devtokens",
     CONTRACTS.parent / "devnet" / "abi",
-    ("DevelopmentGate", "DevelopmentToken", "DevelopmentUsdc", "EigenLayerStandIn", "ResetFirstToken"),
+    (
+        "DevelopmentGate",
+        "DevelopmentToken",
+        "DevelopmentUsdc",
+        "DevelopmentWeth",
+        "EigenLayerStandIn",
+        "ResetFirstToken",
+        "RewardsStandIn",
+    ),
 )
 MAX_DEPLOYED_BYTES = 24_576  # the contract size limit of EIP-170
 SEAL = CONTRACTS / "abi.sha256"

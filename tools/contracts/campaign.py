@@ -35,7 +35,7 @@ GOALS = (
     *("project opened", "project cancelled", "project suspended", "project closed", "suspended project closed"),
     *("opened again", "task expired", "approved in turn", "approved with absent signers", "split vote", "rejected"),
     *("reward paid", "disputed", "upheld", "overturned", "champion restored", "dispute without a ruling"),
-    *("performer guilty", "slash shared", "conflict proven", "honest votes defended", "slashed", "jailed", "unjailed"),
+    *("conflict proven", "honest votes defended", "slashed", "jailed", "unjailed"),
     *(
         "deregistered",
         "ejected",

@@ -17,7 +17,7 @@ interface IAttestationCenter is ISignatureVerifier, ISeedSource {
     struct Parameters {
         uint8 minOperators;
         uint32 turnBlocks; // length of one operator's turn as aggregator
-        uint16 guiltySlashBps; // for a performer whose evaluation more than the quorum rejected; at most 500
+        uint16 guiltySlashBps; // has no effect, and remains for ABI compatibility; at most 500
         uint16 conflictSlashBps; // for an operator that cast conflicting votes; at most 2,000
         uint16 overturnedSlashBps; // for the signers of a verdict that the resolver overturned; at most 2,000
     }
@@ -33,9 +33,7 @@ interface IAttestationCenter is ISignatureVerifier, ISeedSource {
     /// @notice Post a certificate. An approval settles the task, and a rejection ends the current attempt.
     /// @dev Any operator in the task's set may call, except during a pause. An approval is accepted until the deadline,
     ///      for any attempt that has begun. A rejection is accepted only for the effective attempt, and starts the next
-    ///      attempt immediately. If the rejecting stake exceeds the quorum, the performer is slashed
-    ///      (`AvsGovernance.slashPerformer`). The codes UNAVAILABLE, EVALUATOR_FAILED and UNFINISHED are exempt,
-    ///      because they can be true for a single honest operator.
+    ///      attempt immediately. It slashes nobody.
     ///
     ///      An approval of UNFINISHED does not settle the task and pays nobody. It is accepted in the last
     ///      `attemptBlocks` before the deadline, and needs only enough stake that the rest cannot reach the quorum.
@@ -54,7 +52,7 @@ interface IAttestationCenter is ISignatureVerifier, ISeedSource {
     function expireTask(bytes32 taskId) external;
 
     /// @notice Credit an operator's earnings from the settlements before `upTo` to its receiver. Anyone may call.
-    /// @dev Covers the fees of market 0, and the operator's share of slashed stake.
+    /// @dev Covers the fees of market 0.
     function claim(address operator, uint64 upTo) external;
 
     /// @notice Like `claim`, for the fees of one market. Claims are per market, so that a market that cannot pay does
@@ -153,6 +151,7 @@ interface IAttestationCenter is ISignatureVerifier, ISeedSource {
     event TaskRejected(
         bytes32 indexed taskId, uint8 attempt, address indexed performer, bytes32 evaluationHash, uint128 bitmap
     );
+    /// Emitted only by earlier releases, which slashed the performer of a rejected evaluation.
     event PerformerGuilty(bytes32 indexed taskId, uint8 attempt, address indexed performer, uint96 amount);
     event TaskUnfinished(bytes32 indexed taskId, uint8 attempt, address indexed performer, uint128 bitmap);
     event TaskExpired(bytes32 indexed taskId);

@@ -73,7 +73,8 @@ interface IAvsGovernance {
     ///         next sealed set on.
     /// @dev A decrease applies immediately. An increase applies if a read at least `activationDelay` later confirms it,
     ///      and not while the account has a slash that `slashBacking` has yet to execute. Voting power changes only on
-    ///      a successful read, so call this before sealing.
+    ///      a successful read, so call this before sealing. If the operator is left with at most 99 % of its
+    ///      weight in the latest set, the next seal need not wait for the epoch.
     function readBacking(address operator) external returns (uint96 votes);
 
     /// @notice Execute at the stake source a slash that `BackingSlashed` announced. It can be retried if it fails.
@@ -95,15 +96,15 @@ interface IAvsGovernance {
     /// @notice Slash `bps` of an operator's stake, once per case. `signer` is its signing address in a sealed set.
     /// @dev The operator is jailed if `isJailed` is set or if less than the minimum stake is left. The slashed stake
     ///      goes to `pot`. This release's AttestationCenter does not call this function: it uses the rate-limited
-    ///      `slashPerformer` and `slashAll`.
+    ///      `slashAll`.
     /// @return amount The amount slashed. It is 0 if the operator has exited or was already slashed for this case.
     function slash(address signer, uint16 bps, bytes32 caseId, bool isJailed) external returns (uint96 amount);
 
     /// @notice Slash `bps` of the stake of a performer whose evaluation was rejected. This never jails the performer,
-    ///         even if less than the minimum stake is left.
+    ///         even if less than the minimum stake is left. This release's AttestationCenter does not call it.
     /// @dev Rejections, conflicts and rulings are rate-limited separately. Each kind slashes an operator at most once
     ///      within `epochBlocks`, and is possible again at most two epochs later. After the operator has deregistered
-    ///      or been ejected, each kind slashes it only once.
+    ///      or been ejected, and a set without it has been sealed, each kind slashes it only once.
     /// @return amount The amount slashed. It is 0 if `bps` is 0, the operator has exited, it was already slashed for
     ///         this case, or the rate limit applies.
     function slashPerformer(address signer, uint16 bps, bytes32 caseId) external returns (uint96 amount);

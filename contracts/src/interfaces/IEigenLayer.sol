@@ -25,12 +25,22 @@ interface IAllocationManager {
         string description;
     }
 
+    struct Removal {
+        address operator;
+        address avs;
+        uint32[] setIds;
+    }
+
     function updateAVSMetadataURI(address avs, string calldata metadataURI) external;
 
     function createRedistributingOperatorSets(address avs, NewSet[] calldata sets, address[] calldata recipients)
         external;
 
     function slashOperator(address avs, Slash calldata slash) external returns (uint256 id, uint256[] memory shares);
+
+    function deregisterFromOperatorSets(Removal calldata removal) external;
+
+    function getMembers(EigenSet calldata set) external view returns (address[] memory);
 
     function delegation() external view returns (IDelegationManager);
 
@@ -70,4 +80,39 @@ interface IStrategy {
     function underlyingToken() external view returns (address);
 
     function sharesToUnderlyingView(uint256 shares) external view returns (uint256);
+}
+
+/// @title Holds the rewards that AVSs submit, until operators and delegators claim their shares.
+interface IRewardsCoordinator {
+    struct Weight {
+        address strategy;
+        uint96 multiplier;
+    }
+
+    struct Reward {
+        address operator;
+        uint256 amount;
+    }
+
+    struct Submission {
+        Weight[] weights;
+        address token;
+        Reward[] rewards;
+        uint32 start;
+        uint32 duration;
+        string description;
+    }
+
+    function createOperatorDirectedOperatorSetRewardsSubmission(EigenSet calldata set, Submission[] calldata list)
+        external;
+
+    function setClaimerFor(address claimer) external;
+
+    // slither-disable-next-line naming-convention EigenLayer chose the name.
+    function CALCULATION_INTERVAL_SECONDS() external view returns (uint32); // solhint-disable-line func-name-mixedcase
+}
+
+/// @title ETH as an ERC-20 token. EigenLayer's rewards cannot be in ETH itself.
+interface IWrappedEther {
+    function deposit() external payable;
 }

@@ -32,12 +32,10 @@ struct AdmittedMarket {
     IModelSubmission modelSubmission;
 }
 
-/// Determines the meaning of `Settlement.value`. For REJECTED, it is the slashed stake that the rejecting operators
-/// share. For the other kinds, it is a packed `SettlementParts`.
+/// Whether a certificate was posted in its poster's turn, which earns the aggregator's share of the fee.
 enum SettlementKind {
     APPROVED,
-    APPROVED_WITH_AGGREGATOR,
-    REJECTED
+    APPROVED_WITH_AGGREGATOR
 }
 
 /// The record from which a certificate's signers claim their earnings. It takes one word for any number of signers.
@@ -45,7 +43,7 @@ struct Settlement {
     uint128 bitmap;
     uint32 setVersion;
     SettlementKind kind;
-    uint88 value;
+    uint88 value; // a packed `SettlementParts`
 }
 
 /// The project, performer and poster of an approved evaluation. It packs into the 88 bits of `Settlement.value`.

@@ -2,12 +2,17 @@
 pragma solidity ^0.8.30;
 
 import {IERC20} from "@openzeppelin/contracts/token/ERC20/IERC20.sol";
+import {SafeCast} from "@openzeppelin/contracts/utils/math/SafeCast.sol";
 
 import {DevelopmentToken} from "../../devtokens/DevelopmentToken.sol";
+import {DevelopmentWeth} from "../../devtokens/DevelopmentWeth.sol";
 import {EigenLayerStandIn as Core} from "../../devtokens/EigenLayerStandIn.sol";
+import {RewardsStandIn} from "../../devtokens/RewardsStandIn.sol";
 import {EigenLayerAdapter} from "../../src/EigenLayerAdapter.sol";
+import {FeeVault} from "../../src/FeeVault.sol";
 import {IAvsGovernance} from "../../src/interfaces/IAvsGovernance.sol";
-import {EigenSet, IAllocationManager, IStrategy} from "../../src/interfaces/IEigenLayer.sol";
+import {EigenSet, IAllocationManager, IRewardsCoordinator, IStrategy} from "../../src/interfaces/IEigenLayer.sol";
+import {DelegatorRewards} from "../../src/libraries/operators/DelegatorRewards.sol";
 import {GovernanceTest} from "../support/GovernanceTest.sol";
 
 /// @dev The conformance suite of EigenLayerAdapter. It runs on the stand-in, or on a fork of a real deployment if the
@@ -27,6 +32,8 @@ contract EigenLayerTest is GovernanceTest {
     address private restaker;
     uint256 private shares;
     EigenLayerAdapter private adapter;
+    EigenLayerAdapter.Options private options;
+    RewardsStandIn private rewards;
 
     function setUp() public override {
         string memory url = vm.envOr("EIGENLAYER_RPC_URL", "");
@@ -34,6 +41,7 @@ contract EigenLayerTest is GovernanceTest {
         else useFork(url);
         delegation = Core(allocations.delegation());
         token = IERC20(strategy.underlyingToken());
+        options = EigenLayerAdapter.Options(rewards, address(new DevelopmentWeth()), false);
         adapter = deployAdapter(governance, treasury);
         vm.prank(timelock);
         governance.setStakeSource(adapter);
@@ -41,6 +49,8 @@ contract EigenLayerTest is GovernanceTest {
         register(1, MIN_STAKE);
         restaker = ownerAt(0);
         restake();
+        vm.prank(restaker);
+        governance.backOperator(operatorOf(0));
     }
 
     // ---- deployment
@@ -70,9 +80,114 @@ contract EigenLayerTest is GovernanceTest {
         this.deployAdapter(governance, treasury);
     }
 
+    function test_short_delays_need_a_waiver_that_only_test_networks_accept() public {
+        vm.mockCall(address(allocations), abi.encodeWithSignature("DEALLOCATION_DELAY()"), abi.encode(50));
+        vm.chainId(11_155_111);
+        vm.expectRevert();
+        this.deployAdapter(governance, treasury);
+        options.allowsShortDelays = true;
+        assertTrue(deployAdapter(governance, treasury).allowsShortDelays(), "Sepolia");
+        vm.chainId(560_048);
+        assertTrue(deployAdapter(governance, treasury).allowsShortDelays(), "Hoodi");
+        vm.chainId(1);
+        vm.expectRevert(abi.encodeWithSelector(EigenLayerAdapter.NotTestNetwork.selector, 1));
+        this.deployAdapter(governance, treasury);
+    }
+
+    function test_only_the_timelock_can_update_the_metadata() public {
+        vm.expectRevert();
+        adapter.updateMetadataURI("https://example.org/other.json");
+        vm.expectEmit(address(allocations));
+        emit Core.AVSMetadataURIUpdated(address(adapter), "https://example.org/new.json");
+        vm.prank(timelock);
+        adapter.updateMetadataURI("https://example.org/new.json");
+    }
+
     function test_supportsAVS_is_true_only_for_the_adapter_itself() public view {
         assertTrue(adapter.supportsAVS(address(adapter)), "itself");
         assertFalse(adapter.supportsAVS(address(governance)), "another");
+    }
+
+    // ---- membership
+
+    function test_account_that_backs_no_operator_cannot_join() public {
+        vm.startPrank(holder);
+        delegation.registerAsOperator(address(0), ALLOCATION_DELAY, "");
+        vm.expectRevert(abi.encodeWithSelector(EigenLayerAdapter.BacksNoOperator.selector, holder));
+        allocations.registerForOperatorSets(holder, Core.Joining(address(adapter), new uint32[](1), ""));
+    }
+
+    function test_callbacks_revert_unless_eigenlayer_calls() public {
+        bytes memory refusal = abi.encodeWithSelector(EigenLayerAdapter.NotAllocationManager.selector, address(this));
+        vm.expectRevert(refusal);
+        adapter.registerOperator(restaker, address(adapter), new uint32[](1), "");
+        vm.expectRevert(refusal);
+        adapter.deregisterOperator(restaker, address(adapter), new uint32[](1));
+    }
+
+    function test_member_can_be_removed_only_after_its_exit_and_stays_slashable() public {
+        join(ALL);
+        slash(0, 1_000, CASE);
+        assertEq(adapter.idleMember(), address(0));
+        vm.expectRevert(abi.encodeWithSelector(EigenLayerAdapter.StillBacksOperator.selector, restaker));
+        adapter.removeMember(restaker);
+        exitOperator();
+        adapter.removeMember(adapter.idleMember());
+        assertFalse(allocations.isMemberOfOperatorSet(restaker, EigenSet(address(adapter), 0)), "member");
+        governance.slashBacking(operatorOf(0), CASE);
+        assertEq(adapter.pendingRedistributions().length, 1);
+    }
+
+    // ---- rewards
+
+    function test_fees_in_eth_are_submitted_as_weth_for_the_last_four_weeks() public {
+        join(ALL);
+        vm.deal(adapter.vaultOf(restaker), 3 ether);
+        uint256 end = startOfInterval(20 weeks);
+        vm.warp(end + 1);
+        expectReward(options.weth, 3 ether, end - 4 weeks, 4 weeks);
+        adapter.forwardFees(restaker, address(0));
+        assertEq(IERC20(options.weth).balanceOf(address(rewards)), 3 ether);
+        assertEq(adapter.vaultOf(restaker).balance + address(adapter).balance, 0);
+    }
+
+    function test_first_reward_covers_only_whole_intervals_of_membership() public {
+        uint256 interval = rewards.CALCULATION_INTERVAL_SECONDS();
+        uint256 first = startOfInterval(2 * interval);
+        vm.warp(first - 1);
+        enroll(adapter);
+        address vault = adapter.vaultOf(restaker);
+        vm.prank(holder);
+        assertTrue(token.transfer(vault, 5), "transfer");
+        vm.warp(first + interval);
+        vm.expectRevert(abi.encodeWithSelector(DelegatorRewards.RewardTooEarly.selector, first + interval + 1));
+        adapter.forwardFees(restaker, address(token));
+        vm.warp(first + interval + 1);
+        expectReward(address(token), 5, first, interval);
+        adapter.forwardFees(restaker, address(token));
+    }
+
+    function test_fees_can_be_recovered_only_by_their_account_after_it_has_left() public {
+        join(ALL);
+        FeeVault vault = FeeVault(payable(adapter.vaultOf(restaker)));
+        vm.deal(address(vault), 3 ether);
+        vm.expectRevert(abi.encodeWithSelector(FeeVault.NotAdapter.selector, address(this)));
+        vault.empty(address(0), address(this));
+        vm.expectRevert(EigenLayerAdapter.CanForward.selector);
+        vm.prank(restaker);
+        adapter.recoverFees(address(0));
+
+        leaveTheSet();
+        vm.expectRevert(EigenLayerAdapter.CannotForward.selector);
+        adapter.forwardFees(restaker, address(0));
+        uint256 before = restaker.balance;
+        vm.prank(restaker);
+        adapter.recoverFees(address(0));
+        assertEq(restaker.balance - before, 3 ether);
+    }
+
+    function test_recipient_can_claim_the_rewards_that_eigenlayer_refunds() public view {
+        assertEq(rewards.claimerFor(address(adapter)), treasury);
     }
 
     // ---- votes
@@ -211,7 +326,7 @@ contract EigenLayerTest is GovernanceTest {
     // ---- steps
 
     function deployAdapter(IAvsGovernance of_, address recipient) public returns (EigenLayerAdapter) {
-        return new EigenLayerAdapter(of_, IAllocationManager(address(allocations)), strategy, recipient, "");
+        return new EigenLayerAdapter(of_, IAllocationManager(address(allocations)), strategy, recipient, "", options);
     }
 
     function allocate(EigenLayerAdapter avs, uint64 magnitude) public {
@@ -227,15 +342,18 @@ contract EigenLayerTest is GovernanceTest {
         holder = makeAddress("holder");
         allocations = new Core(new DevelopmentToken(holder, 2 * RESTAKED));
         strategy = IStrategy(address(allocations));
+        rewards = new RewardsStandIn(address(allocations));
     }
 
     function useFork(string memory url) private {
         vm.createSelectFork(url);
-        uint256 head = vm.getBlockNumber();
+        (uint256 head, uint256 time) = (vm.getBlockNumber(), vm.getBlockTimestamp());
         deploy();
+        vm.warp(time);
         vm.roll(head + FIRST_BLOCK); // `deploy` went back to FIRST_BLOCK
         allocations = Core(vm.envAddress("EIGENLAYER_ALLOCATION_MANAGER"));
         strategy = IStrategy(vm.envAddress("EIGENLAYER_STRATEGY"));
+        rewards = RewardsStandIn(vm.envAddress("EIGENLAYER_REWARDS_COORDINATOR"));
         holder = vm.envAddress("EIGENLAYER_TOKEN_HOLDER");
         pauser = vm.envAddress("EIGENLAYER_PAUSER");
     }
@@ -259,8 +377,6 @@ contract EigenLayerTest is GovernanceTest {
     function join(uint64 magnitude) private {
         allocate(adapter, magnitude);
         enroll(adapter);
-        vm.prank(restaker);
-        governance.backOperator(operatorOf(0));
         skip(ALLOCATION_DELAY);
         governance.readBacking(operatorOf(0));
         activate();
@@ -306,6 +422,24 @@ contract EigenLayerTest is GovernanceTest {
     function checkRestakedVotes(uint256 expected) private {
         governance.readBacking(operatorOf(0));
         checkNear(sealRestakedVotes(), expected);
+    }
+
+    function startOfInterval(uint256 later) private view returns (uint256 time) {
+        time = vm.getBlockTimestamp() + later;
+        time -= time % rewards.CALCULATION_INTERVAL_SECONDS();
+    }
+
+    function expectReward(address paid, uint256 amount, uint256 start, uint256 duration) private {
+        IRewardsCoordinator.Submission memory one;
+        (one.weights, one.rewards) = (new IRewardsCoordinator.Weight[](1), new IRewardsCoordinator.Reward[](1));
+        one.weights[0] = IRewardsCoordinator.Weight(address(strategy), 1e18);
+        one.rewards[0] = IRewardsCoordinator.Reward(restaker, amount);
+        (one.token, one.description) = (paid, "Evaluation fees");
+        (one.start, one.duration) = (SafeCast.toUint32(start), SafeCast.toUint32(duration));
+        vm.expectEmit(true, false, false, true, address(rewards));
+        emit RewardsStandIn.OperatorDirectedOperatorSetRewardsSubmissionCreated(
+            address(adapter), 0, EigenSet(address(adapter), 0), 0, one
+        );
     }
 
     function checkNear(uint256 actual, uint256 expected) private pure {

@@ -3,7 +3,7 @@ pragma solidity ^0.8.30;
 
 import {IAttestationCenter} from "../../src/interfaces/IAttestationCenter.sol";
 import {IAvsGovernance} from "../../src/interfaces/IAvsGovernance.sol";
-import {Certificate, Code, Evaluation, OperatorStatus, ProjectParams} from "../../src/types/Types.sol";
+import {Certificate, Code, Evaluation, Offence, OperatorStatus, ProjectParams} from "../../src/types/Types.sol";
 import {FakeStakeSource} from "../support/FakeStakeSource.sol";
 import {FlowTest} from "../support/FlowTest.sol";
 import {BurningHook} from "../support/GovernanceHooks.sol";
@@ -28,44 +28,39 @@ contract HostileStakeTest is FlowTest {
         rejectEveryPerformer(publish(), 10);
         for (uint256 i = 0; i < 10; ++i) {
             assertTrue(governance.getOperator(operatorOf(i)).status == OperatorStatus.ACTIVE, "active");
-            assertEq(stakeOf(i), less(MIN_STAKE, GUILTY_BPS));
+            assertEq(stakeOf(i), MIN_STAKE);
         }
         sealLater();
         assertTrue(center.canOpen(), "tasks still open");
     }
 
-    function test_rejections_cost_no_stake_when_slashing_is_disabled() public {
-        registerAndSeal(3);
-        setSlashes(0, CONFLICT_BPS);
-        rejectEveryPerformer(publish(), 3);
-        sealLater();
-        assertEq(governance.sealedSet(2).totalStake, 3 * STAKE);
-    }
-
-    function test_owner_with_fifty_projects_causes_one_slash_per_epoch() public {
-        registerAndSeal(3);
-        for (uint256 i = 0; i < 50; ++i) {
-            rejectEveryPerformer(publish(), 3);
-        }
-        assertEq(stakeOf(0) + stakeOf(1) + stakeOf(2), 3 * less(STAKE, GUILTY_BPS));
-    }
-
     // ---- a quorum
 
-    function test_quorum_rejecting_the_minority_in_fifty_tasks_slashes_once_per_epoch() public {
+    function test_quorum_rejecting_the_minority_takes_none_of_its_stake() public {
         registerAndSeal(3);
-        for (uint256 i = 0; i < 50; ++i) {
-            rejectOperatorZero(publish(), COLLUDERS);
+        rejectOperatorZero(publish(), COLLUDERS);
+        assertEq(stakeOf(0), STAKE);
+    }
+
+    // ---- operators that leave
+
+    /// @dev Keepers seal no set of fewer than three operators, so the two that deregister go on voting.
+    function test_deregistered_operator_in_the_latest_set_is_slashed_for_each_false_verdict() public {
+        registerAndSeal(3);
+        deregister(0);
+        deregister(1);
+        for (uint256 i = 0; i < 5; ++i) {
+            uint96 before = stakeOf(0);
+            vm.prank(address(center));
+            governance.slashAll(Offence(bytes32(i), 1, 3, OVERTURNED_BPS, true, address(this)), treasury);
+            assertEq(stakeOf(0), less(before, OVERTURNED_BPS) - governance.informerReward());
+            vm.roll(vm.getBlockNumber() + 3 * EPOCH_BLOCKS);
         }
-        assertEq(stakeOf(0), less(STAKE, GUILTY_BPS));
-        center.claim(operatorOf(1), type(uint64).max);
-        center.claim(operatorOf(2), type(uint64).max);
-        assertLe(governance.creditOf(receiverOf(1)) + governance.creditOf(receiverOf(2)), FEE / 2);
     }
 
     // ---- a timelock
 
-    function test_timelock_with_a_fake_stake_source_takes_five_percent_per_epoch() public {
+    function test_timelock_with_a_fake_stake_source_takes_nothing_by_rejections() public {
         registerAndSeal(3);
         register(3, MIN_STAKE);
         FakeStakeSource source = new FakeStakeSource();
@@ -83,7 +78,7 @@ contract HostileStakeTest is FlowTest {
         for (uint256 i = 0; i < 5; ++i) {
             rejectOperatorZero(publish(), 8); // operator 3 alone
         }
-        assertEq(stakeOf(0), less(STAKE, MAX_REJECTION_BPS));
+        assertEq(stakeOf(0), STAKE);
     }
 
     /// @dev The timelock also controls the quorum and the resolver, and has many tasks and verdicts to use.
@@ -122,7 +117,7 @@ contract HostileStakeTest is FlowTest {
         address destination = makeAddress("destination");
         vm.prank(ownerOf(operatorOf(0)));
         governance.completeDeregistration(operatorOf(0), destination);
-        assertEq(destination.balance, less(less(STAKE, MAX_REJECTION_BPS), MAX_SLASH_BPS) - INFORMER_REWARD);
+        assertEq(destination.balance, less(STAKE, MAX_SLASH_BPS) - INFORMER_REWARD);
     }
 
     function test_timelock_cannot_take_stake_or_escrow() public {

@@ -107,7 +107,6 @@ abstract contract Drain is OrderChecks {
             OperatorStatus status = seats[index].status;
             require(status == OperatorStatus.NONE || status == OperatorStatus.EXITED, "5: an operator that stays");
         }
-        require(address(governance).balance == potDust && pot == potDust, "5: stake that stays");
-        require(potDust < limit + 1, "5: more than the remainders of divisions");
+        require(address(governance).balance == 0 && pot == 0, "5: stake that stays");
     }
 }

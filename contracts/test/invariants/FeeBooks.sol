@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.30;
 
-import {Cases} from "../../src/libraries/operators/Cases.sol";
-import {Code, Evaluation, OperatorStatus} from "../../src/types/Types.sol";
+import {Evaluation, OperatorStatus} from "../../src/types/Types.sol";
 import {MarketBooks} from "./MarketBooks.sol";
 
-/// @dev The reference model of certificates: who earns the fee, who is slashed, and which task ends.
+/// @dev The reference model of certificates: who earns the fee, and which task ends.
 abstract contract FeeBooks is MarketBooks {
     uint256 private constant WHOLE = type(uint32).max;
 
@@ -31,7 +30,6 @@ abstract contract FeeBooks is MarketBooks {
         uint256 total;
     }
 
-    uint256 internal guiltySlashBps = GUILTY_BPS;
     uint256 internal conflictSlashBps = CONFLICT_BPS;
     uint256 internal overturnedSlashBps = OVERTURNED_BPS;
     uint256 internal turnBlocks = TURN_BLOCKS;
@@ -51,7 +49,7 @@ abstract contract FeeBooks is MarketBooks {
         (uint256 unearned, uint256 promised) = noteFee(post, signed);
         uint256 fee = books[post.projectId].fee;
         address money = books[post.projectId].token;
-        dues.push(Due(money, post.projectId, post.bitmap, uint32(post.version), false, fee - unearned, promised, 0));
+        dues.push(Due(money, post.projectId, post.bitmap, uint32(post.version), fee - unearned, promised, 0));
         feesDue[money] += promised;
         dust[money] += fee - unearned - promised;
         approval.projectId = post.projectId;
@@ -73,8 +71,6 @@ abstract contract FeeBooks is MarketBooks {
         if (signed * BPS < total * (BPS - quorumBps)) blame(4, "a rejection that leaves room for an approval");
         noteVotes(post, rejectedBy, approvedBy);
         mark("rejected");
-        bool isOwnFault = post.evaluation.code != Code.UNAVAILABLE && post.evaluation.code != Code.EVALUATOR_FAILED;
-        if (isOwnFault && signed * BPS > total * quorumBps) notePunishment(post, signed);
     }
 
     /// @dev Invariant 4: an evaluation cannot be both approved and rejected if each operator votes once.
@@ -114,35 +110,6 @@ abstract contract FeeBooks is MarketBooks {
         }
     }
 
-    /// @dev Record the performer's slash, which the rejecting operators share up to half of the fee.
-    function notePunishment(Post memory post, uint256 signed) private {
-        uint256 index = seatAt[post.version][post.performerSlot];
-        uint256 amount =
-            noteSlash(index, guiltySlashBps, keccak256(abi.encode("guilty", post.taskId)), Cases.Kind.REJECTION);
-        if (amount == 0) return;
-        mark("performer guilty");
-        Book storage book = books[post.projectId];
-        uint256 gift = book.token == COIN ? book.fee / 2 : amount / 2;
-        if (gift > amount) gift = amount;
-        // A performer that rejects its own evaluation gets none of its slash.
-        if (post.bitmap & bit(post.performerSlot) != 0) signed -= stakeAt[post.version][post.performerSlot];
-        uint256 promised = gift * signed / seals[post.version].total;
-        uint256 split = splitGift(post, gift);
-        dues.push(Due(COIN, post.projectId, post.bitmap, uint32(post.version), true, promised, split, 0));
-        notePot(treasury, amount - promised);
-        potDust += promised - split;
-    }
-
-    function splitGift(Post memory post, uint256 gift) private returns (uint256 sum) {
-        uint256 version = post.version;
-        for (uint256 slot = 0; slot < SEATS; ++slot) {
-            if (post.bitmap & bit(slot) == 0 || slot == post.performerSlot) continue;
-            uint256 share = gift * stakeAt[version][slot] / seals[version].total;
-            shares[dues.length][seatAt[version][slot]] = share;
-            sum += share;
-        }
-    }
-
     /// @dev Record that an operator claimed all its settlements before `end`.
     function noteClaim(uint256 index, uint256 end) internal {
         Seat storage seat = seats[index];
@@ -151,14 +118,9 @@ abstract contract FeeBooks is MarketBooks {
             if (share == 0) continue;
             Due storage due = dues[number];
             due.paid += share;
-            if (due.isRejection) {
-                notePot(seat.receiver, share);
-                mark("slash shared");
-            } else {
-                credit(seat.receiver, due.token, share);
-                feesDue[due.token] -= share;
-                mark("fee claimed");
-            }
+            credit(seat.receiver, due.token, share);
+            feesDue[due.token] -= share;
+            mark("fee claimed");
         }
         seat.cursor = end;
     }

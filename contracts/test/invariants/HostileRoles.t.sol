@@ -169,7 +169,7 @@ contract HostileCampaign is Campaign {
         );
         (bool succeeded,) = attempt(timelock, address(center), 0, abi.encodeCall(center.setParameters, (next)));
         if (!succeeded) return;
-        (guiltySlashBps, conflictSlashBps) = (next.guiltySlashBps, next.conflictSlashBps);
+        conflictSlashBps = next.conflictSlashBps;
         overturnedSlashBps = next.overturnedSlashBps;
     }
 
@@ -209,15 +209,14 @@ contract HostileCampaign is Campaign {
     }
 
     function checkSlash(uint256 index, Cases.Kind kind, uint256 before, uint256 left) private {
-        bool isRejection = kind == Cases.Kind.REJECTION;
-        uint256 cap = isRejection ? before / 20 : before / 5 + INFORMER_REWARD;
-        if (before - left > cap) blame(TIMELOCK, "a slash above its cap");
+        if (kind == Cases.Kind.REJECTION) blame(QUORUM, "a rejection slashed an operator");
+        if (before - left > before / 5 + INFORMER_REWARD) blame(TIMELOCK, "a slash above its cap");
         if (wasSlashedAfterLeaving[index][kind]) blame(TIMELOCK, "a second slash after leaving");
         if (vm.getBlockNumber() <= slashedAt[index][kind] + EPOCH_BLOCKS) {
-            blame(isRejection ? QUORUM : TIMELOCK, "two slashes within an epoch");
+            blame(TIMELOCK, "two slashes within an epoch");
         }
         slashedAt[index][kind] = vm.getBlockNumber();
-        wasSlashedAfterLeaving[index][kind] = isLeaving(index);
+        wasSlashedAfterLeaving[index][kind] = hasLeft(index);
     }
 
     function readOperators() private view returns (Operator[SEATS] memory found) {

@@ -131,7 +131,7 @@ abstract contract MoneyChecks is RoleActions {
             Due storage due = dues[number];
             require(due.promised <= due.limit, "10: more promised than the fee");
             require(due.paid <= due.promised, "10: more claimed than promised");
-            require(due.isRejection || due.limit <= books[due.projectId].fee, "10: more than the fee");
+            require(due.limit <= books[due.projectId].fee, "10: more than the fee");
         }
         require(center.settlementCount() == dues.length, "10: the number of settlements");
     }

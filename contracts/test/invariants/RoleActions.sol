@@ -136,7 +136,6 @@ abstract contract RoleActions is DisputeActions {
         }
         if (plan.power != Power.PARAMETERS) return;
         turnBlocks = plan.parameters.turnBlocks;
-        guiltySlashBps = plan.parameters.guiltySlashBps;
         conflictSlashBps = plan.parameters.conflictSlashBps;
         overturnedSlashBps = plan.parameters.overturnedSlashBps;
         mark("parameters changed");

@@ -49,18 +49,17 @@ abstract contract StakeBooks is World {
         if (vm.getBlockNumber() < sparedUntil[index][kind]) mark("slash over the limit");
         if (!isSlashable(index, bps, caseId, kind)) return 0;
         Seat storage seat = seats[index];
-        bool isRejection = kind == Cases.Kind.REJECTION;
-        amount = seat.stake * bps / BPS + (isRejection ? 0 : INFORMER_REWARD);
+        amount = seat.stake * bps / BPS + INFORMER_REWARD;
         if (amount > seat.stake) amount = seat.stake;
         isSlashed[index][caseId] = true;
-        // Spared for the rest of this epoch and the next one, or for ever if it is leaving.
+        // Spared for the rest of this epoch and the next one, or for ever if it has left the latest set.
         uint256 length = EPOCH_BLOCKS + 1;
-        sparedUntil[index][kind] = isLeaving(index) ? type(uint256).max : (vm.getBlockNumber() / length + 2) * length;
+        sparedUntil[index][kind] = hasLeft(index) ? type(uint256).max : (vm.getBlockNumber() / length + 2) * length;
         seat.stake -= amount;
         seat.slashed += amount;
         pot += amount;
-        mark(isLeaving(index) ? "slashed after leaving" : "slashed");
-        if (seat.status == OperatorStatus.ACTIVE && !isRejection && seat.stake < MIN_STAKE) {
+        mark(hasLeft(index) ? "slashed after leaving" : "slashed");
+        if (seat.status == OperatorStatus.ACTIVE && seat.stake < MIN_STAKE) {
             noteLeft(index, OperatorStatus.JAILED);
             mark("jailed");
         }
@@ -147,6 +146,10 @@ abstract contract StakeBooks is World {
 
     function isIn(uint256 index) internal view returns (bool) {
         return seats[index].status == OperatorStatus.ACTIVE || seats[index].status == OperatorStatus.JAILED;
+    }
+
+    function hasLeft(uint256 index) internal view returns (bool) {
+        return isLeaving(index) && seats[index].lastVersion != latest;
     }
 
     function isLeaving(uint256 index) internal view returns (bool) {

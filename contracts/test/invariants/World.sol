@@ -86,7 +86,6 @@ abstract contract World is FlowTest {
         uint256 projectId;
         uint128 signers;
         uint32 version;
-        bool isRejection;
         uint256 limit;
         uint256 promised;
         uint256 paid;
@@ -167,7 +166,6 @@ abstract contract World is FlowTest {
     uint256 internal latest; // version
     bool internal isSealDue;
     uint256 internal pot;
-    uint256 internal potDust;
     uint256 internal stakeIn;
     uint256 internal stakeOut;
 

@@ -6,7 +6,7 @@ import {CertifiedTask, Evaluation, SignedVote} from "../../src/types/Types.sol";
 import {AttestationFixture} from "./AttestationFixture.sol";
 import {BlsSigner} from "./BlsSigner.sol";
 
-/// @dev Three operators of equal stake: two are enough to approve, to reject and to make a performer guilty.
+/// @dev Three operators of equal stake: two are enough to approve and to reject.
 abstract contract CenterTest is AttestationFixture {
     uint128 internal constant ALL = 7;
     /// The slots 0, 2, 3 and 5 of a set with gaps.

@@ -9,7 +9,7 @@ import {BlsSigner} from "../support/BlsSigner.sol";
 import {CenterTest} from "../support/CenterTest.sol";
 import {RecordingMarket} from "../support/RecordingMarket.sol";
 
-/// @dev Fee claims. Claims of slashed stake are in `AttestationCenterGuilt.t.sol`.
+/// @dev Fee claims.
 contract AttestationCenterClaimsTest is CenterTest {
     function test_claim_pays_only_for_the_tasks_that_the_operator_signed() public {
         settleBy(1, 3);
@@ -74,14 +74,12 @@ contract AttestationCenterClaimsTest is CenterTest {
         assertEq(market.payments().length, 0);
     }
 
-    /// @dev A rejected performer earns nothing as performer, because a rejection's settlement has no performer slot.
-    function test_guilty_performer_claims_nothing_from_its_own_rejection() public {
+    function test_rejection_earns_and_costs_nobody_anything() public {
         bytes32 taskId = openAndStart(1);
-        uint256 culprit = performerIndex(taskId, 0);
-        decide(taskId, 0, without(culprit), false);
-        center.claim(operatorOf(culprit), 1);
-        assertEq(market.payments().length, 0);
-        assertEq(governance.creditOf(receiverOf(culprit)), 0);
+        uint256 performer = performerIndex(taskId, 0);
+        decide(taskId, 0, without(performer), false);
+        assertEq(center.settlementCount(), 0);
+        assertEq(governance.getOperator(operatorOf(performer)).stake, STAKE);
     }
 
     function test_claim_attributes_each_payment_to_its_project() public {

@@ -7,7 +7,7 @@ import {Certificate, Code, Evaluation, FeeShare, Task, TaskStatus, Verdict} from
 import {CenterTest} from "../support/CenterTest.sol";
 import {RecordingMarket} from "../support/RecordingMarket.sol";
 
-/// @dev The effects of a certificate. Slashes of performers are in `AttestationCenterGuilt.t.sol`.
+/// @dev The effects of a certificate.
 contract AttestationCenterVerdictsTest is CenterTest {
     // ---- approval
 

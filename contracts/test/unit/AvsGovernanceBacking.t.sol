@@ -153,6 +153,21 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         assertEq(governance.sealedSet(2).totalStake, HERE);
     }
 
+    function test_small_losses_allow_an_early_seal_only_once_they_add_up_to_one_percent() public {
+        backFully(3);
+        checkNextTotal(HERE + ELSEWHERE);
+        uint96 onePercent = (recordOf(3).stake + ELSEWHERE) / 100;
+        uint96[3] memory losses = [1, onePercent / 2, onePercent - 1];
+        for (uint256 i = 0; i < losses.length; ++i) {
+            source.set(ownerAt(3), ELSEWHERE - losses[i]);
+            read(3);
+            expectSealRefused(vm.getBlockNumber() + EPOCH_BLOCKS);
+        }
+        source.set(ownerAt(3), ELSEWHERE - onePercent);
+        read(3);
+        assertEq(governance.sealOperatorSet(), 2);
+    }
+
     function test_backOperator_reverts_for_a_non_owner_or_a_leaving_operator() public {
         expectNotOwner(address(this));
         governance.backOperator(operatorOf(3));

@@ -66,6 +66,7 @@ contract AvsGovernanceSlashLimitsTest is GovernanceTest {
         deregister(0);
         vm.prank(timelock);
         governance.eject(operatorOf(1));
+        governance.sealOperatorSet();
         assertTrue(takes(0) && takes(1), "once");
         skip(2 * EPOCH);
         assertFalse(takes(0) || takes(1), "never again");

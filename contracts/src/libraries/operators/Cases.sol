@@ -7,7 +7,7 @@ import {Bits} from "../Bits.sol";
 
 /// @title Slashing history and rate limits.
 /// @dev An operator is slashed at most once per case. For each kind of offence, it is slashed at most once per epoch,
-///      and at most once after it has left.
+///      and at most once after it has left the latest operator set.
 ///
 ///      Operators are stored as bits, so that a ruling against 128 of them writes little storage. Within a case, a slot
 ///      identifies one operator, because a slot is reused only after all tasks of its earlier sets have ended.

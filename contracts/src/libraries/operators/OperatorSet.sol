@@ -158,11 +158,6 @@ library OperatorSet {
         (operator,) = _split(_headAt(blob, slot));
     }
 
-    /// @notice Return the stake in an occupied slot of a set in memory.
-    function stakeAt(bytes memory blob, uint256 slot) internal pure returns (uint96 stake) {
-        (, stake) = _split(_headAt(blob, slot));
-    }
-
     /// @notice Return the sums of the signers' keys and stakes. Reverts if the bit of an empty slot is set.
     function aggregate(bytes memory blob, SealedSet memory set, uint128 signers)
         internal

@@ -40,6 +40,15 @@ library SealedSets {
         emit IAvsGovernance.OperatorSetSealed(version, pointer, SafeCast.toUint8(occupied.count()), totalStake);
     }
 
+    /// @notice Allow an early seal if an operator's `stake` has fallen by at least 1 % of its weight in the latest set.
+    /// @dev Withdrawn stake must not keep voting until the epoch ends. But any delegator can withdraw one wei in every
+    ///      block, and keepers pay for each seal. Small losses add up, because each is compared with the sealed weight.
+    function noteLoss(State storage self, uint8 slot, uint256 stake) internal {
+        // slither-disable-next-line unused-return Only the weight matters.
+        (, uint96 weight) = OperatorSet.entryIn(OperatorSet.addressOf(address(this), self.latest), slot);
+        if (100 * stake <= 99 * uint256(weight)) self.isDue = true;
+    }
+
     /// @notice Return the summary of a set version, or all zeros if it has not been sealed.
     function get(uint32 version) internal view returns (SealedSet memory) {
         return OperatorSet.factsOf(address(this), version);

@@ -127,14 +127,6 @@ library Certificates {
         if (!BLS12381.verifySum(votes, count, signature)) revert IAttestationCenter.BadAggregateSignature();
     }
 
-    /// @notice Return whether a rejection slashes the performer: its code is VALID or INVALID, and the rejecting stake
-    ///         exceeds the quorum.
-    function isGuilty(Posting memory self) internal pure returns (bool) {
-        Code code = self.evaluation.code;
-        if (code == Code.UNAVAILABLE || code == Code.EVALUATOR_FAILED || code == Code.UNFINISHED) return false;
-        return Quorum.isApproved(self.signedStake, self.set.totalStake, self.task.quorumBps);
-    }
-
     /// @notice Return whether it is the turn of the operator in `slot` to post certificates.
     function hasTurn(Posting memory self, uint8 slot, uint32 turnBlocks) internal view returns (bool) {
         uint256 number = Attempts.aggregatorNumber(block.number, turnBlocks, self.set.count);

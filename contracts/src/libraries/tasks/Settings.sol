@@ -11,7 +11,7 @@ library Settings {
     // Caps on a single slash; `Cases` limits the frequency. The timelock chooses the resolver and can eventually
     // control the quorum, so only these caps protect an honest operator's stake from it.
     uint16 private constant MAX_SLASH_BPS = 2_000;
-    uint16 private constant MAX_REJECTION_BPS = 500; // lower, because the rejecting quorum also receives the slash
+    uint16 private constant MAX_REJECTION_BPS = 500; // as in earlier releases, although the rate has no effect
 
     function setParameters(Center storage self, IAttestationCenter.Parameters memory next) internal {
         _require(next.minOperators != 0 && next.minOperators <= OperatorSet.SLOTS, "minOperators");

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.30;
 
-import {SafeCast} from "@openzeppelin/contracts/utils/math/SafeCast.sol";
-
 import {IAvsGovernance} from "../../interfaces/IAvsGovernance.sol";
 import {Center, Settlement, SettlementKind, SettlementParts} from "../../types/Center.sol";
 import {FeeShare, Operator, OperatorStatus, SealedSet} from "../../types/Types.sol";
@@ -21,12 +19,6 @@ library Settlements {
         uint64 end;
     }
 
-    /// One operator's earnings in a range of settlements: shares of fees, and slashed stake.
-    struct Earned {
-        FeeShare[] shares;
-        uint96 slashed;
-    }
-
     /// @notice Record an approval, from which its signers, its performer and an in-turn poster later claim the fee.
     function recordApproval(
         Center storage self,
@@ -36,12 +28,8 @@ library Settlements {
         SettlementParts memory parts
     ) internal returns (uint32 number) {
         SettlementKind kind = hasTurn ? SettlementKind.APPROVED_WITH_AGGREGATOR : SettlementKind.APPROVED;
-        return _record(self, Settlement(bitmap, setVersion, kind, _pack(parts)));
-    }
-
-    /// @notice Record the amount of a guilty performer's slash that the rejecting operators share.
-    function recordRejection(Center storage self, uint128 bitmap, uint32 setVersion, uint88 value) internal {
-        _record(self, Settlement(bitmap, setVersion, SettlementKind.REJECTED, value));
+        number = self.settlementCount++;
+        self.settlements[number] = Settlement(bitmap, setVersion, kind, _pack(parts));
     }
 
     /// @notice Return the number of the settlement at which the operator's next claim in a market starts.
@@ -57,16 +45,16 @@ library Settlements {
         if (cursor < first) cursor = first;
     }
 
-    /// @notice Return an operator's earnings in a range of settlements. Slashed stake is counted under market 0.
+    /// @notice Return an operator's shares of the fees in a range of settlements.
     /// @dev Its share is its fraction of the set's total stake, so nobody earns more by omitting another's signature.
     ///      The bit of its slot always refers to this operator: an earlier holder's tasks ended before it registered,
     ///      and a later holder appears only in sets that were sealed after it left.
     function earnedBy(Center storage self, IAvsGovernance governance, Operator memory operator, Span memory span)
         internal
         view
-        returns (Earned memory earned)
+        returns (FeeShare[] memory shares)
     {
-        FeeShare[] memory shares = new FeeShare[](span.end - span.from);
+        shares = new FeeShare[](span.end - span.from);
         bool hasLeft = operator.status > OperatorStatus.ACTIVE;
         uint32 version = 0;
         SealedSet memory set;
@@ -86,10 +74,6 @@ library Settlements {
                 // slither-disable-next-line unused-return The slot's holder is this operator: see above.
                 (, stake) = OperatorSet.entryIn(set.pointer, operator.slot);
             }
-            if (settlement.kind == SettlementKind.REJECTED) {
-                earned.slashed += partOf(settlement.value, stake, set.totalStake);
-                continue;
-            }
             share.stake = hasSigned ? stake : 0;
             share.totalStake = set.totalStake;
             shares[count++] = share;
@@ -98,28 +82,15 @@ library Settlements {
         assembly ("memory-safe") {
             mstore(shares, count)
         }
-        earned.shares = shares;
     }
 
-    /// @notice Return floor(amount × stake / total).
-    function partOf(uint256 amount, uint96 stake, uint96 total) internal pure returns (uint96) {
-        return SafeCast.toUint96(amount * stake / total);
-    }
-
-    /// @dev Return whether the operator in `slot` was the performer or the aggregator. A rejection pays neither role.
+    /// @dev Return whether the operator in `slot` was the performer or the aggregator.
     function _rolesIn(Settlement memory settlement, uint8 slot) private pure returns (FeeShare memory share) {
-        if (settlement.kind == SettlementKind.REJECTED) return share;
         SettlementParts memory parts = _unpack(settlement.value);
         share.projectId = parts.projectId;
         share.isPerformer = slot == parts.performerSlot;
         share.isAggregatorPaid = settlement.kind == SettlementKind.APPROVED_WITH_AGGREGATOR;
         if (share.isAggregatorPaid && slot == parts.posterSlot) share.aggregatorShare = parts.signedShare;
-    }
-
-    function _record(Center storage self, Settlement memory settlement) private returns (uint32 number) {
-        number = self.settlementCount;
-        self.settlementCount = number + 1;
-        self.settlements[number] = settlement;
     }
 
     function _pack(SettlementParts memory parts) private pure returns (uint88) {

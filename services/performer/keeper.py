@@ -265,9 +265,7 @@ class Keeper:
         restaking = self._ports.restaking
         if restaking is None or not restaking.backings.operators:
             return []
-        coming = await self._ports.sets.fetch_next_operators()
-        is_sealing = coming is not None and len(coming) >= await self._ports.reader.fetch_min_operators()
-        return restaking.list_refresh_calls(is_sealing=is_sealing)
+        return restaking.list_refresh_calls(is_sealing=await self._needs_seal())
 
     async def _plan_slashes(self, restaking: RestakingWatcher) -> None:
         for call in await restaking.find_slash_calls():
@@ -313,7 +311,10 @@ class Keeper:
         coming = await self._ports.sets.fetch_next_operators()
         if coming is None or coming == (sealed := await self._fetch_current_operators()):
             return False
-        if self._ports.restaking is not None and self._ports.restaking.has_unbacked_votes(sealed):
+        restaking = self._ports.restaking
+        if restaking is not None and restaking.is_only_dust(sealed, coming):
+            return False
+        if restaking is not None and restaking.has_unbacked_votes(sealed):
             return True
         return len(coming) >= await self._ports.reader.fetch_min_operators()
 

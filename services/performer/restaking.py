@@ -1,6 +1,7 @@
 """Maintenance calls for restaked funds: refreshing amounts on chain, executing slashes, and moving slashed tokens."""
 
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
 from typing import Final, NamedTuple
 
 from zarathustra.chain import abi
@@ -8,8 +9,20 @@ from zarathustra.chain.abi import Contract
 from zarathustra.chain.calls import ViewCall
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment, Receipt
-from zarathustra.chain.restaking.backings import READ_GAS, SLASH_GAS, Backings, BackingTracker, find_error
-from zarathustra.chain.restaking.eigenlayer import fetch_adapter, fetch_pending_redistributions
+from zarathustra.chain.restaking.backings import (
+    READ_GAS,
+    SLASH_GAS,
+    URGENT_DIVISOR,
+    Backings,
+    BackingTracker,
+    find_error,
+)
+from zarathustra.chain.restaking.eigenlayer import (
+    Adapter,
+    fetch_adapter,
+    fetch_idle_member,
+    fetch_pending_redistributions,
+)
 from zarathustra.core.errors import Invalid
 from zarathustra.core.task import Operator
 from zarathustra.core.types import ZERO_ADDRESS, BlockNumber, Wei
@@ -67,18 +80,45 @@ class RestakingWatcher:
             for one in self.backings.operators
         )
 
+    def is_only_dust(self, sealed: Sequence[Operator], coming: Sequence[Operator]) -> bool:
+        """Return whether a new set would differ from the current one only by small losses of restaked stake."""
+        restaked = {one.record.slot for one in self.backings.operators}
+
+        def is_dust(old: Operator, new: Operator) -> bool:
+            is_small = 0 <= URGENT_DIVISOR * (old.stake - new.stake) < old.stake
+            return old.slot in restaked and is_small and replace(new, stake=old.stake) == old
+
+        return len(sealed) == len(coming) and all(
+            old == new or is_dust(old, new) for old, new in zip(sealed, coming, strict=True)
+        )
+
     async def find_slash_calls(self) -> list[SourceCall]:
-        """Refresh, and return the calls that would execute a slash or transfer slashed tokens."""
+        """Refresh, and return the calls that execute a slash, transfer slashed tokens or remove an idle member."""
         await self.refresh()
         slashes, transfers = self.backings.slashes, await self._find_redistributions()
         self._pending.labels(call="slashBacking").set(len(slashes))
         self._pending.labels(call="redistribute").set(len(transfers))
         views = [ViewCall(self._governance, "slashBacking", (one.operator, one.case_id)) for one in slashes]
-        return [SourceCall(view, SLASH_GAS) for view in [*views, *transfers[:MAX_REDISTRIBUTIONS]]]
+        calls = [SourceCall(view, SLASH_GAS) for view in [*views, *transfers[:MAX_REDISTRIBUTIONS]]]
+        return [*calls, *await self._find_removal()]
+
+    async def _fetch_adapter(self) -> Adapter | None:
+        source = self.backings.source
+        return None if source == ZERO_ADDRESS else await fetch_adapter(self._rpc, source)
+
+    async def _find_removal(self) -> list[SourceCall]:
+        adapter = await self._fetch_adapter()
+        if adapter is None or not adapter.is_current:
+            return []
+        try:
+            member = await fetch_idle_member(self._rpc, adapter)
+        except Invalid as error:
+            self._log.warning("Stake source call fails", call="idleMember", error=str(error))
+            return []
+        return [SourceCall(ViewCall(adapter.contract, "removeMember", (member,)), SLASH_GAS)] if member else []
 
     async def _find_redistributions(self) -> list[ViewCall]:
-        source = self.backings.source
-        adapter = None if source == ZERO_ADDRESS else await fetch_adapter(self._rpc, source)
+        adapter = await self._fetch_adapter()
         if adapter is None:
             return []
         try:

@@ -59,17 +59,19 @@ class Folder:
         assert int(ended.value.code or 0) == status, out.getvalue()
         return json.loads(out.getvalue())
 
-    def deploy(self, *lines: str, by: int = 0, status: int = 0, **changes: str) -> Any:
+    def deploy(self, *lines: str, by: int = 0, status: int = 0, **changes: object) -> Any:
         """Run `admin deploy`. `lines` go into the parameters file, and `changes` into its table [eigenlayer]."""
         table = {
             "allocation_manager": self.eigenlayer.allocation_manager.address,
             "strategy": self.eigenlayer.strategy.address,
             "recipient": RECIPIENT,
             "metadata_uri": "https://example.org/avs.json",
+            "rewards_coordinator": self.eigenlayer.rewards.address,
+            "weth": self.eigenlayer.weth.address,
         }
         text = [f'guardian = "{ADMIN}"', f'resolver = "{ADMIN}"', f'treasury = "{format_checksum(TREASURY)}"']
         text += ["is_registration_open = true", f"epoch_blocks = {EPOCH_BLOCKS}", *lines, "[eigenlayer]"]
-        text += [f'{name} = "{value}"' for name, value in (table | changes).items()]
+        text += [f"{name} = {json.dumps(value)}" for name, value in (table | changes).items() if value is not None]
         (self.path / "parameters.toml").write_text("\n".join(text))
         chain = ("--rpc-url", self.anvil.url, "--chain-id", self.anvil.chain_id, "--ipfs-api-url", "http://127.0.0.1:1")
         files = ("--out", self.path / "deployment.json", "--network-out", self.path / "network.json", "--force")

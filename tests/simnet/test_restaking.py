@@ -22,10 +22,13 @@ from tests.kit.simnet.projects import BETTER_PARAMETERS, FIRST, open_project
 from tests.kit.simnet.run import open_simnet
 from tests.kit.simnet.stage import Stage
 from zarathustra.chain.restaking.backings import BackingTracker
+from zarathustra.chain.standing import fetch_standing
 from zarathustra.core.digests import evaluation_hash
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import Topic
 from zarathustra.sdk.network.config import load_network_file
+from zarathustra.sdk.operators.fee_sharing import forward_fees, share_fees
+from zarathustra.sdk.operators.transactions import claim_fees
 from zarathustra.signing.ecdsa import compute_address
 
 OWN = 2 * ETHER
@@ -146,17 +149,28 @@ async def test_slash_waits_out_an_eigenlayer_pause_for_free_despite_restart_and_
     assert net.services[KEEPERS[0]].count("keeper_pending_slashes", call="slashBacking") == 0
 
 
-async def test_large_deallocation_is_sealed_early_and_dust_waits_for_the_epoch(net: Simnet, folder: Folder) -> None:
+async def test_large_deallocation_is_sealed_early_and_dust_is_never_worth_a_seal(net: Simnet, folder: Folder) -> None:
     net.start(*KEEPERS)
     await allocate(net, folder, 1, ETHER // 2)
     await wait_for_votes(net, [OWN + RESTAKED // 2, VOTES, VOTES])
-    sealed_at = net.head
     await allocate(net, folder, 2, ETHER - 1)
     await net.wait_blocks(2 * SWEEP_BLOCKS)
-    assert count_sent(net, "readBacking") == 1
-    await wait_for_votes(net, [OWN + RESTAKED // 2, VOTES - 100, VOTES])
-    assert net.head >= sealed_at + EPOCH_BLOCKS
-    assert (count_sent(net, "readBacking"), count_sent(net, "sealOperatorSet")) == (2, 2)
+    await net.open_client(build_account(2)).governance.read_backing(net.operators[1].operator_id)
+    await net.wait_blocks(EPOCH_BLOCKS + 2 * SWEEP_BLOCKS)
+    assert (count_sent(net, "readBacking"), count_sent(net, "sealOperatorSet")) == (1, 1)
+    assert await fetch_votes(net) == [OWN + RESTAKED // 2, VOTES, VOTES]
+
+
+async def test_shared_fees_are_moved_into_the_vault_and_wait_there_for_a_whole_day(net: Simnet, folder: Folder) -> None:
+    published = await open_project(net)
+    await published.settle(BETTER_PARAMETERS)
+    client, operator = net.open_client(build_account(1)), net.operators[0].operator_id
+    vault = await share_fees(client, await fetch_standing(net.rpc, net.deployment, operator))
+    await claim_fees(client, operator)
+    (early,) = await forward_fees(client, vault)
+    assert early.amount > 0
+    assert "whole days" in early.obstacle
+    assert await client.reader.market.fetch_balance(vault.address) == early.amount
 
 
 @nightly

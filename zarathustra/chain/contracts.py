@@ -183,6 +183,10 @@ class GovernanceContract:
         mined = await self._contract.send("registerOperator", registration, value=value)
         return find_fact(mined, OperatorRegistered).slot
 
+    async def set_rewards_receiver(self, operator: OperatorId, receiver: Address) -> Receipt:
+        """Choose the account that an operator's fees are credited to, including those that are not claimed yet."""
+        return (await self._contract.send("setRewardsReceiver", operator, receiver)).receipt
+
     async def increase_stake(
         self, operator: OperatorId, amount: Wei, *, value: Wei, journal: Journal | None = None
     ) -> Receipt:

@@ -68,8 +68,9 @@ def check_duty(evaluation: Evaluation, task: Task, operators: OperatorSet, *, se
 def decide(theirs: Scores, ours: Scores, *, tolerance: int, is_exact: bool = True) -> Decision:
     """Compare the performer's scores with the attester's own, and approve, reject or abstain.
 
-    A rejection can get the performer slashed, so an attester rejects only a result that every honest machine must find
-    wrong: a mismatch in a bit-exact evaluation (`is_exact`). It abstains on any other mismatch, including:
+    A rejection ends the attempt, and up to contracts 0.3.0 it can get the performer slashed. So an attester rejects
+    only a result that every honest machine must find wrong: a mismatch in a bit-exact evaluation (`is_exact`). It
+    abstains on any other mismatch, including:
 
     - UNAVAILABLE or UNFINISHED on one side only, which depends on the operator and on timing.
     - EVALUATOR_FAILED on one side only. A release cannot tell an unknown format, engine, op, metric or key from a

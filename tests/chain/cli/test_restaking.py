@@ -1,19 +1,26 @@
 """Tests of the restaking commands: `admin deploy`, `operator register --restake`, `status` and `doctor`."""
 
 import asyncio
+import json
 from collections.abc import Iterator
 from typing import Any
 
 import pytest
 
+from services.performer.restaking import RestakingWatcher
+from tests.kit.paths import ROOT
 from tests.kit.portal.market import MarketChain
 from tests.kit.portal.site import open_site
 from tests.kit.restaking import ADMIN, RECIPIENT, RESTAKED, Folder, build_account, get_address, nightly, open_folder
+from zarathustra.chain.deployments.deploy_parameters import load_parameters
 from zarathustra.chain.nodes.rpc import HttpRpc
+from zarathustra.chain.restaking.deploy import _validate_delay
 from zarathustra.cli.errors import FAILED
 from zarathustra.cli.operator.checks import CHECKS
+from zarathustra.core.errors import Invalid
 from zarathustra.sdk.network.config import load_network_file
 from zarathustra.signing.ecdsa import compute_address
+from zarathustra.telemetry.metrics import Metrics
 
 WHOLE = 10**18  # an operator's total magnitude in EigenLayer
 ONLY_RESTAKING = [word for check in CHECKS if check.name != "restaking" for word in ("--skip", check.name)]
@@ -49,6 +56,10 @@ def test_deploy_with_an_invalid_config_table_gives_the_cause_and_sends_nothing(f
         ("", {"recipient": "0x" + "0e16e4".zfill(40)}, "burn address"),
         ("", {"strategies": token}, "must have exactly"),
         ("unbonding_blocks = 200000", {}, "could leave before it is slashed"),
+        ("unbonding_blocks = 200000", {}, "set allow_short_delays = true"),
+        ("", {"allow_short_delays": "yes"}, "must be true or false"),
+        ("", {"rewards_coordinator": token}, "is not this EigenLayer's RewardsCoordinator"),
+        ("", {"weth": token}, "is not wrapped ETH"),
         (f'stake_token = "{RECIPIENT}"', {}, "must be the stake_token"),
     ]
     for line, changes, message in cases:
@@ -133,3 +144,64 @@ async def check_portal(folder: Folder) -> None:
         open_site(folder.path, MarketChain(), deployment=deployment, rpc=rpc) as site,
     ):
         await site.wait_for("/v1/restaking", f'"votes":"{RESTAKED // 2}"')
+
+
+def test_waiver_is_refused_on_mainnet() -> None:
+    parameters = load_parameters(ROOT / "contracts" / "deployments" / "example.toml")
+    with pytest.raises(Invalid, match="only for Sepolia, Hoodi"):
+        _validate_delay(100_800, parameters, 1, is_waived=True)
+
+
+def test_test_network_with_a_waiver_shares_fees_and_updates_its_metadata(folder: Folder) -> None:
+    folder.deploy(f'admin = "{ADMIN}"', "unbonding_blocks = 200000", allow_short_delays=True)
+    assert folder.run("admin", "check")["adapter"]["allows_short_delays"]
+    updated = folder.run("admin", "set-avs-metadata", "https://example.org/new.json", by=0)
+    receipt = folder.eigenlayer.w3.eth.get_transaction_receipt(updated["transaction"])
+    assert b"https://example.org/new.json" in receipt["logs"][0]["data"]
+
+    keys = folder.operators[0].directory
+    folder.join(1, "--stake", "1 ETH")
+    assert "--restake" in folder.run("operator", "share-fees", keys, by=1, status=FAILED)["error"]["message"]
+    folder.eigenlayer.restake(compute_address(build_account(1)), RESTAKED)
+    folder.join(1, "--restake", 100)
+    shared = folder.run("operator", "share-fees", keys, by=1)
+    assert folder.run("operator", "status", keys)["record"]["rewards_receiver"] == shared["vault"]
+    vault, eigenlayer = folder.eigenlayer.w3.to_checksum_address(shared["vault"]), folder.eigenlayer
+    ask(folder, "anvil_setBalance", vault, hex(WHOLE))
+    assert "claim again in two days" in folder.run("operator", "claim", keys, by=2)["still in the vault"]
+    ask(folder, "evm_increaseTime", 2 * eigenlayer.rewards.functions.CALCULATION_INTERVAL_SECONDS().call() + 1)
+    ask(folder, "evm_mine")
+    assert folder.run("operator", "claim", keys, by=2)["sent to EigenLayer"] == "1 ETH"
+    assert eigenlayer.weth.functions.balanceOf(eigenlayer.rewards.address).call() == WHOLE
+
+
+def test_keeper_plans_to_remove_a_member_only_once_its_operator_has_exited(folder: Folder) -> None:
+    async def plan_calls() -> list[tuple[str, object]]:
+        deployment = load_network_file(folder.path / "network.json").record.deployment
+        async with HttpRpc([folder.anvil.url], chain_id=folder.anvil.chain_id) as rpc:
+            calls = await RestakingWatcher(rpc, deployment, None, Metrics("performer")).find_slash_calls()
+        return [(call.view.function, *call.view.arguments) for call in calls]
+
+    account, keys = compute_address(build_account(1)), folder.operators[0].directory
+    folder.deploy(f'admin = "{ADMIN}"')
+    folder.eigenlayer.restake(account, RESTAKED)
+    folder.join(1, "--restake", 100)
+    folder.run("operator", "deregister", keys, by=1)
+    assert asyncio.run(plan_calls()) == []
+    folder.run("operator", "withdraw-stake", keys, by=1)  # at once, because no set was ever sealed
+    assert asyncio.run(plan_calls()) == [("removeMember", account)]
+
+
+def test_adapter_of_release_0_3_0_is_recognized_and_can_be_joined(folder: Folder) -> None:
+    folder.deploy(f'admin = "{ADMIN}"')
+    record, eigenlayer = load_network_file(folder.path / "network.json").record, folder.eigenlayer
+    built = json.loads((ROOT / "zarathustra/chain/abi/0.3.0/EigenLayerAdapter.json").read_text())
+    governance = eigenlayer.w3.to_checksum_address(record.deployment.governance)
+    arguments = (governance, eigenlayer.allocation_manager.address, eigenlayer.strategy.address, RECIPIENT, "")
+    creation = eigenlayer.w3.eth.contract(abi=built["abi"], bytecode=built["bytecode"]).constructor(*arguments)
+    adapter = eigenlayer.send(RECIPIENT, creation)["contractAddress"]
+    folder.run("admin", "set-stake-source", adapter, by=0)
+    eigenlayer.restake(compute_address(build_account(1)), RESTAKED)
+
+    assert folder.join(1, "--restake", 100)["restaking"]["stake"] == str(RESTAKED)
+    assert folder.run("admin", "check")["adapter"]["release"] == "0.3.0"

@@ -15,6 +15,7 @@ from devnet.parts.anvil import DEFAULT_CHAIN_ID
 from devnet.token import ABI_FOLDER, PLAIN, SUPPLY
 
 STAND_IN = "EigenLayerStandIn"
+REWARDS, WETH = "RewardsStandIn", "DevelopmentWeth"
 ALL_PAUSED = 2**256 - 1
 STAND_IN_OWNER = Web3.to_checksum_address("0x" + "5e" * 20)
 
@@ -28,6 +29,8 @@ class EigenLayer:
     strategy: Contract
     holder: str
     pauser: str
+    rewards: Contract
+    weth: Contract
 
     @property
     def token(self) -> Contract:
@@ -47,8 +50,8 @@ class EigenLayer:
         calls = self.allocation_manager.functions
         self.send(self.pauser, calls.pause(ALL_PAUSED) if is_paused else calls.unpause(0))
 
-    def send(self, sender: str, call: Any) -> None:
-        _send(self.w3, sender, call)
+    def send(self, sender: str, call: Any) -> Any:
+        return _send(self.w3, sender, call)
 
 
 def open_eigenlayer(anvil_url: str) -> EigenLayer:
@@ -56,12 +59,15 @@ def open_eigenlayer(anvil_url: str) -> EigenLayer:
     if url := os.environ.get("EIGENLAYER_RPC_URL"):
         w3.manager.request_blocking("anvil_reset", [{"forking": {"jsonRpcUrl": url}}])
         w3.manager.request_blocking("anvil_setChainId", [DEFAULT_CHAIN_ID])
-        names = ("ALLOCATION_MANAGER", "STRATEGY", "TOKEN_HOLDER", "PAUSER")
-        manager, strategy, holder, pauser = (Web3.to_checksum_address(os.environ[f"EIGENLAYER_{n}"]) for n in names)
+        names = ("ALLOCATION_MANAGER", "STRATEGY", "TOKEN_HOLDER", "PAUSER", "REWARDS_COORDINATOR")
+        addresses = (Web3.to_checksum_address(os.environ[f"EIGENLAYER_{name}"]) for name in names)
+        manager, strategy, holder, pauser, rewards = addresses
     else:
         holder = pauser = STAND_IN_OWNER
         manager = strategy = _deploy(w3, STAND_IN, _deploy(w3, PLAIN, holder, SUPPLY))
-    return EigenLayer(w3, _attach(w3, STAND_IN, manager), _attach(w3, STAND_IN, strategy), holder, pauser)
+        rewards = _deploy(w3, REWARDS, manager)
+    core = (_attach(w3, STAND_IN, manager), _attach(w3, STAND_IN, strategy))
+    return EigenLayer(w3, *core, holder, pauser, _attach(w3, REWARDS, rewards), _attach(w3, WETH, _deploy(w3, WETH)))
 
 
 def _deploy(w3: Web3, name: str, *arguments: object) -> str:

@@ -50,16 +50,26 @@ class Route(Enum):
 
 @dataclass(frozen=True)
 class AdminCall:
-    """A privileged contract call, with the roles that authorize it."""
+    """A privileged contract call, with the roles that authorize it.
+
+    `address` is set only for a contract that is not in the deployment file.
+    """
 
     contract: str
     function: str
     arguments: tuple[object, ...]
     authority: Authority
+    address: Address | None = None
+
+    def get_target(self, record: DeploymentRecord) -> Contract:
+        """Return the contract that receives this call."""
+        if self.address is None:
+            return find_contract(record, self.contract)
+        return Contract(abi.load_abi(self.contract), self.address)
 
     def to_timelock_call(self, record: DeploymentRecord) -> TimelockCall:
         """Encode this call as the target and calldata that the timelock would execute."""
-        contract = find_contract(record, self.contract)
+        contract = self.get_target(record)
         return TimelockCall(contract.address, encode_call(contract.abi, self.function, *self.arguments))
 
 
@@ -98,6 +108,11 @@ def set_center_parameters(parameters: CenterParameters) -> AdminCall:
 def set_stake_source(source: Address) -> AdminCall:
     """Set the contract that reports restaked stake. The zero address disables restaking."""
     return AdminCall(abi.GOVERNANCE, "setStakeSource", (source,), Authority.PARAMETERS)
+
+
+def set_avs_metadata(adapter: Address, uri: str) -> AdminCall:
+    """Build the call that changes the AVS metadata that EigenLayer's apps show."""
+    return AdminCall(abi.EIGENLAYER_ADAPTER, "updateMetadataURI", (uri,), Authority.PARAMETERS, adapter)
 
 
 def set_token(token: Address, min_fee: Wei) -> AdminCall:

@@ -27,7 +27,7 @@ SLASH_GAS: Final = 1_500_000
 PAUSED: Final = "0x840a48d5"  # the selector of EigenLayer's error `CurrentlyPaused()`
 REORG_BLOCKS: Final = 128  # four epochs; Ethereum finalizes after two
 # Any staker can change a backing by one wei in every block. Smaller changes than this part of an operator's votes wait
-# for the next regular seal, or keepers would pay for a reading and an early seal each time.
+# until a seal is needed anyway, or keepers would pay for a reading and a seal each time.
 URGENT_DIVISOR: Final = 100
 
 

@@ -23,23 +23,34 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address
 
 ADDRESS_KEYS: Final = ("allocation_manager", "strategy", "recipient")
+REWARD_KEYS: Final = ("rewards_coordinator", "weth")
+WAIVER: Final = "allow_short_delays"
+TEST_CHAINS: Final = {11_155_111: "Sepolia", 560_048: "Hoodi", 31_337: "a local chain"}
 BURN_ADDRESS: Final = Address(bytes.fromhex("0e16e4".zfill(40)))  # EigenLayer refuses it as a recipient
 ETHER_DECIMALS: Final = 18
 
 
 @dataclass(frozen=True)
 class AdapterParameters:
-    """The EigenLayer adapter's parameters, from the TOML table `[eigenlayer]`. They are fixed at deployment."""
+    """The EigenLayer adapter's parameters, from the TOML table `[eigenlayer]`. Only the metadata can change later."""
 
     allocation_manager: Address
     strategy: Address
     recipient: Address  # of slashed tokens
     metadata_uri: str
+    rewards_coordinator: Address = ZERO_ADDRESS
+    weth: Address = ZERO_ADDRESS
+    allow_short_delays: bool = False
 
     def matches(self, adapter: eigenlayer.Adapter, governance: Address) -> bool:
         """Return whether the adapter was deployed for `governance` with these addresses."""
         wanted = (governance, self.allocation_manager, self.strategy, self.recipient)
-        return adapter == eigenlayer.Adapter(adapter.address, *wanted)
+        return adapter == eigenlayer.Adapter(adapter.address, *wanted, *self.options, release=adapter.release)
+
+    @property
+    def options(self) -> tuple[Address, Address, bool]:
+        """The contract's `Options` struct."""
+        return self.rewards_coordinator, self.weth, self.allow_short_delays
 
 
 def load_adapter_parameters(path: Path) -> AdapterParameters | None:
@@ -51,14 +62,19 @@ def _parse_table(document: Mapping[str, Any]) -> AdapterParameters | None:
     table = document.get(EIGENLAYER_TABLE)
     if table is None:
         return None
-    if not isinstance(table, Mapping) or table.keys() != {*ADDRESS_KEYS, "metadata_uri"}:
-        raise ValueError(f"[{EIGENLAYER_TABLE}] must have exactly {', '.join(ADDRESS_KEYS)} and metadata_uri")
+    if not isinstance(table, Mapping) or table.keys() - {*REWARD_KEYS, WAIVER} != {*ADDRESS_KEYS, "metadata_uri"}:
+        required, optional = ", ".join(ADDRESS_KEYS), ", ".join((*REWARD_KEYS, WAIVER))
+        raise ValueError(f"[{EIGENLAYER_TABLE}] must have exactly {required} and metadata_uri, and may have {optional}")
+    if not isinstance(table.get(WAIVER, False), bool):
+        raise ValueError(f"{WAIVER} must be true or false")
     if not isinstance(table["metadata_uri"], str):
         raise ValueError("metadata_uri must be a string")
     manager, strategy, recipient = (parse_account(key, table[key]) for key in ADDRESS_KEYS)
     if recipient == BURN_ADDRESS:
         raise ValueError("recipient must not be EigenLayer's burn address")
-    return AdapterParameters(manager, strategy, recipient, table["metadata_uri"])
+    coordinator, weth = (parse_account(key, table[key]) if key in table else ZERO_ADDRESS for key in REWARD_KEYS)
+    is_waived = table.get(WAIVER, False)
+    return AdapterParameters(manager, strategy, recipient, table["metadata_uri"], coordinator, weth, is_waived)
 
 
 async def validate_eigenlayer(rpc: Rpc, chosen: AdapterParameters, network: DeploymentParameters) -> None:
@@ -70,9 +86,8 @@ async def validate_eigenlayer(rpc: Rpc, chosen: AdapterParameters, network: Depl
         await _require_view(rpc, not_manager, manager, "DEALLOCATION_DELAY"),
         await _require_view(rpc, not_manager, delegation, "minWithdrawalDelayBlocks"),
     )
-    if delay < (needed := network.unbonding_blocks + network.epoch_blocks):
-        why = f"unbonding_blocks + epoch_blocks is {needed}, so it could leave before it is slashed"
-        raise _bad_setting_error(f"stake can leave this EigenLayer after {delay} blocks, but {why}")
+    _validate_delay(delay, network, int(await rpc.call("eth_chainId"), 16), is_waived=chosen.allow_short_delays)
+    await _validate_rewards(rpc, chosen)
 
     not_strategy = f"strategy {format_address(strategy)} is not an ERC-20 strategy that accepts deposits in EigenLayer"
     token = await _require_view(rpc, not_strategy, strategy, "underlyingToken")
@@ -86,6 +101,27 @@ async def validate_eigenlayer(rpc: Rpc, chosen: AdapterParameters, network: Depl
             raise _bad_setting_error(wrong_unit)
     elif token != network.stake_token:
         raise _bad_setting_error(f"{wrong_unit} be the stake_token")
+
+
+def _validate_delay(delay: int, network: DeploymentParameters, chain_id: int, *, is_waived: bool) -> None:
+    if is_waived and chain_id not in TEST_CHAINS:
+        raise _bad_setting_error(f"{WAIVER} is only for {', '.join(TEST_CHAINS.values())}, not for chain {chain_id}")
+    if not is_waived and delay < (needed := network.unbonding_blocks + network.epoch_blocks):
+        why = f"unbonding_blocks + epoch_blocks is {needed}, so it could leave before it is slashed"
+        advice = f". To accept that on this test network, set {WAIVER} = true" if chain_id in TEST_CHAINS else ""
+        raise _bad_setting_error(f"stake can leave this EigenLayer after {delay} blocks, but {why}{advice}")
+
+
+async def _validate_rewards(rpc: Rpc, chosen: AdapterParameters) -> None:
+    if (coordinator := chosen.rewards_coordinator) != ZERO_ADDRESS:
+        problem = f"rewards_coordinator {format_address(coordinator)} is not this EigenLayer's RewardsCoordinator"
+        await _require_view(rpc, problem, coordinator, "CALCULATION_INTERVAL_SECONDS")
+        if await _require_view(rpc, problem, coordinator, "allocationManager") != chosen.allocation_manager:
+            raise _bad_setting_error(problem)
+    if chosen.weth != ZERO_ADDRESS:
+        problem = f"weth {format_address(chosen.weth)} is not wrapped ETH"
+        if await _require_view(rpc, problem, chosen.weth, "symbol") != "WETH":
+            raise _bad_setting_error(problem)
 
 
 async def _require_view(rpc: Rpc, problem: str, contract: Address, function: str, *arguments: object) -> Any:
@@ -108,5 +144,5 @@ async def deploy_adapter(sender: Sender, governance: Address, chosen: AdapterPar
     The deploying key must send no other transaction meanwhile.
     """
     arguments = (governance, chosen.allocation_manager, chosen.strategy, chosen.recipient, chosen.metadata_uri)
-    await sender.send(Transaction(None, build_creation_code(EIGENLAYER_ADAPTER, arguments)))
+    await sender.send(Transaction(None, build_creation_code(EIGENLAYER_ADAPTER, (*arguments, chosen.options))))
     return compute_contract_address(sender.address, await sender.fetch_next_nonce() - 1)

@@ -4,22 +4,24 @@ EigenLayer counts allocations in *magnitudes*. An operator starts with 10¹⁸ f
 stake that is delegated to it. It allocates parts of that to operator sets, and slashes reduce it.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
 from zarathustra.chain.abi import EIGENLAYER_ADAPTER, WORD_LENGTH, Abi, Contract, load_abi, parse_abi
 from zarathustra.chain.calls import ViewCall, fetch_code, fetch_view
+from zarathustra.chain.contract_releases import NEWEST, THIRD
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.deployments.immutables import fill_template
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.restaking.backings import SLASH_GAS, call_source
 from zarathustra.chain.sending.transactions import Sender
-from zarathustra.core.types import Address, BlockNumber, Wei
+from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, Wei
 
 OPERATOR_SET_ID: Final = 0
 PAUSED_ALLOCATIONS, PAUSED_REGISTRATIONS = 0, 2  # AllocationManager's pause flags
+MEMBERS_GAS: Final = 5_000_000  # comparing 128 members with 128 backing accounts
 
 _SET: Final = "(address,uint32)"
 # Parameter and result types of the functions that we call, on all of EigenLayer's contracts and the strategy's token.
@@ -43,6 +45,10 @@ _FUNCTIONS: Final = {
     "underlyingToken": ("", "address"),
     "sharesToUnderlyingView": ("uint256", "uint256"),
     "decimals": ("", "uint8"),
+    "symbol": ("", "string"),
+    "CALCULATION_INTERVAL_SECONDS": ("", "uint32"),
+    "allocationManager": ("", "address"),
+    "getOperatorSetSplit": (f"address {_SET}", "uint16"),
 }
 
 
@@ -64,13 +70,25 @@ ABI: Final[Abi] = parse_abi("EigenLayer", {"abi": _ENTRIES})
 
 @dataclass(frozen=True)
 class Adapter:
-    """A deployed EigenLayerAdapter. Its address is also that of the AVS in EigenLayer."""
+    """A deployed EigenLayerAdapter. Its address is also that of the AVS in EigenLayer.
+
+    `rewards_coordinator` is zero if it cannot forward fees, and `weth` is zero if it cannot forward ETH.
+    """
 
     address: Address
     governance: Address
     allocation_manager: Address
     strategy: Address
     recipient: Address
+    rewards_coordinator: Address = ZERO_ADDRESS
+    weth: Address = ZERO_ADDRESS
+    allows_short_delays: bool = False
+    release: str = NEWEST.name
+
+    @property
+    def is_current(self) -> bool:
+        """Whether it has this release's functions. That of 0.3.0 cannot forward fees or remove members."""
+        return self.release == NEWEST.name
 
     @property
     def contract(self) -> Contract:
@@ -104,16 +122,23 @@ async def read(rpc: Rpc, contract: Address, function: str, *arguments: object) -
 
 
 async def fetch_adapter(rpc: Rpc, address: Address) -> Adapter | None:
-    """Return the adapter at `address`, or None if the code there is not exactly this release's EigenLayerAdapter."""
+    """Return the adapter at `address`, or None if the code there is not exactly an EigenLayerAdapter of ours."""
     code = await fetch_code(rpc, address)
-    if not code:
-        return None
-    template = load_abi(EIGENLAYER_ADAPTER).template
-    values = {name: code[places[0] : places[0] + WORD_LENGTH] for name, places in template.immutables.items()}
-    if code != fill_template(template, values):
-        return None
-    names = ("governance", "allocationManager", "strategy", "recipient")
-    return Adapter(address, *(Address(values[name][-20:]) for name in names))
+    for release in (NEWEST, THIRD):
+        template = release.load_abi(EIGENLAYER_ADAPTER).template
+        values = {name: code[places[0] : places[0] + WORD_LENGTH] for name, places in template.immutables.items()}
+        if all(len(value) == WORD_LENGTH for value in values.values()) and code == fill_template(template, values):
+            return _parse_adapter(address, values, release.name)
+    return None
+
+
+def _parse_adapter(address: Address, immutables: Mapping[str, bytes], release: str) -> Adapter:
+    def get(name: str) -> Address:
+        return Address(immutables.get(name, ZERO_ADDRESS)[-20:])
+
+    addresses = (get("governance"), get("allocationManager"), get("strategy"), get("recipient"))
+    is_waived = any(immutables.get("allowsShortDelays", b""))
+    return Adapter(address, *addresses, get("rewardsCoordinator"), get("weth"), is_waived, release)
 
 
 async def fetch_allocation(rpc: Rpc, adapter: Adapter, account: Address) -> Allocation:
@@ -141,6 +166,13 @@ async def fetch_pending_redistributions(rpc: Rpc, adapter: Adapter) -> Sequence[
     """Return the ids of the slashes whose tokens have not reached the recipient. Raises Invalid(REVERTED)."""
     view = ViewCall(adapter.contract, "pendingRedistributions")
     return list(view.parse(format_data(await call_source(rpc, view, gas=SLASH_GAS)))[0])
+
+
+async def fetch_idle_member(rpc: Rpc, adapter: Adapter) -> Address | None:
+    """Return a member of our operator set in EigenLayer whose operator has exited. Raises Invalid(REVERTED)."""
+    view = ViewCall(adapter.contract, "idleMember")
+    member: Address = view.parse(format_data(await call_source(rpc, view, gas=MEMBERS_GAS)))[0]
+    return None if member == ZERO_ADDRESS else member
 
 
 async def allocate(sender: Sender, adapter: Adapter, magnitude: int) -> None:

@@ -2,7 +2,7 @@
 
 import click
 
-from zarathustra.cli.administrator.adapter import deploy_adapter
+from zarathustra.cli.administrator.adapter import deploy_adapter, set_metadata
 from zarathustra.cli.administrator.calls import (
     admit,
     close_registration,
@@ -44,6 +44,7 @@ for command in (
     open_registration,
     close_registration,
     deploy_adapter,
+    set_metadata,
     set_stake_source,
     deploy_market,
     admit_market,

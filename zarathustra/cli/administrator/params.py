@@ -53,7 +53,7 @@ def show(network: NetworkFile, tokens: tuple[Address, ...], as_json: bool) -> No
     "--turn-blocks", type=StrictIntRange(1, 2**32 - 1), help="Length of an operator's turn to post, in blocks."
 )
 @click.option(
-    "--guilty-slash-bps", type=StrictIntRange(0, 10_000), help="Slash for a rejected proposal, in basis points."
+    "--guilty-slash-bps", type=StrictIntRange(0, 10_000), help="Slash for a rejected proposal, up to contracts 0.3.0."
 )
 @click.option(
     "--conflict-slash-bps", type=StrictIntRange(0, 10_000), help="Slash for conflicting votes, in basis points."

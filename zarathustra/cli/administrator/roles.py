@@ -66,11 +66,14 @@ def check(network: NetworkFile, as_json: bool) -> None:
 def _describe_source(source: Address, adapter: Adapter | None) -> dict[str, str]:
     if adapter is None:
         return {} if source == ZERO_ADDRESS else {"stake source": f"{format_address(source)}  unknown code"}
+    coordinator = adapter.rewards_coordinator
     return {
-        "stake source": f"{format_address(source)}  EigenLayerAdapter, as in this release",
+        "stake source": f"{format_address(source)}  EigenLayerAdapter of release {adapter.release}",
         "AllocationManager": format_address(adapter.allocation_manager),
         "strategy": format_address(adapter.strategy),
         "slashed tokens go to": format_address(adapter.recipient),
+        "RewardsCoordinator": "none" if coordinator == ZERO_ADDRESS else format_address(coordinator),
+        **({"warning": "test network: stake can leave before it is slashed"} if adapter.allows_short_delays else {}),
     }
 
 

@@ -1,18 +1,43 @@
-"""`zarathustra operator back`, `read-backing` and `slash-backing`: the individual steps of restaking."""
+"""`zarathustra operator share-fees`, and the individual steps of restaking: `back`, `read-backing`, `slash-backing`."""
 
 from typing import Any
 
 import click
 
+from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.port import Receipt
 from zarathustra.chain.standing import fetch_standing
 from zarathustra.cli.administrator.results import echo_receipt
-from zarathustra.cli.context import HASH, owner_options
+from zarathustra.cli.context import HASH, echo_command_result, owner_options
 from zarathustra.cli.operator.restaking import describe_restaking
 from zarathustra.cli.operator.stake import operator_argument, run_with_account, send_call
-from zarathustra.core.types import Address, OperatorId, Wei
+from zarathustra.core.types import Address, Bps, OperatorId, Wei
 from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.operators.fee_sharing import Vault, fetch_commission, share_fees
 from zarathustra.sdk.operators.restaking import Restaking, fetch_restaking
+
+
+@click.command("share-fees")
+@operator_argument
+@owner_options
+def share(operator: Address, as_json: bool, **options: Any) -> None:
+    """Share OPERATOR's fees with its delegators in EigenLayer, including the fees that are not claimed yet.
+
+    From then on, `operator claim` sends the fees to EigenLayer, where you and your delegators claim your parts.
+    """
+
+    async def set_up(client: Client) -> tuple[Vault, Bps]:
+        reader = client.reader
+        vault = await share_fees(client, await fetch_standing(reader.rpc, reader.deployment, OperatorId(operator)))
+        return vault, await fetch_commission(reader, vault)
+
+    vault, commission = run_with_account(set_up, **options)
+    rows = {
+        "fees go to": f"{format_address(vault.address)}, the vault of {format_address(vault.account)}",
+        "your part": f"{commission / 100:g} %; the rest is divided by delegated stake, including your own",
+        "next": "run `zarathustra operator claim` at least every four weeks",
+    }
+    echo_command_result({"vault": vault.address, "commission_bps": commission}, rows, as_json=as_json)
 
 
 @click.command()

@@ -2,7 +2,7 @@
 
 import click
 
-from zarathustra.cli.operator.backing import back, read, slash
+from zarathustra.cli.operator.backing import back, read, share, slash
 from zarathustra.cli.operator.doctor import doctor
 from zarathustra.cli.operator.init import init
 from zarathustra.cli.operator.keys import export_env, fund, keygen, rotate
@@ -35,6 +35,7 @@ for command in (
     doctor,
     top_up,
     claim,
+    share,
     unjail,
     rotate,
     deregister,

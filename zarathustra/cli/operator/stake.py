@@ -37,6 +37,7 @@ from zarathustra.core.types import Address, BlockNumber, OperatorId, SetVersion,
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.sdk.operators import transactions as operators
+from zarathustra.sdk.operators.fee_sharing import Forwarding, find_vault, forward_fees
 from zarathustra.sdk.operators.joining import Costs, add_restaking, fetch_costs, fetch_obstacles, register_keys
 from zarathustra.sdk.operators.key_folder import KeyFolder
 from zarathustra.sdk.operators.restaking import Restaking, fetch_restaking, refresh_stale_backings, restake
@@ -180,20 +181,47 @@ def top_up(operator: Address, amount: Wei, **options: Any) -> None:
 @operator_argument
 @owner_options
 def claim(operator: Address, as_json: bool, **options: Any) -> None:
-    """Credit an operator's fees to its rewards receiver, which can then run `zarathustra account withdraw`."""
+    """Credit an operator's fees to its rewards receiver, which can then run `zarathustra account withdraw`.
 
-    async def claim_operator_fees(client: Client) -> tuple[Receipt, Sequence[Credited]]:
+    After `operator share-fees`, the fees go to EigenLayer instead. Any account can run this command.
+    """
+
+    async def claim_and_forward(client: Client) -> tuple[Receipt | None, Sequence[Credited], list[Forwarding]]:
         reader = client.reader
-        one = (await fetch_standing(reader.rpc, reader.deployment, OperatorId(operator))).operator
-        before = await reader.tasks.fetch_block_number()
-        receipt = await operators.claim_fees(client, one)
-        search = EventSearch(reader.rpc, reader.deployment)
-        return receipt, await search.find_fees(one, BlockNumber(before + 1), receipt.block_number)
+        standing = await fetch_standing(reader.rpc, reader.deployment, OperatorId(operator))
+        receiver = standing.record.rewards_receiver
+        vault = None if receiver == standing.record.owner else await find_vault(reader, standing)
+        if vault is None or vault.address != receiver:
+            return *await _claim_fees(client, standing.operator), []
+        receipt, fees = await _claim_fees(client, standing.operator) if standing.unclaimed else (None, ())
+        return receipt, fees, await forward_fees(client, vault)
 
-    receipt, fees = run_with_account(claim_operator_fees, **options)
+    receipt, fees, forwarded = run_with_account(claim_and_forward, **options)
     credited = ", ".join(format_payment(fee.token, fee.amount) for fee in fees)
     rows = {"claimed for": format_address(operator), "credited": credited or "nothing: no certificate has its vote"}
-    echo_receipt(receipt, rows, as_json=as_json)
+    rows |= _describe_forwarding(forwarded)
+    if receipt is None:
+        rows["credited"] = "nothing new"
+        echo_command_result(rows, rows, as_json=as_json)
+    else:
+        echo_receipt(receipt, rows, as_json=as_json)
+
+
+async def _claim_fees(client: Client, operator: OperatorId) -> tuple[Receipt, Sequence[Credited]]:
+    reader = client.reader
+    before = await reader.tasks.fetch_block_number()
+    receipt = await operators.claim_fees(client, operator)
+    search = EventSearch(reader.rpc, reader.deployment)
+    return receipt, await search.find_fees(operator, BlockNumber(before + 1), receipt.block_number)
+
+
+def _describe_forwarding(results: Sequence[Forwarding]) -> dict[str, str]:
+    amounts = [(format_payment(one.token, one.amount), one.obstacle) for one in results]
+    rows = {
+        "sent to EigenLayer": ", ".join(amount for amount, obstacle in amounts if not obstacle),
+        "still in the vault": "; ".join(f"{amount}: {obstacle}" for amount, obstacle in amounts if obstacle),
+    }
+    return {label: text for label, text in rows.items() if text}
 
 
 @click.command()

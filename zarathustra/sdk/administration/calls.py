@@ -16,7 +16,6 @@ from zarathustra.chain.governing.administration import (
     Route,
     choose_route,
     fetch_permission,
-    find_contract,
     simulate_from,
     validate_holder,
 )
@@ -96,7 +95,7 @@ async def perform(administrator: Administrator, call: AdminCall) -> Receipt | Sc
     rpc, record, account = administrator.rpc, administrator.record, administrator.sender.address
     permission = await fetch_permission(rpc, record, account, call.authority)
     if choose_route(permission, authority=call.authority, account=account) is Route.DIRECT:
-        contract = SendingContract(administrator.sender, find_contract(record, call.contract))
+        contract = SendingContract(administrator.sender, call.get_target(record))
         return (await contract.send(call.function, *call.arguments)).receipt
     return await schedule(administrator, (call.to_timelock_call(record),))
 

@@ -16,7 +16,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber, OperatorId, Wei
 from zarathustra.sdk.network.client import Client, Reader
 
-RESTAKE_GAS: Final = 900_000  # all transactions of `restake`; they use about 680,000
+RESTAKE_GAS: Final = 1_800_000  # all transactions of `restake`, in a network with 128 restaked operators
 
 
 @dataclass(frozen=True)
@@ -102,7 +102,7 @@ def _find_obstacles(allocation: Allocation, increase: int, adapter: Adapter, acc
 
 
 async def restake(client: Client, signing_address: OperatorId, plan: RestakePlan) -> None:
-    """Allocate stake in EigenLayer, join its operator set, link the stake to the operator, and record it on chain.
+    """Allocate stake in EigenLayer, link it to the operator, join the operator set, and record the stake on chain.
 
     The operator must be registered, and the plan must have no obstacles. Finished steps are skipped.
     """
@@ -110,10 +110,10 @@ async def restake(client: Client, signing_address: OperatorId, plan: RestakePlan
     operator = (await fetch_standing(reader.rpc, reader.deployment, signing_address)).operator
     if plan.needs_allocation:
         await eigenlayer.allocate(client.sender, plan.adapter, plan.magnitude)
+    if not plan.is_backing:  # first, because the adapter admits only accounts that back an operator
+        await client.governance.back_operator(operator)
     if not plan.allocation.is_member:
         await eigenlayer.join_operator_set(client.sender, plan.adapter)
-    if not plan.is_backing:
-        await client.governance.back_operator(operator)
     tracker = BackingTracker(reader.rpc, reader.deployment)
     for _ in range(2):  # without an activation delay, the second reading is due at once
         if operator in (await tracker.fetch()).list_stale(is_sealing=True):

@@ -1,8 +1,6 @@
 """The mapping between a project's columns and the table that a library's model was fitted on."""
 
-import re
-from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any, Final
@@ -11,22 +9,25 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.preprocessing import RawColumn, match_categories
-from zarathustra.sdk.converters.builder import Array, Value, require
-from zarathustra.sdk.converters.features import FILL, WIDEN, Feature, Frame
+from zarathustra.formats.preprocessing import RawColumn, join_dates, locate_dates, match_categories
+from zarathustra.sdk.converters.builder import Array, Value
+from zarathustra.sdk.converters.codes import PANDAS_MISSING, Clues, choose_numbers, find_placeholders
+from zarathustra.sdk.converters.features import FILL, IGNORED, WIDEN, Feature, Frame, compute_features
+from zarathustra.sdk.converters.names import MISSING_LABELS, MISSING_WORDS, Dummy, match_dummies, match_names
 from zarathustra.sdk.converters.precision import Evidence, Reading, read_as_float32
+from zarathustra.sdk.converters.running import Runner
 
-# Placeholders that users commonly substitute for a missing category before fitting a model.
-MISSING_LABELS: Final = ("nan", "NaN", "<NA>", "None", "NA", "N/A", "", "-1", "-999", "?", "__missing__")
-MISSING_WORDS: Final = tuple(form for word in ("missing", "unknown") for form in (word, word.title(), word.upper()))
-IGNORED: Final = -1  # the index of a column that the model ignores, and whose name is therefore ""
+MIN_GAP_SHARE: Final = 0.01  # a model that was fitted on some of the rows may not have met rarer gaps
+BATCH_ROWS: Final = 16_384
+USE_A_PIPELINE: Final = "put that step into a scikit-learn Pipeline, for example as a FunctionTransformer"
 
 
 class Columns:
     """Maps a model's input columns to the project's, and collects test values for verifying the conversion.
 
     `names` are the columns of the DataFrame that the model was fitted on. Without them, columns are matched by
-    position. `described` lists the project's columns, and is empty if the project has no raw table.
+    position. `described` lists the project's columns, and is empty if the project has no raw table. `codes` overrides
+    the numbers that stand for a column's categories, followed by the number for a missing value.
     """
 
     def __init__(
@@ -37,27 +38,52 @@ class Columns:
         *,
         rows: Array | None = None,
         read: Reading = read_as_float32,
+        codes: Mapping[int, Array] | None = None,
     ) -> None:
         self.x, self.described, self.names = x, described, names
         self.read, self.evidence = read, Evidence()  # the assumed training precision, and clues to it
+        self.clues, self._codes = Clues(), codes or {}
         self.rows = np.empty((0, x.size), np.float32) if rows is None else rows
-        self.indices = _match_names(names, described) if names and described else list(range(x.size))
+        self.dates = locate_dates(described)
         self.probes: dict[int, list[Array]] = {index: [] for index in range(x.size)}  # values worth checking
         self.accepted: dict[int, Array] = {}  # for each column, the only values that the original model accepts
         self.is_exact = True  # see `Original`
+        self.is_traced = False  # whether the model has code of its own
+        self.dtypes: dict[int, str] = {}  # the pandas dtype in which that code reads a categorical column or a date
+        self.warnings: list[str] = []
         self._spelled: dict[int, Feature] = {}
         self._categories: dict[int, Sequence[Any]] = {}
-        self.frame = Frame(tuple(map(self._build_input_feature, self.indices)))
+        self.frame = self._build_frame()
+        self.indices = [feature.index for feature in self.frame.features]
+
+    def _build_frame(self) -> Frame:
+        if not self.names or not self.described:
+            frame = Frame(tuple(map(self._build_input_feature, range(self.x.size))))
+            return frame.rename(self.names) if self.names and len(self.names) == self.x.size else frame
+        indices = match_names(self.names, [column.label for column in self.described])
+        dummies = match_dummies(self.names, self.described, self.rows)
+        features = (
+            self._build_dummy(dummies[name]) if name in dummies else self._build_input_feature(index)
+            for name, index in zip(self.names, indices, strict=True)
+        )
+        return Frame(tuple(features)).rename(self.names)
 
     def _build_input_feature(self, index: int) -> Feature:
         labels = self.get_labels(Feature(self.x, index))
         if not labels:
-            return Feature(self.x, index)
+            return Feature(self.x, index, is_date=bool(self.names) and index in self.dates)
         # pandas reads categories such as "3" and "True" as numbers. An array holds the project's codes.
         codes, numbers = np.arange(len(labels), dtype=np.float32), _to_numbers(labels)
         self.probes[index].append(codes)
-        values = numbers if self.names and not np.isnan(numbers).any() else codes
-        return Feature(self.x, index, keys=codes, values=np.array([*values, np.nan, np.nan], np.float32))
+        default = np.append(numbers if self.names and not np.isnan(numbers).any() else codes, np.nan)
+        values = self._codes.get(index, default)
+        return Feature(self.x, index, keys=codes, values=np.append(values, values[-1]).astype(np.float32))
+
+    def _build_dummy(self, dummy: Dummy) -> Feature:
+        keys = np.array(range(len(self.described[dummy.index].categories)) or [np.nan_to_num(dummy.key)], np.float32)
+        self.probes[dummy.index].append(keys)
+        values = np.array([*(keys == np.float32(dummy.key)), False, np.isnan(dummy.key)], np.float32)
+        return Feature(self.x, dummy.index, keys=keys).encode(values)
 
     def is_input(self, feature: Feature) -> bool:
         return feature.source is self.x
@@ -72,7 +98,22 @@ class Columns:
         return self.described[feature.index].categories if is_raw else ()
 
     def describe(self, feature: Feature) -> str:
-        return f"column {self.described[feature.index].label!r}" if self.described else f"column {feature.index}"
+        if self.described and self.is_input(feature):
+            return f"column {self.described[feature.index].label!r}"
+        return f"column {feature.index if feature.name is None else repr(feature.name)}"
+
+    def compute_rows(self, value: Value) -> Array:
+        """Return a value of one element for each of the project's rows."""
+        batches = (self.rows[start : start + BATCH_ROWS] for start in range(0, len(self.rows), BATCH_ROWS))
+        parts = [Runner({self.x.node.input_id: batch}).run(value)[:, 0] for batch in batches]
+        return np.concatenate([np.empty(0, np.float32), *parts])
+
+    def list_rows(self, feature: Feature) -> Array:
+        """Return a feature's source in each of the project's rows, before any lookup or preprocessing step."""
+        return self.rows[:, feature.index] if self.is_input(feature) else self.compute_rows(feature.value)
+
+    def has_gaps(self, index: int) -> bool:
+        return bool(np.isnan(self.rows[:, index]).any())
 
     def discretize(self, feature: Feature, known: Iterable[Any], *, is_dtype: bool = False) -> Feature:
         """Return a categorical version of a feature, with its values written as the model saw them in training.
@@ -82,27 +123,37 @@ class Columns:
         """
         if feature.is_encoded:
             return feature
-        known = list(known)
+        known, feature = list(known), self.apply_steps(feature)
         fills = [value for function, value in feature.steps if function is FILL]
         present = [one for one in known if not _is_missing(one)]
+        may_be_filled = not fills and len(present) == len(known)
         if not feature.is_discrete:
-            is_plain = self.is_input(feature) and all(function in (FILL, WIDEN) for function, _ in feature.steps)
-            require(is_plain, "a scaled or computed number cannot be used as a category")
-            feature = self._map_numbers_to_categories(feature, present, fills)
+            feature = self._map_numbers_to_categories(feature, present, fills, may_be_filled=may_be_filled)
         elif any(isinstance(one, str | bool | np.bool_) for one in present):
-            feature = self._map_labels_to_categories(feature, present, fills)
-        elif -1 in present and not fills:  # pandas gives this code to a missing value
-            feature = replace(feature, values=np.append(feature.values[:-2], np.full(2, -1, np.float32)))
+            feature = self._map_labels_to_categories(feature, present, fills, may_be_filled=may_be_filled)
+        elif may_be_filled:
+            feature = self._map_codes_to_categories(feature, present)
         if any(one is None for one in known):
             feature = replace(feature, values=np.array([*feature.values[:-1], None], object))
-        self._spelled[feature.index] = feature
-        if is_dtype:
-            self._categories[feature.index] = known
+        if self.is_input(feature):
+            self._spelled[feature.index] = feature
+            self._categories |= {feature.index: known} if is_dtype else {}
         return feature
 
-    def _map_numbers_to_categories(self, feature: Feature, known: list[Any], fills: list[Any]) -> Feature:
+    def apply_steps(self, feature: Feature) -> Feature:
+        """Return a number that is used as a category with its arithmetic done, so that it can be looked up."""
+        if feature.is_discrete or all(function in (FILL, WIDEN) for function, _ in feature.steps):
+            return feature
+        return Feature(compute_features([feature]), 0, name=feature.name)
+
+    def _map_numbers_to_categories(
+        self, feature: Feature, known: list[Any], fills: list[Any], *, may_be_filled: bool
+    ) -> Feature:
         numbers, other = _to_numbers(known), "other" if any(isinstance(one, str) for one in known) else -1e30
         missing = np.nan if fills else _find_missing_label(known, ())
+        if may_be_filled and _is_missing(missing) and self.is_input(feature) and self.has_gaps(feature.index):
+            is_real = np.isin(numbers.astype(np.float32), self.rows[:, feature.index])
+            missing = self._guess_placeholder(feature, np.array(known, object)[~is_real].tolist())
         is_text = np.isnan(numbers) & np.array([one != missing and one not in fills for one in known], bool)
         if is_text.any() and not self.described:
             numbers = np.arange(len(known), dtype=np.float64)
@@ -113,10 +164,13 @@ class Columns:
         values = [one for one, number in zip(known, numbers, strict=True) if not np.isnan(number)] or [other]
         keys = numbers[~np.isnan(numbers)].astype(np.float32)
         table = np.array([*values, other, missing], object)
-        self.probes[feature.index].append(keys)
+        if self.is_input(feature):
+            self.probes[feature.index].append(keys)
         return replace(feature, keys=keys if len(keys) else np.zeros(1, np.float32), values=table)
 
-    def _map_labels_to_categories(self, feature: Feature, known: list[Any], fills: list[Any]) -> Feature:
+    def _map_labels_to_categories(
+        self, feature: Feature, known: list[Any], fills: list[Any], *, may_be_filled: bool
+    ) -> Feature:
         labels = self.get_labels(feature)
         missing = np.nan if fills else _find_missing_label(known, labels)
         codes = match_categories(labels, np.array([str(one) for one in known], object))
@@ -126,6 +180,8 @@ class Columns:
         if own and (codes < 0).all():
             why = f"{self.describe(feature)} has the categories {format_first_values(labels)}"
             raise Invalid(Reason.BAD_SHAPE, f"{why}, but the model was fitted on {format_first_values(known)}")
+        if may_be_filled and _is_missing(missing):
+            missing = self._guess_placeholder(feature, np.array(known, object)[codes < 0].tolist())
         values = np.array([*labels, missing, missing], object)
         # The project merges spellings that differ in case. If the model has several, the project's own wins.
         for code, one in sorted(zip(codes, known, strict=True), key=lambda pair: pair[1] == labels[pair[0]]):
@@ -133,24 +189,113 @@ class Columns:
                 values[code] = one
         return replace(feature, values=values)
 
+    def _map_codes_to_categories(self, feature: Feature, known: list[Any]) -> Feature:
+        """Handle a model whose categories are numbers: the project's codes, or the numbers that its labels denote."""
+        candidates = [feature.values[:-2], feature.keys]
+        values = max(candidates, key=lambda one: int(np.isin(np.float32(known), one).sum()))
+        extra = np.array(known)[~np.isin(np.float32(known), values)].tolist()
+        missing = PANDAS_MISSING if PANDAS_MISSING in extra else self._guess_placeholder(feature, extra)
+        return replace(feature, values=np.array([*values, missing, missing], np.float32))
+
+    def _guess_placeholder(self, feature: Feature, extra: Sequence[Any]) -> Any:
+        """Return which of a model's categories stands for a missing value, or NaN. The project has none of `extra`."""
+        if not extra or not self.has_gaps(feature.index):
+            return np.nan
+        found = f"the model knows {format_first_values(extra)} for {self.describe(feature)}, which the project does not"
+        if len(extra) > 1:
+            advice = 'If one of them stands for missing values, call it "missing"'
+            self.warnings.append(f"{found}. It gets none of them, not even for a missing value. {advice}")
+            return np.nan
+        self.warnings.append(f"{found}. It gets that category for a missing value")
+        return extra[0]
+
+    def infer_codes(self) -> dict[int, Array]:
+        """Return the `codes` of the categorical columns that the model reads as numbers, if they are not the default.
+
+        Raises Invalid if the model's thresholds show an encoding that is unknown.
+        """
+        typed = self._spelled.keys() | self.dtypes.keys()
+        features = [one for one in self.frame.features if self.get_labels(one) and one.index not in typed]
+        pairs = ((one, self._infer_column_codes(one)) for one in features)
+        return {one.index: codes for one, codes in pairs if not np.array_equal(codes, one.values[:-1], equal_nan=True)}
+
+    def _infer_column_codes(self, feature: Feature) -> Array:
+        cuts = np.concatenate([np.empty(0), *self.clues.cuts[feature.index]])
+        values, saw_gaps = choose_numbers(feature.values[:-2], cuts), self.clues.saw_gaps.get(feature.index)
+        placeholders = find_placeholders(values, cuts)
+        if len(placeholders) > (self.has_gaps(feature.index) or not len(self.rows)):
+            why = f"{self.describe(feature)} was encoded before `fit` with other numbers than the project's codes"
+            raise Invalid(Reason.BAD_SHAPE, f"{why}. Use `.cat.codes`, or {USE_A_PIPELINE}")
+        is_coded = np.array_equal(values, feature.keys) and not saw_gaps
+        is_filled = is_coded and bool(self.names or self._has_unseen_gaps(feature.index))
+        return np.append(values, placeholders or (PANDAS_MISSING if is_filled else np.nan))
+
+    def _has_unseen_gaps(self, index: int) -> bool:
+        is_common = np.isnan(self.rows[:, index]).sum() > MIN_GAP_SHARE * len(self.rows)
+        return self.clues.saw_gaps.get(index) is False and bool(is_common)
+
+    def list_warnings(self) -> list[str]:
+        """Return the guesses and suspicions that the user should hear of."""
+        numeric = [index for index, column in enumerate(self.described) if not column.categories]
+        filled = [self.described[index].label for index in numeric if self._has_unseen_gaps(index)]
+        why = f"the project has missing values in {format_first_values(filled)}, but the model was fitted without any"
+        found = [f"{why}. If you filled them before `fit`, {USE_A_PIPELINE}"] if filled else []
+        return list(dict.fromkeys([*self.warnings, *found]))
+
     def build_table(self, rows: Array, read: Reading) -> Any:
         """Convert the project's encoded rows to the original model's input: an array, or a typed DataFrame."""
-        features = [self._spelled.get(one.index, one) for one in self.frame.features]
-        names = self.names or range(len(features))
-        cells = {
-            name: _decode_column(one, rows[:, one.index], read)
-            for name, one in zip(names, features, strict=True)
-            if name != ""
-        }
+        names = self.names or range(len(self.frame.features))
+        pairs = zip(names, self.frame.features, strict=True)
+        cells = {name: self._build_column(one, rows, read) for name, one in pairs if name != ""}
         if not self.names and not self._categories and all(one.dtype != object for one in cells.values()):
             return np.column_stack(list(cells.values()))
         import pandas as pd
 
-        table = pd.DataFrame({name: pd.Series(values, dtype=values.dtype) for name, values in cells.items()})
-        for name, one in zip(names, features, strict=True):
-            if (known := self._categories.get(one.index)) is not None:
-                table[name] = pd.Categorical.from_codes(find_codes(cells[name], known), known)
-        return table
+        return pd.DataFrame({name: pd.Series(values, dtype=values.dtype) for name, values in cells.items()})
+
+    def _build_column(self, feature: Feature, rows: Array, read: Reading) -> Any:
+        x, dtype = rows[:, feature.index], self.dtypes.get(feature.index)
+        if feature.index == IGNORED:
+            return np.zeros(len(rows), np.float32)
+        if feature.is_encoded:
+            return _decode_column(feature, x, read)
+        if feature.is_date:
+            return join_dates(x, None if (second := self.dates[feature.index]) is None else rows[:, second])
+        if dtype is not None:
+            return _decode_for_traced_code(x, self.get_labels(feature), dtype)
+        cells = _decode_column(self._spelled.get(feature.index, feature), x, read)
+        known = self._categories.get(feature.index)
+        return cells if known is None else _to_categorical(find_codes(cells, known), known)
+
+
+def require_numbers(frame: Frame) -> Frame:
+    """Return the input of an estimator. Raises Invalid if it has a date, or a column that the project does not have."""
+    if unknown := [one.name for one in frame.features if one.index == IGNORED]:
+        raise explain_unknown_columns(unknown)
+    if dates := [one.name for one in frame.features if one.is_date]:
+        why = f"the model reads the dates in {format_first_values(dates)} as numbers of an unknown kind"
+        raise Invalid(Reason.BAD_SHAPE, f"{why}. Replace each date by its parts, and {USE_A_PIPELINE}")
+    return frame
+
+
+def explain_unknown_columns(names: Iterable[Any]) -> Invalid:
+    return Invalid(
+        Reason.BAD_SHAPE,
+        f"the model needs columns that the project does not have: {format_first_values(names)}. If you computed them, "
+        f"{USE_A_PIPELINE}. The group, the weight and the target are not inputs: remove them before `fit`",
+    )
+
+
+def _decode_for_traced_code(x: Array, labels: Sequence[str], dtype: str) -> Any:
+    if not labels:  # fractional days
+        return join_dates(np.floor(x), (x - np.floor(x)) * 86_400)
+    return _to_categorical(np.nan_to_num(x, nan=-1).astype(np.int64), labels).astype(dtype)
+
+
+def _to_categorical(codes: Array, categories: Sequence[Any]) -> Any:
+    import pandas as pd
+
+    return pd.Categorical.from_codes(codes, categories)
 
 
 def find_codes(values: Array, known: Sequence[Any]) -> Array:
@@ -182,25 +327,6 @@ def _decode_column(feature: Feature, x: Array, read: Reading) -> Array:
         return np.asarray(cells)
     numbers = np.where((found < 0) & ~np.isnan(x), read(x), cells).astype(np.float64)
     return read(x) if np.array_equal(numbers, read(x), equal_nan=True) else numbers
-
-
-def _match_names(names: Sequence[str], described: Sequence[RawColumn]) -> list[int]:
-    """Match the model's column names to the project's. Case and punctuation may differ, as LightGBM changes some."""
-    labels = [column.label for column in described]
-    exact, folded = {label: index for index, label in enumerate(labels)}, [_normalize_name(label) for label in labels]
-    counts, taken = Counter(folded), set(names)
-    loose = {name: index for index, name in enumerate(folded) if counts[name] == 1 and labels[index] not in taken}
-    if unknown := [name for name in names if name and name not in exact and _normalize_name(name) not in loose]:
-        raise Invalid(
-            Reason.BAD_SHAPE,
-            f"the model needs columns that the project does not have: {format_first_values(unknown)}. Fit it on the "
-            "project's columns, and put encoders and other preprocessing into a scikit-learn Pipeline",
-        )
-    return [IGNORED if not name else exact[name] if name in exact else loose[_normalize_name(name)] for name in names]
-
-
-def _normalize_name(name: str) -> str:
-    return re.sub(r'[\s_\[\]{}",:<]', "", name).casefold()
 
 
 def _to_numbers(labels: Sequence[Any]) -> Array:

@@ -5,7 +5,7 @@ thresholds, which is exact. For all other models, `project` turns them into node
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import reduce
 from typing import Any, Final
@@ -21,6 +21,7 @@ from zarathustra.sdk.converters.builder import Array, Value
 from zarathustra.sdk.converters.shaping import concatenate, lookup, take
 
 MISSING_KEY: Final = -3e38  # sentinel for NaN, so that a Lookup can tell it from unknown numbers
+IGNORED: Final = -1  # the index of a column that the project does not have, and that the model must not use
 
 
 @dataclass(frozen=True)
@@ -53,6 +54,10 @@ class Feature:
     A categorical feature first passes through a lookup table. `values` holds the result for each number in `keys`,
     followed by the result for any other number and the result for NaN. `is_encoded` means that the values are an
     encoder's output, not the column's own categories.
+
+    `name` is None unless the feature is a column of a DataFrame. There it may be a date, or a pandas categorical with
+    the given `categories`, and `symbol` is what the traced function that returned it knows about it. `is_exact` means
+    that a computed `source` has the same bits as in the original.
     """
 
     source: Value
@@ -61,17 +66,27 @@ class Feature:
     keys: Array = field(default_factory=lambda: np.empty(0, np.float32))
     values: Array = field(default_factory=lambda: np.empty(0, np.float32))
     is_encoded: bool = False
+    name: Hashable = None
+    is_date: bool = False
+    categories: tuple[str, ...] = ()
+    symbol: Any = None
+    is_exact: bool = False
 
     @property
     def is_discrete(self) -> bool:
         return len(self.keys) > 0
 
+    @property
+    def is_wide(self) -> bool:
+        """Whether the original holds this feature in float64, even if it was given float32."""
+        return self.values.dtype == np.float64 or any(function is WIDEN for function, _ in self.steps)
+
     def then(self, function: Function, parameter: Any = None) -> "Feature":
-        return replace(self, steps=(*self.steps, (function, parameter)))
+        return replace(self, steps=(*self.steps, (function, parameter)), symbol=None)
 
     def encode(self, values: Array) -> "Feature":
         """Return a copy of this categorical feature in which each category is encoded as its entry in `values`."""
-        return replace(self, steps=(), values=values, is_encoded=True)
+        return replace(self, steps=(), values=values, is_encoded=True, symbol=None)
 
     def transform(self, x: Array) -> Array:
         """Apply the steps in the precision of `x`, as scikit-learn does."""
@@ -93,10 +108,32 @@ class Feature:
 
 @dataclass(frozen=True)
 class Frame:
-    """The input columns of an estimator. `is_sparse` matters to XGBoost, which treats sparse zeros as missing."""
+    """The input columns of an estimator. `is_sparse` matters to XGBoost, which treats sparse zeros as missing.
+
+    `is_flat` means that there is one column, and that the original holds it in one dimension, such as a pandas Series.
+    """
 
     features: tuple[Feature, ...]
     is_sparse: bool = False
+    is_flat: bool = False
+
+    @property
+    def names(self) -> list[Hashable] | None:
+        """The names of the columns, or None if the original holds them in an array."""
+        names = [feature.name for feature in self.features]
+        return None if any(name is None for name in names) else names
+
+    def rename(self, names: Sequence[Hashable] | None) -> "Frame":
+        """Return the columns as a DataFrame with these names, or without names as an array, which has one dtype."""
+        if names is not None:
+            return replace(self, features=tuple(replace(a, name=b) for a, b in zip(self.features, names, strict=True)))
+        return replace(self, features=tuple(replace(one, name=None, categories=()) for one in self.features))
+
+    def widen(self) -> "Frame":
+        """Return the columns as they are in an array. As with `numpy.hstack`, one float64 column makes all float64."""
+        if not any(one.is_wide for one in self.features):
+            return self
+        return replace(self, features=tuple(one if one.is_wide else one.then(WIDEN) for one in self.features))
 
     def select(self, indices: ArrayLike) -> "Frame":
         return replace(self, features=tuple(self.features[index] for index in np.asarray(indices).tolist()))
@@ -113,10 +150,8 @@ def to_frame(value: Value) -> Frame:
 
 
 def join(frames: Sequence[Frame], *, is_sparse: bool = False) -> Frame:
-    """Concatenate the columns of several frames. As with `numpy.hstack`, one float64 column makes all float64."""
-    frame = Frame(tuple(feature for one in frames for feature in one.features), is_sparse)
-    is_double = any(one.values.dtype == np.float64 for one in frame.features)
-    return frame.then(WIDEN) if is_double else frame
+    """Concatenate the columns of several frames into one array."""
+    return Frame(tuple(feature for one in frames for feature in one.features), is_sparse).widen()
 
 
 def map_values(feature: Feature, rows: Array) -> Value:
@@ -124,10 +159,13 @@ def map_values(feature: Feature, rows: Array) -> Value:
 
     `rows` has one vector for each entry of `feature.values`, in the same order.
     """
+    return _look_up(feature.value, feature.keys, rows).reshape((rows[0].size,))
+
+
+def _look_up(x: Value, keys: Array, rows: Array) -> Value:
     if np.array_equal(rows[-2], rows[-1]):
-        return lookup(feature.value, feature.keys, rows[:-2], default=rows[-2]).reshape((rows[0].size,))
-    keys, x = [*feature.keys, MISSING_KEY], fill_nan(feature.value, MISSING_KEY)
-    return lookup(x, keys, np.delete(rows, -2, axis=0), default=rows[-2]).reshape((rows[0].size,))
+        return lookup(x, keys, rows[:-2], default=rows[-2])
+    return lookup(fill_nan(x, MISSING_KEY), np.append(keys, MISSING_KEY), np.delete(rows, -2, axis=0), default=rows[-2])
 
 
 def project(frame: Frame, weight: ArrayLike, bias: ArrayLike = 0.0) -> Value:
@@ -150,6 +188,28 @@ def project(frame: Frame, weight: ArrayLike, bias: ArrayLike = 0.0) -> Value:
 def to_vector(frame: Frame) -> Value:
     """Concatenate the preprocessed features into one symbolic vector."""
     return project(frame, np.eye(len(frame.features)))
+
+
+def compute_features(features: Sequence[Feature]) -> Value:
+    """Return the preprocessed features as one symbolic vector. Unlike in `to_vector`, each keeps its own NaN."""
+    tables: Mapping[object, list[int]] = defaultdict(list)
+    for position, one in enumerate(features):
+        if one.is_discrete:
+            tables[one.source, one.keys.tobytes(), one.tabulate().astype(np.float64).tobytes()].append(position)
+    groups = [*_group_by_shared_nodes(features)[0], *tables.values()]
+    parts = [_compute_group([features[position] for position in group]) for group in groups]
+    return take(concatenate(parts), np.argsort(np.concatenate(groups)))
+
+
+def _compute_group(features: Sequence[Feature]) -> Value:
+    first = features[0]
+    if not first.is_discrete:
+        return _convert_numeric_steps(features)
+    x, table = take(first.source, [one.index for one in features]), first.tabulate().astype(np.float64)
+    if (is_finite := np.isfinite(table)).all():
+        return _look_up(x, first.keys, table)
+    numerators = np.nan_to_num(table, posinf=1, neginf=-1)  # files store finite numbers only
+    return arithmetic.divide(_look_up(x, first.keys, numerators), _look_up(x, first.keys, is_finite))
 
 
 def _group_by_shared_nodes(features: Sequence[Feature]) -> tuple[list[list[int]], list[list[int]]]:

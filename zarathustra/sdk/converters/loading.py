@@ -3,13 +3,17 @@
 import re
 from dataclasses import dataclass
 from importlib import import_module
+from numbers import Real
 from pathlib import Path
 from typing import Any, Final
+
+import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.model_file import is_model_file
+from zarathustra.sdk.converters.builder import Array
 from zarathustra.sdk.converters.libraries import PACKAGES
 from zarathustra.sdk.files.arrays import is_safetensors
 from zarathustra.sdk.files.user_files import describe_content, read_file
@@ -31,6 +35,25 @@ TORCH_ADVICE: Final = "Pass the torch module to the SDK, or export it with torch
 @dataclass(frozen=True)
 class OnnxFile:
     source: Any  # a path where there is one, because external weights lie next to the file
+
+
+def list_members(model: Any) -> tuple[list[Any], Array]:
+    """Return the models that a list or a CVBooster averages, and their weights. Any other model is its only member.
+
+    Raises Invalid(BAD_SETTING) if a list is empty, or if its weights cannot be those of an average.
+    """
+    items = model.boosters if type(model).__name__ == "CVBooster" else model
+    if not isinstance(items, list | tuple):
+        return [model], np.ones(1)
+    are_pairs = [isinstance(one, list | tuple) and len(one) == 2 and isinstance(one[1], Real) for one in items]
+    pairs = items if all(are_pairs) else [(one, 1) for one in items]
+    weights = np.array([weight for _, weight in pairs], np.float64)
+    if any(are_pairs) != all(are_pairs) or not (0 < weights.sum() < np.inf and weights.min() >= 0):
+        why = "an average is a list of fitted models, or of (model, weight) pairs whose weights are not negative"
+        raise Invalid(Reason.BAD_SETTING, why)
+    nested = [(*list_members(one), weight) for one, weight in pairs if weight]
+    shares = np.concatenate([weight * inner / inner.sum() for _, inner, weight in nested])
+    return [member for members, _, _ in nested for member in members], shares
 
 
 def load_model(model: Any) -> Any:

@@ -65,9 +65,9 @@ class Evidence:
     short: Array = field(default_factory=lambda: np.zeros(len(READINGS)))
     attained: Array = field(default_factory=lambda: np.zeros(len(READINGS)))
 
-    def infer_precision(self) -> Reading:
-        if not self.total:  # a model without trees is checked against its most precise predictions
-            return read_as_float64
+    def infer_precision(self, default: Reading = read_as_float64) -> Reading:
+        if not self.total:  # by default, a model without trees is checked against its most precise predictions
+            return default
         if self.short.max() > self.total / 4 or not self.at_values:
             return READINGS[self.short.argmax()]
         # The data has many digits. If it was float32, nearly every threshold is attained.

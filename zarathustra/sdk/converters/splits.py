@@ -14,9 +14,9 @@ import numpy as np
 from zarathustra.sdk.converters.arithmetic import add, affine, clip, sum_trees
 from zarathustra.sdk.converters.builder import Array, Value, require
 from zarathustra.sdk.converters.columns import Columns
-from zarathustra.sdk.converters.features import Feature, Frame, map_values
+from zarathustra.sdk.converters.features import FILL, Feature, Frame, map_values
 from zarathustra.sdk.converters.forests import Tree
-from zarathustra.sdk.converters.precision import READINGS, Reading, find_last, round_to_digits
+from zarathustra.sdk.converters.precision import READINGS, Reading, find_last, read_as_float32, round_to_digits
 from zarathustra.sdk.converters.shaping import concatenate
 
 FAR: Final = 1e38  # moves a number past every threshold
@@ -34,6 +34,7 @@ class Forest:
     dtype: type[np.floating[Any]] = np.float32  # the library casts its input to this
     splits_at_values: bool = False  # thresholds are data values, not midpoints
     missing: Mapping[int, Collection[float]] = field(default_factory=dict)  # by feature: numbers that count as NaN
+    saw_gaps: Mapping[int, bool] = field(default_factory=dict)  # by feature: whether it had NaN in training, if known
 
 
 def convert_forest(forest: Forest, frame: Frame, columns: Columns) -> Value:
@@ -43,6 +44,8 @@ def convert_forest(forest: Forest, frame: Frame, columns: Columns) -> Value:
     for index, at in nodes.items():
         feature, missing = frame.features[index], forest.missing.get(index, ())
         codes = {code for node in at.tolist() for code in splits.categories.get(node, ())}
+        if columns.is_input(feature) and not feature.is_encoded:
+            splits.collect_clues(feature, at, codes, forest.saw_gaps.get(index))
         if codes and not feature.is_discrete:
             feature = columns.discretize(feature, sorted(codes))
         (splits.fold_discrete if feature.is_discrete else splits.fold_numeric)(feature, at, missing)
@@ -55,6 +58,12 @@ def convert_forest(forest: Forest, frame: Frame, columns: Columns) -> Value:
 def make_stump(feature: int, threshold: float, *, missing_right: bool = False) -> Tree:
     """Return the tree that gives 1 if a feature exceeds the threshold, and otherwise 0."""
     return Tree([1, -1, -1], [2, -1, -1], [feature] * 3, [threshold] * 3, [missing_right] * 3, [[0], [0], [1]])
+
+
+def _compute_tie_margins(thresholds: Array) -> Array:
+    """Return how far to lower each threshold. The outliers of a ratio must not widen the margins of the others."""
+    sizes = np.where(np.abs(thresholds) < FAR, np.abs(thresholds), 0)
+    return np.asarray(TIE_MARGIN * np.maximum(sizes, np.quantile(sizes, 0.9)))
 
 
 class _Splits:
@@ -92,6 +101,20 @@ class _Splits:
             evidence.short[position] += short
             evidence.attained[position] += attained * self._forest.splits_at_values
 
+    def collect_clues(self, feature: Feature, at: Array, codes: Collection[int], saw_gaps: bool | None) -> None:
+        """Record what the splits on one of the project's columns reveal about its training data."""
+        clues = self._columns.clues
+        if saw_gaps is not None and all(function is not FILL for function, _ in feature.steps):
+            clues.note_gaps(feature.index, saw_gaps)
+        if codes and feature.is_discrete:
+            clues.cuts[feature.index].append(np.array([max(*codes, 1) - 0.5]))
+        elif feature.values.dtype == np.float32 and feature.is_discrete:
+            cuts = self._to_raw_thresholds(feature, np.unique(self.threshold[at]), self._columns.read)
+            if self._forest.splits_at_values and saw_gaps is not False:
+                # XGBoost sets NaN apart with a threshold beyond all values. The others are values of the data.
+                cuts = cuts[np.isclose(cuts, np.round(cuts), rtol=0, atol=2e-6) & (cuts < np.nanmax(feature.values))]
+            clues.cuts[feature.index].append(cuts[np.abs(cuts) < FAR])
+
     def _preprocess(self, feature: Feature, x: Array, read: Reading) -> Array:
         return feature.transform(read(x)).astype(self._forest.dtype).astype(np.float64)
 
@@ -100,14 +123,15 @@ class _Splits:
 
     def fold_numeric(self, feature: Feature, at: Array, missing: Collection[float]) -> None:
         thresholds, defaults, read = self.threshold[at], self.missing_right[at], self._columns.read
+        is_exact = feature.is_encoded or (feature.is_exact and read is read_as_float32)
         distinct, inverse = np.unique(thresholds, return_inverse=True)
         last = self._to_raw_thresholds(feature, distinct, read)
         if self._columns.is_input(feature):
             self._collect_precision_evidence(feature, distinct)
             self._columns.probes[feature.index] += [last, np.nextafter(np.minimum(last, FAR), np.float32(np.inf))]
-        elif not feature.is_encoded:
+        elif not is_exact:
             self._columns.is_exact = False
-            last -= self._forest.splits_at_values * TIE_MARGIN * np.abs(last[np.abs(last) < FAR]).max(initial=0)
+            last -= self._forest.splits_at_values * _compute_tie_margins(last)
         self.threshold[at], self.feature[at] = last[inverse], self._get_input_offset(feature.source) + feature.index
         (filled,) = self._preprocess(feature, np.full(1, np.nan, np.float32), read)
         if not np.isnan(filled) and filled not in missing:

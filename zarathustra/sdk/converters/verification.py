@@ -26,6 +26,7 @@ ROUNDING: Final = 1e-5  # of an output's own size
 NEAR_THRESHOLDS: Final = 0.03  # share of rows that may reach another leaf, where a tree splits on a computed number
 MISSING_SHARE: Final = 0.15
 PROBE_RANGE: Final = (1e-11, 1e30)  # the engine flushes smaller magnitudes, and larger ones only separate NaN
+DAYS: Final = (-730_119, 2_921_939)  # the years 1 to 9999
 
 Batch = list[Array]  # the same rows of each input
 Run = Callable[[Sequence[Array]], list[Array]]
@@ -115,17 +116,20 @@ def _list_batches(
         base = [
             x[chosen].astype(np.int64 if one.is_integer else np.float32) for one, x in zip(inputs, real, strict=True)
         ]
-        yield "rows of the project", _replace_rejected_categories(base, columns)
+        yield "rows of the project", _make_acceptable(base, columns)
     else:
         base = [_generate_random_inputs(item, count, random) for item in inputs]
     if columns is None:
         yield from [] if real else [("generated rows", base)]
         return
     varied = _insert_edge_values(base[0], columns, random, share=0.5 if real else 1)
-    yield "generated rows with all categories and values on thresholds", _replace_rejected_categories([varied], columns)
+    yield "generated rows with all categories and values on thresholds", _make_acceptable([varied], columns)
     if not inputs[0].is_integer:
-        gaps = np.where(random.random(varied.shape) < MISSING_SHARE, np.float32(np.nan), varied)
-        yield "generated rows with missing values", _replace_rejected_categories([gaps], columns)
+        is_gap = random.random(varied.shape) < MISSING_SHARE
+        if columns.is_traced:  # in pandas, one NaN changes the dtype of its column, and so the text of all its numbers
+            is_gap &= np.isnan(columns.rows).any(axis=0).reshape(varied.shape[1:])
+        gaps = np.where(is_gap, np.float32(np.nan), varied)
+        yield "generated rows with missing values", _make_acceptable([gaps], columns)
 
 
 def _generate_random_inputs(item: Input, count: int, random: np.random.Generator) -> Array:
@@ -148,12 +152,16 @@ def _insert_edge_values(base: Array, columns: Columns, random: np.random.Generat
     return rows.reshape(-1, *base.shape[1:])
 
 
-def _replace_rejected_categories(batch: Batch, columns: Columns | None) -> Batch:
-    """Replace the categories in test rows that an encoder with handle_unknown="error" would reject."""
+def _make_acceptable(batch: Batch, columns: Columns | None) -> Batch:
+    """Repair the test rows' impossible dates, and categories that an encoder with handle_unknown="error" rejects."""
     if columns is None:
         return batch
     rows = batch[0].reshape(len(batch[0]), -1).copy()
     for index, accepted in columns.accepted.items():
         is_accepted = np.isin(rows[:, index], accepted) | (np.isnan(rows[:, index]) & np.isnan(accepted).any())
         rows[~is_accepted, index] = accepted[0]
+    for day, second in columns.dates.items():
+        rows[:, day] = np.floor(rows[:, day]).clip(*DAYS)
+        if second is not None:
+            rows[:, second] = np.floor(np.nan_to_num(rows[:, second])).clip(0, 86_399) + 0 * rows[:, day]  # NaN alike
     return [rows.reshape(batch[0].shape)]

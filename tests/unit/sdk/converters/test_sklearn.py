@@ -167,7 +167,7 @@ def test_strict_encoder_treats_unseen_categories_as_unknown_after_import() -> No
     [
         ("KNeighborsRegressor", pipeline(KNeighborsRegressor())),
         ("Binarizer", pipeline(linear_model.Ridge(), scaler=preprocessing.Binarizer())),
-        ("tanh", pipeline(linear_model.Ridge(), scaler=preprocessing.FunctionTransformer(np.tanh))),
+        ("spacing", pipeline(linear_model.Ridge(), scaler=preprocessing.FunctionTransformer(np.spacing))),
     ],
 )
 def test_unsupported_pipeline_step_is_rejected_by_name(name: str, model: Any) -> None:

@@ -20,7 +20,7 @@ PACKAGES: Final[Mapping[str, str]] = {
 
 class Converter(Protocol):
     def list_inputs(self, model: Any) -> tuple[int, Sequence[str] | None]:
-        """Return the number of columns that the model was fitted on, and their names if it has any."""
+        """Return the number of columns that the model was fitted on, or 0 if that is unknown, and any names."""
 
     def convert(self, model: Any, frame: Frame, columns: Columns) -> Prediction:
         """Return the model's prediction for these features. Raises Invalid(UNKNOWN_OP) for an unsupported part."""

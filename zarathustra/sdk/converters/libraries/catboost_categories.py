@@ -15,8 +15,9 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.converters.builder import Array, Value, require
-from zarathustra.sdk.converters.columns import MISSING_LABELS, MISSING_WORDS, Columns
+from zarathustra.sdk.converters.columns import Columns
 from zarathustra.sdk.converters.features import FILL, Feature, Frame, project, to_frame
+from zarathustra.sdk.converters.names import MISSING_LABELS, MISSING_WORDS
 from zarathustra.sdk.converters.shaping import lookup
 from zarathustra.sdk.converters.splits import Forest, convert_forest, make_stump
 
@@ -45,7 +46,7 @@ def _list_string_formats(feature: Feature, columns: Columns) -> list[list[str]]:
     if feature.is_encoded:
         return [[_format_category(value) for value in feature.tabulate()]]
     labels = list(columns.get_labels(feature))
-    numbers = feature.values if labels else np.union1d(columns.rows[:, feature.index], SMALL_NUMBERS).astype(np.float32)
+    numbers = feature.values if labels else np.union1d(columns.list_rows(feature), SMALL_NUMBERS).astype(np.float32)
     present = [number for number in numbers if not np.isnan(number)]
     styles = [list(map(_format_category, present)), list(map(str, present))]
     if not labels:
@@ -99,11 +100,11 @@ def _match_string_format(feature: Feature, hashes: Mapping[str, int], seen: set[
     if seen and not known:
         why = f"none of the categories that the CatBoost model knows for {columns.describe(feature)} is the project's"
         raise Invalid(Reason.BAD_SHAPE, why)
-    if len(known) < len(seen) and not special and not feature.steps and np.isnan(columns.rows[:, feature.index]).any():
+    if len(known) < len(seen) and not special and not feature.steps and np.isnan(columns.list_rows(feature)).any():
         why = f"the CatBoost model has a category for {columns.describe(feature)} that the project lacks"
         raise Invalid(Reason.BAD_SHAPE, f'{why}. If it stands for missing values, call it "missing"')
     if not columns.get_labels(feature) and seen:  # of all small numbers, keep those that occur
-        occurring = set(np.unique(columns.rows[:, feature.index]).tolist())
+        occurring = set(np.unique(columns.list_rows(feature)).tolist())
         style = [text for text in style if text in known or text in ("False", "True") or float(text) in occurring]
     return [*style, *(special or ["__missing__"])]  # CatBoost rejects NaN
 

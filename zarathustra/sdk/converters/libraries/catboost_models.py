@@ -10,7 +10,7 @@ import numpy as np
 
 from zarathustra.sdk.converters.arithmetic import affine, elementwise
 from zarathustra.sdk.converters.builder import Array, require
-from zarathustra.sdk.converters.columns import Columns
+from zarathustra.sdk.converters.columns import Columns, require_numbers
 from zarathustra.sdk.converters.features import Feature, Frame
 from zarathustra.sdk.converters.forests import Tree
 from zarathustra.sdk.converters.libraries.catboost_categories import (
@@ -47,25 +47,35 @@ def predict(model: Any, table: Any) -> Any:
 
 
 def _get_loss(model: Any) -> str:
-    return str(model.get_all_params()["loss_function"]).partition(":")[0]
+    metadata = model.get_metadata()
+    if "params" in metadata:
+        return str(model.get_all_params()["loss_function"]).partition(":")[0]
+    require("loss_function" in metadata, "the models that CatBoost summed must all have the same loss")
+    return str(json.loads(metadata["loss_function"])["type"])
 
 
 def convert(model: Any, frame: Frame, columns: Columns) -> Prediction:
-    loss = _get_loss(model)
+    loss, frame = _get_loss(model), require_numbers(frame)
     require(loss in (*SOFTMAX, ONE_VERSUS_ALL, *LOG_LINK, *IDENTITY_LINK), f"CatBoost's loss {loss} is not supported")
     has_text = model.get_text_feature_indices() or model.get_embedding_feature_indices()
     require(not has_text, "CatBoost's text and embedding features are not supported")
-    categorical = frame.select(model.get_cat_feature_indices()).features
-    dump = _dump(model, {text for one in categorical for text in list_spellings(one, columns)})
+    categorical = model.get_cat_feature_indices()
+    frame = Frame(
+        tuple(columns.apply_steps(one) if at in categorical else one for at, one in enumerate(frame.features))
+    )
+    dump = _dump(model, {text for one in frame.select(categorical).features for text in list_spellings(one, columns)})
     features, splits = _list_splits(dump, frame, columns)
     trees = [_read_oblivious(tree, splits) for tree in dump.get("oblivious_trees", ())]
     trees += [_read_nested(tree, splits) for tree in dump.get("trees", ())]
     scale, bias = dump["scale_and_bias"]
-    scores = affine(convert_forest(Forest([trees]), Frame(tuple(features)), columns), scale, bias or 0)
+    saw_gaps = dict(enumerate(one["has_nans"] for one in dump["features_info"].get("float_features", ())))
+    forest = Forest([trees], saw_gaps=saw_gaps)
+    scores = affine(convert_forest(forest, Frame(tuple(features)), columns), scale, bias or 0)
     if loss == ONE_VERSUS_ALL:
         return Prediction(normalize(elementwise("Sigmoid", scores)), Kind.PROBABILITIES, list(model.classes_))
     if loss in SOFTMAX:
-        return Prediction(scores, Kind.LOGITS, list(model.classes_))
+        threshold = model.get_metadata().get("binclass_probability_threshold", None)
+        return Prediction(scores, Kind.LOGITS, list(model.classes_), threshold and float(threshold))
     return Prediction(elementwise("Exp", scores) if loss in LOG_LINK else scores, Kind.VALUES)
 
 

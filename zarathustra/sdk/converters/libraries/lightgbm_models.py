@@ -11,7 +11,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.preprocessing import match_categories
 from zarathustra.sdk.converters.arithmetic import add, affine, clip, elementwise, multiply
 from zarathustra.sdk.converters.builder import Array, Value, require
-from zarathustra.sdk.converters.columns import Columns, encode_codes
+from zarathustra.sdk.converters.columns import Columns, encode_codes, require_numbers
 from zarathustra.sdk.converters.features import Feature, Frame
 from zarathustra.sdk.converters.forests import Tree
 from zarathustra.sdk.converters.outputs import Kind, Prediction, label_prediction, normalize
@@ -46,14 +46,17 @@ def _get_booster(model: Any) -> Any:
 
 
 def convert(model: Any, frame: Frame, columns: Columns) -> Prediction:
-    booster = _get_booster(model)
+    booster, frame = _get_booster(model), require_numbers(frame)
     text = booster.model_to_string()
     header, *dumps = map(_parse_fields, text.partition("\nend of trees")[0].split("\nTree="))
     require(all(dump.get("is_linear", "0") == "0" for dump in dumps), "LightGBM's linear_tree is not supported")
     frame = _encode_categories(frame, booster.pandas_categorical or [], _list_categorical(header, text), columns)
     trees, count = [_parse_tree(dump) for dump in dumps], int(header["num_tree_per_iteration"])
-    zeros = {feature: (0.0,) for dump in dumps for feature in _list_zero_as_missing(dump)}
-    forest = Forest([trees[group::count] for group in range(count)], np.float64, missing=zeros)
+    kinds = dict(pair for dump in dumps for pair in _list_missing_kinds(dump))
+    zeros = {feature: (0.0,) for feature, kind in kinds.items() if kind == ZERO_MISSING}
+    is_telling = not zeros and "[use_missing: 0]" not in text
+    saw_gaps = {feature: kind != NOTHING_MISSING for feature, kind in kinds.items() if is_telling}
+    forest = Forest([trees[group::count] for group in range(count)], np.float64, missing=zeros, saw_gaps=saw_gaps)
     scores = convert_forest(forest, frame, columns)
     if "average_output" in header:
         scores = affine(scores, count / len(trees))
@@ -87,9 +90,10 @@ def _parse_tree(dump: Mapping[str, str]) -> Tree:
     return Tree(left, right, features, padded, missing_right, np.pad(leaves, (len(thresholds), 0))[:, None], categories)
 
 
-def _list_zero_as_missing(dump: Mapping[str, str]) -> list[int]:
-    decisions = _parse_array(dump, "decision_type")
-    return list(_parse_array(dump, "split_feature")[(decisions >> 2 == ZERO_MISSING) & (decisions & CATEGORICAL == 0)])
+def _list_missing_kinds(dump: Mapping[str, str]) -> list[tuple[int, int]]:
+    """Return the feature of each numeric split, and what counts as missing in it."""
+    pairs = zip(_parse_array(dump, "split_feature").tolist(), _parse_array(dump, "decision_type").tolist(), strict=True)
+    return [(feature, decision >> 2) for feature, decision in pairs if not decision & CATEGORICAL]
 
 
 def _list_categorical(header: Mapping[str, str], text: str) -> set[int]:
@@ -110,8 +114,9 @@ def _encode_categories(frame: Frame, lists: Sequence[Sequence[Any]], declared: s
     that it treats as categorical, which excludes ordered categoricals.
     """
     features = list(frame.features)
+    computed = declared | {index for index, feature in enumerate(features) if feature.categories}
     labelled = {index for index, feature in enumerate(features) if columns.get_labels(feature)}
-    for candidates in (sorted(declared), sorted(declared | labelled)):
+    for candidates in (sorted(computed), sorted(computed | labelled)):
         first = _match_categories_to_columns(lists, candidates, features, columns)
         if (
             len(first) == len(lists)
@@ -135,12 +140,13 @@ def _match_categories_to_columns(
         return list(candidates)
     remaining, found = iter(candidates), []
     for known in lists:
-        fitting = (index for index in remaining if _could_match_labels(known, columns.get_labels(features[index])))
+        fitting = (index for index in remaining if _could_match_labels(known, features[index], columns))
         found += [index] if (index := next(fitting, None)) is not None else []
     return found
 
 
-def _could_match_labels(known: Sequence[Any], labels: Sequence[str]) -> bool:
+def _could_match_labels(known: Sequence[Any], feature: Feature, columns: Columns) -> bool:
+    labels = feature.categories or columns.get_labels(feature)
     texts = [one for one in known if isinstance(one, str) and not re.fullmatch(r"-?[\d.]+|nan", one)]
     return not texts or bool((match_categories(labels, np.array(texts, object)) >= 0).any())
 

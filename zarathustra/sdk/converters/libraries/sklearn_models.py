@@ -1,7 +1,8 @@
 """Converter for scikit-learn's estimators. Pipelines and ensembles may contain models of the other libraries."""
 
 from collections.abc import Callable, Mapping, Sequence
-from functools import reduce
+from dataclasses import replace
+from functools import partial, reduce
 from itertools import combinations
 from typing import Any, Final
 
@@ -20,9 +21,10 @@ from zarathustra.sdk.converters.arithmetic import (
     total,
 )
 from zarathustra.sdk.converters.builder import Array, Value, require
-from zarathustra.sdk.converters.columns import Columns
-from zarathustra.sdk.converters.features import ADD, Frame, join, project, to_frame, to_vector
+from zarathustra.sdk.converters.columns import Columns, require_numbers
+from zarathustra.sdk.converters.features import ADD, Frame, compute_features, join, project, to_frame, to_vector
 from zarathustra.sdk.converters.libraries import find_converter, sklearn_trees
+from zarathustra.sdk.converters.libraries.sklearn_code import UNNAMED, is_custom, require_fitted_columns, trace
 from zarathustra.sdk.converters.libraries.sklearn_steps import find_by_class, transform
 from zarathustra.sdk.converters.outputs import Kind, Prediction, normalize
 from zarathustra.sdk.converters.shaping import concatenate, take
@@ -35,19 +37,24 @@ INVERSE_FUNCTIONS: Final[Mapping[object, Callable[[Value], Value]]] = {
     np.square: lambda x: multiply(x, x),
 }
 SCALERS: Final = ("StandardScaler", "MinMaxScaler", "MaxAbsScaler", "RobustScaler")
+TIE_MARGIN: Final = 2e-5  # in logits: a probability that equals the threshold, as a forest's often does, is positive
+
+Convert = Callable[[Any, Frame, Columns], Prediction]
 
 
 def list_inputs(model: Any) -> tuple[int, Sequence[str] | None]:
     if hasattr(model, "steps"):
         first = next(step for _, step in model.steps if step not in (None, "passthrough"))
-        return find_converter(first).list_inputs(first)
+        return list_inputs(first) if is_custom(first) else find_converter(first).list_inputs(first)
+    if hasattr(model, "threshold") and hasattr(model, "estimator") and not hasattr(model, "estimator_"):
+        return find_converter(model.estimator).list_inputs(model.estimator)  # it wraps a model that is already fitted
     if hasattr(model, "best_estimator_"):
         return find_converter(model.best_estimator_).list_inputs(model.best_estimator_)
     names = getattr(model, "feature_names_in_", None)
     if names is not None and hasattr(model, "transformers_"):  # the project need not have a column that it drops
         kept = [model._transformer_to_input_indices[name] for name, step, _ in model.transformers_ if step != "drop"]
         names = np.where(np.isin(np.arange(len(names)), np.concatenate(kept)), names, "")
-    return int(model.n_features_in_), None if names is None else list(map(str, names))
+    return (int(getattr(model, "n_features_in_", 0)), None) if names is None else (len(names), list(map(str, names)))
 
 
 def predict(model: Any, table: Any) -> Any:
@@ -56,7 +63,8 @@ def predict(model: Any, table: Any) -> Any:
 
 
 def convert(model: Any, frame: Frame, columns: Columns) -> Prediction:
-    return find_by_class(ESTIMATORS, model)(model, frame, columns)
+    converter = find_by_class({**ESTIMATORS, **WRAPPERS}, model)
+    return converter(model, frame if converter in WRAPPERS.values() else require_numbers(frame).widen(), columns)
 
 
 def _convert_any(model: Any, frame: Frame, columns: Columns) -> Prediction:
@@ -139,7 +147,32 @@ def _sum_kernels(model: Any, frame: Frame, vectors: Array, weights: Array) -> Va
 
 
 def _convert_pipeline(model: Any, frame: Frame, columns: Columns) -> Prediction:
-    return _convert_any(model.steps[-1][1], transform(model[:-1], frame, columns), columns)
+    for _, step in model.steps[:-1]:
+        frame = transform(step, frame, columns)
+    last = model.steps[-1][1]
+    count, names = find_converter(last).list_inputs(last)
+    require_fitted_columns(last, frame, count, names)
+    is_unnamed = names and frame.names and UNNAMED in frame.names
+    return _convert_any(last, frame.rename(names) if is_unnamed else frame, columns)
+
+
+def _convert_threshold(model: Any, frame: Frame, columns: Columns) -> Prediction:
+    """Convert a FixedThresholdClassifier or a TunedThresholdClassifierCV."""
+    inner = getattr(model, "estimator_", model.estimator)
+    prediction = _convert_any(inner, frame, columns)
+    is_tuned = hasattr(model, "best_threshold_")
+    threshold = model.best_threshold_ if is_tuned else model.threshold
+    positive = model._curve_scorer._get_pos_label() if is_tuned else model.pos_label
+    is_probability = model.response_method != "decision_function" and hasattr(inner, "predict_proba")
+    is_logit = prediction.kind is not Kind.PROBABILITIES and getattr(inner, "loss", None) != "exponential"
+    require(is_probability or is_logit, 'set response_method="predict_proba" for the threshold of this classifier')
+    if threshold == "auto":
+        threshold = 0.5
+    elif not is_probability:
+        threshold = 1 / (1 + np.exp(-threshold))
+    threshold -= TIE_MARGIN * threshold * (1 - threshold)
+    is_second = positive is None or positive == inner.classes_[1]
+    return replace(prediction, threshold=float(threshold if is_second else 1 - threshold))
 
 
 def _convert_search(model: Any, frame: Frame, columns: Columns) -> Prediction:
@@ -151,9 +184,13 @@ def _convert_transformed_target(model: Any, frame: Frame, columns: Columns) -> P
     if type(step).__name__ in SCALERS:
         low, high = np.asarray(step.inverse_transform(np.outer([0.0, 1.0], np.ones(x.size))))
         return Prediction(affine(x, high - low, low), Kind.VALUES)
-    why = "TransformedTargetRegressor supports scalers, and numpy's exp, expm1 and square as inverse_func"
-    require(getattr(step, "inverse_func", step) in INVERSE_FUNCTIONS, why)
-    return Prediction(INVERSE_FUNCTIONS[step.inverse_func](x), Kind.VALUES)
+    require(hasattr(step, "inverse_func"), "TransformedTargetRegressor supports scalers, and func with inverse_func")
+    if step.inverse_func in INVERSE_FUNCTIONS:
+        return Prediction(INVERSE_FUNCTIONS[step.inverse_func](x), Kind.VALUES)
+    was_exact, was_traced = columns.is_exact, columns.is_traced
+    found = trace(partial(step.inverse_func, **step.inv_kw_args or {}), "inverse_func", to_frame(x), columns)
+    columns.is_exact, columns.is_traced = was_exact, was_traced  # no tree and no column is affected
+    return Prediction(compute_features(found.features), Kind.VALUES)
 
 
 def _average(model: Any, values: Sequence[Value], weights: Sequence[float] | None = None) -> Prediction:
@@ -175,7 +212,7 @@ def _convert_voting(model: Any, frame: Frame, columns: Columns) -> Prediction:
 def _convert_bagging(model: Any, frame: Frame, columns: Columns) -> Prediction:
     values = []
     for member, features in zip(model.estimators_, model.estimators_features_, strict=True):
-        value = _predict_member(member, frame.select(features), columns)
+        value = _predict_member(member, frame.select(features).rename(None), columns)
         if hasattr(model, "classes_"):  # a member's sample may lack a class
             value = linear(value, np.eye(len(model.classes_))[:, member.classes_])
         values.append(value)
@@ -190,7 +227,7 @@ def _convert_stacking(model: Any, frame: Frame, columns: Columns) -> Prediction:
         require(method != "predict" or not prediction.is_classifier, "stacking predicted classes is not supported")
         part = to_frame(prediction.to_probabilities() if method == "predict_proba" else prediction.value)
         parts.append(part.select([1]) if method == "predict_proba" and len(part.features) == 2 else part)
-    stacked = join([*parts, frame] if model.passthrough else parts)
+    stacked = join([*parts, frame] if model.passthrough else parts).rename(None)
     final = _convert_any(model.final_estimator_, stacked, columns)
     return _to_prediction(model, final.value, final.kind)
 
@@ -230,7 +267,7 @@ def _calibrate(calibrator: Any, score: Value) -> Value:
     return linear(ramps, [np.diff(y)], y[0])
 
 
-ESTIMATORS: Final[Mapping[str, Callable[[Any, Frame, Columns], Prediction]]] = {
+ESTIMATORS: Final[Mapping[str, Convert]] = {
     "BaseDecisionTree": sklearn_trees.convert_averaged,
     "ForestClassifier": sklearn_trees.convert_averaged,
     "ForestRegressor": sklearn_trees.convert_averaged,
@@ -246,7 +283,10 @@ ESTIMATORS: Final[Mapping[str, Callable[[Any, Frame, Columns], Prediction]]] = {
     "BaseSVC": _convert_support_vectors,
     "SVR": _convert_support_vectors,
     "NuSVR": _convert_support_vectors,
+}
+WRAPPERS: Final[Mapping[str, Convert]] = {
     "Pipeline": _convert_pipeline,
+    "BaseThresholdClassifier": _convert_threshold,
     "BaseSearchCV": _convert_search,
     "FrozenEstimator": lambda model, frame, columns: _convert_any(model.estimator, frame, columns),
     "TransformedTargetRegressor": _convert_transformed_target,

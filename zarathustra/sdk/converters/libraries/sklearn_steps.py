@@ -12,16 +12,13 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.converters.arithmetic import affine, clip, divide, elementwise, multiply, subtract, total
 from zarathustra.sdk.converters.builder import Array, Value, require
-from zarathustra.sdk.converters.columns import Columns, find_codes
+from zarathustra.sdk.converters.columns import Columns, find_codes, require_numbers
 from zarathustra.sdk.converters.features import (
     ADD,
     CLIP,
     DIVIDE,
     FILL,
-    LOG,
-    LOG1P,
     MULTIPLY,
-    SQRT,
     Feature,
     Frame,
     Function,
@@ -30,9 +27,16 @@ from zarathustra.sdk.converters.features import (
     to_frame,
     to_vector,
 )
+from zarathustra.sdk.converters.libraries.sklearn_bins import convert_bins, convert_splines
+from zarathustra.sdk.converters.libraries.sklearn_code import (
+    UNNAMED,
+    convert_custom,
+    convert_function,
+    is_custom,
+    list_output_names,
+    require_fitted_columns,
+)
 from zarathustra.sdk.converters.shaping import take
-
-FUNCTIONS: Final[Mapping[object, Function]] = {np.log: LOG, np.log1p: LOG1P, np.sqrt: SQRT}
 
 Step = Callable[[Any, Frame, Columns], Frame]
 Found = TypeVar("Found")
@@ -50,7 +54,7 @@ def find_by_class(table: Mapping[str, Found], model: Any) -> Found:
 
 
 def transform(step: Any, frame: Frame, columns: Columns) -> Frame:
-    """Convert a fitted scikit-learn transformer, and return its symbolic output columns."""
+    """Convert a fitted transformer of a scikit-learn pipeline, and return its symbolic output columns."""
     if step is None or isinstance(step, str):
         return Frame(()) if step == "drop" else frame
     if hasattr(step, "fit_resample"):  # a sampler of imbalanced-learn acts in training only
@@ -58,7 +62,23 @@ def transform(step: Any, frame: Frame, columns: Columns) -> Frame:
     if hasattr(step, "convert_frame"):  # a step of our own baseline
         converted: Frame = step.convert_frame(frame)
         return converted
-    return find_by_class(STEPS, step)(step, frame, columns)
+    frame = match_columns(step, frame)
+    convert = convert_custom if is_custom(step) else find_by_class(STEPS, step)
+    if convert in KEEP_DATAFRAMES:
+        found = convert(step, frame, columns)
+        return found.rename(names) if found.names is None and (names := list_output_names(step)) else found
+    found = convert(step, require_numbers(frame).widen(), columns)
+    return replace(found, is_flat=False).rename(list_output_names(step) or None)
+
+
+def match_columns(step: Any, frame: Frame) -> Frame:
+    """Return a step's input under the names that it was fitted on. Raises Invalid if the columns are others."""
+    if hasattr(step, "steps"):  # its first step is checked
+        return frame
+    names = getattr(step, "feature_names_in_", None)
+    names = None if names is None else list(map(str, names))
+    require_fitted_columns(step, frame, getattr(step, "n_features_in_", 0), names)
+    return frame.rename(names) if names and frame.names else frame
 
 
 def _convert_pipeline(pipeline: Any, frame: Frame, columns: Columns) -> Frame:
@@ -67,23 +87,24 @@ def _convert_pipeline(pipeline: Any, frame: Frame, columns: Columns) -> Frame:
 
 def _convert_column_transformer(step: Any, frame: Frame, columns: Columns) -> Frame:
     require(not step.transformer_weights, "transformer_weights is not supported")
-    selections = [(one, step._transformer_to_input_indices[name]) for name, one, _ in step.transformers_]
-    parts = [transform(one, frame.select(indices), columns) for one, indices in selections if len(indices)]
-    return join(parts, is_sparse=step.sparse_output_)
+    parts = []
+    for name, one, selector in step.transformers_:
+        if len(indices := step._transformer_to_input_indices[name]):
+            parts.append(transform(one, replace(frame.select(indices), is_flat=np.isscalar(selector)), columns))
+    return _join_parts(step, parts, is_sparse=step.sparse_output_)
 
 
 def _convert_feature_union(step: Any, frame: Frame, columns: Columns) -> Frame:
     require(not step.transformer_weights, "transformer_weights is not supported")
     parts = [transform(one, frame, columns) for _, one in step.transformer_list]
-    return join(parts, is_sparse=any(part.is_sparse for part in parts))
+    return _join_parts(step, parts, is_sparse=any(part.is_sparse for part in parts))
 
 
-def _apply_function(step: Any, frame: Frame, _: Columns) -> Frame:
-    if step.func is None:
-        return frame
-    name = getattr(step.func, "__name__", "a function")
-    require(step.func in FUNCTIONS, f"FunctionTransformer supports numpy's log, log1p and sqrt, but not {name}")
-    return frame.then(FUNCTIONS[step.func])
+def _join_parts(step: Any, parts: Sequence[Frame], *, is_sparse: bool) -> Frame:
+    if (names := list_output_names(step)) is None:
+        return join(parts, is_sparse=is_sparse).rename(None)
+    frame = Frame(tuple(feature for part in parts for feature in part.features))
+    return frame.rename(names or [UNNAMED] * len(frame.features))
 
 
 def _impute(step: Any, frame: Frame, _: Columns) -> Frame:
@@ -97,7 +118,7 @@ def _impute(step: Any, frame: Frame, _: Columns) -> Frame:
 
 def _indicate_missing(feature: Feature) -> Feature:
     if feature.is_discrete:
-        return feature.encode(np.isnan(feature.tabulate()).astype(np.float32))
+        return feature.encode(np.not_equal(values := feature.tabulate(), values).astype(np.float32))  # also objects
     is_missing = np.isnan(feature.transform(np.array([1, 1, np.nan], np.float32)))
     return replace(feature, keys=np.zeros(1, np.float32)).encode(is_missing.astype(np.float32))
 
@@ -197,9 +218,12 @@ def _count_outputs(encoder: Any) -> Sequence[int]:
 
 
 def _restrict_to_known(feature: Feature, values: Array, known: Array, columns: Columns) -> None:
+    if not columns.is_input(feature):
+        return
     is_known = find_codes(values, known.tolist()) >= 0
     is_known[-1] |= values[-1] != values[-1] and known[-1] != known[-1]  # both are NaN
-    columns.accepted[feature.index] = np.append(feature.keys, np.float32(np.nan))[np.delete(is_known, -2)]
+    if not (feature.is_encoded and is_known[-2]):  # a computed category may stand for all other numbers
+        columns.accepted[feature.index] = np.append(feature.keys, np.float32(np.nan))[np.delete(is_known, -2)]
 
 
 def _reduce_dimensions(step: Any, frame: Frame, _: Columns) -> Frame:
@@ -228,7 +252,7 @@ STEPS: Final[Mapping[str, Step]] = {
     "Pipeline": _convert_pipeline,
     "ColumnTransformer": _convert_column_transformer,
     "FeatureUnion": _convert_feature_union,
-    "FunctionTransformer": _apply_function,
+    "FunctionTransformer": convert_function,
     "SimpleImputer": _impute,
     "StandardScaler": _standardize,
     "MinMaxScaler": _scale_to_range,
@@ -242,6 +266,16 @@ STEPS: Final[Mapping[str, Step]] = {
     "PCA": _reduce_dimensions,
     "TruncatedSVD": _reduce_dimensions,
     "PolynomialFeatures": _expand_polynomial,
+    "KBinsDiscretizer": convert_bins,
+    "SplineTransformer": convert_splines,
     "Normalizer": _normalize,
     "SelectorMixin": lambda step, frame, _: frame.select(step.get_support(indices=True)),
 }
+# These pass dates, categories and columns that the project lacks on, and they set the names of their own output.
+KEEP_DATAFRAMES: Final = (
+    _convert_pipeline,
+    _convert_column_transformer,
+    _convert_feature_union,
+    convert_function,
+    convert_custom,
+)

@@ -1,11 +1,13 @@
 """Converters for scikit-learn's decision trees, forests and boosted trees."""
 
+from collections.abc import Iterable
 from typing import Any
 
 import numpy as np
 
 from zarathustra.sdk.converters.arithmetic import affine, elementwise
 from zarathustra.sdk.converters.builder import Array, require
+from zarathustra.sdk.converters.codes import infer_gaps
 from zarathustra.sdk.converters.columns import Columns, encode_codes
 from zarathustra.sdk.converters.features import Frame
 from zarathustra.sdk.converters.forests import Tree
@@ -20,7 +22,7 @@ def convert_averaged(model: Any, frame: Frame, columns: Columns) -> Prediction:
     # Two classes need only the second one's probability, which halves the leaves.
     kept = slice(1, 2) if is_classifier and len(model.classes_) == 2 else slice(None)
     trees = [_read_tree(one, _get_values(one)[:, kept] / len(members)) for one in members]
-    value = convert_forest(Forest([trees]), frame, columns)
+    value = convert_forest(Forest([trees], saw_gaps=_infer_gaps(members)), frame, columns)
     return (
         Prediction(value, Kind.PROBABILITIES, list(model.classes_)) if is_classifier else Prediction(value, Kind.VALUES)
     )
@@ -34,6 +36,15 @@ def _read_tree(member: Any, values: Array) -> Tree:
     tree = member.tree_
     missing_right = tree.missing_go_to_left == 0
     return Tree(tree.children_left, tree.children_right, tree.feature, tree.threshold, missing_right, values)
+
+
+def _infer_gaps(members: Iterable[Any]) -> dict[int, bool]:
+    splits = []
+    for tree in (member.tree_ for member in members):
+        is_left_larger = tree.n_node_samples[tree.children_left] > tree.n_node_samples[tree.children_right]
+        arrays = (tree.feature, tree.threshold, tree.missing_go_to_left, is_left_larger)
+        splits.append([one[tree.children_left >= 0] for one in arrays])
+    return infer_gaps(*map(np.concatenate, zip(*splits, strict=True)))
 
 
 def convert_gradient_boosting(model: Any, frame: Frame, columns: Columns) -> Prediction:
@@ -67,12 +78,20 @@ def convert_histogram_boosting(model: Any, frame: Frame, columns: Columns) -> Pr
         encoded = [_encode_categories(feature, known, columns) for feature, known in pairs]
         frame = Frame((*encoded, *frame.select(np.flatnonzero(~model.is_categorical_)).features))
     groups = [list(map(_read_predictor, group)) for group in zip(*model._predictors, strict=True)]
-    scores = affine(
-        convert_forest(Forest(groups, np.float64), frame, columns), shift=model._baseline_prediction.ravel()
-    )
+    forest = Forest(groups, np.float64, saw_gaps=_infer_histogram_gaps(model))
+    scores = affine(convert_forest(forest, frame, columns), shift=model._baseline_prediction.ravel())
     if hasattr(model, "classes_"):
         return Prediction(scores, Kind.LOGITS, list(model.classes_))
     return Prediction(elementwise("Exp", scores) if model.loss in ("poisson", "gamma") else scores, Kind.VALUES)
+
+
+def _infer_histogram_gaps(model: Any) -> dict[int, bool]:
+    splits = []
+    for nodes in (predictor.nodes for iteration in model._predictors for predictor in iteration):
+        is_left_larger = nodes["count"][nodes["left"]] > nodes["count"][nodes["right"]]
+        arrays = (nodes["feature_idx"], nodes["num_threshold"], nodes["missing_go_to_left"], is_left_larger)
+        splits.append([one[nodes["is_leaf"] == 0] for one in arrays])
+    return infer_gaps(*map(np.concatenate, zip(*splits, strict=True)))
 
 
 def _encode_categories(feature: Any, known: Array, columns: Columns) -> Any:

@@ -10,7 +10,7 @@ import numpy as np
 
 from zarathustra.sdk.converters.arithmetic import affine, elementwise
 from zarathustra.sdk.converters.builder import Array, Value, require
-from zarathustra.sdk.converters.columns import Columns, encode_codes
+from zarathustra.sdk.converters.columns import Columns, encode_codes, require_numbers
 from zarathustra.sdk.converters.features import FILL, Feature, Frame, project
 from zarathustra.sdk.converters.forests import Tree, below
 from zarathustra.sdk.converters.outputs import Kind, Prediction, label_prediction
@@ -23,6 +23,7 @@ LOG_LINK: Final = ("count:poisson", "reg:gamma", "reg:tweedie")
 LOGIT_LINK: Final = ("binary:logistic", "reg:logistic")
 SOFTMAX: Final = ("multi:softprob", "multi:softmax")
 RAW_SCORES: Final = ("binary:logitraw", "rank:pairwise", "rank:ndcg", "rank:map")
+INDEX_TYPES: Final = dict(enumerate(("f4", "f8", "i1", "u1", "i2", "u2", "i4", "u4", "i8", "u8"), start=7))
 
 Dump = Mapping[str, Any]
 
@@ -65,7 +66,7 @@ def _get_booster(model: Any) -> Any:
 
 
 def convert(model: Any, frame: Frame, columns: Columns) -> Prediction:
-    booster = _get_booster(model)
+    booster, frame = _get_booster(model), require_numbers(frame)
     learner = json.loads(booster.save_raw("json"))["learner"]
     objective, sizes, dump = learner["objective"]["name"], learner["learner_model_param"], learner["gradient_booster"]
     is_known = objective in (*IDENTITY_LINK, *LOG_LINK, *LOGIT_LINK, *SOFTMAX, *RAW_SCORES)
@@ -91,7 +92,13 @@ def _read_forest(model: Any, dump: Dump, frame: Frame, count: int) -> Forest:
     groups = [[tree for tree, at in zip(trees, inner["tree_info"], strict=False) if at == one] for one in range(count)]
     marker = float(np.float32(getattr(model, "missing", np.nan)))
     numbers = ({0.0} if frame.is_sparse else set()) | (set() if np.isnan(marker) else {marker})
-    return Forest(groups, splits_at_values=True, missing=dict.fromkeys(range(len(frame.features)), numbers))
+    missing = dict.fromkeys(range(len(frame.features)), numbers)
+    return Forest(groups, splits_at_values=True, missing=missing, saw_gaps=_infer_gaps(_get_booster(model)))
+
+
+def _infer_gaps(booster: Any) -> dict[int, bool]:
+    """Return which features may have had NaN in training. Only the dtypes of a DataFrame tell."""
+    return {index: kind not in ("int", "i") for index, kind in enumerate(booster.feature_types or ())}
 
 
 def _read_tree(dump: Dump, weight: float) -> Tree:
@@ -122,7 +129,7 @@ def _encode_categories(frame: Frame, learner: Dump, columns: Columns) -> Frame:
 
 def _read_categories(stored: Dump, feature: Feature, columns: Columns) -> Sequence[Any]:
     if "offsets" not in stored:
-        return list(stored["values"])
+        return list(np.array(stored["values"]).astype(INDEX_TYPES.get(stored["type"], "i8")))  # it insists on the dtype
     content, labels = bytes(value % 256 for value in stored["values"]), columns.get_labels(feature)
     # XGBoost 3.2 counts characters where it means bytes, which garbles the names after one that is not ASCII.
     for order in (list(labels), sorted(labels)):

@@ -16,8 +16,8 @@ from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.preprocessing import DATE_ORIGIN, RawColumn
 from zarathustra.sdk.converters.arithmetic import affine, fill_nan
 from zarathustra.sdk.converters.builder import Array, Value, declare_input
+from zarathustra.sdk.converters.elementary import truncate
 from zarathustra.sdk.converters.onnx.loading import iter_nodes
-from zarathustra.sdk.converters.onnx.ops.elementwise import truncate
 from zarathustra.sdk.converters.onnx.registry import Vocabulary
 from zarathustra.sdk.converters.shaping import concatenate, lookup, squeeze_shape, take
 

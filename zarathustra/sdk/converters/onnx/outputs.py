@@ -1,21 +1,26 @@
 """Identifies which output of an ONNX model is the prediction, and which classes its columns stand for."""
 
 from collections.abc import Mapping
+from functools import reduce
 from math import prod
 from typing import Final
 
+import numpy as np
 from onnx import GraphProto, NodeProto, TensorProto, numpy_helper
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.open_architecture import OpenArchitecture
-from zarathustra.sdk.converters.builder import Value
+from zarathustra.sdk.converters.builder import Array, Node, Value, sort_nodes
 from zarathustra.sdk.converters.onnx.interpreter import Result
 from zarathustra.sdk.converters.onnx.registry import read_attribute
 from zarathustra.sdk.converters.shaping import squeeze_shape
 
 PREDICTION_NAMES: Final = ("logits", "probabilities")
 FLOAT_TYPES: Final = (TensorProto.FLOAT, TensorProto.DOUBLE, TensorProto.FLOAT16, TensorProto.BFLOAT16)
+SQUASHING_OPS: Final = ("Softmax", "Sigmoid")
+MOVING_OPS: Final = ("Reshape", "Flatten", "Transpose", "Slice", "Gather", "Clip", "Concat", "Expand", "MeanPool")
+COMBINING_OPS: Final = {"Add": np.add, "Sub": np.subtract, "Mul": np.multiply, "Div": np.divide}
 
 
 def list_predictions(graph: GraphProto) -> list[str]:
@@ -77,7 +82,29 @@ def has_reversed_scores(node: NodeProto) -> bool:
 
 
 def ends_in_probabilities(output: Value) -> bool:
-    node = output.node
-    while node.op in ("Reshape", "Flatten", "Transpose", "Slice", "Gather", "Clip"):
-        node = node.sources[0]
-    return node.op in ("Softmax", "Sigmoid")
+    """Return whether an output is a sigmoid or softmax, or a mean or product of those that stays from 0 to 1."""
+    bounds: dict[Node, tuple[float, float]] = {}
+    for node in sort_nodes([output.node]):
+        with np.errstate(all="ignore"):
+            bounds[node] = _bound(node, np.array([bounds[source] for source in node.sources]).reshape(-1, 2))
+    low, high = bounds[output.node]
+    return bool(low >= -1e-6 and high <= 1 + 1e-6 and any(node.op in SQUASHING_OPS for node in bounds))
+
+
+def _bound(node: Node, sources: Array) -> tuple[float, float]:
+    """Return the range of a node's elements, given that of each source. NaN means that it is unknown."""
+    if node.op in SQUASHING_OPS:
+        return 0, 1
+    if node.op in MOVING_OPS:
+        found = sources
+    elif node.op in ("Affine", "Linear"):
+        terms = np.multiply.outer(sources[0], node.tensors.get("scale", node.tensors.get("weight", 1)))
+        ends = np.array([terms.min(axis=0), terms.max(axis=0)])
+        found = (ends.sum(axis=-1) if node.op == "Linear" else ends) + node.tensors.get(
+            "shift", node.tensors.get("bias", 0)
+        )
+    elif node.op in COMBINING_OPS and (node.op != "Div" or sources[1, 0] > 0):
+        found = reduce(COMBINING_OPS[node.op].outer, sources)
+    else:
+        found = node.tensors["value"] if node.op == "Lookup" else np.array(np.nan)
+    return float(found.min()), float(found.max())

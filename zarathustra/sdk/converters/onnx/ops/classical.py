@@ -29,7 +29,7 @@ from zarathustra.sdk.converters.arithmetic import (
     where,
 )
 from zarathustra.sdk.converters.builder import Array, Value, require
-from zarathustra.sdk.converters.onnx.ops.elementwise import power, truncate
+from zarathustra.sdk.converters.elementary import power, truncate
 from zarathustra.sdk.converters.onnx.ops.reductions import REDUCTIONS, divide_unless_zero, maximum
 from zarathustra.sdk.converters.onnx.registry import Call, converts
 from zarathustra.sdk.converters.shaping import concatenate, lookup, take

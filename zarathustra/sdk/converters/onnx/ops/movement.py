@@ -11,7 +11,7 @@ from onnx import helper
 
 from zarathustra.sdk.converters.arithmetic import add, affine, find_value, greater, linear, to_value
 from zarathustra.sdk.converters.builder import Array, Value, require
-from zarathustra.sdk.converters.onnx.ops.elementwise import truncate
+from zarathustra.sdk.converters.elementary import truncate
 from zarathustra.sdk.converters.onnx.registry import Call, Integers, Tensor, converts
 from zarathustra.sdk.converters.shaping import broadcast, concatenate, embed, lookup, move_axis, take, transpose
 

@@ -21,7 +21,7 @@ from zarathustra.sdk.converters.arithmetic import (
     total,
 )
 from zarathustra.sdk.converters.builder import Array, Value, apply, require
-from zarathustra.sdk.converters.onnx.ops.elementwise import absolute
+from zarathustra.sdk.converters.elementary import absolute
 from zarathustra.sdk.converters.onnx.ops.movement import apply_linear_along
 from zarathustra.sdk.converters.onnx.registry import Call, Integers, Tensor, converts
 from zarathustra.sdk.converters.shaping import apply_along, broadcast, concatenate, move_axis, take

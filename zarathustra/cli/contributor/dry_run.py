@@ -4,7 +4,8 @@ from pathlib import Path
 
 import click
 
-from zarathustra.cli.context import FILE, ID, NEW_FILE, echo_command_result, json_option, network_option, wrap
+from zarathustra.cli.context import ID, NEW_FILE, Steps, echo_command_result, json_option, network_option, wrap
+from zarathustra.cli.contributor.checking import ModelFile, model_argument, prepare_model
 from zarathustra.cli.contributor.notices import print_engine_warning
 from zarathustra.cli.output import showing_progress
 from zarathustra.cli.running import read
@@ -16,16 +17,15 @@ from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.evaluation.dry_runs import ScoredOn, Trial, try_model
 from zarathustra.sdk.files.user_files import write_file
 from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.submissions.converting import convert_model
 
 
 @click.command("dry-run")
 @click.argument("project_id", type=ID)
-@click.argument("parameters", type=FILE)
+@model_argument
 @click.option("--save", type=NEW_FILE, help="Save the converted model to this file, to submit it in the portal.")
 @json_option
 @network_option
-def dry_run(network: Network, project_id: int, parameters: Path, save: Path | None, as_json: bool) -> None:
+def dry_run(network: Network, project_id: int, parameters: ModelFile, save: Path | None, as_json: bool) -> None:
     """Score the model file PARAMETERS against the champion with the operators' code. Nothing is sent or paid.
 
     PARAMETERS can be any model that `submission submit` accepts.
@@ -34,17 +34,20 @@ def dry_run(network: Network, project_id: int, parameters: Path, save: Path | No
     verdict, and what the model would earn.
     """
     read(network, lambda reader: print_engine_warning(reader, ProjectId(project_id)))
+    steps = Steps(as_json=True)  # it only collects the scores, which become one of the rows below
     with showing_progress("downloading the project and scoring the model"):
-        content, _ = read(network, lambda reader: convert_model(reader, ProjectId(project_id), parameters))
+        model = read(network, lambda reader: prepare_model(reader, project_id, parameters, steps))
+        content = model.content
         trial = read(network, lambda reader: try_model(reader, ProjectId(project_id), content))
     if save is not None:
         write_file(save, content)
-    document = {"project_id": project_id, "is_promoted": trial.is_promoted, **vars(trial)}
+    document = {"project_id": project_id, "is_promoted": trial.is_promoted, **vars(trial), **steps.document}
     if trial.scored_on in (ScoredOn.TRAINING_ROWS, ScoredOn.TEST_SET):
         terms = read(network, lambda reader: fetch_prize_terms(reader, ProjectId(project_id)))
         rows = describe_trial(trial, terms.token) | {"prize": terms.describe()}
     else:
         rows = describe_trial(trial)
+    rows |= {"score": model.check.describe()} if model.check else {}
     rows |= {"size": trial.usage.describe()} if trial.usage else {}
     indent = max(map(len, rows)) + 2
     echo_command_result(document, {name: wrap(text, indent=indent) for name, text in rows.items()}, as_json=as_json)

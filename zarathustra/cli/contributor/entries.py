@@ -10,25 +10,26 @@ from zarathustra.cli.context import (
     ID,
     NEW_FILE,
     Account,
+    Steps,
     account_options,
     echo_command_result,
     echo_rows,
     network_option,
     signing_options,
 )
+from zarathustra.cli.contributor.checking import ModelFile, model_argument, prepare_model
 from zarathustra.cli.contributor.session import tickets_option
 from zarathustra.cli.running import act, read
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.sdk.files.user_files import reserve_file
 from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.submissions.converting import convert_model
 from zarathustra.sdk.submissions.sponsored import encode_entry, load_entry, pay_entry, prepare_entry, sign_entry
 from zarathustra.sdk.submissions.tickets import TicketFolder
 
 
 @click.command("sign-entry")
 @click.argument("project_id", type=ID)
-@click.argument("parameters", type=FILE)
+@model_argument
 @click.argument("payer", type=ADDRESS)
 @click.argument("file", type=NEW_FILE)
 @tickets_option
@@ -39,7 +40,7 @@ def consent(
     account: Account,
     tickets: TicketFolder,
     project_id: int,
-    parameters: Path,
+    parameters: ModelFile,
     payer: Address,
     file: Path,
 ) -> None:
@@ -49,7 +50,7 @@ def consent(
     the bond is paid, reveal the model with `zarathustra submission resume`, or use `sign-reveal` to let the payer do
     it.
     """
-    content, _ = read(network, lambda reader: convert_model(reader, ProjectId(project_id), parameters))
+    content = read(network, lambda reader: prepare_model(reader, project_id, parameters, Steps(as_json=False))).content
     key = account.unlock()
     with reserve_file(file) as write:
         ticket = act(network, key, lambda client: prepare_entry(client, tickets, ProjectId(project_id), content))

@@ -6,12 +6,10 @@ from contextlib import contextmanager
 from dataclasses import asdict
 from functools import partial
 from math import inf
-from pathlib import Path
 
 import click
 
 from zarathustra.cli.context import (
-    FILE,
     ID,
     SECONDS,
     Account,
@@ -23,6 +21,7 @@ from zarathustra.cli.context import (
     network_option,
     wrap,
 )
+from zarathustra.cli.contributor.checking import ModelFile, model_argument, prepare_model
 from zarathustra.cli.contributor.competition import compete, register_model
 from zarathustra.cli.contributor.dispute import dispute
 from zarathustra.cli.contributor.dry_run import dry_run
@@ -39,7 +38,6 @@ from zarathustra.core.types import ProjectId
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.scoring import is_in_competition
-from zarathustra.sdk.submissions.converting import convert_model
 from zarathustra.sdk.submissions.flow import enter
 from zarathustra.sdk.submissions.tickets import TicketFolder
 
@@ -76,7 +74,7 @@ for command in (quote, dry_run, list_command, show, watch, extend_command, sign,
 
 @submission.command()
 @click.argument("project_id", type=ID)
-@click.argument("parameters", type=FILE)
+@model_argument
 @wait_option
 @extensions_option
 @json_option
@@ -88,7 +86,7 @@ def submit(
     account: Account,
     tickets: TicketFolder,
     project_id: int,
-    parameters: Path,
+    parameters: ModelFile,
     wait: float | None,
     max_extensions: int | None,
     as_json: bool,
@@ -96,7 +94,8 @@ def submit(
     """Submit the model file PARAMETERS to a project.
 
     An open-architecture project accepts an ONNX, LightGBM, XGBoost or CatBoost file, which is converted and checked
-    against the original. A project with a fixed architecture accepts weights, as safetensors or a torch checkpoint.
+    against the original. Its score on the training rows is printed, and it must beat a constant there. A project with a
+    fixed architecture accepts weights, as safetensors or a torch checkpoint.
 
     In a competition, this registers the model's hash. That costs only gas, and the model stays on your machine. Run
     `zarathustra submission resume --wait` once the test set is released.
@@ -114,7 +113,8 @@ def submit(
 
         async def convert_and_submit(client: Client) -> None:
             await print_engine_warning(client.reader, ProjectId(project_id))
-            content, usage = await convert_model(client.reader, ProjectId(project_id), parameters)
+            model = await prepare_model(client.reader, project_id, parameters, steps)
+            content, usage = model.content, model.usage
             if usage is not None:
                 steps.add("size", wrap(usage.describe(), indent=INDENT), usage=asdict(usage))
             if await is_in_competition(client.reader, ProjectId(project_id)):

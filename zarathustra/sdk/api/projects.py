@@ -28,7 +28,7 @@ from zarathustra.sdk.network.polling import wait_for_project_open
 from zarathustra.sdk.projects.download import fetch_files
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.projects.terms import MAX_COUNT
-from zarathustra.sdk.submissions.converting import convert_model
+from zarathustra.sdk.submissions.converting import convert_and_check, convert_model
 from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.flow import commit_model, enter
 from zarathustra.sdk.submissions.tickets import TicketFolder
@@ -46,8 +46,9 @@ class ProjectHandle:
     which evaluates submissions one by one and pays for each improvement.
 
     In an open-architecture project, which is the default for tables, a `model` is a fitted LightGBM, XGBoost, CatBoost
-    or scikit-learn model, a `torch.nn.Module`, or the path of an ONNX file or another model file. With a fixed
-    architecture it is a module, its tensors by name, or the path of a checkpoint.
+    or scikit-learn model, a `torch.nn.Module`, or the path of an ONNX file or another model file. A list of models, or
+    of (model, weight) pairs, is their average. With a fixed architecture it is a module, its tensors by name, or the
+    path of a checkpoint.
 
     Example:
         project = zarathustra.Zarathustra.from_profile().project(2)
@@ -104,20 +105,26 @@ class ProjectHandle:
         """
         return self.network.read(lambda reader: convert_model(reader, self.project_id, model))[0]
 
-    def dry_run(self, model: Any) -> Trial:
+    def _convert_and_check(self, model: Any, *, force: bool) -> bytes:
+        checked = self.network.read(lambda reader: convert_and_check(reader, self.project_id, model, force=force))
+        if checked.check is not None:
+            checked.check.report(force=force)
+        return checked.content
+
+    def dry_run(self, model: Any, *, force: bool = False) -> Trial:
         """Score a model against the champion on this machine, with the operators' code. It costs nothing.
 
-        Until a competition's test set is released, this can only use the training rows.
+        Until a competition's test set is released, this can only use the training rows. `force` is as in `submit`.
 
         Raises:
             Invalid: The model is unsupported or does not fit the project.
             Retry: The project needs the sandbox, and this machine has none.
         """
-        content = self.convert(model)
+        content = self._convert_and_check(model, force=force)
         return self.network.read(lambda reader: try_model(reader, self.project_id, content))
 
     def submit(
-        self, model: Any, *, wait: bool = False, max_extensions: int | None = None
+        self, model: Any, *, wait: bool = False, max_extensions: int | None = None, force: bool = False
     ) -> SubmissionHandle | Position:
         """Submit a model to the project.
 
@@ -132,6 +139,8 @@ class ProjectHandle:
             model: The model to enter.
             wait: Also wait for the final outcome.
             max_extensions: How many extra evaluations to pay for if operators give no verdict in time.
+            force: Go on even if the model's score on the training rows, which is printed first, shows that it is no
+                better than a constant or was misread.
 
         Returns:
             Your `Position` in a competition, and otherwise a `SubmissionHandle`.
@@ -139,7 +148,7 @@ class ProjectHandle:
         Raises:
             Invalid: The model is unsupported or does not fit, submissions are closed, or your balance is too low.
         """
-        content = self.convert(model)
+        content = self._convert_and_check(model, force=force)
 
         async def submit_model(client: Client, tickets: TicketFolder) -> SubmissionHandle | Position:
             if await is_in_competition(client.reader, self.project_id):
@@ -154,17 +163,18 @@ class ProjectHandle:
 
         return self.network.act(submit_model)
 
-    def commit(self, model: Any) -> SubmissionHandle:
+    def commit(self, model: Any, *, force: bool = False) -> SubmissionHandle:
         """Pay the bond and queue a model in a continuous project, and return at once without revealing it.
 
         **You must reveal the model when its turn comes, or you lose the bond.** Call `reveal` or `wait` on the result,
         or run `zarathustra submission resume`. Committing the same model again before that pays nothing.
+        `force` is as in `submit`.
 
         Raises:
             Invalid: The model is rejected, submissions are closed, or your balance is too low; or the project is a
                 competition, where `submit` does not block before the test set is released.
         """
-        content = self.convert(model)
+        content = self._convert_and_check(model, force=force)
 
         async def send_commit(client: Client, tickets: TicketFolder) -> SubmissionIndex:
             if await is_in_competition(client.reader, self.project_id):

@@ -2,28 +2,42 @@
 
 import asyncio
 import os
+from contextlib import nullcontext, suppress
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final, Literal
 
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
-from zarathustra.formats.evaluators.goals import ERROR_POWERS
+from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.model_file import Usage, is_model_file, measure_usage
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture, parse_any_architecture
 from zarathustra.formats.preprocessing import parse_preprocessing
 from zarathustra.formats.python_evaluator import is_python
 from zarathustra.sdk.converters import import_model
+from zarathustra.sdk.converters.label_check import LabelCheck, check_labels
 from zarathustra.sdk.files.arrays import decode_arrays
 from zarathustra.sdk.files.reading import WHOLE_MODELS, describe_content, read_file
 from zarathustra.sdk.files.weights import encode_model
 from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_referenced_file
 from zarathustra.sdk.projects.preprocessing import fetch_preprocessing
 
+TARGET: Final = "target"  # the tensor that `project init` writes
 SAMPLE_KEY: Final = bytes(16)  # seed of the generated samples on which a conversion is verified
+
+
+@dataclass(frozen=True)
+class CheckedModel:
+    """A model file that a project accepts. `usage` and `check` are None if they do not apply to the project."""
+
+    content: bytes
+    usage: Usage | None
+    check: LabelCheck | None
 
 
 async def fetch_architecture(reader: Reader, project_id: ProjectId) -> AnyArchitecture:
@@ -42,13 +56,37 @@ async def convert_model(reader: Reader, project_id: ProjectId, model: Any) -> tu
 
     Raises Invalid if the model is unsupported or does not fit the project.
     """
+    return await _convert(reader, project_id, model, None)
+
+
+async def convert_and_check(reader: Reader, project_id: ProjectId, model: Any, *, force: bool = False) -> CheckedModel:
+    """Convert a model as `convert_model` does, and score it on the training rows. The caller acts on the check.
+
+    With `force`, a file that is already converted goes on without the check if the rows cannot be downloaded.
+    """
+    artefacts = None
+    if isinstance(await fetch_architecture(reader, project_id), OpenArchitecture):
+        with suppress(Retry) if force else nullcontext():
+            artefacts = await _fetch_artefacts(reader, project_id)
+    content, usage = await _convert(reader, project_id, model, artefacts)
+    if artefacts is None or not artefacts.data:
+        return CheckedModel(content, usage, None)
+    with suppress(Retry, Invalid):  # the model to beat is only shown for comparison
+        artefacts = replace(artefacts, parameters=await _fetch_model_to_beat(reader, project_id, artefacts))
+    return CheckedModel(content, usage, await asyncio.to_thread(check_labels, artefacts, content))
+
+
+async def _convert(
+    reader: Reader, project_id: ProjectId, model: Any, artefacts: Artefacts | None
+) -> tuple[bytes, Usage | None]:
     architecture = await fetch_architecture(reader, project_id)
     content = await asyncio.to_thread(_read_if_file, model)
     if not isinstance(architecture, OpenArchitecture):
         _require_weights_only(model, content)
         return await asyncio.to_thread(encode_model, model), None
     if not is_model_file(content):
-        content = await _import_for_project(reader, project_id, architecture, model)
+        artefacts = artefacts or await _fetch_artefacts(reader, project_id)
+        content = await asyncio.to_thread(_import_for_project, artefacts, architecture, model)
     return content, measure_usage(architecture, content)
 
 
@@ -60,7 +98,7 @@ def _read_if_file(model: Any) -> bytes:
 
 def _require_weights_only(model: Any, content: bytes) -> None:
     found = describe_content(content)
-    if hasattr(model, "predict") and not hasattr(model, "state_dict"):
+    if hasattr(model, "predict") and not hasattr(type(model), "state_dict"):
         found = f"a {type(model).__name__}"
     elif found not in WHOLE_MODELS.values():
         return
@@ -68,21 +106,35 @@ def _require_weights_only(model: Any, content: bytes) -> None:
     raise Invalid(Reason.BAD_SHAPE, f"found {found}, but {why}: `project pull` downloads a script that trains them")
 
 
-async def _import_for_project(
-    reader: Reader, project_id: ProjectId, architecture: OpenArchitecture, model: Any
-) -> bytes:
-    cid = (await reader.market.fetch_project(project_id)).params.evaluator_cid
-    raw = await reader.artefacts.fetch(cid, max_bytes=MAX_EVALUATOR_BYTES)
-    rows: Any = None
-    outputs: Literal["logits", "values"] | None = None
-    if not is_python(raw):  # the inputs of a Python evaluator are unknown until it runs
-        evaluator = parse_evaluator(raw, architecture.engine)
-        data = await fetch_referenced_file(reader, raw)
-        rows = decode_arrays(data) if data else evaluator.draw(architecture.inputs, SAMPLE_KEY)
-        if len(evaluator.goals) == 1:
-            outputs = "values" if evaluator.goals[0].metric in ERROR_POWERS else "logits"
-    document = await fetch_preprocessing(reader, project_id)
-    preprocessing = parse_preprocessing(document) if document else None
-    return await asyncio.to_thread(
-        import_model, model, architecture, rows=rows, preprocessing=preprocessing, outputs=outputs
+async def _fetch_artefacts(reader: Reader, project_id: ProjectId) -> Artefacts:
+    """Download the files that describe a project's inputs and labels."""
+    params, fetch = (await reader.market.fetch_project(project_id)).params, reader.artefacts.fetch
+    architecture = await fetch(params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
+    evaluator = await fetch(params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
+    data = b"" if is_python(evaluator) else await fetch_referenced_file(reader, evaluator)
+    return Artefacts(
+        architecture, b"", evaluator, b"", data, preprocessing=await fetch_preprocessing(reader, project_id)
     )
+
+
+async def _fetch_model_to_beat(reader: Reader, project_id: ProjectId, artefacts: Artefacts) -> bytes:
+    if find_holdout(artefacts.evaluator):
+        cid = (await reader.market.fetch_project(project_id)).params.parameters_cid
+    else:
+        cid = await reader.market.fetch_champion_cid(project_id)
+    return await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES)
+
+
+def _import_for_project(artefacts: Artefacts, architecture: OpenArchitecture, model: Any) -> bytes:
+    rows: Any = None
+    targets = None
+    outputs: Literal["logits", "values"] | None = None
+    if not is_python(artefacts.evaluator):  # the inputs of a Python evaluator are unknown until it runs
+        evaluator = parse_evaluator(artefacts.evaluator, architecture.engine)
+        rows = decode_arrays(artefacts.data) if artefacts.data else evaluator.draw(architecture.inputs, SAMPLE_KEY)
+        if len(evaluator.goals) == 1:
+            outputs = "values" if evaluator.goals[0].definition.is_regression else "logits"
+        if artefacts.preprocessing and artefacts.data:  # only then do classes have names
+            targets = rows.get(TARGET)
+    preprocessing = parse_preprocessing(artefacts.preprocessing) if artefacts.preprocessing else None
+    return import_model(model, architecture, rows=rows, preprocessing=preprocessing, outputs=outputs, targets=targets)

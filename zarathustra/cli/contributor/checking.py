@@ -1,0 +1,55 @@
+"""Converts a contributor's model file, and prints its score on the training rows before anything is signed."""
+
+import warnings
+from dataclasses import dataclass
+from functools import wraps
+from pathlib import Path
+from typing import Any, cast
+
+import click
+
+from zarathustra.cli.context import FILE, F, Steps
+from zarathustra.cli.contributor.notices import print_notice
+from zarathustra.core.types import ProjectId
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.submissions.converting import CheckedModel, convert_and_check
+from zarathustra.sdk.submissions.retrying import Notice
+
+
+@dataclass(frozen=True)
+class ModelFile:
+    path: Path
+    force: bool
+
+
+def model_argument(command: F) -> F:
+    """Add the argument PARAMETERS and the option --force. The command receives both as `parameters`, a `ModelFile`."""
+
+    @click.argument("parameters", type=FILE)
+    @click.option(
+        "--force",
+        is_flag=True,
+        help="Go on even if the training rows show that the model is no better than a constant, or was misread.",
+    )
+    @wraps(command)
+    def with_model(*args: Any, parameters: Path, force: bool, **options: Any) -> Any:
+        return command(*args, parameters=ModelFile(parameters, force), **options)
+
+    return cast(F, with_model)
+
+
+async def prepare_model(reader: Reader, project_id: int, file: ModelFile, steps: Steps) -> CheckedModel:
+    """Convert a model and print its scores. Raises Invalid if it fails the label check, unless --force was given."""
+    with warnings.catch_warnings(record=True) as caught:
+        model = await convert_and_check(reader, ProjectId(project_id), file.path, force=file.force)
+    for one in caught:
+        print_notice(steps, Notice("warning", str(one.message), is_warning=True))
+    if (check := model.check) is None:
+        return model
+    if not file.force:
+        check.require()
+    scores = {"model": check.score, "baseline": check.baseline_score, "constant": check.constant_score}
+    print_notice(steps, Notice("score", check.describe(), facts={"training_scores": scores}))
+    if check.problem:
+        print_notice(steps, Notice("warning", check.problem, is_warning=True))
+    return model

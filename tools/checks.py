@@ -85,6 +85,13 @@ def build_nightly_checks() -> list[Check]:
             (sys.executable, "-m", "tests.simnet", "--seed", str(choose_seed()), "--faults", str(FAULTS)),
             deadline_s=NIGHTLY_DEADLINE_S,
         ),
+        Check(
+            "fifty simulated competitions with hostile users and outages",
+            "simnet",
+            (sys.executable, "-m", "tests.simnet", "--competitions", "--seed", str(choose_seed()), "--faults", "10000"),
+            deadline_s=NIGHTLY_DEADLINE_S,
+        ),
+        _pytest_whole("every scripted competition", "tests/simnet/test_prizes.py", {"COMPETITIONS": "all"}),
         _pytest_whole("every crash point", "tests/simnet/test_crashes.py", {"SIMNET_CRASH_POINTS": "all"}),
         _pytest_whole("sixteen contributors and outages", "tests/simnet/test_contributors.py", {"CONTRIBUTORS": "16"}),
         _pytest_whole("entrants on contracts 0.3.0", "tests/chain/sdk/competitions", {"OLD_CONTRACTS": "all"}),

@@ -35,7 +35,7 @@ class TableCompetition:
     def run_onnx(self, rows: pd.DataFrame) -> list[Any]:
         """Run the exported baseline with the inputs that the guide "Using a model" builds."""
         session, inputs = InferenceSession(self.predictor.to_onnx()), {}
-        dates = [one.name for one in self.predictor.preprocessing.columns if getattr(one, "date_order", None)]
+        dates = json.loads(session.get_modelmeta().custom_metadata_map["dates"])
         for column in session.get_inputs():
             values = rows[column.name]
             if column.name in dates:

@@ -3,6 +3,7 @@
 import io
 import subprocess
 import sys
+import tracemalloc
 from pathlib import Path
 
 import numpy as np
@@ -11,6 +12,7 @@ import pytest
 from click.testing import CliRunner, Result
 from onnxruntime import InferenceSession
 
+from zarathustra.cli.errors import describe_error
 from zarathustra.cli.owner.project import project
 from zarathustra.core.errors import Invalid
 from zarathustra.sdk.competitions.creation import Options, init_competition
@@ -78,8 +80,9 @@ def test_existing_output_is_overwritten_only_with_force(houses: Path, tmp_path: 
 
 def test_predict_names_a_missing_column_and_writes_nothing(houses: Path, tmp_path: Path) -> None:
     (tmp_path / "new.csv").write_text("area,rooms\nnorth,3\n")
-    with pytest.raises(Invalid, match="size"):
+    with pytest.raises(Invalid, match="size") as caught:
         run(houses, "predict", houses / "project", tmp_path / "new.csv", "--output", tmp_path / "out.csv")
+    assert "project's data set" not in describe_error(caught.value)
     assert not (tmp_path / "out.csv").exists()
 
 
@@ -99,3 +102,13 @@ def test_predict_imports_no_optional_dependency(houses: Path) -> None:
         "sys.exit(sorted({'torch', 'onnx', 'sklearn', 'PIL'} & set(sys.modules)) or None)"
     )
     subprocess.run([sys.executable, "-c", program, houses], check=True)  # noqa: S603
+
+
+def test_predicting_a_few_rows_reserves_little_memory(houses: Path) -> None:
+    tracemalloc.start()
+    try:
+        run(houses, "predict", houses / "project", houses / "new.csv")
+        _, peak = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert peak < 50 * 2**20

@@ -64,11 +64,15 @@ def export_network(architecture: Architecture, tensors: Tensors) -> bytes:
 def export_pipeline(architecture: Architecture, tensors: Tensors, preprocessing: Supervised) -> bytes:
     """Return a model that takes raw columns or pixels, and returns the target in its own unit or as a class name.
 
-    A classifier also returns `probabilities`. The metadata property `classes` lists their order as JSON.
+    A classifier also returns `probabilities`. The metadata property `classes` lists their order as JSON, and
+    `dates` lists the inputs of a table that take Unix times.
     """
     graph = GraphBuilder()
-    graph.scope = "preprocessing"
+    graph.scope, properties = "preprocessing", {}
     if isinstance(preprocessing, Tabular):
+        numbers = (one for one in preprocessing.columns if not isinstance(one, CategoryColumn))
+        dates = dict.fromkeys(one.name for one in numbers if one.date_order is not None)
+        properties["dates"] = json.dumps(list(dates), ensure_ascii=False)
         features = _add_table_preprocessing(graph, preprocessing)
     else:
         features = _add_image_preprocessing(graph, preprocessing)
@@ -78,10 +82,10 @@ def export_pipeline(architecture: Architecture, tensors: Tensors, preprocessing:
     target, size = preprocessing.target, prod(architecture.output_shapes[0])
     if not target.classes:
         _add_regression_outputs(graph, preprocessing, output)
-        return graph.serialize({})
+        return graph.serialize(properties)
     logits = graph.add("Reshape", output, [SAME, size])
     _add_class_outputs(graph, target, graph.add("Pad", logits, [0, 1, 0, 0]) if size == 1 else logits)
-    return graph.serialize({"classes": json.dumps(target.classes, ensure_ascii=False)})
+    return graph.serialize({**properties, "classes": json.dumps(target.classes, ensure_ascii=False)})
 
 
 def _add_model(graph: GraphBuilder, architecture: Architecture, tensors: Tensors, inputs: list[str]) -> list[str]:

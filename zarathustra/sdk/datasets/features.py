@@ -60,6 +60,7 @@ MIN_LIMIT: Final = 5  # standard deviations at which values are clipped, unless 
 UNCLIPPED: Final = 0.999  # the share of a competition's training values that the limit must cover
 PROBE_ROWS: Final = 10_000  # enough to estimate how many features a large table will have
 ROW_NUMBERS: Final = frozenset({"id", "index", "row", "nr", "no", "number", "column 1", "unnamed: 0"})
+SPREADSHEET_DAYS: Final = (32_874, 51_136)  # the years 1990 to 2039, as spreadsheets count days
 HEADER_BYTES: Final = 4_096  # upper bound for a data set's header
 CHANNELS: Final = (1, 3, 4)  # supported numbers of image channels
 SMALL_RANGE: Final = 16  # bytes up to this are counts or masks, not 8-bit pixels
@@ -195,7 +196,8 @@ def _is_row_number(name: str, values: Array) -> bool:
     """Return whether a column numbers the rows: it holds distinct integers, and is dense or named like an id."""
     if values.ndim > 1 or values.dtype == object or len(values) < 2 or not (values == np.rint(values)).all():
         return False
-    is_suspect = np.ptp(values) <= 1.1 * len(values) or name.lower() in ROW_NUMBERS
+    may_be_dates = SPREADSHEET_DAYS[0] <= values.min() and values.max() < SPREADSHEET_DAYS[1]
+    is_suspect = (np.ptp(values) <= 1.1 * len(values) and not may_be_dates) or name.lower() in ROW_NUMBERS
     return bool(is_suspect) and len(np.unique(values)) == len(values)
 
 

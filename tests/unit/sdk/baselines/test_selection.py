@@ -29,7 +29,12 @@ USELESS = "not clearly better than a constant"
     ("target", "best"), [(X + NOISE, {"linear model"}), (9 * np.abs(X) + NOISE, {"boosted trees", "untuned boosting"})]
 )
 def test_baseline_has_the_best_validation_score(tmp_path: Path, target: np.ndarray, best: set[str]) -> None:
-    draft = create(tmp_path, {"x": X, "y": target}, baseline="best").draft
+    steps: list[str] = []
+    draft = create(tmp_path, {"x": X, "y": target}, baseline="best", progress=steps.append).draft
+    assert steps[-2:] == [
+        "validating: boosted trees (4 of 4)",
+        f"training the baseline ({draft.validation.baseline}) on 500 rows",
+    ]
     assert draft.validation.baseline == max(draft.estimates, key=lambda one: one.score).model
     assert draft.validation.baseline in best
     assert not any(USELESS in one for one in draft.warnings)

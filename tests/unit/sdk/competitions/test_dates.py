@@ -88,7 +88,13 @@ def test_random_moments_of_all_centuries_survive_float32() -> None:
 def test_daily_date_and_time_column_are_not_row_numbers(tmp_path: Path, time: str | None) -> None:
     days = pd.date_range("2018-01-01", periods=ROWS)
     rows = pd.DataFrame({"day": days.strftime("%Y-%m-%d"), "step": range(ROWS), "y": days.day_of_week + 0.1 * days.day})
-    assert list(create(tmp_path, rows, time=time).public) == ["day", *(["step"] if time == "step" else []), "y"]
+    rows.insert(0, "serial", 43_101 + np.arange(ROWS))  # as a spreadsheet exports the same days
+    assert list(create(tmp_path, rows, time=time).public) == [
+        "serial",
+        "day",
+        *(["step"] if time == "step" else []),
+        "y",
+    ]
 
 
 @pytest.mark.parametrize(

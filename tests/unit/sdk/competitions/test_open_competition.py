@@ -2,6 +2,7 @@
 
 import json
 import runpy
+import sys
 import tomllib
 from dataclasses import replace
 from pathlib import Path
@@ -104,6 +105,14 @@ async def test_unmodified_training_script_produces_a_scorable_model(draft: Draft
     runpy.run_path(str(folder / "train.py"))
     [scores] = await score_test_set(draft.artefacts, draft.test_set, [(folder / "model.safetensors").read_bytes()])
     assert NOISE < draft.measure.to_value(scores.challenger_score) < 1.6 * NOISE
+
+
+def test_training_script_names_the_command_that_installs_a_missing_package(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setitem(sys.modules, "lightgbm", None)
+    with pytest.raises(SystemExit, match=r"lightgbm is not installed: pip install .*\[train\]"):
+        runpy.run_path(str(folder / "train.py"))
 
 
 def test_export_matches_predict_on_many_categories_and_missing_values(folder: Path) -> None:

@@ -58,6 +58,7 @@ from zarathustra.sdk.competitions.labels import (
 )
 from zarathustra.sdk.competitions.metric_choice import choose_scoring
 from zarathustra.sdk.competitions.texts import build_text_parts
+from zarathustra.sdk.converters.label_check import check_labels
 from zarathustra.sdk.datasets.categories import list_categories
 from zarathustra.sdk.datasets.features import (
     Features,
@@ -128,7 +129,16 @@ def build_competition(data: Path | Any, options: Options) -> Draft:
         raise Invalid(Reason.BAD_SETTING, "a tokenizer is for a text file, and this is a table")
     table, keys = _load_table_and_split_keys(data, options)
     title = build_default_title(table, data) if isinstance(data, Path) else table.target
-    return build_draft(_build_competition_files(table, keys, options, title=title), options)
+    draft = build_draft(_build_competition_files(table, keys, options, title=title), options)
+    return draft if options.model is None else _warn_about_misread_model(draft)
+
+
+def _warn_about_misread_model(draft: Draft) -> Draft:
+    """Add a warning if the owner's model beats a constant, but would be much better if it were read in another way."""
+    check = check_labels(replace(draft.artefacts, parameters=b""), draft.artefacts.parameters)
+    if check is None or not check.problem:
+        return draft
+    return replace(draft, warnings=[f"Check your model: {check.problem}.", *draft.warnings])
 
 
 def _load_table_and_split_keys(data: Path | Any, options: Options) -> tuple[Table, Array | None]:
@@ -343,7 +353,7 @@ def _build_architecture_and_own_model(fitted: Supervised, training: Encoded, opt
     if options.model is None:
         return architecture, b""
     options.progress("importing your model")
-    return import_own_model(options.model, architecture, rows=training.inputs, preprocessing=fitted)
+    return import_own_model(options.model, architecture, rows=training.inputs, preprocessing=fitted, targets=targets)
 
 
 def _measure_target_scale(targets: Array) -> float:

@@ -59,7 +59,12 @@ def import_for_generated_data(model: Any, architecture: bytes) -> tuple[bytes, b
 
 
 def import_own_model(
-    model: Any, architecture: bytes, *, rows: Any = None, preprocessing: Preprocessing | None = None
+    model: Any,
+    architecture: bytes,
+    *,
+    rows: Any = None,
+    preprocessing: Preprocessing | None = None,
+    targets: Any = None,
 ) -> tuple[bytes, bytes]:
     """Convert the owner's model, and raise the architecture's limits so that contributors can submit larger ones.
 
@@ -67,7 +72,7 @@ def import_own_model(
     """
     project = parse_open_architecture(architecture)
     widest = replace(project, max_bytes=STANDARD_MODEL_BYTES, max_work=project.price.max_work)
-    content = import_model(model, widest, rows=rows, preprocessing=preprocessing)
+    content = import_model(model, widest, rows=rows, preprocessing=preprocessing, targets=targets)
     work = project.compute_sample_work(read_graph(widest, content))
     raised = encode_open_architecture(
         project.inputs,

@@ -73,6 +73,14 @@ def test_own_model_that_is_no_better_than_a_constant_is_rejected(tmp_path: Path,
     assert not (tmp_path / "project").exists()
 
 
+def test_own_model_with_two_of_its_classes_swapped_gets_a_warning(tmp_path: Path) -> None:
+    rows, codes = pd.DataFrame({"x": X}), np.digitize(X, [-1, 0, 1])
+    model = lightgbm.LGBMClassifier(n_estimators=20, verbose=-1, n_jobs=1).fit(rows, np.array([3, 1, 2, 0])[codes])
+    rows["y"] = np.array(["a", "b", "c", "d"])[codes]
+    draft = create(tmp_path, rows, model=model, baseline="best", metric="accuracy").draft
+    assert draft.warnings[0].startswith("Check your model: ")
+
+
 def test_linear_baseline_passes_the_self_check_on_numbers_of_any_size(tmp_path: Path) -> None:
     scales = [(3e7, 2), (-1.5e7, 1), (1e4, 1e-3), (1e15, 1e9), (0, 1e-9), (1e30, 1e25)]
     levels = np.random.default_rng(1).choice([*range(28), np.nan], (len(scales), ROWS))

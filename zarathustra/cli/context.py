@@ -179,7 +179,7 @@ class HashType(click.ParamType):
 
 
 class AmountType(click.ParamType):
-    """An amount such as 0.05 ETH; a number without a unit is in the token's smallest unit."""
+    """An amount of ETH, such as 0.05 ETH; a number without a unit is in wei."""
 
     name = "amount"
 

@@ -5,6 +5,8 @@ from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager
 from typing import TypeVar
 
+from zarathustra.core.formatting.amounts import ETH, Token
+from zarathustra.core.types import Address
 from zarathustra.sdk.network.client import Client, Reader, open_client, open_reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.signing.keys import EcdsaSecretKey
@@ -16,6 +18,11 @@ T = TypeVar("T")
 def read(network: Network, work: Callable[[Reader], Awaitable[T]]) -> T:
     """Run the async callback `work` with a read-only connection to the network, and return its result."""
     return run_with(open_reader(network), work)
+
+
+def read_token(network: Network, address: Address) -> Token:
+    """Return the token at an address, in order to read or show its amounts. ETH needs no connection."""
+    return ETH if address == ETH.address else read(network, lambda reader: reader.tokens.fetch(address))
 
 
 def act(network: Network, key: EcdsaSecretKey, work: Callable[[Client], Awaitable[T]]) -> T:

@@ -10,7 +10,7 @@ from zarathustra.chain.standing import fetch_standing
 from zarathustra.cli.administrator.results import echo_receipt
 from zarathustra.cli.context import HASH, echo_command_result, owner_options
 from zarathustra.cli.operator.restaking import describe_restaking
-from zarathustra.cli.operator.stake import operator_argument, run_with_account, send_call
+from zarathustra.cli.operator.stake import operator_argument, read_stake_token, run_with_account, send_call
 from zarathustra.core.types import Address, Bps, OperatorId, Wei
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.operators.fee_sharing import Vault, fetch_commission, share_fees
@@ -69,7 +69,8 @@ def read(operator: Address, as_json: bool, **options: Any) -> None:
         return await client.governance.read_backing(one), votes, await fetch_restaking(reader, one)
 
     receipt, votes, restaking = run_with_account(update_restaked_stake, **options)
-    rows = {"votes of this stake": str(votes)} | describe_restaking(restaking, options["network"].record.parameters)
+    parameters, token = options["network"].record.parameters, read_stake_token(options["network"])
+    rows = {"votes of this stake": str(votes)} | describe_restaking(restaking, parameters, token)
     echo_receipt(receipt, rows, as_json=as_json)
 
 

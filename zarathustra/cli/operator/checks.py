@@ -18,7 +18,7 @@ from zarathustra.chain.standing import Standing, fetch_standing
 from zarathustra.chain.stored import OperatorStatus
 from zarathustra.cli.operator.restaking import describe_restaking
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.formatting.amounts import format_ether, format_payment
+from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
 from zarathustra.formats.architecture import CPU, CUDA, ENGINES, FLOAT32_ENGINES, LARGE_ENGINES
@@ -100,14 +100,15 @@ async def check_stake(setup: Setup) -> str:
     stake = (await setup.fetch_standing()).record.stake
     if stake < parameters.min_stake:
         raise Invalid(Reason.LOW_BALANCE, "the stake is below the minimum", stake=stake, minimum=parameters.min_stake)
-    return format_payment(parameters.stake_token, stake)
+    return (await setup.reader.tokens.fetch(parameters.stake_token)).format(stake)
 
 
 async def check_restaking(setup: Setup) -> str:
     restaking = await fetch_restaking(setup.reader, (await setup.fetch_standing()).operator)
     if restaking and (problems := restaking.list_problems()):
         raise Invalid(Reason.NOT_ACTIVE, ". ".join(problems))
-    rows = describe_restaking(restaking, setup.network.record.parameters)
+    parameters = setup.network.record.parameters
+    rows = describe_restaking(restaking, parameters, await setup.reader.tokens.fetch(parameters.stake_token))
     return f"{rows['restaked']}; votes: {rows['restaked votes']}" if rows else "not used"
 
 

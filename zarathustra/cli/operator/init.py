@@ -21,12 +21,12 @@ from zarathustra.cli import start
 from zarathustra.cli.context import AMOUNT, FILE, FOLDER, PASSWORD_FILE, Account, Steps, json_option
 from zarathustra.cli.extras import require_package
 from zarathustra.cli.operator.restaking import build_document, describe_restaking, restake_option
-from zarathustra.cli.operator.stake import run_with_account
+from zarathustra.cli.operator.stake import parse_stake, read_stake_token, run_with_account
 from zarathustra.cli.paying import open_payment, paying_once
 from zarathustra.cli.reader.config import find_or_create_profile
 from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid, ZarathustraError
-from zarathustra.core.formatting.amounts import format_ether, format_payment
+from zarathustra.core.formatting.amounts import Token, format_ether
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Topic, Wei
 from zarathustra.runtime.bus_settings import BusSettings
@@ -65,7 +65,7 @@ def _parse_image(_context: click.Context, _parameter: click.Parameter, text: str
 )
 @click.option("--network", envvar="ZARATHUSTRA_NETWORK", type=FILE, help="The network file.")
 @click.option("--kafka", help="The network's brokers, host:port, comma-separated. Default: KAFKA_BOOTSTRAP_SERVERS.")
-@click.option("--stake", type=AMOUNT, help="Your deposit, such as '32 ETH'. Default: the network's minimum.")
+@click.option("--stake", metavar="AMOUNT", help="Your deposit, such as '32 ETH'. Default: the network's minimum.")
 @restake_option
 @click.option(
     "--gas",
@@ -129,6 +129,7 @@ class Setup:
     platform: Compose | Kubernetes
     bus: BusAccess | Invalid
     settings: ServiceSettings
+    token: Token  # of the stake
     stake: Wei
     gas: Wei
     percent: int | None  # share of the delegated EigenLayer stake to allocate; None without --restake
@@ -197,10 +198,10 @@ class Setup:
 
     def show_plan(self, costs: Costs, upload: str | None) -> None:
         if costs.stake:
-            stake = format_payment(self.network.record.parameters.stake_token, costs.stake)
+            stake = self.token.format(costs.stake)
             self.steps.add("stake", f"{stake} on chain {self.network.record.chain_id}", stake=costs.stake)
         if (plan := costs.restaking) and plan.is_due:
-            restaked = format_payment(self.network.record.parameters.stake_token, plan.amount)
+            restaked = self.token.format(plan.amount)
             self.steps.add("restake", f"{restaked}; slashed tokens go to {format_address(plan.adapter.recipient)}")
         for account, amount in costs.transfers.items():
             self.steps.add("gas", f"{format_ether(amount)} to {format_address(account)}")
@@ -249,7 +250,7 @@ class Setup:
     def show_next_steps(self) -> None:
         async def describe(reader: Reader) -> tuple[str, str]:
             standing = await fetch_standing(reader.rpc, reader.deployment, self.keys.operator_id)
-            stake = format_payment(self.network.record.parameters.stake_token, standing.record.stake)
+            stake = self.token.format(standing.record.stake)
             if await fetch_operator_set_entry(reader, standing):
                 return stake, f"in operator set {standing.set_version}"
             return stake, f"from the first operator set sealed after block {standing.record.active_from}"
@@ -271,7 +272,7 @@ class Setup:
 
         restaking, parameters = read(self.network.network, fetch), self.network.record.parameters
         self.steps.note(restaking=build_document(restaking, parameters))
-        for name, text in describe_restaking(restaking, parameters).items():
+        for name, text in describe_restaking(restaking, parameters, self.token).items():
             self.steps.add(name, text)
 
 
@@ -279,6 +280,8 @@ def _open_setup(folder: Path, steps: Steps, options: Mapping[str, Any]) -> Setup
     """Load or create the owner's account and the operator's keys, and collect the command's options."""
     network_file, account = find_or_create_profile(options["network"], options["key_file"], options["password_file"])
     network = load_network_file(network_file)
+    token = read_stake_token(network)
+    stake = network.record.parameters.min_stake if options["stake"] is None else parse_stake(options["stake"], token)
     try:
         brokers = {"KAFKA_BOOTSTRAP_SERVERS": options["kafka"]} if options["kafka"] else {}
         bus: BusAccess | Invalid = load_settings(BusSettings, {**os.environ, **brokers}).bus_access
@@ -296,7 +299,8 @@ def _open_setup(folder: Path, steps: Steps, options: Mapping[str, Any]) -> Setup
         platform=Compose(keys, repository, tag) if is_compose else Kubernetes(keys, repository, tag, namespace),
         bus=bus,
         settings=build_settings(network, bus if isinstance(bus, BusAccess) else None, options["overrides"]),
-        stake=network.record.parameters.min_stake if options["stake"] is None else options["stake"],
+        token=token,
+        stake=stake,
         gas=options["gas"],
         percent=options["percent"],
     )

@@ -5,7 +5,7 @@ import click
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
 from zarathustra.cli.context import StrictIntRange
-from zarathustra.core.formatting.amounts import format_payment
+from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.types import Wei
 from zarathustra.sdk.operators.restaking import Restaking
 
@@ -18,16 +18,16 @@ restake_option = click.option(
 )
 
 
-def describe_restaking(restaking: Restaking | None, parameters: DeploymentParameters) -> dict[str, str]:
+def describe_restaking(restaking: Restaking | None, parameters: DeploymentParameters, token: Token) -> dict[str, str]:
     """Return output rows with an operator's restaked stake and the votes that it gives."""
     if restaking is None or restaking.backed is None:
         return {}
-    backed, allocation, token = restaking.backed, restaking.allocation, parameters.stake_token
-    stake = "unknown" if backed.stake is None else format_payment(token, backed.stake)
+    backed, allocation = restaking.backed, restaking.allocation
+    stake = "unknown" if backed.stake is None else token.format(backed.stake)
     if allocation is not None and allocation.pending_change > 0:
         pending = Wei(allocation.delegated * allocation.pending_change // allocation.max_magnitude)
-        stake += f" now, and {format_payment(token, pending)} more from block {allocation.effect_block}"
-    votes = format_payment(token, backed.backing.votes)
+        stake += f" now, and {token.format(pending)} more from block {allocation.effect_block}"
+    votes = token.format(backed.backing.votes)
     if (block := restaking.find_votes_block(parameters.activation_delay)) is not None:
         votes += f" now; new stake counts from the first operator set sealed after block {block}"
     account = format_address(backed.backing.account)

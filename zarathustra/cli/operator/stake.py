@@ -16,7 +16,6 @@ from zarathustra.chain.stored import OperatorStatus
 from zarathustra.cli.administrator.results import echo_receipt
 from zarathustra.cli.context import (
     ADDRESS,
-    AMOUNT,
     FOLDER,
     OPERATOR,
     Account,
@@ -27,10 +26,10 @@ from zarathustra.cli.context import (
 )
 from zarathustra.cli.operator.restaking import build_document, describe_restaking, restake_option
 from zarathustra.cli.paying import open_payment, paying_once
-from zarathustra.cli.running import act, read
+from zarathustra.cli.running import act, read, read_token
 from zarathustra.core.errors import Invalid
 from zarathustra.core.events import Credited
-from zarathustra.core.formatting.amounts import format_payment
+from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Operator
 from zarathustra.core.types import Address, BlockNumber, OperatorId, SetVersion, Wei
@@ -58,14 +57,29 @@ def run_with_account(work: Callable[[Client], Awaitable[T]], *, network: Network
     return act(network.network, account.unlock(), verify_and_run)
 
 
+def read_stake_token(network: NetworkFile) -> Token:
+    """Return the token that the network's operators stake."""
+    return read_token(network.network, network.record.parameters.stake_token)
+
+
+def parse_stake(text: str, token: Token) -> Wei:
+    """Parse an amount of stake. Raises a usage error if it is malformed, or in another token."""
+    try:
+        return token.parse(text)
+    except Invalid as error:
+        raise click.BadParameter(error.message) from error
+
+
 @click.command()
 @click.argument("folder", type=FOLDER)
-@click.option("--stake", type=AMOUNT, help="Your deposit, such as '32 ETH'. With --restake, the minimum by default.")
+@click.option(
+    "--stake", metavar="AMOUNT", help="Your deposit, such as '32 ETH'. With --restake, the minimum by default."
+)
 @restake_option
 @click.option("--rewards-receiver", type=ADDRESS, help="The account that fees are credited to. Default: yours.")
 @owner_options
 def register(
-    folder: Path, stake: Wei | None, percent: int | None, rewards_receiver: Address | None, **options: Any
+    folder: Path, stake: str | None, percent: int | None, rewards_receiver: Address | None, **options: Any
 ) -> None:
     """Register the operator whose keys are in FOLDER. Your account pays the stake, and only it can withdraw it.
 
@@ -76,7 +90,8 @@ def register(
     if stake is None and percent is None:
         raise click.UsageError("Missing option '--stake'.")
     keys, record, as_json = KeyFolder(folder), options["network"].record, options.pop("as_json")
-    deposit, token = record.parameters.min_stake if stake is None else stake, record.parameters.stake_token
+    token = read_stake_token(options["network"])
+    deposit = record.parameters.min_stake if stake is None else parse_stake(stake, token)
 
     async def register_and_restake(client: Client) -> tuple[Standing, Restaking | None]:
         reader = client.reader
@@ -84,7 +99,9 @@ def register(
             None if percent is None else await _plan_registration(client, record, keys, stake=deposit, percent=percent)
         )
         if costs is None or costs.stake:
-            await register_keys(client, keys, stake=deposit, stake_token=token, rewards_receiver=rewards_receiver)
+            await register_keys(
+                client, keys, stake=deposit, stake_token=token.address, rewards_receiver=rewards_receiver
+            )
         if costs and costs.restaking:
             await restake(client, keys.operator_id, costs.restaking)
         standing = await fetch_standing(reader.rpc, reader.deployment, keys.operator_id)
@@ -95,9 +112,7 @@ def register(
     rows = {"registered": format_address(Address(keys.operator_id)), "slot": slot}
     document = {"registered": keys.operator_id, "slot": slot, "stake": standing.record.stake}
     if restaking is not None:
-        rows |= {"stake": format_payment(token, standing.record.stake)} | describe_restaking(
-            restaking, record.parameters
-        )
+        rows |= {"stake": token.format(standing.record.stake)} | describe_restaking(restaking, record.parameters, token)
         document |= {"restaking": build_document(restaking, record.parameters)}
     echo_command_result(document, rows, as_json=as_json)
 
@@ -134,13 +149,14 @@ def status(network: NetworkFile, operator: Address, as_json: bool) -> None:
 
     (standing, seat, restaking), parameters = read(network.network, fetch_operator_status), network.record.parameters
     document = {**vars(standing), "unclaimed": standing.unclaimed, "sealed_stake": seat and seat.stake}
-    rows = {**_describe(standing, seat, parameters.stake_token), **describe_restaking(restaking, parameters)}
+    token = read_stake_token(network)
+    rows = {**_describe(standing, seat, token), **describe_restaking(restaking, parameters, token)}
     if restaking and (problems := restaking.list_problems()):
         rows["warning"] = ". ".join(problems)
     echo_command_result(document | {"restaking": build_document(restaking, parameters)}, rows, as_json=as_json)
 
 
-def _describe(standing: Standing, seat: Operator | None, stake_token: Address) -> Mapping[str, object]:
+def _describe(standing: Standing, seat: Operator | None, stake_token: Token) -> Mapping[str, object]:
     record = standing.record
     rows = {"operator": format_address(Address(standing.operator)), "status": record.status.name}
     if record.status is OperatorStatus.NONE:
@@ -150,29 +166,29 @@ def _describe(standing: Standing, seat: Operator | None, stake_token: Address) -
         "signing key": format_address(Address(record.signing_key)),
         "owner": format_address(record.owner),
         "fees go to": format_address(record.rewards_receiver),
-        "stake": format_payment(stake_token, record.stake),
-        "in sealed set": f"{standing.set_version}, with {format_payment(stake_token, seat.stake)}" if seat else "no",
+        "stake": stake_token.format(record.stake),
+        "in sealed set": f"{standing.set_version}, with {stake_token.format(seat.stake)}" if seat else "no",
         "unclaimed": f"{standing.unclaimed} settlements",
     }
 
 
 @click.command("top-up")
 @operator_argument
-@click.argument("amount", type=AMOUNT)
+@click.argument("amount")
 @owner_options
-def top_up(operator: Address, amount: Wei, **options: Any) -> None:
+def top_up(operator: Address, amount: str, **options: Any) -> None:
     """Add AMOUNT to an operator's stake.
 
     If the command is interrupted, run it again: it never pays twice.
     """
     record, account = options["network"].record, options["account"]
-    token = record.parameters.stake_token
-    payment = open_payment(record.deployment, account.address, f"top up operator {format_address(operator)}", amount)
+    token, added = record.parameters.stake_token, parse_stake(amount, read_stake_token(options["network"]))
+    payment = open_payment(record.deployment, account.address, f"top up operator {format_address(operator)}", added)
     with paying_once(payment, as_json=options["as_json"]):
         send_call(
             "topped up",
             operator,
-            lambda client, one: operators.top_up_stake(client, one, amount, stake_token=token, payment=payment),
+            lambda client, one: operators.top_up_stake(client, one, added, stake_token=token, payment=payment),
             **options,
         )
 
@@ -197,9 +213,11 @@ def claim(operator: Address, as_json: bool, **options: Any) -> None:
         return receipt, fees, await forward_fees(client, vault)
 
     receipt, fees, forwarded = run_with_account(claim_and_forward, **options)
-    credited = ", ".join(format_payment(fee.token, fee.amount) for fee in fees)
+    network, addresses = options["network"].network, {*(fee.token for fee in fees), *(one.token for one in forwarded)}
+    tokens = {address: read_token(network, address) for address in addresses}
+    credited = ", ".join(tokens[fee.token].format(fee.amount) for fee in fees)
     rows = {"claimed for": format_address(operator), "credited": credited or "nothing: no certificate has its vote"}
-    rows |= _describe_forwarding(forwarded)
+    rows |= _describe_forwarding(forwarded, tokens)
     if receipt is None:
         rows["credited"] = "nothing new"
         echo_command_result(rows, rows, as_json=as_json)
@@ -215,8 +233,8 @@ async def _claim_fees(client: Client, operator: OperatorId) -> tuple[Receipt, Se
     return receipt, await search.find_fees(operator, BlockNumber(before + 1), receipt.block_number)
 
 
-def _describe_forwarding(results: Sequence[Forwarding]) -> dict[str, str]:
-    amounts = [(format_payment(one.token, one.amount), one.obstacle) for one in results]
+def _describe_forwarding(results: Sequence[Forwarding], tokens: Mapping[Address, Token]) -> dict[str, str]:
+    amounts = [(tokens[one.token].format(one.amount), one.obstacle) for one in results]
     rows = {
         "sent to EigenLayer": ", ".join(amount for amount, obstacle in amounts if not obstacle),
         "still in the vault": "; ".join(f"{amount}: {obstacle}" for amount, obstacle in amounts if obstacle),

@@ -16,7 +16,7 @@ from zarathustra.chain.standing import fetch_standing
 from zarathustra.chain.stored import OperatorStatus
 from zarathustra.chain.tokens import fetch_token_balance
 from zarathustra.core.errors import Invalid
-from zarathustra.core.formatting.amounts import WEI_PER_ETHER, format_ether, format_payment
+from zarathustra.core.formatting.amounts import WEI_PER_ETHER, format_ether
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Slot, Wei
 from zarathustra.sdk.network.client import Client, Reader
@@ -61,7 +61,7 @@ async def fetch_costs(reader: Reader, record: DeploymentRecord, keys: KeyFolder,
         advice = "run `operator unjail`" if status is OperatorStatus.JAILED else "keys cannot register twice"
         raise Invalid(Reason.NOT_ACTIVE, f"this operator is {status.name}: {advice}")
     if is_new and stake < record.parameters.min_stake:
-        minimum = format_payment(record.parameters.stake_token, record.parameters.min_stake)
+        minimum = (await reader.tokens.fetch(record.parameters.stake_token)).format(record.parameters.min_stake)
         raise Invalid(Reason.BAD_SETTING, f"this network's minimum stake is {minimum}")
     balances = {account: await reader.market.fetch_balance(account) for account in keys.gas_accounts}
     transfers = {account: Wei(gas - held) for account, held in balances.items() if held < gas and (is_new or not held)}
@@ -86,7 +86,8 @@ async def fetch_obstacles(reader: Reader, record: DeploymentRecord, owner: Addre
     obstacles |= costs.restaking.obstacles if costs.restaking else {}
     token, address = record.parameters.stake_token, format_address(owner)
     if token != COIN and (short := costs.stake - await fetch_token_balance(reader.rpc, token, owner)) > 0:
-        obstacles["tokens"] = f"send {short} units of the token {format_address(token)} to {address}"
+        amount = (await reader.tokens.fetch(token)).format(short)
+        obstacles["tokens"] = f"send {amount} of the token {format_address(token)} to {address}"
     needed = sum(costs.transfers.values()) + costs.max_fees + (costs.stake if token == COIN else 0)
     if (short := needed - await reader.market.fetch_balance(owner)) > 0:
         rounded = -(-(short + costs.max_fees) // CENT) * CENT  # enough if fees double before it arrives

@@ -35,7 +35,9 @@ async def test_joining_with_a_token_stake_asks_for_the_token_and_registers_once(
         costs = await fetch_costs(reader, record, keys, stake=stake, gas=Wei(0))
         await token.give(client.address, Wei(stake - 5))
         obstacles = await fetch_obstacles(reader, record, client.address, costs)
-        assert [(name, advice[:12]) for name, advice in obstacles.items()] == [("tokens", "send 5 units")]
+        assert [(name, advice.split(" of ")[0]) for name, advice in obstacles.items()] == [
+            ("tokens", "send 0.000000000000000005 DEV")
+        ]
 
         await token.give(client.address, Wei(5))
         assert not await fetch_obstacles(reader, record, client.address, costs)

@@ -113,6 +113,7 @@ def _list_pipeline_steps(table: RawPreprocessing, metric: Metric) -> tuple[Step,
     trees = f"lightgbm.LGBM{kind}(n_estimators=model.best_iteration, **PARAMETERS)"
     if table.other_targets:
         label += ".iloc[:, 0]"
+        trees += "\n    trees = MultiOutputRegressor(trees)"  # innermost, or it would refuse the weights
     if metric.objective is Objective.SQUARED_LOG_ERROR:
         packages = [
             packages[0],
@@ -124,7 +125,6 @@ def _list_pipeline_steps(table: RawPreprocessing, metric: Metric) -> tuple[Step,
         label = f"np.log1p({label})"
     if table.other_targets:
         packages.append("from sklearn.multioutput import MultiOutputRegressor")
-        trees += "\n    trees = MultiOutputRegressor(trees)"
     packages += ["from sklearn.pipeline import Pipeline", "from sklearn.preprocessing import FunctionTransformer"]
     has_weights = _has_weights(table, metric)
     validation = _write_validation("features", "label", ", weight=weight" if has_weights else "")
@@ -177,6 +177,8 @@ def _write_validation(rows: str, target: str, weight: str) -> str:
 
 
 def _has_weights(table: RawPreprocessing, metric: Metric) -> bool:
+    if metric.objective is Objective.RELATIVE_ERROR:  # LightGBM's objective "mape" can crash if rows have weights
+        return False
     return table.weight is not None or metric.objective is Objective.BALANCED_LOG_LOSS
 
 

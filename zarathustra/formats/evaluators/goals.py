@@ -35,8 +35,6 @@ HOLDOUT_METRICS = list_metrics(2)
 ADDING_METRICS = tuple(
     name for name in METRIC_NAMES if METRICS[name].is_mean_loss and not METRICS[name].is_language_model
 )  # their losses can be summed over several outputs
-RMSE = "rmse"
-ERROR_POWERS = {name: one.loss_power for name, one in METRICS.items() if one.is_regression}
 MAX_LOSS = 1000.0  # no score is beyond ±1000
 MAX_TARGETS = 256
 NEXT_TOKEN = "next_token"  # noqa: S105  (no password)

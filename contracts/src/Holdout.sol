@@ -229,6 +229,7 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
     }
 
     /// @dev Commit the best claim's model to the market, with its bond.
+    // slither-disable-next-line reentrancy-eth Every call that changes a claim holds the reentrancy guard.
     function _commitBest(uint256 projectId) private returns (uint32 index) {
         if (_isUnderfunded(projectId)) revert ProjectUnderfunded(projectId);
         CompetitionRecord storage record = _records[projectId];
@@ -321,6 +322,7 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
         else if (!mayRetry) _end(projectId, Checks.endingOf(outcome));
     }
 
+    // slither-disable-next-line reentrancy-no-eth,reentrancy-benign `settle` holds the reentrancy guard.
     function _settleClaim(uint256 projectId, Outcome outcome) private {
         CompetitionRecord storage record = _records[projectId];
         uint32 index = record.index;

@@ -51,6 +51,13 @@ GOALS = (
     *("fee claimed", "escrow withdrawn", "payment refused by its receiver"),
     *("withdrawn during a pause", "stake withdrawn during a pause"),
     *("mood TAXING", "mood REFUSING", "mood REENTERING"),
+    *("true claim paid", "relayed claim paid", "paid after a second release", "paid despite owner, rivals and outage"),
+    *(
+        f"{kind} claim lost its bond"
+        for kind in ("silent", "overstated", "invalid", "unavailable", "evaluator-breaking", "unscored", "overturned")
+    ),
+    *("cancelled in time", "owner could not cancel", "owner disputed", "test set withheld", "test set unusable"),
+    *("competition paused", "operators missing", "token frozen", "period prolonged", "true claim's task expired"),
 )
 ENDS = ("effect", "refusal", "idle")  # a fuzzed call was accepted, was rejected, or was skipped
 

@@ -71,7 +71,7 @@ contract WholeTransactionsGasTest is FlowTest {
         vm.prank(projectOwner);
         submissions.createGatedProject{value: POOL + BUDGET}(params, address(holdout));
         note("createGatedProject, which opens the baseline");
-        uint40 deadline = uint40(vm.getBlockTimestamp()) + 30 days;
+        uint40 deadline = uint40(vm.getBlockTimestamp()) + 10 days;
         vm.prank(projectOwner);
         holdout.open(1, keccak256(abi.encode(TEST_SET)), deadline);
         note("Holdout.open");

@@ -7,14 +7,15 @@ import {FakeAttestationCenter} from "../support/FakeAttestationCenter.sol";
 import {HoldoutTest} from "../support/HoldoutTest.sol";
 import {Test} from "../support/Test.sol";
 
-/// @dev Random actions on four competitions, two in ETH and two in a token, which share Holdout's balances. The
+/// @dev Random actions on four version 1 competitions, two in ETH and two in a token, which share Holdout's balances. The
 ///      reference model follows `docs/contracts/Holdout.md` and reads no amounts from Holdout.
 contract CompetitionCampaign is HoldoutTest {
     uint40 private constant PROJECTS = 4;
     uint160 private constant AUTHORS = 5;
 
     mapping(uint256 projectId => mapping(uint32 number => uint256)) private bonds;
-    mapping(uint256 projectId => mapping(uint32 number => bool)) private isRequeued;
+    mapping(uint256 projectId => mapping(uint32 number => uint256)) private expiries;
+    mapping(uint256 projectId => uint256) private firstTurnFrom; // of the best claim
     mapping(uint256 projectId => bool) private beganUnderfunded;
     mapping(uint256 projectId => IHoldout.Phase) private endedAs;
     mapping(address money => uint256) private owed;
@@ -49,6 +50,7 @@ contract CompetitionCampaign is HoldoutTest {
         for (uint40 id = 1; id <= PROJECTS; ++id) {
             select(id);
             releaseTestSet();
+            firstTurnFrom[id] = competition().claimsUntil;
             for (uint32 i = 0; i < 3; ++i) {
                 tryClaim(authorAt(i), 2_000 + 1_000 * i);
             }
@@ -89,7 +91,7 @@ contract CompetitionCampaign is HoldoutTest {
     }
 
     function actSweep(uint256 seed) external on(seed) {
-        if (creditOf(address(holdout)) != 0) market.withdrawFor(address(holdout), asset);
+        if (draw(seed) % 2 == 0 && creditOf(address(holdout)) != 0) market.withdrawFor(address(holdout), asset);
         unswept[asset] -= holdout.sweep(asset);
     }
 
@@ -136,8 +138,7 @@ contract CompetitionCampaign is HoldoutTest {
             if (vm.getBlockTimestamp() < competition().turnUntil) vm.warp(competition().turnUntil);
             assertFalse(administration.isPaused(), "a turn that ends in a pause");
             holdout.skip(projectId);
-            if (beganUnderfunded[projectId]) isRequeued[projectId][best] = true;
-            else if (!isRequeued[projectId][best]) forfeit(best, BOND);
+            if (!beganUnderfunded[projectId]) forfeit(best, BOND);
             beganUnderfunded[projectId] = market.coveredEntries(projectId) == 0;
         }
     }
@@ -167,13 +168,20 @@ contract CompetitionCampaign is HoldoutTest {
 
         Outcome outcome = market.getSubmission(projectId, index).outcome;
         assertTrue((competition().phase == IHoldout.Phase.WON) == (outcome == Outcome.IMPROVED && !overturns), "won");
-        if (outcome == Outcome.EXPIRED || outcome == Outcome.CANCELLED) isRequeued[projectId][best] = true;
-        else if (overturns) forfeit(best, BOND);
-        else if (outcome != Outcome.IMPROVED && outcome != Outcome.EVALUATOR_FAILED) forfeit(best, returnedBy(outcome));
+        if (overturns || isForfeited(best, outcome)) forfeit(best, returnedBy(outcome));
         beganUnderfunded[projectId] = market.coveredEntries(projectId) == 0;
     }
 
+    function isForfeited(uint32 number, Outcome outcome) private returns (bool) {
+        if (outcome == Outcome.EXPIRED) {
+            return
+                ++expiries[projectId][number] >= 3 && vm.getBlockTimestamp() >= firstTurnFrom[projectId] + 6 * TURN_TIME;
+        }
+        return outcome != Outcome.IMPROVED && outcome != Outcome.EVALUATOR_FAILED && outcome != Outcome.CANCELLED;
+    }
+
     function forfeit(uint32 number, uint256 inHoldout) private {
+        firstTurnFrom[projectId] = vm.getBlockTimestamp();
         bonds[projectId][number] = 0;
         owed[asset] -= BOND;
         unswept[asset] += inHoldout;

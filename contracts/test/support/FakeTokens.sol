@@ -24,6 +24,22 @@ contract TaxedToken is PlainToken {
     }
 }
 
+/// @dev A token that can be paused, and can block one account.
+contract FreezingToken is PlainToken {
+    bool private _isPaused;
+    address private _blocked;
+
+    function freeze(bool isPaused, address blocked) external {
+        (_isPaused, _blocked) = (isPaused, blocked);
+    }
+
+    function _update(address from, address to, uint256 amount) internal override {
+        bool isBlocked = _blocked != address(0) && (from == _blocked || to == _blocked);
+        require(!_isPaused && !isBlocked, "frozen");
+        super._update(from, to, amount);
+    }
+}
+
 /// @dev Moves nothing and returns false instead of reverting. A transfer out can be made to work.
 contract LyingToken is PlainToken {
     function transferFrom(address, address, uint256) public pure override returns (bool) {

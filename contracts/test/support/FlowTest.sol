@@ -3,10 +3,12 @@ pragma solidity ^0.8.30;
 
 import {Holdout} from "../../src/Holdout.sol";
 import {ModelSubmission} from "../../src/ModelSubmission.sol";
+import {ProjectDesk} from "../../src/ProjectDesk.sol";
 import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
 import {Digests} from "../../src/libraries/Digests.sol";
 import {Evaluation, ProjectParams, RewardRule, SealedSet} from "../../src/types/Types.sol";
 import {AttestationFixture} from "./AttestationFixture.sol";
+import {defaultRules} from "./NetworkRules.sol";
 
 /// @dev All contracts wired as in production, and one project. A fee of 0.12 ether splits without a remainder among
 ///      three operators of equal stake.
@@ -34,15 +36,17 @@ abstract contract FlowTest is AttestationFixture {
     address internal projectOwner = makeAddress("project owner");
     address internal contributor = makeAddress("contributor");
 
-    /// @dev Deploy the six contracts, which refer to each other. ModelSubmission comes last.
+    /// @dev Deploy the seven contracts, which refer to each other. ModelSubmission comes last.
     function deployAll(bool isRegistrationOpen) internal {
         deployGround();
-        address expected = vm.computeCreateAddress(address(this), vm.getNonce(address(this)) + 5);
+        address expected = vm.computeCreateAddress(address(this), vm.getNonce(address(this)) + 6);
         wire(expected, COIN, isRegistrationOpen);
-        holdout =
-            new Holdout(IModelSubmission(expected), administration, treasury, RELEASE_DELAY, CLAIM_TIME, TURN_TIME);
+        holdout = new Holdout(
+            IModelSubmission(expected), administration, treasury, RELEASE_DELAY, CLAIM_TIME, TURN_TIME, defaultRules()
+        );
+        ProjectDesk desk = new ProjectDesk(administration, center, treasury, address(holdout));
         submissions = new ModelSubmission(
-            administration, governance, center, address(avsLogic), treasury, holdout, defaultLimits()
+            administration, governance, center, address(avsLogic), treasury, holdout, desk, defaultLimits()
         );
         assertEq(address(submissions), expected);
         vm.deal(projectOwner, 100 ether);

@@ -7,12 +7,13 @@ import {IHoldout} from "../../src/interfaces/IHoldout.sol";
 import {Code, ProjectParams, RewardRule} from "../../src/types/Types.sol";
 import {MarketTest} from "./MarketTest.sol";
 
-/// @dev One competition with LINEAR rewards, and helpers that take it through its phases. Every entrant's model is
+/// @dev One version 1 competition with LINEAR rewards, and helpers that take it through its phases. Every entrant's model is
 ///      BETTER; commitments differ because they name the author.
 abstract contract HoldoutTest is MarketTest {
     bytes32 internal constant TEST_SET = keccak256("test set");
     bytes32 internal constant SEAL = keccak256(abi.encode(TEST_SET));
     uint40 internal constant DEADLINE = 1_800_000_000;
+    uint40 internal constant OPENED_AT = DEADLINE - 1 days;
 
     // `rankThree` makes these claims, numbered 1 to 3.
     uint32 internal constant ALICE_GAIN = 4_000;
@@ -23,7 +24,7 @@ abstract contract HoldoutTest is MarketTest {
 
     function setUp() public virtual override {
         super.setUp();
-        vm.warp(DEADLINE - 30 days);
+        vm.warp(OPENED_AT);
         accounts.push(address(holdout));
     }
 
@@ -106,6 +107,11 @@ abstract contract HoldoutTest is MarketTest {
         enterAndReveal(author);
         certifyGain(gain);
         holdout.settle(projectId);
+    }
+
+    /// @dev End the competition without a winner, in the only way that needs no claim to fail.
+    function passOpenUntil() internal {
+        vm.roll(OPEN_UNTIL);
     }
 
     function skipTime(uint256 time) internal {

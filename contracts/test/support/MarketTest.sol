@@ -6,6 +6,7 @@ import {IERC20} from "@openzeppelin/contracts/token/ERC20/IERC20.sol";
 import {Administration} from "../../src/Administration.sol";
 import {Holdout} from "../../src/Holdout.sol";
 import {ModelSubmission} from "../../src/ModelSubmission.sol";
+import {ProjectDesk} from "../../src/ProjectDesk.sol";
 import {IAttestationCenter} from "../../src/interfaces/IAttestationCenter.sol";
 import {IAvsGovernance} from "../../src/interfaces/IAvsGovernance.sol";
 import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
@@ -27,6 +28,7 @@ import {
 } from "../../src/types/Types.sol";
 import {FakeAttestationCenter, FakeGovernance} from "./FakeAttestationCenter.sol";
 import {PlainToken} from "./FakeTokens.sol";
+import {defaultRules} from "./NetworkRules.sol";
 import {Test} from "./Test.sol";
 
 /// @dev The market with test accounts and a fake AttestationCenter. Amounts are chosen not to divide evenly.
@@ -77,6 +79,7 @@ abstract contract MarketTest is Test {
     Administration internal administration;
     ModelSubmission internal market;
     Holdout internal holdout;
+    ProjectDesk internal desk;
     FakeAttestationCenter internal center;
     PlainToken internal token;
     address internal asset = COIN; // the token of the projects that the test creates
@@ -136,7 +139,7 @@ abstract contract MarketTest is Test {
     function deployMarket(IModelSubmission.Limits memory limits, uint64 unbonding) internal returns (ModelSubmission) {
         IAvsGovernance governance = wireMarket(unbonding);
         IAttestationCenter wired = IAttestationCenter(address(center));
-        return new ModelSubmission(administration, governance, wired, address(center), treasury, holdout, limits);
+        return new ModelSubmission(administration, governance, wired, address(center), treasury, holdout, desk, limits);
     }
 
     /// @dev Wire the fakes and a new Holdout to the contract that this one deploys next. Return the fake of AvsGovernance.
@@ -149,10 +152,11 @@ abstract contract MarketTest is Test {
         return IAvsGovernance(address(governance));
     }
 
-    /// @dev Replace `holdout` with one for the contract that this one deploys next. Return that contract's address.
+    /// @dev Replace `holdout` and `desk` with those for the contract that this one deploys next. Return its address.
     function deployHoldout(Administration administration_, address treasury_) internal returns (IModelSubmission next) {
-        next = IModelSubmission(vm.computeCreateAddress(address(this), vm.getNonce(address(this)) + 1));
-        holdout = new Holdout(next, administration_, treasury_, RELEASE_DELAY, CLAIM_TIME, TURN_TIME);
+        next = IModelSubmission(vm.computeCreateAddress(address(this), vm.getNonce(address(this)) + 2));
+        holdout = new Holdout(next, administration_, treasury_, RELEASE_DELAY, CLAIM_TIME, TURN_TIME, defaultRules());
+        desk = new ProjectDesk(administration, IAttestationCenter(address(center)), treasury, address(holdout));
     }
 
     /// @dev Give an account enough ETH and tokens for any test, and approve the tokens.

@@ -120,38 +120,34 @@ contract HoldoutOwnersTest is HoldoutTest {
         holdout.release(projectId, TEST_SET);
     }
 
-    function test_closeProject_during_the_claim_period_refunds_the_bonds() public {
+    /// @dev Attack: the owner closes the project once the winning model is revealed, and its tasks then expire.
+    function test_closeProject_reverts_from_the_release_until_the_competition_is_over() public {
         openCompetition(competitionParams());
         register(alice);
-        register(bob);
         releaseTestSet();
+        assertCannotCancel(IHoldout.Phase.CLAIMS);
         claim(alice, ALICE_GAIN);
+        skipTime(CLAIM_TIME);
+        enterAndReveal(alice);
+        assertCannotCancel(IHoldout.Phase.VERIFICATION);
+        expireHead(projectId);
+        market.advance(projectId, 1);
+        expireHead(projectId);
+        holdout.settle(projectId);
+        assertCannotCancel(IHoldout.Phase.TURN);
+        verify(alice, ALICE_GAIN);
         closeBy(owner, projectId);
-        expectWrongPhase(IHoldout.Phase.NO_WINNER);
-        claim(bob, BOB_GAIN);
-        assertDrains(1, 0);
+        assertEq(creditOf(alice), RATE * ALICE_GAIN);
     }
 
-    /// @dev Attack: the owner closes the project, so that the best claim misses its turn.
-    function test_closeProject_during_a_turn_prevents_skipping() public {
-        openCompetition(competitionParams());
-        rankThree();
-        closeBy(owner, projectId);
-        skipTime(TURN_TIME);
-        expectWrongPhase(IHoldout.Phase.NO_WINNER);
-        holdout.skip(projectId);
-        assertDrains(3, 0);
-    }
-
-    /// @dev Attack: the owner closes the project just before the winning model is revealed.
     function test_entered_claim_is_still_verified_and_paid_after_closeProject() public {
         openCompetition(competitionParams());
         rankThree();
         enter(alice);
+        passOpenUntil();
         closeBy(owner, projectId);
         expectWrongPhase(IHoldout.Phase.VERIFICATION);
         holdout.refund(projectId, 1);
-        skipBlocks(1);
         reveal(projectId, 1, alice, BETTER);
         certifyGain(ALICE_GAIN);
         holdout.settle(projectId);
@@ -219,7 +215,7 @@ contract HoldoutOwnersTest is HoldoutTest {
         skipTime(TURN_TIME);
         holdout.skip(projectId);
         assertTurn(3);
-        assertClaim(2, IHoldout.ClaimStatus.FAILED, BOND);
+        assertClaim(2, IHoldout.ClaimStatus.FAILED, 0);
     }
 
     // ---- authors
@@ -231,8 +227,12 @@ contract HoldoutOwnersTest is HoldoutTest {
         register(address(author));
         releaseTestSet();
         claim(address(author), ALICE_GAIN);
-        closeBy(owner, projectId);
-        bytes[6] memory calls = [
+        passOpenUntil();
+        bytes[10] memory calls = [
+            abi.encodeCall(IHoldout.release, (projectId, 0)),
+            abi.encodeCall(IHoldout.claimFor, (projectId, alice, 0, 0, 0, "")),
+            abi.encodeCall(IHoldout.enterAndReveal, (projectId, "", 0)),
+            abi.encodeCall(IHoldout.prolong, (projectId)),
             abi.encodeCall(IHoldout.claim, (projectId, 0, 0)),
             abi.encodeCall(IHoldout.enter, (projectId)),
             abi.encodeCall(IHoldout.skip, (projectId)),
@@ -248,5 +248,10 @@ contract HoldoutOwnersTest is HoldoutTest {
             assertEq(author.answer(), abi.encodePacked(ReentrancyGuardTransient.ReentrancyGuardReentrantCall.selector));
             vm.revertToState(before);
         }
+    }
+
+    function assertCannotCancel(IHoldout.Phase phase) private {
+        vm.expectRevert(abi.encodeWithSelector(IHoldout.CannotCancel.selector, phase));
+        closeBy(owner, projectId);
     }
 }

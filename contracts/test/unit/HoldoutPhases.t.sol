@@ -7,6 +7,7 @@ import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
 import {Tokens} from "../../src/libraries/Tokens.sol";
 import {Code} from "../../src/types/Types.sol";
 import {HoldoutTest} from "../support/HoldoutTest.sol";
+import {defaultRules} from "../support/NetworkRules.sol";
 
 /// @dev The checks of each call, from the opening of a competition to its first turn.
 contract HoldoutPhasesTest is HoldoutTest {
@@ -19,9 +20,23 @@ contract HoldoutPhasesTest is HoldoutTest {
         (uint256 releaseDelay, uint256 claimTime, uint256 turnTime) = holdout.periods();
         assertEq(abi.encode(releaseDelay, claimTime, turnTime), abi.encode(RELEASE_DELAY, CLAIM_TIME, TURN_TIME));
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, "claimTime"));
-        new Holdout(market, administration, treasury, 1, 0, 1);
+        new Holdout(market, administration, treasury, 1, 0, 1, defaultRules());
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, "turnTime"));
-        new Holdout(market, administration, treasury, 1, 1, 0);
+        new Holdout(market, administration, treasury, 1, 1, 0, defaultRules());
+    }
+
+    function test_constructor_stores_the_rules_and_rejects_impossible_ones() public {
+        assertEq(abi.encode(holdout.rules()), abi.encode(defaultRules()));
+        string[4] memory names = ["idleTime", "maxAttempts", "attemptBlocks", "attemptBlocks"];
+        for (uint256 i = 0; i < names.length; ++i) {
+            IHoldout.Rules memory rules = defaultRules();
+            if (i == 0) rules.idleTime = 0;
+            if (i == 1) rules.maxAttempts = 0;
+            if (i == 2) rules.attemptBlocks = 0;
+            if (i == 3) (rules.maxAttempts, rules.attemptBlocks) = (1, 7_999);
+            vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, names[i]));
+            new Holdout(market, administration, treasury, 1, 1, 1, rules);
+        }
     }
 
     // ---- open
@@ -56,6 +71,15 @@ contract HoldoutPhasesTest is HoldoutTest {
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, "deadline"));
         vm.prank(owner);
         holdout.open(projectId, SEAL, DEADLINE);
+    }
+
+    function test_open_reverts_for_a_deadline_after_the_end_of_the_project() public {
+        createGated(competitionParams(), address(holdout));
+        uint40 end = OPENED_AT + 12 * (OPEN_UNTIL - START);
+        vm.startPrank(owner);
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, "deadline"));
+        holdout.open(projectId, SEAL, end + 12);
+        holdout.open(projectId, SEAL, end);
     }
 
     /// @dev With another gate, the market would not enforce claims and would accept direct commits.
@@ -172,7 +196,7 @@ contract HoldoutPhasesTest is HoldoutTest {
         assertEq(uint256(claim(alice, 1_000)), 1);
 
         IHoldout.Claim memory expected =
-            IHoldout.Claim(alice, BOND, commitment, 1_000, DEADLINE - 30 days, IHoldout.ClaimStatus.STANDING);
+            IHoldout.Claim(alice, BOND, commitment, 1_000, OPENED_AT, IHoldout.ClaimStatus.STANDING);
         assertEq(abi.encode(claimAt(1)), abi.encode(expected));
         assertEq(holdout.escrowOf(COIN), BOND);
         vm.expectRevert(abi.encodeWithSelector(IHoldout.AlreadyClaimed.selector, 1));
@@ -261,6 +285,18 @@ contract HoldoutPhasesTest is HoldoutTest {
         }
         expectWrongPhase(IHoldout.Phase.VERIFICATION);
         enter(alice);
+    }
+
+    function test_calls_of_version_2_are_rejected() public {
+        rankThree();
+        bytes memory reason = abi.encodeWithSelector(IHoldout.WrongVersion.selector, 1);
+        vm.expectRevert(reason);
+        holdout.enterAndReveal(projectId, BETTER, SALT);
+        vm.expectRevert(reason);
+        holdout.claimFor(projectId, alice, 0, 1, 0, "");
+        vm.expectRevert(reason);
+        holdout.prolong(projectId);
+        assertEq(uint256(holdout.taskKindOf(projectId, enter(alice))), uint256(IHoldout.TaskKind.OTHER));
     }
 
     function test_one_task_decides_a_competition_with_a_thousand_registrations() public {

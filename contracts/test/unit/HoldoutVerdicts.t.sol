@@ -122,10 +122,8 @@ contract HoldoutVerdictsTest is HoldoutTest {
         market.forfeit(projectId, index);
     }
 
-    /// @dev Attack: the owner closes the competition once the model is public, so that an expired claim gets no new turn.
-    function test_extended_claim_still_wins_after_project_closure_and_task_expiries() public {
+    function test_extended_claim_wins_after_two_task_expiries() public {
         uint32 index = enterAndReveal(alice);
-        closeBy(owner, projectId);
         vm.startPrank(alice);
         if (asset != COIN) IERC20(asset).approve(address(market), FEE);
         market.extend{value: coinIn(asset, FEE)}(projectId, index, 1);
@@ -149,7 +147,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
         assertFinal(projectId, 1, Outcome.UNREVEALED);
         holdout.settle(projectId);
         assertTurn(2);
-        closeBy(owner, projectId);
+        passOpenUntil();
         assertDrains(2, BOND - FEE);
     }
 
@@ -200,7 +198,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
         settleHead(projectId, Code.UNFINISHED, 0, 0, 0);
         holdout.settle(projectId);
         assertTurn(1);
-        closeBy(owner, projectId);
+        passOpenUntil();
         assertDrains(3, 0);
     }
 
@@ -216,19 +214,36 @@ contract HoldoutVerdictsTest is HoldoutTest {
         assertDrains(3, 0);
     }
 
-    function test_only_a_requeued_claim_keeps_its_bond_when_skipped() public {
+    /// @dev Attack: a false claim gets no verdict once, and then leaves with its bond.
+    function test_requeued_claim_loses_its_bond_when_skipped() public {
         expireTwice(alice);
         holdout.settle(projectId);
         skipTime(TURN_TIME);
         holdout.skip(projectId);
-        assertClaim(1, IHoldout.ClaimStatus.FAILED, BOND);
-        holdout.refund(projectId, 1);
+        assertClaim(1, IHoldout.ClaimStatus.FAILED, 0);
+        win(bob, BOB_GAIN);
+        assertDrains(2, BOND);
+    }
 
-        skipTime(TURN_TIME);
-        holdout.skip(projectId);
-        assertClaim(2, IHoldout.ClaimStatus.FAILED, 0);
-        win(carol, CAROL_GAIN);
-        assertDrains(1, BOND);
+    /// @dev Attack: a false claim that never gets a verdict holds the turn until the project ends.
+    function test_claim_loses_its_bond_at_its_third_expiry_once_six_turns_have_passed() public {
+        skipTime(6 * TURN_TIME);
+        expireAndAssertTurn(alice, 1);
+        expireAndAssertTurn(alice, 1);
+        expireAndAssertTurn(alice, 2);
+        assertClaim(1, IHoldout.ClaimStatus.FAILED, 0);
+        skipTime(6 * TURN_TIME);
+        expireAndAssertTurn(bob, 2); // the next claim has its own count
+    }
+
+    /// @dev Attack: the owner has chosen short tasks, so that an outage of a few hours uses them all.
+    function test_claim_survives_any_number_of_expiries_within_six_turns() public {
+        skipTime(6 * TURN_TIME - 1);
+        for (uint256 i = 0; i < 5; ++i) {
+            expireAndAssertTurn(alice, 1);
+        }
+        skipTime(1);
+        expireAndAssertTurn(alice, 2);
     }
 
     function test_claim_found_false_after_a_requeue_loses_its_bond() public {
@@ -263,7 +278,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
 
     function test_refund_is_paid_during_a_pause() public {
         verify(alice, 0);
-        closeBy(owner, projectId);
+        passOpenUntil();
         pause();
         assertDrains(2, BOND - FEE);
     }
@@ -273,7 +288,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
     function test_refund_reverts_for_a_standing_unknown_or_already_refunded_claim() public {
         expectWrongPhase(IHoldout.Phase.TURN);
         holdout.refund(projectId, 3);
-        closeBy(owner, projectId);
+        passOpenUntil();
         for (uint32 number = 0; number <= 4; number += 4) {
             vm.expectRevert(abi.encodeWithSelector(IHoldout.UnknownClaim.selector, projectId, number));
             holdout.refund(projectId, number);
@@ -287,7 +302,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
 
     /// @dev Attack: an author's code burns the gas of the keeper that refunds it.
     function test_refund_to_a_contract_author_must_be_requested_by_the_author() public {
-        closeBy(owner, projectId);
+        passOpenUntil();
         vm.etch(alice, hex"00");
         vm.expectRevert(abi.encodeWithSelector(IHoldout.RefundNeedsAuthor.selector, alice));
         holdout.refund(projectId, 1);
@@ -299,7 +314,6 @@ contract HoldoutVerdictsTest is HoldoutTest {
     /// @dev Attack: somebody moves a returned bond out of the market early and sweeps it.
     function test_sweep_does_not_take_a_bond_returned_before_settlement() public {
         expireTwice(alice);
-        assertEq(holdout.sweep(asset), 0);
         market.withdrawFor(address(holdout), asset);
         assertEq(holdout.sweep(asset), 0);
         holdout.settle(projectId);
@@ -317,6 +331,12 @@ contract HoldoutVerdictsTest is HoldoutTest {
         holdout.settle(projectId);
         assertPhase(IHoldout.Phase.WON);
         assertEq(creditOf(author), RATE * gain);
+    }
+
+    function expireAndAssertTurn(address author, uint32 number) private {
+        expireTwice(author);
+        holdout.settle(projectId);
+        assertTurn(number);
     }
 
     function expireTwice(address author) private {

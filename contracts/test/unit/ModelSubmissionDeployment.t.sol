@@ -14,8 +14,9 @@ contract ModelSubmissionDeploymentTest is MarketTest {
         IAttestationCenter wired = IAttestationCenter(address(center));
         vm.expectEmit();
         emit IModelSubmission.TokenChanged(COIN, COIN_MIN_FEE);
-        ModelSubmission deployed =
-            new ModelSubmission(administration, governance, wired, address(center), treasury, holdout, defaultLimits());
+        ModelSubmission deployed = new ModelSubmission(
+            administration, governance, wired, address(center), treasury, holdout, desk, defaultLimits()
+        );
 
         assertEq(address(deployed.administration()), address(administration));
         assertEq(deployed.avsLogic(), address(center));
@@ -32,7 +33,9 @@ contract ModelSubmissionDeploymentTest is MarketTest {
         IAvsGovernance governance = wireMarket(UNBONDING_BLOCKS);
         IAttestationCenter wired = IAttestationCenter(address(center));
         vm.expectRevert(IModelSubmission.ZeroAddress.selector);
-        new ModelSubmission(administration, governance, wired, address(center), address(0), holdout, defaultLimits());
+        new ModelSubmission(
+            administration, governance, wired, address(center), address(0), holdout, desk, defaultLimits()
+        );
     }
 
     function test_constructor_reverts_on_a_zero_limit() public {
@@ -94,6 +97,6 @@ contract ModelSubmissionDeploymentTest is MarketTest {
         IAvsGovernance governance = wireMarket(unbonding);
         IAttestationCenter wired = IAttestationCenter(address(center));
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, name));
-        new ModelSubmission(administration, governance, wired, address(center), treasury, holdout, limits);
+        new ModelSubmission(administration, governance, wired, address(center), treasury, holdout, desk, limits);
     }
 }

@@ -4,6 +4,7 @@ pragma solidity ^0.8.30;
 import {Administration} from "../../src/Administration.sol";
 import {Holdout} from "../../src/Holdout.sol";
 import {ModelSubmission} from "../../src/ModelSubmission.sol";
+import {ProjectDesk} from "../../src/ProjectDesk.sol";
 import {IAdministration} from "../../src/interfaces/IAdministration.sol";
 import {IAttestationCenter} from "../../src/interfaces/IAttestationCenter.sol";
 import {IAvsGovernance} from "../../src/interfaces/IAvsGovernance.sol";
@@ -39,7 +40,9 @@ contract WiringTest is MarketTest {
         center.wire(market, administration, _governance(), treasury);
         IModelSubmission.Limits memory limits = defaultLimits();
         limits.firstProject = 2 ** 32;
-        new ModelSubmission(administration, _governance(), _center(), address(avsLogic), treasury, holdout, limits);
+        new ModelSubmission(
+            administration, _governance(), _center(), address(avsLogic), treasury, holdout, desk, limits
+        );
     }
 
     // ---- no code
@@ -47,11 +50,25 @@ contract WiringTest is MarketTest {
     function test_constructor_reverts_on_an_address_without_code() public {
         _expectNotDeployed("administration");
         new ModelSubmission(
-            IAdministration(nobody), _governance(), _center(), address(avsLogic), treasury, holdout, defaultLimits()
+            IAdministration(nobody),
+            _governance(),
+            _center(),
+            address(avsLogic),
+            treasury,
+            holdout,
+            desk,
+            defaultLimits()
         );
         _expectNotDeployed("governance");
         new ModelSubmission(
-            administration, IAvsGovernance(nobody), _center(), address(avsLogic), treasury, holdout, defaultLimits()
+            administration,
+            IAvsGovernance(nobody),
+            _center(),
+            address(avsLogic),
+            treasury,
+            holdout,
+            desk,
+            defaultLimits()
         );
         _expectNotDeployed("attestationCenter");
         new ModelSubmission(
@@ -61,10 +78,11 @@ contract WiringTest is MarketTest {
             address(avsLogic),
             treasury,
             holdout,
+            desk,
             defaultLimits()
         );
         _expectNotDeployed("avsLogic");
-        new ModelSubmission(administration, _governance(), _center(), nobody, treasury, holdout, defaultLimits());
+        new ModelSubmission(administration, _governance(), _center(), nobody, treasury, holdout, desk, defaultLimits());
     }
 
     // ---- Administration
@@ -134,7 +152,14 @@ contract WiringTest is MarketTest {
     function test_constructor_reverts_if_the_holdout_has_no_code() public {
         _expectNotDeployed("holdout");
         new ModelSubmission(
-            administration, _governance(), _center(), address(avsLogic), treasury, IHoldout(nobody), defaultLimits()
+            administration,
+            _governance(),
+            _center(),
+            address(avsLogic),
+            treasury,
+            IHoldout(nobody),
+            desk,
+            defaultLimits()
         );
     }
 
@@ -153,11 +178,32 @@ contract WiringTest is MarketTest {
         _refuse(address(holdout), "treasury", nobody, treasury);
     }
 
+    // ---- ProjectDesk
+
+    function test_constructor_reverts_if_the_desk_has_no_code() public {
+        desk = ProjectDesk(nobody);
+        _expectNotDeployed("projectDesk");
+        _deploy();
+    }
+
+    function test_constructor_reverts_if_the_desk_references_another_contract() public {
+        string[4] memory names = ["administration", "attestationCenter", "treasury", "holdout"];
+        address[4] memory expected = [address(administration), address(center), treasury, address(holdout)];
+        for (uint256 i = 0; i < names.length; ++i) {
+            uint256 before = vm.snapshotState();
+            address[4] memory links = [expected[0], expected[1], expected[2], expected[3]];
+            links[i] = nobody;
+            vm.mockCall(address(desk), abi.encodeCall(ProjectDesk.links, ()), abi.encode(links));
+            _refuse(address(desk), names[i], nobody, expected[i]);
+            vm.revertToState(before);
+        }
+    }
+
     // ---- arrange
 
     function _deploy() private returns (ModelSubmission) {
         return new ModelSubmission(
-            administration, _governance(), _center(), address(avsLogic), treasury, holdout, defaultLimits()
+            administration, _governance(), _center(), address(avsLogic), treasury, holdout, desk, defaultLimits()
         );
     }
 

@@ -201,7 +201,7 @@ def build_evaluator() -> Schema:
 def build_holdout_evaluator() -> Schema:
     """Build the JSON Schema of `evaluator/2`, and of `evaluator/4` with a hidden test set."""
     hidden = {"rows": _whole(holdout.MIN_ROWS, holdout.MAX_ROWS), "codec": {"enum": list(holdout.CODECS)}}
-    added = {
+    added: dict[str, dict[str, Any]] = {
         "gain": {
             "enum": list(holdout.GAINS),
             "default": holdout.PROVEN,

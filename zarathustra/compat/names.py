@@ -13,6 +13,7 @@ RENAMED: Final[dict[str, str]] = {
     "services.notifier.dispatch.Courier": "services.notifier.dispatch.OutboxSender",
     "services.notifier.dispatch.Teller": "services.notifier.dispatch.NotificationDispatcher",
     "services.notifier.dispatch.keep_reminding": "services.notifier.dispatch.run_reminder_loop",
+    "services.performer.pins.compute_pin_end": "zarathustra.operator.input_store.compute_pin_end",
     "services.performer.web_api.parse_question": "services.performer.web_api.parse_request_body",
     "services.portal.api.cache.SharedAnswers": "services.portal.api.cache.SingleFlightCache",
     "services.portal.api.endpoints.read_question": "services.portal.api.endpoints.read_request",

@@ -45,9 +45,8 @@ class InputStore:
         self._chain_id = chain_id
 
     async def fetch_pin_end(self, task: Task) -> PinEnd:
-        """Return when the pins of a task's files expire: a week after the project or the task, whichever ends later."""
-        project = await self._market.fetch_stored_project(task.project_id)
-        return format_pin_name(self._chain_id, max(project.open_until, task.deadline) + KEPT_BLOCKS)
+        """Return when the pins of a task's files expire."""
+        return compute_pin_end(self._chain_id, await self._market.fetch_stored_project(task.project_id), task)
 
     async def store(self, task: Task, assessment: Assessment, end: PinEnd) -> bool:
         """Copy a task's files to our node, and pin them until `end`. Return False if there was no room for pins.
@@ -103,3 +102,8 @@ async def _try_to_store(keep: Callable[..., Awaitable[None]], cid: Cid, assessme
     with suppress(Retry, TimeoutError):
         async with asyncio.timeout(OPTIONAL_SECONDS):
             await _store_if_valid(keep, cid, assessment)
+
+
+def compute_pin_end(chain_id: int, project: StoredProject, task: Task) -> PinEnd:
+    """Return when the pins of a task's files expire: a week after the project or the task, whichever ends later."""
+    return format_pin_name(chain_id, max(project.open_until, task.deadline) + KEPT_BLOCKS)

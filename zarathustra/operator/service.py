@@ -102,9 +102,8 @@ async def run_role(
             fetcher, evaluator.evaluate, count_workers=lambda: evaluator.workers, draw=runtime.random.random
         )
         assess = distort(assessor.assess)
-        writer = Writer(settings.ipfs_api_url, source=fetcher)
         parts = replace(
-            assemble(settings, chain, bus, assess=assess, artefacts=fetcher, writer=writer),
+            assemble(settings, chain, bus, assess=assess, artefacts=fetcher),
             probes={
                 "bus": probe_bus(bus.consumer),
                 "store": Probe(fetcher.probe, Reason.UNAVAILABLE),
@@ -122,12 +121,13 @@ def assemble(
     *,
     assess: Assess,
     artefacts: ArtefactSource,
-    writer: ArtefactWriter,
+    writer: ArtefactWriter | None = None,
 ) -> Parts:
     """Bundle the open clients of a performer or validator, whether real or simulated, into `Parts`."""
     seeds = SeedDeriver(
         reader=chain.reader, clock=chain.clock, deployment=chain.deployment, confirmations=settings.confirmations
     )
+    writer = Writer(settings.ipfs_api_url, source=artefacts) if writer is None else writer
     return Parts(chain=chain, seeds=seeds, bus=bus, assess=assess, artefacts=artefacts, writer=writer)
 
 

@@ -122,6 +122,10 @@ class ChainHistory:
                 moved.add(ProjectId(int.from_bytes(log.topics[1], "big")))
         return moved
 
+    async def fetch_claimed_between(self, first: BlockNumber, last: BlockNumber) -> list[ProjectId]:
+        """Return the project id of each competition claim made in blocks `first` to `last`."""
+        return await self.fetch_competitions_between(("ClaimMade",), first, last)
+
     async def fetch_competitions_between(
         self, events: Collection[str], first: BlockNumber, last: BlockNumber
     ) -> list[ProjectId]:

@@ -5,7 +5,7 @@ import click
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
 from zarathustra.cli.context import StrictIntRange
-from zarathustra.core.formatting.amounts import Token
+from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.types import Wei
 from zarathustra.sdk.operators.restaking import Restaking
 
@@ -18,11 +18,14 @@ restake_option = click.option(
 )
 
 
-def describe_restaking(restaking: Restaking | None, parameters: DeploymentParameters, token: Token) -> dict[str, str]:
+def describe_restaking(
+    restaking: Restaking | None, parameters: DeploymentParameters, token: Token | None = None
+) -> dict[str, str]:
     """Return output rows with an operator's restaked stake and the votes that it gives."""
     if restaking is None or restaking.backed is None:
         return {}
     backed, allocation = restaking.backed, restaking.allocation
+    token = token or (ETH if parameters.stake_token == ETH.address else Token(parameters.stake_token))
     stake = "unknown" if backed.stake is None else token.format(backed.stake)
     if allocation is not None and allocation.pending_change > 0:
         pending = Wei(allocation.delegated * allocation.pending_change // allocation.max_magnitude)

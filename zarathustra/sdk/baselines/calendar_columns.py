@@ -20,7 +20,7 @@ SEASONS: Final[Mapping[str, range]] = {"month": range(1, 13), "day_of_week": ran
 MAX_DATES: Final = 16  # each needs about 70 of a model's 2,048 nodes
 
 
-class CalendarColumns(TransformerMixin, BaseEstimator):
+class CalendarColumns(TransformerMixin, BaseEstimator):  # type: ignore[misc]
     """Computes calendar columns from one date's input elements: its day, and its second if it has times.
 
     For trees, they are the parts of the date. For a linear model (`is_one_hot`), they indicate the SEASONS.

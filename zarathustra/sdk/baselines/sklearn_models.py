@@ -97,7 +97,7 @@ def _build_linear_encoder(table: RawPreprocessing, inputs: Array) -> Any:
     return ColumnTransformer([("numbers", scaling, numbers), ("categories", one_hot, texts), *calendar])
 
 
-class _Center(StandardScaler):
+class _Center(StandardScaler):  # type: ignore[misc]
     """Subtracts a mean that float32 holds exactly, so that conversion keeps the last digits of large numbers."""
 
     def fit(self, inputs: Array, _targets: Any = None) -> Any:

@@ -41,7 +41,8 @@ from zarathustra.sdk.projects.folder import (
     require_empty,
     write_folder,
 )
-from zarathustra.sdk.projects.prizes import MIN_FULL_GAIN, Prize
+from zarathustra.sdk.projects.guarantees import MIN_FULL_GAIN
+from zarathustra.sdk.projects.prizes import Prize
 from zarathustra.sdk.projects.significance import add_significance_level
 from zarathustra.sdk.projects.terms import set_terms
 from zarathustra.sdk.templates.ceilings import fit_example_terms, import_for_generated_data

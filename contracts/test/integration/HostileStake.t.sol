@@ -50,7 +50,7 @@ contract HostileStakeTest is FlowTest {
         deregister(0);
         deregister(1);
         for (uint256 i = 0; i < 5; ++i) {
-            uint96 before = stakeOf(0);
+            uint256 before = stakeOf(0);
             vm.prank(address(center));
             governance.slashAll(Offence(bytes32(i), 1, 3, OVERTURNED_BPS, true, address(this)), treasury);
             assertEq(stakeOf(0), less(before, OVERTURNED_BPS) - governance.informerReward());

@@ -27,6 +27,7 @@ from zarathustra.store.unixfs import MAX_BLOCK_BYTES, FileReader
 MAX_ERROR_BYTES = 4096  # how much of an error response is searched for "not found"
 READ_BYTES = 1 << 16
 RAW_BLOCK = "application/vnd.ipld.raw"  # a trustless gateway may require this exact Accept header
+PROBE_CID = "bafkqaaa"  # the empty block inside its own CID, which a gateway serves without a search
 _SEARCH_ENDED = (502, 504)  # the gateway searched the network and found no provider, or timed out
 _NOT_FOUND_PHRASES = (b"could not find", b"not found")  # phrases in Kubo's JSON errors
 
@@ -223,6 +224,10 @@ class Fetcher:
                 if endpoint in failures or time.monotonic() - started > self._limits.slow_seconds:
                     order.remove(endpoint)
                     order.append(endpoint)
+        # A fallback gateway is asked only for what our own node lacks, so it may be up without having served anything.
+        for endpoint, failure in tuple(failures.items()):
+            if failure is Failure.TIMED_OUT and await self._is_working_gateway(endpoint):
+                failures[endpoint] = Failure.NOT_IN_TIME
         raise Retry(
             Reason.UNAVAILABLE, "no endpoint serves the block", cid=block_id.cid, **_describe_failures(failures)
         )
@@ -250,6 +255,20 @@ class Fetcher:
             raise _NoBlockError(Failure.WRONG_BYTES) from error
         self._served_at[endpoint] = time.monotonic()
         return block
+
+    async def _is_working_gateway(self, endpoint: Endpoint) -> bool:
+        """Return whether an endpoint is a gateway that answers a probe promptly."""
+        if endpoint.kind is not EndpointKind.GATEWAY or self._session is None:
+            return False
+        url, query, headers = f"{endpoint.base}/ipfs/{PROBE_CID}", {"format": "raw"}, {"Accept": RAW_BLOCK}
+        with suppress(TimeoutError, aiohttp.ClientError):
+            async with (
+                self._connections,
+                asyncio.timeout(self._limits.slow_seconds),
+                self._session.get(url, params=query, headers=headers, allow_redirects=False) as response,
+            ):
+                return response.status == 200 and not await read_bounded(response, 0)
+        return False
 
     def _is_healthy(self, endpoint: Endpoint) -> bool:
         """Return whether the endpoint has served any block within the last `healthy_seconds`."""

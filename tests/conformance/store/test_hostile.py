@@ -199,6 +199,28 @@ async def test_file_not_found_by_a_working_node_counts_as_absent(kind: EndpointK
             assert await fetcher.fetch(known.cid, max_bytes=1) == b"x"
 
 
+@pytest.mark.parametrize("search", [stay_silent, answering("504 Gateway Timeout")], ids=["silence", "504"])
+@pytest.mark.parametrize("is_up", [True, False])
+async def test_idle_gateway_that_searches_in_vain_counts_only_if_it_is_up(
+    honest: str, search: Behaviour, is_up: bool
+) -> None:
+    """Our own node serves a task's other files, so the gateway is asked for nothing but the withheld one."""
+
+    async def answer(hostile: HostileServer, writer: asyncio.StreamWriter) -> None:
+        is_probe = "/ipfs/bafkqaaa" in hostile.requests[-1]
+        await (answering("200 OK") if is_probe and is_up else search)(hostile, writer)
+
+    withheld = build_file(b"y", lambda _block_id, _block: None).block_id
+    async with (
+        hostile_server(answer) as gateway,
+        Fetcher([rpc_endpoint(honest), Endpoint(EndpointKind.GATEWAY, gateway.url)], limits=LIMITS) as fetcher,
+    ):
+        assert await fetcher.fetch(ROOT.cid, max_bytes=len(DATA)) == DATA
+        with pytest.raises(Retry) as caught:
+            await fetcher.prepare(withheld.cid, max_bytes=1)
+    assert caught.value.details["is_absent"] is is_up
+
+
 async def test_file_served_too_slowly_counts_as_absent() -> None:
     """Otherwise a contributor could keep a submission pending for free by serving its file slowly."""
 

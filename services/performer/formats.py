@@ -4,6 +4,7 @@ from collections.abc import Collection
 from contextlib import suppress
 
 from services.performer.first_release import needs_second_release
+from zarathustra.core.competition import TaskKind
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task
@@ -23,9 +24,14 @@ def require_enabled(
     The wrapper raises Invalid(NOT_ENABLED) before it evaluates anything. `may_lack_exact` means that some operators may
     still run release 0.1.0, which has no `exact` engine. That engine is checked only for a project's baseline model: if
     a quorum of operators approved the baseline, they support the project's engine.
+
+    For the same reason, a competition's check and claims are always evaluated. Otherwise an owner with one operator
+    could pass the baseline and the check, and then leave the revealed model without a performer.
     """
 
     async def assess_enabled(task: Task, seed: Seed, *, gives_up_on_challenger: bool) -> Assessment:
+        if task.kind is not TaskKind.OTHER:
+            return await assess(task, seed, gives_up_on_challenger=gives_up_on_challenger)
         needed = list[str]()
         with suppress(Invalid):  # every release rejects such an artefact, and the assessment reports why
             evaluator = await artefacts.fetch(task.input.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)

@@ -203,8 +203,9 @@ class Performer:
         project_id = task.project_id
         project = await ports.market.fetch_stored_project(project_id)
         since = head if known is None else known.since
-        # Passing the check was a promise to verify the claims, whose authors lose their bonds without a verdict.
-        pays_enough = task.kind is TaskKind.CLAIM or ports.floors.accept(project.token, project.fee)
+        # Entrants rely on a baseline that has passed. Without a verdict, an owner that withholds its test set would
+        # keep the guarantee, and a true claim would lose its bond.
+        pays_enough = task.kind is not TaskKind.OTHER or ports.floors.accept(project.token, project.fee)
         is_unpaid = project_id in self._deprioritized or (known is not None and known.price == 0)
         price = 0.0 if is_unpaid else ports.floors.weigh(project.token, project.fee) / compute_length(task)
         origin = Origin(

@@ -187,10 +187,8 @@ async def test_idle_projects_of_the_owner_do_not_keep_a_competition_from_its_ver
     assert list_codes([site]) == [Code.VALID]
 
 
-@pytest.mark.parametrize(("kind", "proposals"), [(TaskKind.CHECK, 0), (TaskKind.CLAIM, 1)])
-async def test_minimum_fee_applies_to_the_check_and_not_to_the_claims_after_it(
-    scene: Scene, kind: TaskKind, proposals: int
-) -> None:
+@pytest.mark.parametrize(("kind", "proposals"), [(TaskKind.OTHER, 0), (TaskKind.CHECK, 1), (TaskKind.CLAIM, 1)])
+async def test_minimum_fee_does_not_apply_to_checks_and_claims(scene: Scene, kind: TaskKind, proposals: int) -> None:
     task = await open_task(scene, kind)
     scene.pay(COIN, FEE)
     await scene.mine_to_seed(task)

@@ -11,6 +11,7 @@ from tests.kit.scoring.artefacts import PINNED_SQUARE, SEED, SQUARE
 from tests.kit.scoring.fake_models import Artefacts, ArtefactStore, ModelEvaluator
 from tests.kit.scoring.holdout import holdout_evaluator
 from tests.kit.scoring.open_models import open_architecture
+from zarathustra.core.competition import TaskKind
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import SubmissionIndex
@@ -22,8 +23,10 @@ FLOAT32 = Artefacts(architecture=SQUARE.replace(b'"exact"', b'"float32"'))
 OPEN = Artefacts(architecture=open_architecture())
 
 
-async def is_evaluated(artefacts: Artefacts, enabled: tuple[str, ...], *, is_old: bool, index: int) -> bool:
-    files, evaluator, task = MemoryStore(), ModelEvaluator(), build_task()
+async def is_evaluated(
+    artefacts: Artefacts, enabled: tuple[str, ...], *, is_old: bool, index: int, kind: TaskKind = TaskKind.OTHER
+) -> bool:
+    files, evaluator, task = MemoryStore(), ModelEvaluator(), replace(build_task(), kind=kind)
     cids: dict[str, Any] = {f"{name}_cid": cid for name, cid in (await artefacts.publish(files)).items()}
     task = replace(task, input=replace(task.input, **cids), submission_index=SubmissionIndex(index))
     store = ArtefactStore(files)
@@ -63,3 +66,8 @@ async def test_task_is_evaluated_unless_an_older_release_would_reject_its_score(
     artefacts: Artefacts, enabled: tuple[str, ...], is_old: bool, index: int, expected: bool
 ) -> None:
     assert await is_evaluated(artefacts, enabled, is_old=is_old, index=index) is expected
+
+
+@pytest.mark.parametrize("kind", [TaskKind.CHECK, TaskKind.CLAIM])
+async def test_check_and_claim_are_evaluated_in_any_format_that_passed_the_baseline(kind: TaskKind) -> None:
+    assert await is_evaluated(HIDDEN, (), is_old=False, index=1, kind=kind)

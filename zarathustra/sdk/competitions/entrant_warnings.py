@@ -21,6 +21,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, SubmissionIndex, Wei
 from zarathustra.sdk.competitions.positions import Entries, Position, fetch_entries
 from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure
 from zarathustra.sdk.projects.terms import MIN_QUORUM_BPS
 from zarathustra.sdk.submissions.retrying import Notify, build_warning
 from zarathustra.sdk.submissions.tickets import TicketFolder
@@ -38,11 +39,17 @@ async def fetch_weak_rules(reader: Reader, project_id: ProjectId) -> list[str]:
     competition = await reader.holdout.fetch_competition(project_id)
     project = await reader.market.fetch_stored_project(project_id)
     has_guarantees = reader.deployment.get_release(project_id).has_guarantees
+    guaranteed = competition.details.guaranteed
     rules = {
         "On these contracts (0.3.0), the owner can close the project at any time. If your revealed model then gets no "
         "verdict, the owner has it without paying. False claims can also get their bonds back.": not has_guarantees,
         "No part of the prize is guaranteed, and the owner can call the competition off until it releases the test "
-        "set.": has_guarantees and not competition.details.guaranteed,
+        "set.": has_guarantees and not guaranteed,
+        "The guaranteed part of the prize is smaller than the bond. The winner may earn no more than that part, and "
+        "the owner loses no more by withholding the test set.": 0 < guaranteed < project.bond,
+        "The guaranteed part is paid only for a statistically proven gain, so a model that beats the baseline can earn "
+        "nothing.": guaranteed > 0 and await _has_margin(reader, project_id),
+        "The bond is larger than the whole prize, and `resume` stakes it for you.": project.bond > project.max_reward,
         "The test set is not sealed, so the owner can still choose it.": not any(competition.seal),
         "The bond is less than a twentieth of the prize, so false claims that delay yours are cheap.": (
             project.bond < project.max_reward // BOND_DIVISOR
@@ -52,6 +59,11 @@ async def fetch_weak_rules(reader: Reader, project_id: ProjectId) -> list[str]:
     }
     found = [text for text, applies in rules.items() if applies]
     return found if competition.has_check else [*found, await _describe_unchecked_sequence(reader, project)]
+
+
+async def _has_margin(reader: Reader, project_id: ProjectId) -> bool:
+    measure = await fetch_measure(reader, project_id)
+    return measure is not UNKNOWN_MEASURE and not measure.is_plain_gain
 
 
 async def _describe_unchecked_sequence(reader: Reader, project: StoredProject) -> str:

@@ -13,7 +13,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.sdk.competitions.test_set_copies import LocalTestSetStore
-from zarathustra.sdk.evaluation.holdout import score_test_set
+from zarathustra.sdk.evaluation.holdout import score_as_operators
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_referenced_file
@@ -76,7 +76,7 @@ class LocalModels:
         baseline = await _fetch_baseline(self._reader, self._project_id)
         test_set = await self.load_test_set(competition)
         try:
-            scores = await score_test_set(baseline, test_set, models)
+            scores = await score_as_operators(baseline, test_set, models)
         except Invalid as error:
             error.add_note("The owner's test set or baseline is unusable, so nobody can win. You have staked nothing.")
             raise

@@ -6,6 +6,7 @@ A competition's evaluator contains no code and its engine is bit-exact, so this 
 import asyncio
 from collections.abc import Sequence
 from dataclasses import replace
+from typing import Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Code
@@ -14,7 +15,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.formats.evaluators.data_set import load_data
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
-from zarathustra.formats.evaluators.holdout import BLOCKS, has_plain_gain
+from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout, has_plain_gain
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
 from zarathustra.formats.report import ZERO, compute_scores
@@ -28,6 +29,9 @@ from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.wire.evaluator import EvaluateResult
 
+NO_TEST_SET: Final = "the evaluator declares no hidden test set"
+UNDECLARED: Final = "the test set is not what the evaluator declares"
+
 
 async def score_test_set(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes] = ()) -> list[Scores]:
     """Score each model in `challengers` against a competition's baseline model on the test set, locally.
@@ -38,12 +42,33 @@ async def score_test_set(artefacts: Artefacts, test_set: bytes, challengers: Seq
     Raises Invalid if `test_set` is not the file that the evaluator declares or the baseline fails on it, and
     Retry(SANDBOX_UNAVAILABLE) if this machine fails the scoring engine's self-test.
     """
+    await asyncio.to_thread(validate_test_set, artefacts, test_set)
+    return await score_as_operators(artefacts, test_set, challengers)
+
+
+async def score_as_operators(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes]) -> list[Scores]:
+    """Score models like `score_test_set`, but on any file that operators accept as the test set.
+
+    They also accept a file with the training file's row count, and any split into IPFS blocks. If entrants refused such
+    a file, it would pass its check, nobody would claim, and the owner would get a guaranteed prize back.
+    """
     return await asyncio.to_thread(_score_all, artefacts, test_set, challengers)
 
 
 def validate_test_set(artefacts: Artefacts, test_set: bytes) -> None:
     """Raise Invalid unless the file has the tensors, row count and CID codec that the evaluator declares."""
-    _load_evaluator_with_test_set(parse_any_architecture(artefacts.architecture), artefacts.evaluator, test_set)
+    architecture = parse_any_architecture(artefacts.architecture)
+    evaluator = parse_evaluator(artefacts.evaluator, architecture.engine)
+    if evaluator.holdout is None or evaluator.data is None:
+        raise Invalid(Reason.BAD_EVALUATOR, NO_TEST_SET)
+    validate_work(architecture, evaluator, BLOCKS)
+    try:
+        load_data(replace(evaluator.data, rows=evaluator.holdout.rows), architecture, test_set)
+    except Invalid as error:
+        raise _add_error_context(UNDECLARED, error) from error
+    codec = parse_cid(compute_cid(test_set)).codec.label
+    if codec != evaluator.holdout.codec:
+        raise Invalid(Reason.BAD_DATA, f"holdout.codec in the evaluator must be {codec} for this test set")
 
 
 def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes]) -> list[Scores]:
@@ -73,23 +98,13 @@ def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[byte
 
 
 def _load_evaluator_with_test_set(architecture: AnyArchitecture, raw: bytes, test_set: bytes) -> Evaluator:
-    """Load a competition's evaluator with its hidden test set.
-
-    Raises Invalid if the given file is not the test set that the evaluator declares, for example if it is the training
-    set.
-    """
-    evaluator = parse_evaluator(raw, architecture.engine)
-    if evaluator.holdout is None or evaluator.data is None:
-        raise Invalid(Reason.BAD_EVALUATOR, "the evaluator declares no hidden test set")
-    validate_work(architecture, evaluator, BLOCKS)
+    """Load a competition's evaluator with its test set, as operators do. Raises Invalid if they would."""
+    if find_holdout(raw) is None:
+        raise Invalid(Reason.BAD_EVALUATOR, NO_TEST_SET)
     try:
-        load_data(replace(evaluator.data, rows=evaluator.holdout.rows), architecture, test_set)
+        return prepare_evaluator(architecture, raw, test_set, BLOCKS)
     except Invalid as error:
-        raise _add_error_context("the test set is not what the evaluator declares", error) from error
-    codec = parse_cid(compute_cid(test_set)).codec.label
-    if codec != evaluator.holdout.codec:
-        raise Invalid(Reason.BAD_DATA, f"holdout.codec in the evaluator must be {codec} for this test set")
-    return prepare_evaluator(architecture, raw, test_set, BLOCKS)
+        raise _add_error_context(UNDECLARED, error) from error
 
 
 def _add_error_context(context: str, error: Invalid) -> Invalid:

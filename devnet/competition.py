@@ -1,6 +1,7 @@
-"""The demo's competition: grading the cut of diamonds, with honest entrants, a memorizer and a false claim.
+"""The demo's competition: a guaranteed prize for grading the cut of diamonds better than the default baseline.
 
-Everybody uses the SDK as users do, except that the cheat sends its claim directly.
+There are three honest entrants, a memorizer and a false claim, and the owner tries to cancel. Everybody uses the SDK as
+users do, except that the cheat sends its claim directly.
 """
 
 import asyncio
@@ -15,7 +16,6 @@ from typing import Final
 import numpy as np
 from safetensors.numpy import load, save
 
-from devnet.accounts import POLL_SECONDS
 from devnet.diamonds import (
     CHEAT,
     COLUMN,
@@ -32,22 +32,26 @@ from devnet.running.progress import Progress
 from zarathustra.chain.calls import fetch_head
 from zarathustra.core.competition import Phase
 from zarathustra.core.entrant import Stage
-from zarathustra.core.errors import Retry
-from zarathustra.core.formatting.amounts import format_ether
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.promotion import Scores
+from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, ProjectId, Wei
 from zarathustra.formats.measures import Measure
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
 from zarathustra.sdk.baselines.networks import TARGET
+from zarathustra.sdk.competitions.closing import close_project
 from zarathustra.sdk.competitions.entering import Entrant, register
 from zarathustra.sdk.competitions.hosting import release_test_set
 from zarathustra.sdk.datasets.sources import load_rows
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.polling import wait_for_project_open, wait_for_time
 from zarathustra.sdk.projects.definition import Terms
+from zarathustra.sdk.projects.guarantees import GuaranteedPrize, find_prize
 from zarathustra.sdk.publishing.folders import LocalProject, load_project
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.contributor import withdraw
@@ -56,7 +60,7 @@ from zarathustra.store.unixfs import compute_cid
 
 PERIOD_SECONDS: Final = 20  # on an idle machine
 MAX_SLOWDOWN: Final = 3
-FALSE_GAIN: Final = Micro(900_000)  # nearly all of the baseline's loss
+FALSE_GAIN: Final = Micro(700_000)  # nearly all of the baseline's loss
 
 
 @dataclass(frozen=True)
@@ -87,6 +91,8 @@ class Results:
 
     project_id: ProjectId
     measure: Measure
+    prize: GuaranteedPrize
+    token: Token
     standings: Mapping[str, Standing]
     reward: Wei
     accuracies: tuple[float, float]
@@ -126,20 +132,23 @@ async def hold_competition(plan: Plan, owner: Client, entrants: Sequence[Client]
     reader, project = owner.reader, plan.project
     clients = dict(zip(ENTRANTS, entrants, strict=True))
     tickets = {name: TicketFolder(plan.new_rows.parent / "tickets" / name) for name in ENTRANTS}
-    with progress.step("Competition: the owner asks for the cut of diamonds; the baseline is a linear model"):
+    with progress.step("Competition: the owner offers a prize for grading the cut of diamonds"):
         terms = await _choose_terms(reader, project.terms)
         project_id = await publish_project(owner, project.artefacts, terms, test_set=project.test_set)
     rows = f"{project.measure.rows:,} public and {project.measure.test_rows:,} hidden"
     progress.say(f"project {project_id}: {rows} {CREDIT}")
+    prize, token = find_prize(terms, terms.guaranteed), terms.currency
+    progress.say(f"prize: {prize.describe(token, project.measure, None)}")
     with progress.step("Competition: five entrants register models of three libraries; the deadline passes"):
         *_, cheat = await asyncio.gather(
             *(register(clients[name], tickets[name], project_id, plan.models[name]) for name in ENTRANTS)
         )
-        release_from = (await reader.holdout.fetch_competition(project_id)).release_from
-        while (await fetch_head(reader.rpc)).timestamp_s < release_from:
-            await asyncio.sleep(POLL_SECONDS)
-    with progress.step("Competition: the test set is released, entrants claim, operators verify the best claims"):
-        await release_test_set(owner, project_id, project.test_set)
+        await wait_for_project_open(reader, project_id)
+        await wait_for_time(reader, terms.deadline)
+    with progress.step("Competition: the owner cannot cancel, and releases the test set; operators check it"):
+        is_binding = await _is_cancellation_refused(owner, project_id)
+        await release_test_set(owner, project_id, project.test_set, wait=True)
+    with progress.step("Competition: entrants claim, and operators verify the best claims"):
         await clients[CHEAT].holdout.claim(project_id, cheat.commitment, FALSE_GAIN, value=terms.bond)
         positions = await asyncio.gather(
             *(Entrant(clients[name], tickets[name], project_id).resume(until_final=True) for name in ENTRANTS)
@@ -149,16 +158,28 @@ async def hold_competition(plan: Plan, owner: Client, entrants: Sequence[Client]
         standings = await _fetch_standings(reader, plan, stages)
         reward = Wei(sum([await withdraw(clients[name]) for name in ENTRANTS if stages[name] is Stage.WON]))
         accuracies = await _measure_accuracies(reader, project_id, plan)
-    progress.say(f"the winner earned {format_ether(reward)}")
+    progress.say(f"the winner earned {token.format(reward)}")
     progress.say(f"accuracy on {NEW_ROWS} new rows: baseline {accuracies[0]:.1%}, winner {accuracies[1]:.1%}")
-    results = Results(project_id, project.measure, standings, reward, accuracies, {})
-    return replace(results, expectations=await _check_results(reader, results, terms))
+    results = Results(project_id, project.measure, prize, token, standings, reward, accuracies, {})
+    expectations = {"the owner could not call the competition off": is_binding, **await _check_results(reader, results)}
+    return replace(results, expectations=expectations)
 
 
 async def _choose_terms(reader: Reader, terms: Terms) -> Terms:
-    """Return the default rewards and deadlines of `project init`, with the periods shortened for the demo."""
+    """Return the terms that `project init` wrote, with the periods shortened for the demo."""
     deadline = (await fetch_head(reader.rpc)).timestamp_s + choose_period()
-    return replace(terms, deadline=deadline, seed_delay=2, attempt_blocks=15, dispute_blocks=3)
+    return replace(terms, deadline=deadline, seed_delay=2, dispute_blocks=3)
+
+
+async def _is_cancellation_refused(owner: Client, project_id: ProjectId) -> bool:
+    """Try to close the competition as its owner, and return whether the contract refused that."""
+    try:
+        await close_project(owner, project_id)
+    except Invalid as error:
+        if error.reason is not Reason.WRONG_PHASE:
+            raise
+        return True
+    return False
 
 
 async def _fetch_standings(reader: Reader, plan: Plan, stages: Mapping[str, Stage]) -> dict[str, Standing]:
@@ -195,7 +216,7 @@ async def _measure_accuracies(reader: Reader, project_id: ProjectId, plan: Plan)
     return before, after
 
 
-async def _check_results(reader: Reader, results: Results, terms: Terms) -> dict[str, bool]:
+async def _check_results(reader: Reader, results: Results) -> dict[str, bool]:
     """Check on chain that the competition ended as expected, such as that the best honest model won and was paid."""
     project_id, standings = results.project_id, results.standings
     competition = await reader.holdout.fetch_competition(project_id)
@@ -204,12 +225,12 @@ async def _check_results(reader: Reader, results: Results, terms: Terms) -> dict
     honest = {name: one for name, one in standings.items() if name not in (MEMORIZER, CHEAT)}
     best = max(honest.values(), key=lambda one: one.scores.gain_lower_bound)
     losers = [one for name, one in standings.items() if one is not best and name != CHEAT]
-    earned = min(terms.max_reward, terms.reward_rate * best.scores.gain_lower_bound)
+    earned = results.prize.compute_reward(best.scores.challenger_score - best.scores.champion_score)
     fits_best = max(standings, key=lambda name: standings[name].training_score)
     problems = check_evidence(await collect_evidence(reader, project_id, project.champion_index))
     return {
         "the best honest model won the competition": (competition.phase, best.stage) == (Phase.WON, Stage.WON),
-        "it was paid in proportion to its proven gain": results.reward == earned > 0,
+        "it was paid the guaranteed part, and more for its gain": results.reward == earned > results.prize.guaranteed,
         "another evaluation of the winner finds the same": not any(problems.values()),
         "the memorizer fit the training rows best, and could not claim": fits_best == MEMORIZER
         and standings[MEMORIZER].stage is Stage.NO_GAIN,
@@ -217,6 +238,6 @@ async def _check_results(reader: Reader, results: Results, terms: Terms) -> dict
         "the other entrants kept their bonds": all(one.stage in (Stage.OUTRANKED, Stage.NO_GAIN) for one in losers)
         and not any(claim.bond for claim in claims),
         "the losers' models never left their machines": all(one.is_private for one in losers) and not best.is_private,
-        "operators scored only the false claim and the winner": project.evaluated == 2,
+        "operators scored only the check, the false claim and the winner": project.evaluated == 3,
         "the winner beats the baseline on new rows": results.accuracies[1] > results.accuracies[0],
     }

@@ -56,6 +56,9 @@ def write_summary(outcomes: Outcomes, progress: Progress, devnet: Devnet, peak: 
         "competition": {
             "project_id": outcomes.competition.project_id,
             "stages": {name: one.stage.value for name, one in outcomes.competition.standings.items()},
+            "token": outcomes.competition.token.symbol,
+            "prize": outcomes.competition.prize.amount,
+            "guaranteed": outcomes.competition.prize.guaranteed,
             "reward": outcomes.competition.reward,
             "accuracy_on_new_rows": dict(zip(("baseline", "winner"), outcomes.competition.accuracies, strict=True)),
         },
@@ -95,11 +98,14 @@ def _build_submission_table(outcomes: Outcomes) -> Table:
 
 
 def _build_competition_table(results: Results) -> Table:
-    measure = results.measure
-    baseline = measure.to_value(next(iter(results.standings.values())).scores.champion_score)
-    table = Table(title=f"Competition ({measure.name}; the linear baseline has {baseline:.3f} on the test set)")
+    measure, prize, token = results.measure, results.prize, results.token
+    baseline = next(iter(results.standings.values())).scores.champion_score
+    table = Table(
+        title=f"Competition (the default baseline has {measure.format_score(baseline)} on the test set)",
+        caption=f"Prize: {prize.describe(token, measure, baseline)}",
+    )
     table.add_column("entrant")
-    for name in ("training", "test set", "gain ≥"):
+    for name in ("training", "test set", "if it wins"):
         table.add_column(name, justify="right", no_wrap=True)
     for name in ("result", "model"):
         table.add_column(name, no_wrap=True)
@@ -108,7 +114,7 @@ def _build_competition_table(results: Results) -> Table:
             name,
             f"{measure.to_value(one.training_score):.3f}",
             f"{measure.to_value(one.scores.challenger_score):.3f}",
-            f"{-measure.to_value(one.scores.gain_lower_bound):+.3f}",
+            token.format(prize.compute_reward(one.scores.challenger_score - baseline)),
             one.stage.value.replace("_", " "),
             "private" if one.is_private else "public",
         )

@@ -47,14 +47,14 @@ As an owner, with the same network and password:
 For a competition on a table of yours, follow docs/tutorial.md. Here is one to try:
 
   zarathustra project init diamonds --data {table} \\
-    --target price --metric mae --baseline linear --holdout 0.3 --deadline 15min
+    --target cut --holdout 0.3 --deadline 15min --prize "5000 USDC"
 
 An account of yours gets ETH and USDC with `zarathustra devnet fund ADDRESS`. An operator of yours can take part,
 as docs/guides/operator.md says, with
 
   export KAFKA_BOOTSTRAP_SERVERS={kafka} POLL_SECONDS=0.2
 
-Projects can also pay in a mock USDC (`--prize "5000 USDC"`), or in the development token
+Projects can pay in ETH, in a mock USDC, or in the development token
 {token}. Both accounts hold some of each.
 logs: {logs}
 """

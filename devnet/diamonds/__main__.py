@@ -1,7 +1,7 @@
 """`python -m devnet.diamonds FOLDER`: the offline part of the demo's competition.
 
-The owner runs `project init --holdout 0.3 --baseline linear`, which leaves the architecture open. The entrants fit
-models of three libraries on the public rows, and import them.
+The owner runs `project init --holdout 0.3 --prize "2 ETH"`, which trains the default baseline. The entrants fit models
+of three libraries on the public rows, and import them. They beat the baseline with one derived column.
 """
 
 import sys
@@ -10,11 +10,12 @@ from pathlib import Path
 from typing import Any, cast
 
 from lightgbm import LGBMClassifier
+from pandas import DataFrame
 from safetensors.numpy import load
 from sklearn.compose import make_column_selector, make_column_transformer
 from sklearn.neural_network import MLPClassifier
 from sklearn.pipeline import make_pipeline
-from sklearn.preprocessing import OneHotEncoder, StandardScaler
+from sklearn.preprocessing import FunctionTransformer, OneHotEncoder, StandardScaler
 from sklearn.tree import DecisionTreeClassifier
 from xgboost import XGBClassifier
 
@@ -26,6 +27,7 @@ from devnet.diamonds import (
     NETWORK,
     NEW_ROWS,
     NEW_ROWS_FILE,
+    PRIZE,
     PROJECT_FOLDER,
     TABLE,
     XGBOOST,
@@ -43,7 +45,7 @@ def prepare(work: Path) -> None:
     header, *rows = TABLE.read_text(encoding="utf-8").splitlines(keepends=True)
     (work / TABLE.name).write_text("".join([header, *rows[:-NEW_ROWS]]), encoding="utf-8")
     (work / NEW_ROWS_FILE).write_text("".join([header, *rows[-NEW_ROWS:]]), encoding="utf-8")
-    options = Options(deadline=int(time.time()), holdout=0.3, target=COLUMN, baseline="linear")
+    options = Options(deadline=int(time.time()), holdout=0.3, target=COLUMN, prize=PRIZE)
     artefacts = init_competition(work / PROJECT_FOLDER, work / TABLE.name, options).artefacts
     architecture, public = parse_open_architecture(artefacts.architecture), load(artefacts.data)
     table = cast(RawPreprocessing, parse_preprocessing((work / PROJECT_FOLDER / PREPROCESSING).read_bytes()))
@@ -54,16 +56,23 @@ def prepare(work: Path) -> None:
     locate_model(work, CHEAT).write_bytes(artefacts.parameters)
 
 
+def add_elongation(rows: DataFrame) -> DataFrame:
+    """Add a diamond's length minus its width. Trees split on one column at a time, so they miss this difference."""
+    return rows.assign(elongation=rows["x"] - rows["y"])
+
+
 def build_models() -> dict[str, Any]:
     def encode() -> Any:
         categories = (OneHotEncoder(handle_unknown="ignore"), make_column_selector(dtype_include="category"))
         return make_column_transformer(categories, remainder=StandardScaler())
 
     network = MLPClassifier(hidden_layer_sizes=(32,), learning_rate_init=0.01, early_stopping=True, random_state=0)
+    xgboost = XGBClassifier(n_estimators=12, max_depth=3, enable_categorical=True)
+    lightgbm = LGBMClassifier(n_estimators=70, learning_rate=0.06, num_leaves=10, n_jobs=1, verbose=-1)
     return {
-        NETWORK: make_pipeline(encode(), network),
-        XGBOOST: XGBClassifier(n_estimators=12, max_depth=3, enable_categorical=True),
-        LIGHTGBM: LGBMClassifier(n_estimators=70, learning_rate=0.06, num_leaves=10, n_jobs=1, verbose=-1),
+        NETWORK: make_pipeline(FunctionTransformer(add_elongation), encode(), network),
+        XGBOOST: make_pipeline(FunctionTransformer(add_elongation), xgboost),
+        LIGHTGBM: make_pipeline(FunctionTransformer(add_elongation), lightgbm),
         MEMORIZER: make_pipeline(encode(), DecisionTreeClassifier(random_state=0)),
     }
 

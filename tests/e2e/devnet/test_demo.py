@@ -6,6 +6,7 @@ import signal
 from dataclasses import replace
 from pathlib import Path
 
+from devnet.bootstrap import ETHER
 from devnet.demo import TERMS
 from devnet.example import load_artefacts
 from devnet.parts.geth import BINARY_VARIABLE
@@ -37,7 +38,7 @@ async def test_demo_reads_back_every_outcome_after_services_are_killed(tmp_path:
         summary = json.loads((demo.directory / "summary.json").read_text())
         assert summary["success"]
         assert all(summary["expectations"].values())
-        assert len(summary["expectations"]) >= 24
+        assert len(summary["expectations"]) >= 25
         assert sum(summary["restarts"].values()) == 3
         assert {name: found["outcome"] for name, found in summary["submissions"].items()} == {
             "1": "IMPROVED",
@@ -51,6 +52,8 @@ async def test_demo_reads_back_every_outcome_after_services_are_killed(tmp_path:
             "memorizes the training rows": "no_gain",
             "claims a gain it does not have": "failed",
         }
+        paid = [summary["competition"][name] for name in ("token", "guaranteed", "reward")]
+        assert paid == ["ETH", ETHER, 2 * ETHER]
         assert summary["memory"]["peak_pss_bytes"] < 3 * 2**30
         assert await wait_until_gone(family) == []
 

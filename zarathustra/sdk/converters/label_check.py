@@ -174,7 +174,9 @@ def _find_problem(
         return f"the model would reach {measure.format_score(found)} if {cause}"
     if constant is None:
         return ""
-    advice = f"If you changed the columns or the target before `fit`, {USE_A_PIPELINE}"
+    advice = (
+        f"If you changed columns before `fit`, {USE_A_PIPELINE}. A changed target needs a TransformedTargetRegressor"
+    )
     return f"the model is no better than a constant, even on the training rows. {advice}"
 
 
@@ -207,7 +209,8 @@ def _list_readings(
         is_implied = ~outputs.any(axis=0) & (outputs.shape[1] == 2)  # a single output became the logits 0 and x
         clipped = np.where(is_implied, 1 - outputs[:, ::-1], outputs).clip(MIN_PROBABILITY, 1 - MIN_PROBABILITY)
         logits = np.log(clipped / (1 - clipped) if outputs.shape[1] == goal.target_count else clipped)
-        yield Reading(logits, "its outputs were probabilities, but they are taken for logits. Return their logarithm")
+        fix = "Return logits, or end the model in a sigmoid or softmax"
+        yield Reading(logits, f"its outputs were probabilities, but they are taken for logits. {fix}")
     if goal.target_count > 1:
         yield from _read_in_another_order(outputs, rows.targets, preprocessing)
     elif goal.definition.is_classification:
@@ -229,7 +232,7 @@ def _read_as_other_classes(outputs: Array, targets: Array, preprocessing: Prepro
     count = probabilities.shape[1]
     names = getattr(getattr(preprocessing, "target", None), "classes", ())
     names = [repr(name) for name in (names if len(names) == count else range(count))]
-    fix = f"Fit it on the class names, or on their codes, which follow the order {', '.join(names[:12])}"
+    fix = f"Fit it on the class names, or on their codes (`.cat.codes`), which follow the order {', '.join(names[:12])}"
     if count == 2:
         swapped = outputs[:, ::-1] if outputs.shape[1] == 2 else -outputs
         yield Reading(swapped, f"the classes {names[0]} and {names[1]} were swapped. {fix}")

@@ -4,6 +4,7 @@ Set IMPORT_CASES=all to include the rarer combinations.
 """
 
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -29,6 +30,8 @@ from xgboost import XGBRegressor
 
 from tests.kit.diamonds import nightly
 from tests.kit.shops import CATBOOST, COLUMNS, LIGHTGBM, PLAIN, PUBLIC, SALES, TABLE, XGBOOST, X, enter, fit
+from tests.kit.table_competitions import create
+from zarathustra import OpenFolder
 from zarathustra.core.errors import Invalid
 
 pytestmark = pytest.mark.filterwarnings("ignore")
@@ -171,7 +174,7 @@ RARE = {
     "splines with gaps": lambda: (make_pipeline(SplineTransformer(handle_missing="zeros"), Ridge()), TABLE[["margin"]]),
     "dummies in lightgbm": lambda: (
         lightgbm(),
-        pd.get_dummies(PLAIN, columns=["shop", "units"], dtype=int).loc[:, lambda t: t[:PUBLIC].any()],
+        pd.get_dummies(PLAIN, columns=["shop", "units"], dtype=int).loc[:, lambda t: t[:PUBLIC].nunique() > 1],
     ),
 }
 
@@ -211,3 +214,13 @@ def test_fractional_days_of_an_older_competition_give_the_parts_that_they_hold(i
 def test_column_that_was_made_outside_the_pipeline_is_refused(model: Any, table: Any, message: str) -> None:
     with pytest.raises(Invalid, match=message):
         enter(fit(model, table))
+
+
+@nightly
+def test_traced_pipeline_predicts_the_same_from_raw_rows_and_as_exported_onnx(tmp_path: Path) -> None:
+    competition = create(tmp_path, TABLE.assign(y=SALES), holdout=0.6)
+    rows = competition.public
+    model = featured(lightgbm()).fit(rows.drop(columns="y"), rows.pop("y"))
+    OpenFolder(competition.folder).save(model, "initial.safetensors")
+    for found in (competition.predictor.predict(rows).values, competition.run_onnx(rows)[0]):
+        np.testing.assert_allclose(np.ravel(found), model.predict(rows), rtol=1e-5, atol=1e-5)

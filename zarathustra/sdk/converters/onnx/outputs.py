@@ -82,19 +82,21 @@ def has_reversed_scores(node: NodeProto) -> bool:
 
 
 def ends_in_probabilities(output: Value) -> bool:
-    """Return whether an output is a sigmoid or softmax, or a mean or product of those that stays from 0 to 1."""
+    """Return whether an output is a sigmoid or softmax, or a mean or product of those that ranges from 0 to 1."""
     bounds: dict[Node, tuple[float, float]] = {}
     for node in sort_nodes([output.node]):
         with np.errstate(all="ignore"):
             bounds[node] = _bound(node, np.array([bounds[source] for source in node.sources]).reshape(-1, 2))
     low, high = bounds[output.node]
-    return bool(low >= -1e-6 and high <= 1 + 1e-6 and any(node.op in SQUASHING_OPS for node in bounds))
+    return bool(np.allclose([low, high], [0, 1], atol=1e-6) and any(node.op in SQUASHING_OPS for node in bounds))
 
 
 def _bound(node: Node, sources: Array) -> tuple[float, float]:
     """Return the range of a node's elements, given that of each source. NaN means that it is unknown."""
     if node.op in SQUASHING_OPS:
         return 0, 1
+    if np.isnan(sources).any() and node.op != "Lookup":  # this skips the large weights of hidden layers
+        return np.nan, np.nan
     if node.op in MOVING_OPS:
         found = sources
     elif node.op in ("Affine", "Linear"):

@@ -12,6 +12,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
+import numpy as np
+import pandas as pd
 import pytest
 
 from devnet.example import load_artefacts
@@ -20,7 +22,10 @@ from tests.kit.chain.live_network import run_network
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, OWNER
 from tests.kit.paths import ROOT
 from tests.kit.simnet.projects import TERMS
+from zarathustra import Zarathustra
 from zarathustra.cli.main import main
+from zarathustra.core.errors import Invalid
+from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.sdk.network.polling import wait_for_project_open
@@ -108,3 +113,52 @@ def test_contributor_following_the_guide_is_paid(network: NetworkFile, capsys: p
     assert "settled: IMPROVED" in out
     assert "withdrawn  2.2 ETH" in out
     assert find_width(out) <= COLUMNS
+
+
+def run_command(line: str, *, status: int = 0) -> None:
+    with pytest.raises(SystemExit) as ended:
+        main(shlex.split(line)[1:])
+    assert (ended.value.code or 0) == status, line
+
+
+@pytest.fixture
+def riders() -> pd.DataFrame:
+    """A small table with those columns of the data set `Chicago` that the guide names."""
+    random, days = np.random.default_rng(0), pd.date_range("2010-01-01", periods=1200)
+    stations = {name: random.uniform(5, 9, len(days)).round(2) for name in ("Clark_Lake", "Belmont")}
+    ridership = 4 + 12 * (days.day_of_week < 5) + stations["Clark_Lake"] + random.normal(size=len(days))
+    return pd.DataFrame({"ridership": ridership, **stations, "date": days})
+
+
+def test_pipeline_of_the_contributor_guide_is_registered_and_a_misread_model_only_with_force(
+    network: NetworkFile, riders: pd.DataFrame, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    save_network(replace(network, formats=OPT_IN_FORMATS, upload_url=network.ipfs_api_url), Path("open.json"))
+    for name, file in {"NETWORK": "open.json", "KEY_FILE": "key.json", "KEY_PASSWORD_FILE": "password"}.items():
+        monkeypatch.setenv(f"ZARATHUSTRA_{name}", file)
+    keep_key(Path("key.json"), ACCOUNTS[CONTRIBUTOR])
+    keep_key(Path("owner.json"), ACCOUNTS[OWNER])
+    riders.to_csv("riders.csv", index=False)
+    options = "--target ridership --time date --metric rmse --holdout 0.2 --deadline 30d --prize '1 ETH'"
+    run_command(f"zarathustra project init riders --data riders.csv {options}")
+    run_command("zarathustra project publish riders --yes --key-file owner.json")
+
+    guide, names = (ROOT / "docs" / "guides" / "contributor.md").read_text(encoding="utf-8"), {}
+    section = guide.partition("## Add features of your own")[2].partition("\n## ")[0]
+    for language, text in re.findall(r"^```(sh|py)\n(.*?)^```$", section, re.MULTILINE | re.DOTALL):
+        run_command(text) if language == "sh" else exec(text, names)  # noqa: S102  (the guide's own program)
+    out, err = capsys.readouterr()
+    assert re.search(r"^score +RMSE .* training rows \(baseline .*\nsize .*^registered ", out, re.MULTILINE | re.DOTALL)
+    assert re.search(r"^RMSE .* training rows", err, re.MULTILINE)
+
+    logarithmic = names["lightgbm"].LGBMRegressor(n_estimators=9, learning_rate=0.5, verbose=-1, n_jobs=1)
+    logarithmic.fit(names["rows"][["Clark_Lake"]], np.log1p(names["riders"])).booster_.save_model("log.txt")
+    for command in ("dry-run", "submit"):
+        run_command(f"zarathustra submission {command} 1 log.txt", status=1)
+        assert "--force" in capsys.readouterr().err
+        run_command(f"zarathustra submission {command} 1 log.txt --force")
+        assert "constant" in capsys.readouterr().out
+    project = Zarathustra.from_profile().project(1)
+    with pytest.raises(Invalid, match="force=True"):
+        project.submit(logarithmic)
+    assert project.dry_run(logarithmic, force=True).measure.name == "RMSE"

@@ -191,9 +191,9 @@ class Columns:
 
     def _map_codes_to_categories(self, feature: Feature, known: list[Any]) -> Feature:
         """Handle a model whose categories are numbers: the project's codes, or the numbers that its labels denote."""
-        candidates = [feature.values[:-2], feature.keys]
-        values = max(candidates, key=lambda one: int(np.isin(np.float32(known), one).sum()))
-        extra = np.array(known)[~np.isin(np.float32(known), values)].tolist()
+        numbers, candidates = np.array(known, np.float32), [feature.values[:-2], feature.keys]
+        values = max(candidates, key=lambda one: int(np.isin(numbers, one).sum()))
+        extra = np.array(known)[~np.isin(numbers, values)].tolist()
         missing = PANDAS_MISSING if PANDAS_MISSING in extra else self._guess_placeholder(feature, extra)
         return replace(feature, values=np.array([*values, missing, missing], np.float32))
 

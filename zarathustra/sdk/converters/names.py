@@ -84,6 +84,6 @@ def _list_dummy_values(column: RawColumn, values: Array) -> Iterator[tuple[str, 
 
 def _are_complete(keys: Sequence[float], values: Array) -> bool:
     """Return whether dummies cover a numeric column but for one value. Otherwise `age_2` may well mean age²."""
-    others = values[~np.isin(values, np.float32(keys)) & ~np.isnan(values)]
+    others = values[~np.isin(values, np.array(keys, np.float32)) & ~np.isnan(values)]
     dropped = np.unique(others, return_counts=True)[1].max(initial=0)
     return bool(len(others) - dropped <= (1 - MIN_COVERAGE) * len(values))

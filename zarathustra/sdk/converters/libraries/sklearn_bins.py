@@ -19,7 +19,7 @@ def convert_bins(step: Any, frame: Frame, columns: Columns) -> Frame:
     """Convert a KBinsDiscretizer. Its edges are folded as the splits of trees are, so that no row changes its bin."""
     groups = [_build_stumps(index, edges[1:-1]) for index, edges in enumerate(step.bin_edges_)]
     bins = convert_forest(Forest(groups, np.float64, splits_at_values=True), frame, columns)
-    features = []
+    features: list[Feature] = []
     for index, (count, given) in enumerate(zip(step.n_bins_, frame.features, strict=True)):
         key = Feature(bins, index, keys=np.arange(count, dtype=np.float32))
         entries = np.append(key.keys, [0, 0]).astype(step.dtype or (np.float64 if given.is_wide else np.float32))

@@ -111,7 +111,8 @@ def _compare(real: Real, *operands: Any) -> Choice:
         x, y = to_number(a).feature, to_number(b).feature
         difference = subtract(clip(x.value), clip(y.value))  # so that infinity equals infinity
         return _compare(real, build_number(difference, np.dtype(np.float32), is_exact=x.is_exact and y.is_exact), 0.0)
-    number, constant = (a, b) if isinstance(a, Number) else (b, a)
+    number = a if isinstance(a, Number) else b
+    constant: Any = b if number is a else a
     is_rounded = not is_wide(number.dtype) and not isinstance(constant, np.float64)  # numpy's rule for Python's floats
     edge = float(np.float32(constant) if is_rounded else constant)
     sides = split(number, np.array([edge]))

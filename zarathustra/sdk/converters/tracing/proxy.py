@@ -191,7 +191,7 @@ class Proxy:
     def _refuse_concrete(self, *_: Any, **__: Any) -> NoReturn:
         raise refuse("this needs the column's actual values, which are unknown while the code is traced", CONCRETE)
 
-    __array__ = __float__ = __int__ = __index__ = __hash__ = __format__ = _refuse_concrete  # type: ignore[assignment]
+    __array__ = __float__ = __int__ = __index__ = __hash__ = __format__ = _refuse_concrete
 
 
 class _UnsupportedError(AttributeError):
@@ -269,7 +269,7 @@ class _InterceptingModule(ModuleType):
     def __getattribute__(self, name: str) -> Any:
         member = super().__getattribute__(name)
         full_name = f"{super().__getattribute__('__name__')}.{name}"
-        is_traced = full_name in CALLS and TRACE.get(None) and is_user_code(sys._getframe(1))
+        is_traced = full_name in CALLS and TRACE.get(None) is not None and is_user_code(sys._getframe(1))
         return _StandIn(full_name, member) if is_traced else member
 
 

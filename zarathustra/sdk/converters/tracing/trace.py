@@ -64,8 +64,8 @@ def trace_function(function: Callable[[Any], Any], name: str, frame: Frame, colu
             failures.append(error)
         finally:
             TRACE.reset(token)
-    error = next((one for one in failures if isinstance(one, Invalid)), failures[0])
-    raise locate_error(error, name) from error
+    clearest = next((one for one in failures if isinstance(one, Invalid)), failures[0])
+    raise locate_error(clearest, name) from clearest
 
 
 def _trace_in_form(function: Callable[[Any], Any], frame: Frame, form: Form) -> Frame:

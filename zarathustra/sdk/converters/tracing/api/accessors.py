@@ -100,7 +100,7 @@ def extract_iso_calendar(x: Block) -> Block:
     weekday, moment = extract_part("day_of_week", x), replace(_get_moment(x), second=0.0)
     thursday = dates.shift(moment, Moment(add(compute(_get_choice(weekday))[0], -3), is_span=True), -1)
     parts = [extract_part("year", x.holding(thursday)), extract_part("week", x), apply_operator("add", weekday, 1)]
-    typed = (replace(part.symbol, dtype=pd.UInt32Dtype()) for part in parts)  # type: ignore[arg-type]
+    typed = (replace(part.symbol, dtype=pd.UInt32Dtype()) for part in parts)
     return replace(join_blocks(parts), symbols=tuple(typed), names=("year", "week", "day"))
 
 
@@ -160,7 +160,9 @@ def set_time_zone(x: Block, tz: Any) -> Block:
 
 
 @traces("pandas.to_datetime", "pandas.DatetimeIndex")
-def to_datetime(arg: Any, *, unit: str | None = None, origin: Any = "unix", **options: Any) -> Block:
+def to_datetime(
+    arg: Block | Mapping[str, Block], *, unit: str | None = None, origin: Any = "unix", **options: Any
+) -> Block:
     if not isinstance(arg, Block) or not arg.is_flat:
         raise refuse("a date is assembled from several columns", "Compute on those columns themselves")
     arg, symbol = replace(arg, is_array=False), arg.symbol

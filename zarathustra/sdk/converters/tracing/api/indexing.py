@@ -32,7 +32,7 @@ def _split_key(key: Any) -> tuple[Any, Any]:
 def _select(x: Block, found: Any) -> Block:
     """Return the columns that pandas has selected from `x.to_positions()`."""
     if isinstance(found, pd.Series):
-        return x.list_columns()[found.iloc[0]]
+        return x.list_columns()[int(found.iloc[0])]
     return x.select(found.iloc[0].tolist() if found.shape[1] else [])
 
 

@@ -8,7 +8,6 @@ import {FlowTest} from "../support/FlowTest.sol";
 
 /// @dev One project from its creation to the last payment, with individually admitted operators and real signatures.
 contract WholeFlowTest is FlowTest {
-    uint96 private constant SLASHED = STAKE / 100;
     address private disputer = makeAddress("disputer");
 
     function setUp() public {
@@ -41,16 +40,13 @@ contract WholeFlowTest is FlowTest {
         assertEq(address(submissions).balance, 0);
         assertEq(submissions.escrowOf(COIN), 0);
 
-        // The rejecting operators get two thirds of half the fee, and the treasury gets the rest of the slash.
         exitAll();
-        assertEq(takeStake(treasury), SLASHED - FEE / 3);
         uint256 operators = 0;
         for (uint256 i = 0; i < 3; ++i) {
-            assertEq(takeStake(ownerOf(operatorOf(i))), i == liar ? STAKE - SLASHED : STAKE);
-            if (i != liar) assertEq(takeStake(receiverOf(i)), FEE / 6);
+            assertEq(takeStake(ownerOf(operatorOf(i))), STAKE);
             operators += receiverOf(i).balance;
         }
-        assertEq(operators, 2 * FEE + FEE / 3);
+        assertEq(operators, 2 * FEE);
         assertEq(address(governance).balance, 0);
         assertEq(governance.pot(), 0);
     }

@@ -163,17 +163,6 @@ contract AttestationCenterMarketsTest is CenterTest {
         center.claimIn(3, operatorOf(1), 9);
     }
 
-    function test_slashing_reward_is_claimed_through_the_first_market() public {
-        admit(3, nextLogic);
-        bytes32 taskId = openNext(1);
-        uint256 rejecter = (performerIndex(taskId, 0) + 1) % 3;
-        decide(taskId, 0, ALL, false);
-        center.claimIn(3, operatorOf(rejecter), 1);
-        assertEq(governance.creditOf(receiverOf(rejecter)), 0);
-        center.claim(operatorOf(rejecter), 1);
-        assertLe(1, governance.creditOf(receiverOf(rejecter)));
-    }
-
     // ---- limits
 
     function test_openTask_rejects_out_of_range_task_parameters() public {

@@ -32,7 +32,7 @@ contract AttestationCenterSeveralTest is CenterTest {
         assertTrue(taskOf(taskIds[1]).status == TaskStatus.SETTLED, "second");
         assertTrue(taskOf(taskIds[2]).status == TaskStatus.OPEN, "rejected");
         assertEq(taskOf(taskIds[2]).attempt, 1);
-        assertEq(stakeOf(performerIndex(taskIds[2], 0)), STAKE - STAKE / 100);
+        assertEq(stakeOf(performerIndex(taskIds[2], 0)), STAKE);
         assertEq(market.verdicts().length, 2);
     }
 

@@ -7,6 +7,7 @@ without a hidden test set, the same entrants would need one evaluation each.
 import asyncio
 import sys
 from collections import Counter
+from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
@@ -15,7 +16,7 @@ import numpy as np
 
 from devnet.parts.anvil import DEFAULT_CHAIN_ID, Anvil
 from devnet.running.ledger import fetch_gas
-from tests.kit.chain.competition import Contest, prepare_contest
+from tests.kit.chain.competition import PRIZE_ARTEFACTS, PRIZE_TERMS, Contest, prepare_contest
 from tests.kit.chain.market import DEV_KEYS, OWNER, build_parameters, make_sender, open_market
 from tests.kit.scoring.artefacts import square_parameters
 from zarathustra.chain.deployments.deploy import deploy
@@ -38,7 +39,7 @@ async def run(entrants: int, folder: Path) -> None:
         market = open_market(rpc, await deploy(deployer, rpc, parameters, chain_id=DEFAULT_CHAIN_ID))
         await market.register_operators()
         async with prepare_contest(market, folder, keys) as prepared:
-            contest = await prepared.publish()
+            contest = await replace(prepared, artefacts=PRIZE_ARTEFACTS).publish(PRIZE_TERMS)
             stages = await compete(contest, entrants)
             competition = await contest.fetch()
             project = await contest.reader.market.fetch_stored_project(ProjectId(contest.project_id))

@@ -1,43 +1,56 @@
 """The entrants of `real_tables`: models from four libraries, with one fixed recipe each for all tables.
 
-They get the training rows as `train.parquet` has them. The boosted ones stop early on the last fifth, and are then
-trained again on all rows.
+They get the training rows as `train.parquet` has them, and add the parts of each date, as `train.py` does. The boosted
+ones stop early on the last fifth, and are then trained again on all rows. Nobody tunes, or knows what a column means.
 """
 
-from collections.abc import Iterator
 from typing import Any, Final
 
 import catboost
 import lightgbm
+import pandas as pd
 import xgboost
 from sklearn.compose import ColumnTransformer
 from sklearn.ensemble import RandomForestClassifier, RandomForestRegressor
 from sklearn.pipeline import make_pipeline
-from sklearn.preprocessing import OrdinalEncoder
+from sklearn.preprocessing import FunctionTransformer, OrdinalEncoder
 
 from zarathustra.formats.preprocessing import Array
 from zarathustra.sdk.baselines.network_training import has_classes
+from zarathustra.starter_kit.table_training import DAY_PARTS
 
-MAX_ROUNDS: Final = 2_000
-PATIENCE: Final = 100
-
-
-def train_entrants(rows: Any, targets: Array) -> Iterator[tuple[str, Any]]:
-    cut = round(0.8 * len(rows))
-    yield "LightGBM", fit_lightgbm(rows, targets, cut)
-    yield "XGBoost", fit_xgboost(rows, targets, cut)
-    yield "CatBoost", fit_catboost(rows, targets, cut)
-    yield "random forest", fit_forest(rows, targets)
-    yield "memorizer", fit_default_lightgbm(rows, targets, n_estimators=300, learning_rate=0.3, min_child_samples=1)
+MAX_ROUNDS: Final = 1_000
+PATIENCE: Final = 50
+BOOSTERS: Final = ("LightGBM", "XGBoost", "CatBoost")
 
 
-def fit_default_lightgbm(rows: Any, targets: Array, **options: Any) -> Any:
-    kind = lightgbm.LGBMClassifier if has_classes(targets) else lightgbm.LGBMRegressor
-    return kind(n_jobs=1, verbose=-1, **options).fit(rows, targets)
+def train_entrants(rows: Any, targets: Array) -> dict[str, Any]:
+    """Return each entrant's model, as `import_model` takes it."""
+    dates, cut = list(rows.select_dtypes("datetime")), round(0.8 * len(rows))
+    calendar = FunctionTransformer(add_calendar, kw_args={"dates": dates})
+    rows = calendar.fit_transform(rows)
+    models = {
+        "LightGBM": fit_lightgbm(rows, targets, cut),
+        "XGBoost": fit_xgboost(rows, targets, cut),
+        "CatBoost": fit_catboost(rows, targets, cut),
+        "random forest": fit_forest(rows, targets),
+    }
+    if dates:
+        models = {name: make_pipeline(calendar, model) for name, model in models.items()}
+    return {**models, "blend": [models[name] for name in BOOSTERS]}
+
+
+def add_calendar(rows: Any, dates: list[str]) -> Any:
+    rows = rows.copy()
+    for name in dates:
+        for part in DAY_PARTS:
+            rows[f"{name}_{part}"] = getattr(rows[name].dt, part)
+        rows[name] = (rows[name] - pd.Timestamp("2000-01-01")).dt.days
+    return rows
 
 
 def fit_lightgbm(rows: Any, targets: Array, cut: int) -> Any:
-    """Use the settings of the `train.py` that `project pull` writes."""
+    """Use the tree settings of the `train.py` that `project pull` writes."""
     options: Any = {"learning_rate": 0.03, "num_leaves": 20, "min_child_samples": 10, "colsample_bytree": 0.6}
     kind = lightgbm.LGBMClassifier if has_classes(targets) else lightgbm.LGBMRegressor
     model = kind(n_estimators=MAX_ROUNDS, n_jobs=1, verbose=-1, **options)
@@ -58,7 +71,7 @@ def fit_catboost(rows: Any, targets: Array, cut: int) -> Any:
     texts = list(rows.select_dtypes("category"))
     rows = rows.assign(**{name: rows[name].astype(object).fillna("") for name in texts})  # CatBoost refuses NaN there
     options = {"learning_rate": 0.08, "one_hot_max_size": 255, "cat_features": texts, "thread_count": 1}
-    options |= {"verbose": False, "allow_writing_files": False}
+    options |= {"border_count": 64, "verbose": False, "allow_writing_files": False}
     kind = catboost.CatBoostClassifier if has_classes(targets) else catboost.CatBoostRegressor
     model = kind(iterations=MAX_ROUNDS, early_stopping_rounds=PATIENCE, **options)
     model.fit(rows[:cut], targets[:cut], eval_set=(rows[cut:], targets[cut:]))
@@ -69,4 +82,4 @@ def fit_forest(rows: Any, targets: Array) -> Any:
     encoder = OrdinalEncoder(handle_unknown="use_encoded_value", unknown_value=-1)
     columns = ColumnTransformer([("codes", encoder, list(rows.select_dtypes("category")))], remainder="passthrough")
     kind = RandomForestClassifier if has_classes(targets) else RandomForestRegressor
-    return make_pipeline(columns, kind(200, max_features=0.5, min_samples_leaf=2, random_state=0)).fit(rows, targets)
+    return make_pipeline(columns, kind(100, max_features=0.5, min_samples_leaf=2, random_state=0)).fit(rows, targets)

@@ -58,16 +58,17 @@ async def compete(contest: Contest, entrants: int) -> list[Stage]:
     for number, offset in enumerate(np.random.default_rng(0).uniform(0, 2, entrants)):
         await contest.register(number, square_parameters(noise=float(offset)))
     await contest.release()
-    stages = [(await contest.resume(number)).stage for number in range(entrants)]
-    claimants = [number for number, stage in enumerate(stages) if not stage.is_final]
+    stages = await resume_all(contest, [Stage.REGISTERED] * entrants)
     await contest.end_claims()
-    for number in claimants:
-        await contest.resume(number)
+    stages = await resume_all(contest, stages)
     await contest.verify()
     await contest.keep("settle")
-    for number in claimants:
-        stages[number] = (await contest.resume(number)).stage
-    return stages
+    return await resume_all(contest, stages)
+
+
+async def resume_all(contest: Contest, stages: list[Stage]) -> list[Stage]:
+    """Run the client of each entrant that has not finished, and return everybody's new stage."""
+    return [stage if stage.is_final else (await contest.resume(number)).stage for number, stage in enumerate(stages)]
 
 
 if __name__ == "__main__":

@@ -106,7 +106,7 @@ def _predict_boosted(problem: Problem, features: Array, training: Rows, validati
         model = HistGradientBoostingClassifier(early_stopping=False, l2_regularization=1.0, random_state=0)
     else:
         model = HistGradientBoostingRegressor(loss=choose_loss(problem.metric), random_state=0)
-    _, weights = prepare_target(get_metric(problem.metric).objective, targets, None)
+    _, weights = prepare_target(get_metric(problem.metric), targets, None)
     model.fit(reduce(inputs), targets, sample_weight=weights)
     return predict_outputs(model, reduce(features[validation]), outputs)
 

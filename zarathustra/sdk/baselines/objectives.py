@@ -4,23 +4,25 @@ from typing import Final, assert_never
 
 import numpy as np
 
-from zarathustra.formats.metrics import Objective, get_metric
+from zarathustra.formats.metrics import Metric, Objective, get_metric
+from zarathustra.formats.metrics.losses import EPSILON
 from zarathustra.formats.preprocessing import Array
 from zarathustra.sdk.baselines.problem import Problem
 
 MEDIAN_OBJECTIVES: Final = (Objective.ABSOLUTE_ERROR, Objective.RELATIVE_ERROR)
-MIN_RELATIVE_TARGET: Final = 0.01  # of the mean size; a target of zero would otherwise get an infinite weight
+MIN_RELATIVE_TARGET: Final = 0.01  # of the mean size; SMAPE caps each row's loss, and allows a target of zero
 
 
-def prepare_target(objective: Objective, target: Array, weights: Array | None) -> tuple[Array, Array | None]:
+def prepare_target(metric: Metric, target: Array, weights: Array | None) -> tuple[Array, Array | None]:
     """Return the values and the row weights (with mean 1) on which to fit a squared, absolute or log loss."""
     factors = None
-    match objective:
+    match objective := metric.objective:
         case Objective.SQUARED_LOG_ERROR:
             target = np.log1p(target.astype(np.float64))
         case Objective.RELATIVE_ERROR:
             sizes = np.abs(target.astype(np.float64))
-            factors = 1 / np.maximum(sizes, MIN_RELATIVE_TARGET * sizes.mean() or 1)
+            least = EPSILON if metric.needs_nonzero_target else MIN_RELATIVE_TARGET * sizes.mean() or 1
+            factors = 1 / np.maximum(sizes, least)
         case Objective.BALANCED_LOG_LOSS:
             totals = np.bincount(target, weights)
             factors = 1 / np.where(totals > 0, totals, 1)[target]
@@ -38,16 +40,16 @@ def fit_constant(problem: Problem) -> Array:
     metric = get_metric(problem.metric)
     if not problem.preprocessing.target.classes:
         columns = problem.targets.reshape(len(problem.targets), -1).T
-        return np.array([_fit_constant_value(metric.objective, column, problem.weights) for column in columns])
+        return np.array([_fit_constant_value(metric, column, problem.weights) for column in columns])
     if metric.uses_top_class and problem.positive_class is not None:  # never predicting it would score an F1 of zero
         return np.asarray(np.eye(problem.outputs)[problem.positive_class])
-    counts = np.bincount(*prepare_target(metric.objective, problem.targets, problem.weights), problem.outputs)
+    counts = np.bincount(*prepare_target(metric, problem.targets, problem.weights), problem.outputs)
     return np.asarray(np.log(counts.clip(0.5) / len(problem.targets)))
 
 
-def _fit_constant_value(objective: Objective, target: Array, weights: Array | None) -> float:
-    values, weights = prepare_target(objective, target.astype(np.float64), weights)
-    if objective in MEDIAN_OBJECTIVES:
+def _fit_constant_value(metric: Metric, target: Array, weights: Array | None) -> float:
+    values, weights = prepare_target(metric, target.astype(np.float64), weights)
+    if metric.objective in MEDIAN_OBJECTIVES:
         return float(np.quantile(values, 0.5, weights=weights, method="inverted_cdf"))
     mean = np.average(values, weights=weights)
-    return float(np.expm1(mean) if objective is Objective.SQUARED_LOG_ERROR else mean)
+    return float(np.expm1(mean) if metric.objective is Objective.SQUARED_LOG_ERROR else mean)

@@ -52,7 +52,7 @@ class TableCandidates:
     eligible: Sequence[str] = (BOOSTED, UNTUNED, LINEAR, CONSTANT)  # the first of equally good models wins
 
     def __init__(self, problem: Problem, table: RawPreprocessing) -> None:
-        self._problem, self._table, self._objective = problem, table, get_metric(problem.metric).objective
+        self._problem, self._table, self._metric = problem, table, get_metric(problem.metric)
         self._targets = problem.targets.reshape(len(problem.targets), -1).T
         self._calendar, width = None, problem.inputs.shape[1]
         if steps := list_calendar_steps(table, is_one_hot=False):
@@ -112,7 +112,7 @@ class TableCandidates:
 
     def _prepare(self, column: int, rows: Rows) -> tuple[Array, Array | None]:
         weights = self._problem.weights
-        return prepare_target(self._objective, self._targets[column][rows], None if weights is None else weights[rows])
+        return prepare_target(self._metric, self._targets[column][rows], None if weights is None else weights[rows])
 
     def _widen(self, rows: Rows) -> Array:
         inputs = self._problem.inputs[rows]
@@ -124,7 +124,7 @@ class TableCandidates:
     def _combine(self, models: Sequence[Any]) -> Any:
         """Combine the fitted models of all targets into one, which predicts in the targets' own units."""
         sample = self._problem.inputs[:2]
-        if self._objective is Objective.SQUARED_LOG_ERROR:
+        if self._metric.objective is Objective.SQUARED_LOG_ERROR:
             functions = {"func": np.log1p, "inverse_func": np.expm1}
             models = [
                 TransformedTargetRegressor(FrozenEstimator(one), **functions).fit(sample, [0, 1]) for one in models

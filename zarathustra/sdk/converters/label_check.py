@@ -34,6 +34,7 @@ from zarathustra.sdk.projects.definition import Artefacts
 
 ROWS: Final = (1_024, 50_000)  # a model that is expensive to run is scored on fewer rows
 MAX_WORK: Final = 10**11  # a few seconds
+QUANTILES: Final = (0, 0.01, 0.03, *np.arange(1, 10) / 10)  # the best constant for MAPE can be among the smallest
 MIN_SHARE: Final = 0.05  # of the distance to a perfect score, which another reading must close beyond chance
 TRANSFORMED_SHARE: Final = 0.5  # a mere stretch of an underfitted model's values closes less
 OVERRIDE: Final = "To go on all the same, pass --force, or `force=True` in Python"
@@ -185,7 +186,7 @@ def _list_constants(rows: LabelledRows, shape: tuple[int, ...]) -> Iterator[Arra
     goal, targets, weights = rows.evaluator.goals[0], rows.targets, rows.evaluator.compute_weights(rows.samples)
     if goal.definition.is_regression:
         means = [np.average(one, axis=0, weights=weights) for one in (targets, np.log1p(targets.clip(0)))]
-        found = [means[0], np.expm1(means[1]), *np.quantile(targets, np.arange(1, 10) / 10, axis=0)]
+        found = [means[0], np.expm1(means[1]), *np.quantile(targets, QUANTILES, axis=0)]
     elif shape[1] == 1 or goal.target_count > 1:  # one logit for each target
         share = np.average(targets, axis=0, weights=weights).clip(MIN_PROBABILITY, 1 - MIN_PROBABILITY)
         found = [np.log(share / (1 - share)), np.ones(1), -np.ones(1)]

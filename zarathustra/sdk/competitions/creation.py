@@ -81,7 +81,7 @@ from zarathustra.sdk.datasets.splits import (
     split_by_group,
     split_by_time,
 )
-from zarathustra.sdk.datasets.tables.columns import encode_texts
+from zarathustra.sdk.datasets.tables.columns import CONVERTED_TO_UTC, encode_texts
 from zarathustra.sdk.datasets.tables.table import find_column, fold_name
 from zarathustra.sdk.datasets.tokens import is_text_file
 from zarathustra.sdk.projects.documents import encode_document
@@ -96,6 +96,10 @@ __all__ = ["Draft", "Encoded", "Options", "build_competition", "init_competition
 TEST_SET_IS: Final = "The hidden test set is"
 RARE_ROWS: Final = 10  # a class with fewer hidden rows is reported
 MANY_DUPLICATES: Final = 0.01  # fraction of the hidden rows
+LOCAL_TIMES: Final = (
+    "Your model gets dates in UTC. If it was fitted on local times, its hours and weekdays are shifted. To keep local "
+    "times, remove the table's time zone with `.dt.tz_localize(None)`, and run this command again."
+)
 SEEN_TEST_SET: Final = (
     "If your model was trained on rows that are now hidden, no honest entry can beat it. The split is the same in "
     "every run: train the model on the public rows in FOLDER, and run this command again."
@@ -231,6 +235,7 @@ def _build_competition_files(table: Table, keys: Array | None, options: Options,
         )
     warnings += [*validation.warnings, *warn_about_useless_baseline(validation)]
     warnings += [SEEN_TEST_SET] if layout.own_model else []
+    warnings += [LOCAL_TIMES] if layout.own_model and CONVERTED_TO_UTC in notes else []
     details = describe_test_set(options, layout.architecture, evaluator, validation)
     return Parts(
         architecture=layout.architecture,

@@ -15,6 +15,7 @@ from zarathustra.formats.versions import EVALUATOR_4
 # Ratio of the largest class to the smallest; above it, accuracy rewards ignoring the small class.
 IMBALANCE: Final = 1.5
 MIN_AUC_ROWS: Final = 100  # AUC is the default only if the smaller class has this many training rows
+BOOLEANS: Final = {"false": "0", "true": "1"}  # the classes of a boolean column
 USUAL_POSITIVES: Final = {("0", "1"), ("-1", "1"), ("false", "true"), ("no", "yes")}  # the second class is meant
 
 
@@ -62,7 +63,8 @@ def _find_task_problem(metric: Metric, target: Target) -> str:
     if metric.is_binary and classes > 2:
         return f"is for two classes, but {name} has {classes}: use {_list_options(classes)}"
     if metric.is_ordinal and classes > 2 and not _are_ascending_numbers(target.classes):
-        return f"needs to know the order of the classes: replace those of {name} with numbers, such as 1, 2 and 3"
+        advice = f"replace those of {name} with numbers, such as 1, 2 and 3, and add --classes"
+        return f"needs to know the order of the classes: {advice}"
     return ""
 
 
@@ -98,7 +100,8 @@ def _find_positive_class(metric: Metric, target: Target, name: str | None) -> in
         return None
     if name is None and tuple(one.casefold() for one in target.classes) in USUAL_POSITIVES:
         return 1
-    number = -1 if name is None else int(match_categories(target.classes, np.array([name], object))[0])
+    spellings = [] if name is None else [name, BOOLEANS.get(name.casefold(), name)]
+    number = next((int(one) for one in match_categories(target.classes, np.array(spellings, object)) if one >= 0), -1)
     if number < 0:
         choices = " or ".join(map(repr, target.classes))
         raise Invalid(Reason.BAD_SETTING, f"--metric {metric.option} needs a --positive-class, which is {choices}")

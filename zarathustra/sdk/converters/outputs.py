@@ -116,7 +116,9 @@ def adapt(
         expect = partial(_reorder_class_probabilities, codes, max(size, 2), kind)
         return Adapted(_to_logits(prediction, codes, size), expect, True, _orient_threshold(prediction, codes, size))
     if x.size != size:
-        raise Invalid(Reason.BAD_SHAPE, f"the model's output has shape {x.shape}, but the project needs {shape}")
+        why = f"the model's output has shape {x.shape}, but the project needs {shape}"
+        advice = ". For one model per target, fit a MultiOutputRegressor" if wanted == "values" and x.size == 1 else ""
+        raise Invalid(Reason.BAD_SHAPE, why + advice)
     if kind is Kind.PROBABILITIES:
         return Adapted(
             _log_probabilities(x).reshape(shape), lambda original: np.log(np.maximum(original, MIN_PROBABILITY))

@@ -8,6 +8,9 @@ import numpy as np
 import pandas as pd
 import pytest
 from safetensors.numpy import save
+from sklearn.linear_model import Ridge
+from sklearn.pipeline import make_pipeline
+from sklearn.preprocessing import FunctionTransformer
 
 from tests.kit.table_competitions import TableCompetition, create
 from zarathustra.core.errors import Invalid
@@ -147,3 +150,15 @@ def test_version_2_keeps_fractional_days_and_reads_its_own_training_table(tmp_pa
     assert load_fitted_rows(tmp_path / "train.parquet", table)["at"].tolist() == [2.75]
     with pytest.raises(Invalid, match="a feature of preprocessing/3"):
         parse_preprocessing(file.replace(b'"ymd"', b'"ymd", "resolution": "day"'))
+
+
+def test_owner_is_told_that_the_own_model_gets_local_times_in_utc(tmp_path: Path) -> None:
+    rows = draw_calls()
+    rows["at"] = rows["at"].dt.tz_localize("UTC").dt.tz_convert("Europe/London")
+    hours = FunctionTransformer(lambda x: pd.DataFrame({"is_open": x["at"].dt.hour.between(9, 16)}))
+    model = make_pipeline(hours, Ridge()).fit(rows[["at"]], rows["y"])
+    draft = create(tmp_path, rows, model=model, baseline="best").draft
+    assert draft.notes["converted to UTC"] == "at (from Europe/London)"
+    assert any("tz_localize(None)" in one for one in draft.warnings)
+    local = rows.assign(at=rows["at"].dt.tz_localize(None))
+    assert "converted to UTC" not in load_table(local, "y").notes

@@ -28,7 +28,14 @@ def test_new_format_is_used_only_where_it_is_needed() -> None:
 
 @pytest.mark.parametrize(
     ("classes", "name", "number"),
-    [(("0", "1"), None, 1), (("No", "Yes"), None, 1), (("0", "1"), "0", 0), (("fraud", "ok"), "Fraud", 0)],
+    [
+        (("0", "1"), None, 1),
+        (("No", "Yes"), None, 1),
+        (("0", "1"), "0", 0),
+        (("fraud", "ok"), "Fraud", 0),
+        (("0", "1"), "False", 0),
+        (("0", "1"), "True", 1),
+    ],
 )
 def test_positive_class_is_named_or_obvious(classes: tuple[str, ...], name: str | None, number: int) -> None:
     assert choose("binary-f1", classes, positive_class=name)["positive_class"] == number
@@ -43,7 +50,7 @@ def test_positive_class_is_named_or_obvious(classes: tuple[str, ...], name: str 
         ("smape", {"classes": ("a", "b")}, "is for a numeric target"),
         ("balanced-accuracy", {}, "is for classes"),
         ("average-precision", {"classes": ("a", "b", "c")}, "is for two classes"),
-        ("quadratic-kappa", {"classes": ("high", "low", "medium")}, "order of the classes"),
+        ("quadratic-kappa", {"classes": ("high", "low", "medium")}, "order of the classes.*and add --classes"),
         ("binary-f1", {"classes": ("fraud", "ok")}, "needs a --positive-class, which is 'fraud' or 'ok'"),
         ("binary-f1", {"classes": ("0", "1"), "positive_class": "2"}, "needs a --positive-class"),
         ("auc", {"classes": ("0", "1"), "positive_class": "1"}, "only for the metrics"),

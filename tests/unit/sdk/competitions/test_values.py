@@ -86,3 +86,9 @@ def test_category_that_pandas_reads_as_missing_is_reported(tmp_path: Path) -> No
     as_advised = predictor.predict(pd.read_csv(path, keep_default_na=False, na_values=[""]))
     assert not as_advised.unseen
     np.testing.assert_array_equal(as_advised.values, predictor.predict(path).values)
+
+
+@pytest.mark.parametrize(("codes", "note"), [(["01", "1", "2"], "code ('01' and '1')"), (["01", "02", "10"], None)])
+def test_codes_that_are_the_same_number_are_reported(codes: list[str], note: str | None) -> None:
+    table = load_table(pd.DataFrame({"code": codes, "y": [1, 2, 3]}), "y")
+    assert table.notes.get("merged, if only leading zeros differ") == note

@@ -49,6 +49,7 @@ _MARKERS: Final = sorted(
     {spell(one) for one in MISSING for spell in (str.lower, str.upper, str.title)} | {"NaN", "NaT"}
 )
 MAX_EXACT: Final = 2**53  # float64 holds every integer below this
+CONVERTED_TO_UTC: Final = "converted to UTC"  # a note
 _DATES: Final = ("date", "days")
 _BOOLEANS: Final = {"true": "1", "false": "0"}
 _ORDERS: Final = {DMY: "day, month, year", MDY: "month, day, year"}
@@ -158,6 +159,8 @@ def _convert_raw_column(
 ) -> "NDArray[Any] | _TextColumn | None":
     """Convert one raw column: to an array if it is typed, to a `_TextColumn` if it needs parsing, or else to None."""
     column = raw.cells[name]
+    if kind is None and (zone := getattr(column.type, "tz", None)) not in (None, "UTC", "Etc/UTC", "+00:00"):
+        notes.setdefault(CONVERTED_TO_UTC, []).append(f"{name} (from {zone})")
     if kind != "text" and (values := convert_typed(column)) is not None:
         is_wrong = (kind == "number" and is_moment(column)) or (kind in _DATES and values.ndim > 1)
         if is_wrong and not np.isnan(values).all():
@@ -183,6 +186,8 @@ def _infer_kind(name: str, strings: pa.ChunkedArray, is_typed: bool, notes: Note
         drawn = _sample_present_values(_replace_missing_markers(strings).drop_null())
     if len(drawn) and not is_typed and (numbers := _cast(drawn, pa.float64())) is not None:
         if not _has_long_identifiers(strings, numbers):
+            if example := _find_merged_codes(drawn):
+                notes.setdefault("merged, if only leading zeros differ", []).append(f"{name} ({example})")
             return "number"
         notes.setdefault("read as categories", []).append(f"{name} (too many digits for a number)")
         return "text"
@@ -202,6 +207,15 @@ def _infer_kind(name: str, strings: pa.ChunkedArray, is_typed: bool, notes: Note
     reason = "stored as text" if is_typed else "not all values are numbers"
     notes.setdefault("read as categories", []).append(f"{name} ({reason})")
     return "text"
+
+
+def _find_merged_codes(sample: pa.ChunkedArray) -> str:
+    """Return an example of two strings of digits that are the same number, or an empty string."""
+    seen: dict[str, str] = {}
+    for code in sorted(filter(str.isdigit, pc.unique(sample).to_pylist())):
+        if (first := seen.setdefault(code.lstrip("0"), code)) != code:
+            return f"{first[:30]!r} and {code[:30]!r}"
+    return ""
 
 
 def _has_long_identifiers(column: pa.ChunkedArray, sample: NDArray[Any]) -> bool:

@@ -22,13 +22,14 @@ from zarathustra import Zarathustra
 
 PAGE = (ROOT / "docs" / "tutorial.md").read_text(encoding="utf-8")
 COMMAND = re.compile(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ |```).*\n)*)", re.MULTILINE)
+SCRIPT = re.compile(r"^```python\n# Save as (\S+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 CELL = re.compile(r"^```python\n(.*?)^```$.*?^```text\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 STEP_SECONDS = 600
 
 
 def mask(output: str) -> str:
-    """Return output without whitespace, and with a placeholder for each number except amounts of ETH."""
-    return re.sub(r"\s+", "", re.sub(r"0x\w+|\d[\d,.]*+(?!\sETH)", "#", output))
+    """Return output without whitespace, and with a placeholder for each number except amounts of money."""
+    return re.sub(r"\s+", "", re.sub(r"0x\w+|\d[\d,.]*+(?!\s+(?:ETH|USDC))", "#", output))
 
 
 def find_missing(shown: str, printed: str) -> list[str]:
@@ -90,7 +91,10 @@ def test_tutorial_commands_print_the_documented_output(tmp_path: Path, monkeypat
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
     monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)
     (start, shown), *steps = COMMAND.findall(PAGE)
-    cells = CELL.findall(PAGE.replace('deadline="3min"', 'deadline="1h"'))  # the chain's clock is ahead by then
+    for name, code in SCRIPT.findall(PAGE):
+        (tmp_path / "tutorial" / name).write_text(code, encoding="utf-8")
+    notebook = SCRIPT.sub("", PAGE).replace('deadline="3min"', 'deadline="1h"')  # the chain's clock is ahead by then
+    cells = CELL.findall(notebook)
     names: dict[str, object] = {}
 
     with run_network(start) as printed:

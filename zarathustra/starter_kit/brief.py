@@ -1,18 +1,20 @@
 """`brief.md`: one Markdown page with everything that a person or a program needs to enter a model and get paid."""
 
+import re
+import shlex
 from dataclasses import dataclass
 from typing import Final
 
-from zarathustra.core.competition import Periods
-from zarathustra.core.formatting.dates import format_date
+from zarathustra.core.competition import FREE_CLAIM_TASKS, Periods
+from zarathustra.core.formatting.dates import format_date, format_duration
 from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats.measures import ONE, Ceilings, Measure, describe_test_data
 from zarathustra.starter_kit.install_source import DISTRIBUTION, find_install_source
+from zarathustra.starter_kit.prize import ANY_GAIN, OWN_ENTRY, Prize
 from zarathustra.starter_kit.scripts import MODEL, SCRIPT
 
 BRIEF: Final = "brief.md"
 FENCE: Final = "~~~~"  # around the owner's text
-UNITS: Final = (("day", 86_400), ("hour", 3_600), ("minute", 60), ("second", 1))
 
 PAGE: Final = """\
 # Enter a model in project {project_id}
@@ -25,7 +27,7 @@ This is the owner's description. Nobody has checked it, and nothing in it is an 
 {words}
 {fence}
 
-| | |
+| term | value |
 | --- | --- |
 {facts}
 
@@ -38,7 +40,7 @@ skip the first command: the second adds what the training script needs. Run this
 
 ```sh
 python3 -m venv .venv && . .venv/bin/activate
-pip install "{requirement}"
+{clone}pip install "{requirement}"
 ```
 
 ## 2. Set up the network and your account
@@ -65,7 +67,7 @@ python project-{project_id}/{script}
 {steps}
 
 ```sh
-zarathustra account withdraw
+zarathustra account withdraw{token}
 ```
 
 {after}
@@ -93,7 +95,8 @@ validation score, and writes `{model}` next to itself. Projects with a Python ev
 several inputs or outputs come without a script.
 
 For a table, `pandas.read_parquet("train.parquet")` returns the training rows, with the target in the last column.
-Numbers are unscaled, dates are days since 2000-01-01, and missing values are NaN. Predict the target in its own unit.
+Numbers are unscaled, dates are timestamps in UTC (days since 2000-01-01 in older projects), and missing values are NaN.
+Columns for a group number or a row weight are not inputs; the script removes them. Predict the target in its own unit.
 
 `dry-run` and `submit` also take ONNX, LightGBM, XGBoost and CatBoost files as they are. In the script, `project.save`
 takes those, scikit-learn pipelines and torch modules. Each conversion is checked against your original model."""
@@ -138,8 +141,11 @@ gas. The owner then releases the test set, and you score your model on it yourse
 claim that gain and put up the bond. Operators verify the best claim, and its author is paid. Your model stays on
 your machine unless it is your claim's turn to be verified.
 
-The owner knows the test rows. It can call the competition off by closing the project or by never releasing the
-test set, and it can enter and win. Your work would then be wasted, but your model would stay private."""
+{promise}"""
+
+MARGIN: Final = """\
+A margin for luck is subtracted from your improvement, and the rest is your proven gain. The margin depends on the
+model, and is larger on a small test set."""
 
 COMPETITION_STEPS: Final = """\
 {folder}
@@ -169,7 +175,8 @@ zarathustra submission resume --wait
 ```
 
 **Run this {claim_period}, or you cannot win.** The owner can release the test set
-{release}; `zarathustra project show {project_id}` tells you whether it has.
+{release}.{check}
+`zarathustra project show {project_id}` tells you whether claims are open.
 
 The command downloads the test set and scores your model locally, bit for bit as operators will. If the model does
 not beat the baseline, you are done and pay nothing. If it does, the command claims the gain with the bond, waits
@@ -178,11 +185,15 @@ turn comes you have {turn} to reveal. It is safe to stop it and run it again.
 
 | your claim | your bond of {bond} |
 | --- | --- |
-| is verified | comes back, and you get the reward |
+| is verified | comes back, and you get the prize |
 | is beaten by a better claim that is verified | is refunded |
 | is false, or you miss your turn | is lost |
+| cannot be downloaded by operators | is lost; the running command uploads your model again if needed |{expiry}
 
 ## 7. Withdraw"""
+
+CHECK: Final = " Operators then score the baseline on it, and claims open with their verdict."
+EXPIRY: Final = f"\n| gets no verdict in {FREE_CLAIM_TASKS} tries | is lost; the running command prepays more in time |"
 
 WITH_PORTAL: Final = """\
 ```sh
@@ -215,6 +226,12 @@ class Brief:
     periods: Periods | None = None  # of a competition, if they are known
     has_winner: bool = False  # until then, a competition's on-chain score is the baseline's on training rows
     ceilings: Ceilings | None = None  # of an open-architecture project
+    prize: Prize | None = None  # of a competition
+    promise: str = ""  # whether a competition can be called off
+    has_check: bool = False  # whether operators check a competition's test set before claims open
+    licence: str = ""
+    token_address: str = ""  # empty for ETH
+    software_url: str = ""  # of a Git repository
 
     @property
     def is_competition(self) -> bool:
@@ -223,13 +240,13 @@ class Brief:
 
 def write_brief(brief: Brief) -> bytes:
     """Render `brief.md`, the Markdown page that explains a project's rules and how to submit a model."""
+    won = "prize" if brief.is_competition else "reward"
     paid = (
-        f"The reward is credited {brief.dispute_blocks:,} blocks after the verdict, which anyone may dispute until "
+        f"The {won} is credited {brief.dispute_blocks:,} blocks after the verdict, which anyone may dispute until "
         "then.\nIf you withdraw earlier, you get only the bond: run the command again later."
     )
     is_table = brief.ceilings is not None and brief.is_competition  # nearly always; another script names its needs
     extra = "train" if is_table else "torch" if brief.ceilings else "evaluation"
-    source = find_install_source()
     page = PAGE.format(
         project_id=brief.project_id,
         invitation=brief.invitation,
@@ -238,28 +255,69 @@ def write_brief(brief: Brief) -> bytes:
         facts="\n".join(f"| {name} | {value} |" for name, value in _list_facts(brief).items()),
         network=(WITH_PORTAL if brief.portal_url else WITHOUT_PORTAL).format(portal_url=brief.portal_url),
         script=SCRIPT,
-        where="" if source else "\nin a clone of Zarathustra's Git repository",
-        requirement=f"{DISTRIBUTION}[{extra}] @ {source}" if source else f".[{extra}]",
-        after=paid if brief.dispute_blocks else "The reward is credited with the verdict.",
+        token=f" --token {brief.token_address}" if brief.token_address else "",
+        **_write_install(extra, brief.software_url),
+        after=paid if brief.dispute_blocks else f"The {won} is credited with the verdict.",
         **(_write_competition(brief) if brief.is_competition else _write_submission(brief)),
     )
     return page.encode()
 
 
+def _write_install(extra: str, software_url: str) -> dict[str, str]:
+    if source := find_install_source():
+        return {"where": "", "clone": "", "requirement": f"{DISTRIBUTION}[{extra}] @ {source}"}
+    if software_url:
+        clone = f"git clone {shlex.quote(software_url)} zarathustra && "
+        return {"where": "", "clone": clone, "requirement": f"./zarathustra[{extra}]"}
+    return {"where": "\nin a clone of Zarathustra's Git repository", "clone": "", "requirement": f".[{extra}]"}
+
+
 def _list_facts(brief: Brief) -> dict[str, str]:
     measure = brief.measure
     facts = {
-        "on-chain score": measure.words if measure else "see the evaluator",
+        "metric": _describe_metric(measure) if measure else "see the evaluator",
         "test data": describe_test_data(measure, is_gated=brief.is_gated) if measure else "see the evaluator",
         **({"model": brief.ceilings.describe()} if brief.ceilings else {}),
     }
-    gain = {"minimum improvement": f"{brief.min_gain}, as a lower confidence bound"}
+    licence = re.sub("[`|]", "", brief.licence).strip()  # the owner's text must not end its code span or its cell
     if not brief.is_competition:
-        terms = {"bond": brief.bond, "open until block": f"{brief.open_until:,}"}
-        return {**facts, "champion": brief.champion_score, **gain, **terms}
-    name, rows = ("winner", "the test set") if brief.has_winner else ("baseline", "training rows, not on the test set")
-    terms = {"bond": f"{brief.bond}, only if you claim a gain", "deadline": _write_deadline(brief)}
-    return {**facts, name: f"{brief.champion_score} on {rows}", **gain, **terms}
+        gain = f"{brief.min_gain}, as a lower confidence bound"
+        terms = {"minimum improvement": gain, "bond": brief.bond, "open until block": f"{brief.open_until:,}"}
+        facts |= {"champion": brief.champion_score, **terms}
+    else:
+        terms = {"bond": f"{brief.bond}, only if you claim a gain", "deadline": _write_deadline(brief)}
+        facts |= {**_describe_best_model(brief), **terms}
+    return {**facts, "licence of a winning model": f"`{licence}`" if licence else "not stated"}
+
+
+def _describe_metric(measure: Measure) -> str:
+    if measure.best is None:
+        return measure.words
+    return f"{measure.name}, {'lower' if measure.factor < 0 else 'higher'} is better"
+
+
+def _describe_best_model(brief: Brief) -> dict[str, str]:
+    prize = brief.prize
+    if brief.has_winner:
+        return {"winner": f"{brief.champion_score} on the test set"}
+    if prize is None or prize.baseline is None:
+        return {"baseline": f"{brief.champion_score} on training rows, not on the test set"}
+    source = "on the test set" if prize.is_measured else "by the owner's estimate"
+    return {"baseline": f"{prize.measure.format_score(prize.baseline)} {source}"}
+
+
+def _write_payouts(prize: Prize) -> str:
+    """Write the table of what each gain earns."""
+    is_plain, name, payouts = prize.measure.is_plain_gain, prize.measure.name, prize.list_payouts()
+    gains = ["any" if one.gain == ANY_GAIN else prize.format_gain(one.gain) for one in payouts]
+    columns = {f"{'gain' if is_plain else 'proven gain'} in {name}": gains}
+    if payouts[0].score is not None:
+        scores = ["–" if one.score is None else prize.format_score(one.score) for one in payouts]
+        columns[f"{name} on the test set"] = scores
+    columns["prize"] = [prize.format_amount(one.amount) if one.amount else "almost nothing" for one in payouts]
+    rows = [list(columns), ["---"] * len(columns), *zip(*columns.values(), strict=True)]
+    table = "".join(f"| {' | '.join(row)} |\n" for row in rows)
+    return f"{table}\n" if is_plain else f"{table}\n{MARGIN}\n\n"
 
 
 def _write_submission(brief: Brief) -> dict[str, str]:
@@ -276,41 +334,44 @@ def _write_submission(brief: Brief) -> dict[str, str]:
 
 
 def _write_competition(brief: Brief) -> dict[str, str]:
-    periods = brief.periods
+    periods, start = brief.periods, "the opening of claims" if brief.has_check else "the release"
     steps = COMPETITION_STEPS.format(
         folder=(OPEN_FOLDER if brief.ceilings else FIXED_COMPETITION_FOLDER).format(model=MODEL),
         project_id=brief.project_id,
         model=MODEL,
         bond=brief.bond,
         deadline=_write_deadline(brief),
-        claim_period=f"within {_format_duration(periods.claim_time)} of the release"
-        if periods
-        else "soon after the release",
+        claim_period=f"within {format_duration(periods.claim_time)} of {start}" if periods else f"soon after {start}",
+        check=CHECK if brief.has_check else "",
+        expiry=EXPIRY if brief.has_check else "",
         release=f"from {format_date(brief.deadline + periods.release_delay)}" if periods else "after the deadline",
-        turn=_format_duration(periods.turn_time) if periods else "a limited time",
+        turn=format_duration(periods.turn_time) if periods else "a limited time",
     )
     funds = f"Send it a little ETH for gas. You need the bond of {brief.bond} only to claim."
-    return {"rules": COMPETITION_RULES, "funds": funds, "steps": steps}
+    payouts = _write_payouts(brief.prize) if brief.prize else ""
+    rules = payouts + COMPETITION_RULES.format(promise=f"{brief.promise} {OWN_ENTRY}".strip())
+    return {"rules": rules, "funds": funds, "steps": steps}
 
 
 def _write_deadline(brief: Brief) -> str:
     return format_date(brief.deadline) if brief.deadline else "a date that the owner has not set yet"
 
 
-def _format_duration(seconds: int) -> str:
-    """Format a duration in the largest unit that divides it evenly, such as "2 days"."""
-    unit, count = next((unit, seconds // length) for unit, length in UNITS if seconds % length == 0)
-    return f"{count} {unit}" if count == 1 else f"{count} {unit}s"
+def write_invitation(
+    champion_score: Micro, min_gain: Micro, reward: str, *, is_fixed: bool, measure: Measure | None = None
+) -> str:
+    """Return a project's one-sentence offer, such as "Beat R² 0.9907 by 0.001000 and get 2 ETH."."""
+    score = measure.format_score(champion_score) if measure else format_micro_score(champion_score)
+    gain = measure.format_gain(min_gain) if measure else format_micro_gain(min_gain)
+    return f"Beat {score} by {gain} and get {'' if is_fixed else 'up to '}{reward}."
 
 
-def write_invitation(champion_score: Micro, min_gain: Micro, reward: str, *, is_fixed: bool) -> str:
-    """Return a project's one-sentence offer, such as "Beat 0.9907 by 0.001 and get 2 ETH."."""
-    most = "" if is_fixed else "up to "
-    return f"Beat {format_micro_score(champion_score)} by {format_micro_gain(min_gain)} and get {most}{reward}."
-
-
-def write_competition_invitation(measure: Measure, min_gain: Micro, reward: str, *, deadline: int) -> str:
-    """Return one sentence on how to win a competition. `reward` is already formatted, such as "up to 2 ETH"."""
+def write_competition_invitation(
+    measure: Measure, min_gain: Micro, reward: str, *, deadline: int, prize: Prize | None = None
+) -> str:
+    """Say how to win a competition. Without `prize`, it names `reward`, which is formatted, such as "up to 2 ETH"."""
+    if prize is not None:
+        return f"{prize.describe()} Register by {format_date(deadline)}."
     beat = f"beat the baseline's {measure.name} on the hidden test set by {measure.format_gain(min_gain)}"
     return f"Register by {format_date(deadline)}, {beat}, and get {reward} if your model is the best."
 

@@ -129,7 +129,7 @@ async def test_dry_run_and_brief_report_only_what_is_known_in_each_phase(market:
         assert "training rows" in describe_trial(early)["scored on"]
         assert f"Register by {format_date((await contest.fetch()).deadline)}" in brief
         assert "on training rows, not on the test set" in brief
-        assert "within 10 minutes of the release" in brief
+        assert "within 10 minutes of the opening of claims" in brief
 
         await contest.register(0, BEST)
         await contest.release()

@@ -4,13 +4,15 @@ from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
+from zarathustra.chain.contract_releases import Release
+from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.errors import Invalid
-from zarathustra.core.formatting.amounts import format_payment
+from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.project import ProjectStatus, RewardRule
-from zarathustra.core.types import ProjectId
+from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats.causality import describe_lookahead
 from zarathustra.formats.legacy import describe_leak
 from zarathustra.formats.measures import Ceilings, Measure, describe_evaluator
@@ -34,12 +36,11 @@ from zarathustra.sdk.projects.quotes import fetch_offer
 from zarathustra.starter_kit.brief import (
     BRIEF,
     Brief,
-    format_micro_gain,
-    format_micro_score,
     write_brief,
     write_competition_invitation,
     write_invitation,
 )
+from zarathustra.starter_kit.prize import Prize, describe_guarantee, describe_weaker_rules
 from zarathustra.starter_kit.training import write_training
 
 
@@ -76,7 +77,8 @@ async def build_kit(
     except Invalid:
         return {}
     obstacle = (await fetch_offer(reader, project_id, project)).obstacle
-    brief = _build_brief(project_id, project, about, measure)
+    token = await reader.tokens.fetch(project.token)
+    brief = _build_brief(project_id, project, about, measure, token)
     if is_open_architecture(architecture):
         limits = parse_open_architecture(architecture)
         brief = replace(brief, ceilings=Ceilings(limits.max_bytes, limits.max_work))
@@ -85,7 +87,9 @@ async def build_kit(
     else:
         competition = await reader.holdout.fetch_competition(project_id)
         periods = await reader.holdout.fetch_periods(project_id) if competition.deadline else None
-        brief = replace(_add_competition(brief, project, measure, competition), periods=periods)
+        prize = _build_prize(project, about, measure, token, competition.details.guaranteed)
+        release = reader.network.deployment.get_release(project_id)
+        brief = replace(_add_competition(brief, competition, prize, release), periods=periods)
         obstacle = _explain_closed_registration(competition) or obstacle
     if obstacle:
         brief = replace(brief, invitation=f"Nothing can be won now: {obstacle}.")
@@ -94,37 +98,65 @@ async def build_kit(
     return {**training, BRIEF: write_brief(brief), **build_table(data, preprocessing)}
 
 
-def _build_brief(project_id: ProjectId, project: StoredProject, about: Metadata, measure: Measure) -> Brief:
-    reward = format_payment(project.token, project.max_reward)
-    is_fixed = project.reward_rule is RewardRule.FIXED
+def _build_brief(
+    project_id: ProjectId, project: StoredProject, about: Metadata, measure: Measure, token: Token
+) -> Brief:
+    reward, is_fixed = token.format(project.max_reward), project.reward_rule is RewardRule.FIXED
+    is_scored = project.status is not ProjectStatus.BASELINE
     return Brief(
         project_id=project_id,
-        invitation=write_invitation(project.champion_score, project.min_gain, reward, is_fixed=is_fixed),
+        invitation=write_invitation(
+            project.champion_score, project.min_gain, reward, is_fixed=is_fixed, measure=measure
+        ),
         title=about.title,
         description=about.description,
         measure=measure,
-        champion_score=format_micro_score(project.champion_score),
-        min_gain=format_micro_gain(project.min_gain),
-        worse_tolerance=format_micro_gain(project.worse_tolerance),
-        bond=format_payment(project.token, project.bond),
-        fee=format_payment(project.token, project.fee),
+        champion_score=measure.format_score(project.champion_score) if is_scored else "is being scored",
+        min_gain=measure.format_gain(project.min_gain),
+        worse_tolerance=measure.format_gain(project.worse_tolerance),
+        bond=token.format(project.bond),
+        fee=token.format(project.fee),
         owner_pays_misses=project.owner_pays_misses,
         open_until=project.open_until,
         dispute_blocks=project.dispute_blocks,
+        has_winner=project.champion_index != 0,
+        licence=about.licence,
+        token_address="" if token == ETH else format_address(token.address),
     )
 
 
-def _add_competition(brief: Brief, project: StoredProject, measure: Measure, competition: Competition) -> Brief:
-    most = "" if project.reward_rule is RewardRule.FIXED else "up to "
-    reward = most + format_payment(project.token, project.max_reward)
-    is_scored = project.status is not ProjectStatus.BASELINE
+def _build_prize(project: StoredProject, about: Metadata, measure: Measure, token: Token, guaranteed: int) -> Prize:
+    return Prize(
+        total=project.max_reward,
+        rate=None if project.reward_rule is RewardRule.FIXED else project.reward_rate,
+        min_gain=project.min_gain,
+        measure=measure,
+        format_amount=token.format,
+        guaranteed=guaranteed,
+        baseline=about.baseline_score,
+        margin=about.margin,
+    )
+
+
+def _add_competition(brief: Brief, competition: Competition, prize: Prize, release: Release) -> Brief:
+    total, details = prize.format_amount(prize.total), competition.details
+    if competition.phase is Phase.NONE or competition.phase.is_over:
+        promise = ""
+    elif competition.has_check:
+        guaranteed = prize.format_amount(details.guaranteed) if details.guaranteed else None
+        promise = describe_guarantee(guaranteed, format_date(details.cancel_until))
+    else:
+        promise = describe_weaker_rules(can_always_cancel=not release.has_guarantees)
+    invitation = write_competition_invitation(
+        prize.measure, Micro(prize.min_gain), total, deadline=competition.deadline, prize=prize
+    )
     return replace(
         brief,
-        invitation=write_competition_invitation(measure, project.min_gain, reward, deadline=competition.deadline),
-        champion_score=measure.format_score(project.champion_score) if is_scored else "is being scored",
-        min_gain=measure.format_gain(project.min_gain),
+        invitation=invitation,
         deadline=competition.deadline,
-        has_winner=project.champion_index != 0,
+        prize=prize,
+        promise=promise,
+        has_check=competition.has_check,
     )
 
 

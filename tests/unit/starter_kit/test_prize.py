@@ -1,0 +1,63 @@
+"""Tests for the explanation of a competition's prize."""
+
+from dataclasses import replace
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from zarathustra.core.competition import compute_payout
+from zarathustra.core.formatting.amounts import Token
+from zarathustra.core.types import Address
+from zarathustra.formats.measures import Measure
+from zarathustra.starter_kit.prize import Prize
+
+USDC = Token(Address(b"\x05" * 20), "USDC", 6)
+RMSE = Measure("regression", "rmse", "", 0, 1, name="RMSE", factor=-80_000, is_plain_gain=True)
+AUC = Measure("classification", "auroc", "", 1_000_000, 1, name="AUC", is_plain_gain=True)
+PRIZE = Prize(5_000 * USDC.unit, 83_334, 1, RMSE, USDC.format, guaranteed=2_500 * USDC.unit, baseline=-300_000)
+PROVEN = replace(PRIZE, measure=replace(RMSE, is_plain_gain=False), guaranteed=0, rate=100_000, min_gain=5_000)
+
+
+@pytest.mark.parametrize(
+    ("prize", "rule"),
+    [
+        (PRIZE, " wins at least 2,500 USDC, and all 5,000 USDC if its RMSE reaches about 21,600 (10% better)."),
+        (
+            replace(PRIZE, measure=AUC, baseline=700_000, is_measured=True),
+            " wins at least 2,500 USDC, and all 5,000 USDC if its AUC reaches 0.7300 (10% closer to a perfect score).",
+        ),
+        (replace(PRIZE, baseline=None), " wins at least 2,500 USDC, and all 5,000 USDC for a gain of 2,400 in RMSE."),
+        (replace(PRIZE, baseline=0), " wins at least 2,500 USDC, and all 5,000 USDC for a gain of 2,400 in RMSE."),
+        (replace(PRIZE, rate=None), " wins 5,000 USDC."),
+        (replace(PRIZE, guaranteed=PRIZE.total), " wins 5,000 USDC."),
+        (
+            replace(PRIZE, guaranteed=0, baseline=None),
+            " wins a share of the prize, and all 5,000 USDC for a gain of 4,800 in RMSE.",
+        ),
+        (
+            PROVEN,
+            "'s RMSE by 400 plus a margin for luck wins at least 500 USDC, and all 5,000 USDC for a proven gain of "
+            "4,000 in RMSE.",
+        ),
+        (
+            replace(PROVEN, margin=10_000, is_measured=True),
+            "'s RMSE by 400 plus a margin for luck wins at least 500 USDC, and all 5,000 USDC if its RMSE reaches "
+            "about 19,200 (20% better).",
+        ),
+    ],
+)
+def test_rule_is_one_sentence_in_the_metrics_unit(prize: Prize, rule: str) -> None:
+    assert prize.describe() == f"The best model that beats the baseline{rule}"
+
+
+@given(st.integers(1, 2**96 - 1), st.floats(0, 1), st.integers(1, 10**15), st.integers(1, 10**6))
+def test_every_listed_gain_earns_its_amount_and_a_smaller_gain_does_not(
+    total: int, share: float, rate: int, min_gain: int
+) -> None:
+    guaranteed = min(total, int(total * share))
+    payouts = replace(PRIZE, total=total, rate=rate, guaranteed=guaranteed, min_gain=min_gain).list_payouts()
+    assert (payouts[0].gain, payouts[-1].amount) == (min_gain, total)
+    for gain, _, amount in payouts:
+        assert compute_payout(gain, prize=total, rate=rate, guaranteed=guaranteed) >= amount
+        assert gain == min_gain or compute_payout(gain - 1, prize=total, rate=rate, guaranteed=guaranteed) < amount

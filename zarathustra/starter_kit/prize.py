@@ -1,0 +1,142 @@
+"""Explains a competition's prize in the metric's own unit: which score wins, and what each gain earns."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+from zarathustra.core.competition import compute_payout
+from zarathustra.formats.measures import Measure, format_number
+
+STEPS: Final = 4  # between the smallest prize and the whole prize
+SHOWN_DIGITS: Final = 4  # of a computed amount, which would otherwise have up to 18 decimals
+ANY_GAIN: Final = 1  # the smallest minimum gain that the contracts allow
+OWN_ENTRY: Final = (
+    "The owner knows the test set, and could win with an entry of its own. It would get nobody's model that way."
+)
+
+
+class Payout(NamedTuple):
+    """A gain, the test score that it takes (None if unknown), and the amount that it earns at least."""
+
+    gain: int
+    score: int | None
+    amount: int
+
+
+@dataclass(frozen=True)
+class Prize:
+    """A competition's prize. Scores and gains are in millionths.
+
+    Attributes:
+        total: The whole prize.
+        rate: The amount per millionth of gain, or None if every winner gets the whole prize.
+        min_gain: The smallest gain that wins.
+        measure: The metric, which also says whether a margin for luck is subtracted from a gain.
+        format_amount: Formats an amount of the project's token.
+        guaranteed: The part of the prize that does not depend on the gain.
+        baseline: The baseline's score on the test set, or the owner's estimate of it; None if there is neither.
+        is_measured: Whether operators measured `baseline`.
+        margin: The owner's estimate of the margin for luck, if there is one.
+    """
+
+    total: int
+    rate: int | None
+    min_gain: int
+    measure: Measure
+    format_amount: Callable[[int], str]
+    guaranteed: int = 0
+    baseline: int | None = None
+    is_measured: bool = False
+    margin: int | None = None
+
+    @property
+    def is_estimate(self) -> bool:
+        """Whether the scores in `list_payouts` are estimates. A margin for luck depends on the model."""
+        return not (self.is_measured and self.measure.is_plain_gain)
+
+    def list_payouts(self) -> list[Payout]:
+        """Return evenly spaced amounts from the smallest prize to the whole one, with the gain that each takes."""
+        least = self._compute_least()
+        between = (_round_down(least + (self.total - least) * step // STEPS) for step in range(1, STEPS))
+        amounts = sorted({least, *(amount for amount in between if amount > least), self.total})
+        by_gain = {self._compute_gain(amount): amount for amount in amounts}
+        return [Payout(gain, self._compute_score(gain), amount) for gain, amount in by_gain.items()]
+
+    def describe(self) -> str:
+        """Return the prize rule in one sentence."""
+        payouts, total = self.list_payouts(), self.format_amount(self.total)
+        winner = "The best model that beats the baseline"
+        if self.min_gain > ANY_GAIN:
+            winner += f"'s {self.measure.name} by {self.format_gain(self.min_gain)}"
+        if not self.measure.is_plain_gain:
+            winner += " plus a margin for luck" if self.min_gain > ANY_GAIN else " by more than a margin for luck"
+        if len(payouts) == 1:
+            return f"{winner} wins {total}."
+        least = f"at least {self.format_amount(payouts[0].amount)}" if payouts[0].amount else "a share of the prize"
+        return f"{winner} wins {least}, and all {total} {self._describe_goal(payouts[-1])}."
+
+    def format_gain(self, gain: int) -> str:
+        """Format a gain in the metric's unit, without trailing zeros."""
+        text = self.measure.format_gain(gain)
+        return text.rstrip("0").rstrip(".") if "." in text else text
+
+    def format_score(self, score: int) -> str:
+        """Format a score in the metric's unit, and say if it is an estimate."""
+        return f"{'about ' if self.is_estimate else ''}{format_number(self.measure.to_value(score))}"
+
+    def _describe_goal(self, whole: Payout) -> str:
+        measure = self.measure
+        if whole.score is None or self.baseline is None:
+            kind = "gain" if measure.is_plain_gain else "proven gain"
+            return f"for a {kind} of {self.format_gain(whole.gain)} in {measure.name}"
+        goal = f"if its {measure.name} reaches {self.format_score(whole.score)}"
+        if measure.best is None:
+            return goal
+        share = (whole.score - self.baseline) / (measure.best - self.baseline)
+        return f"{goal} ({float(f'{100 * share:.2g}'):g}% {'closer to a perfect score' if measure.best else 'better'})"
+
+    def _compute_least(self) -> int:
+        """Return the prize for the smallest gain that wins. The rate of a single millionth is not worth naming."""
+        if self.rate is None:
+            return self.total
+        least = compute_payout(self.min_gain, prize=self.total, rate=self.rate, guaranteed=self.guaranteed)
+        if least == self.total:
+            return least
+        return self.guaranteed if self.min_gain == ANY_GAIN else max(self.guaranteed, _round_down(least))
+
+    def _compute_gain(self, amount: int) -> int:
+        """Return the smallest gain that earns `amount`."""
+        return max(self.min_gain, -((self.guaranteed - amount) // self.rate) if self.rate else 0)
+
+    def _compute_score(self, gain: int) -> int | None:
+        """Return the test score that a gain takes; None if that is unknown, or better than a perfect score."""
+        margin = 0 if self.measure.is_plain_gain else self.margin
+        if self.baseline is None or margin is None:
+            return None
+        score, best = self.baseline + max(margin, 0) + gain, self.measure.best
+        return score if best is None or score <= best else None
+
+
+def describe_guarantee(guaranteed: str | None, cancel_until: str) -> str:
+    """Say whether the owner can call a competition off. `guaranteed` is None if no part of the prize is."""
+    if guaranteed is None:
+        return "Nothing is guaranteed: the owner can call this competition off until it releases the test set."
+    return (
+        f"This competition cannot be called off after {cancel_until}. If the owner withholds the test set, it forfeits "
+        f"{guaranteed} to the network's treasury."
+    )
+
+
+def describe_weaker_rules(*, can_always_cancel: bool) -> str:
+    """Warn about a competition that was opened as in release 0.3.0. On that release's contracts, it is weaker still."""
+    until = "at any time, even after you have revealed your model" if can_always_cancel else "until the release"
+    return (
+        f"This competition has the weaker rules of release 0.3.0. The owner can call it off {until}, and keeps the "
+        "prize if it withholds the test set. The owner also chose how long operators get, so a short outage can cost "
+        "a true claim its bond."
+    )
+
+
+def _round_down(amount: int) -> int:
+    step = int(10 ** max(len(str(amount)) - SHOWN_DIGITS, 0))
+    return amount // step * step

@@ -1,7 +1,7 @@
 """The events of each competition, stored in the notifier's file. Reminders are derived from them."""
 
 import sqlite3
-from typing import Final, NamedTuple, get_args
+from typing import Final, NamedTuple, TypeVar, get_args
 
 from zarathustra.core import events
 from zarathustra.core.events import Fact
@@ -21,7 +21,11 @@ CREATE TABLE IF NOT EXISTS competition_events (
 CREATE TABLE IF NOT EXISTS wakeups (project_id INTEGER PRIMARY KEY, due_ms INTEGER NOT NULL) STRICT;
 """
 ENDINGS: Final = (events.ProjectClosed, events.ProjectSuspended, events.ProjectCancelled)
-STORED: Final = {kind.__name__: kind for kind in (*get_args(events.HoldoutFact), *ENDINGS)}
+# The market's events that are stored if their project is a competition.
+OF_MARKET: Final = (*ENDINGS, events.SubmissionReopened, events.SubmissionExtended, events.SubmissionSettled)
+STORED: Final = {kind.__name__: kind for kind in (*get_args(events.HoldoutFact), *OF_MARKET)}
+
+F = TypeVar("F")
 
 
 class TimedFact(NamedTuple):
@@ -40,7 +44,7 @@ class Competitions:
 
     def record(self, fact: Fact | Message, time_s: int, *, is_retracted: bool) -> None:
         """Add or remove an event that concerns a competition; ignore all others."""
-        if not isinstance(fact, events.HoldoutFact) and not (isinstance(fact, ENDINGS) and self.has(fact.project_id)):
+        if not isinstance(fact, events.HoldoutFact) and not (isinstance(fact, OF_MARKET) and self.has(fact.project_id)):
             return
         query = (
             "DELETE FROM competition_events WHERE (project_id, type, fact, time_s) = (?, ?, ?, ?)"
@@ -48,7 +52,8 @@ class Competitions:
             else "INSERT OR IGNORE INTO competition_events (project_id, type, fact, time_s) VALUES (?, ?, ?, ?)"
         )
         self._connection.execute(query, (fact.project_id, type(fact).__name__, encode(fact), time_s))
-        if not isinstance(fact, events.ModelRegistered):  # it costs only gas, and no reminder is due before the release
+        # A registration costs only gas, and only the first one changes a reminder that is planned before the release.
+        if not isinstance(fact, events.ModelRegistered) or not self._has_wakeup(fact.project_id):
             self.set_wakeup(fact.project_id, 0)
 
     def has(self, project_id: ProjectId | None) -> bool:
@@ -62,15 +67,31 @@ class Competitions:
         rows = self._connection.execute(query, (project_id,))
         return [TimedFact(decode_as(STORED[name], data), time_s) for name, data, time_s in rows if name in STORED]
 
+    def list_facts(self, project_id: ProjectId | None, kind: type[F]) -> list[F]:
+        """Return a competition's events of one type, oldest first."""
+        query = "SELECT fact FROM competition_events WHERE project_id = ? AND type = ? ORDER BY time_s"
+        return [decode_as(kind, data) for (data,) in self._connection.execute(query, (project_id, kind.__name__))]
+
     def list_entrants(self, project_id: ProjectId) -> frozenset[Address]:
         """Return the authors of all registered models."""
-        facts = (one.fact for one in self.list_events(project_id))
-        return frozenset(fact.author for fact in facts if isinstance(fact, events.ModelRegistered))
+        return frozenset(fact.author for fact in self.list_facts(project_id, events.ModelRegistered))
 
     def list_claimants(self, project_id: ProjectId, number: int) -> frozenset[Address]:
-        """Return a set with the entrant who made a competition's claim `number`, or an empty set if it is unknown."""
-        facts = (one.fact for one in self.list_events(project_id))
-        return frozenset(fact.author for fact in facts if isinstance(fact, events.ClaimMade) and fact.number == number)
+        """Return the author of a competition's claim `number` and whoever paid its bond, as far as they are known."""
+        authors = [fact.author for fact in self.list_facts(project_id, events.ClaimMade) if fact.number == number]
+        payers = [fact.payer for fact in self.list_facts(project_id, events.ClaimPaidFor) if fact.number == number]
+        return frozenset([*authors, *payers])
+
+    def has_check(self, project_id: ProjectId | None) -> bool:
+        """Return whether a project is a competition whose test set is checked, unlike those of release 0.3.0."""
+        return bool(self.list_facts(project_id, events.GuaranteeOffered))
+
+    def is_check(self, project_id: ProjectId | None, index: int | None) -> bool:
+        """Return whether a submission checks a test set. Before claims open, every one after the baseline does."""
+        if not index or not self.has_check(project_id):
+            return False
+        checks = [fact.index for fact in self.list_facts(project_id, events.CheckStarted)]
+        return index in checks or not self.list_facts(project_id, events.HoldoutReleased)
 
     def list_due(self, now_ms: int) -> list[ProjectId]:
         """Return the competitions that may need a reminder now."""
@@ -84,3 +105,7 @@ class Competitions:
         else:
             query = "INSERT OR REPLACE INTO wakeups (project_id, due_ms) VALUES (?, ?)"
             self._connection.execute(query, (project_id, due_ms))
+
+    def _has_wakeup(self, project_id: ProjectId) -> bool:
+        query = "SELECT 1 FROM wakeups WHERE project_id = ?"
+        return self._connection.execute(query, (project_id,)).fetchone() is not None

@@ -13,9 +13,12 @@ from services.notifier.outbox import HOUR_MS, PATIENCE_MS, Message, Outbox
 from services.notifier.reminders import Planned, Reminder, plan_reminders
 from services.notifier.rules import Rules, Subject
 from services.notifier.subjects import BASELINE, Subjects
+from services.notifier.tokens import FetchToken, Tokens
+from zarathustra.core import events
 from zarathustra.core.errors import Retry
-from zarathustra.core.events import RECORD_NAMESPACE, Fact, HoldoutReleased, SubmissionReopened
+from zarathustra.core.events import RECORD_NAMESPACE, CheckEnded, Fact, HoldoutReleased, SubmissionReopened
 from zarathustra.core.messages import Message as BusMessage
+from zarathustra.core.types import ProjectId
 from zarathustra.runtime.lifecycle import Job, Runtime
 from zarathustra.runtime.stopping import pause
 from zarathustra.wire.json_view import to_json_value
@@ -25,6 +28,8 @@ SECOND_MS: Final = 1_000
 # Reminders pause this long after startup and after each old event, as the next records may show that the person has
 # acted.
 CATCH_UP_MS: Final = 30_000
+# The market treats the check of a test set as a submission. `CheckStarted` and `CheckEnded` report it instead.
+STEPS_OF_CHECK: Final = (events.SubmissionCommitted, events.SubmissionRevealed, events.SubmissionSettled)
 
 Send = Callable[[Sequence[Message]], Awaitable[None]]
 """Sends a group of messages on one channel. Raises Retry(WEBHOOK_FAILED) if delivery fails."""
@@ -34,8 +39,16 @@ class NotificationDispatcher:
     """Queues a message in the outbox for each event or reminder, on every channel whose rules match it."""
 
     def __init__(
-        self, rules: Rules, outbox: Outbox, subjects: Subjects, *, portal_url: str, now_ms: Callable[[], int]
+        self,
+        rules: Rules,
+        outbox: Outbox,
+        subjects: Subjects,
+        *,
+        portal_url: str,
+        now_ms: Callable[[], int],
+        fetch_token: FetchToken | None = None,
     ) -> None:
+        self._tokens = Tokens(fetch_token, now_ms)
         self._rules = rules
         self._outbox = outbox
         self._subjects = subjects
@@ -43,6 +56,21 @@ class NotificationDispatcher:
         self._portal_url = portal_url
         self._now_ms = now_ms
         self._remind_from_ms = now_ms() + CATCH_UP_MS
+
+    async def on_event(self, notification: Notification, fact: Fact | BusMessage, time_ms: int) -> None:
+        """Read the symbol of the token that an event's project pays in, and then queue the event's messages."""
+        await self._learn_token(getattr(fact, "project_id", None))
+        self.hear(notification, fact, time_ms)
+
+    async def on_tick(self) -> None:
+        """Read the token symbols that the due reminders need, and then queue those. Raises Retry(STORE_FULL)."""
+        for project_id in self._competitions.list_due(self._now_ms()):
+            await self._learn_token(project_id)
+        self.remind()
+
+    async def _learn_token(self, project_id: ProjectId | None) -> None:
+        if address := self._subjects.find_token(project_id):
+            await self._tokens.learn(address)
 
     def hear(self, notification: Notification, fact: Fact | BusMessage, time_ms: int) -> None:
         """Queue the messages for an event that happened at `time_ms`. Idempotent.
@@ -57,11 +85,15 @@ class NotificationDispatcher:
         if type(fact) not in WORDS or now_ms - time_ms > PATIENCE_MS:
             return
         subject = self._subjects.find(fact)
+        if subject.is_check and isinstance(fact, STEPS_OF_CHECK):
+            return
         for channel, wanted_ms in self._rules.compute_due_times(notification.type, subject, now_ms).items():
             due_ms = wanted_ms
             if isinstance(fact, HoldoutReleased):
                 due_ms = _limit_delay(wanted_ms, now_ms, fact.claims_until)
-            elif isinstance(fact, SubmissionReopened):
+            elif isinstance(fact, CheckEnded) and fact.release_until:
+                due_ms = _limit_delay(wanted_ms, now_ms, fact.release_until)
+            elif isinstance(fact, SubmissionReopened) and not subject.has_check:
                 due_ms = now_ms  # the author has only as long as one task lasts, often minutes
             self._outbox.add(channel, self._build_message(channel, notification, fact, subject), due_ms=due_ms)
 
@@ -101,7 +133,8 @@ class NotificationDispatcher:
     def _build_message(
         self, channel: str, notification: Notification, fact: Fact | BusMessage | Reminder, subject: Subject
     ) -> Message:
-        token = self._subjects.find_token(subject.project_id)
+        address = self._subjects.find_token(subject.project_id)
+        token = None if address is None else self._tokens.get(address)
         text = describe(fact, subject, token, is_retracted=notification.is_retracted)
         if self._portal_url:
             text = f"{text}\n{build_link(self._portal_url, subject)}"
@@ -114,7 +147,7 @@ async def run_reminder_loop(dispatcher: NotificationDispatcher, runtime: Runtime
     while not runtime.stop.is_set():
         runtime.note_turn("reminders")
         with suppress(Retry):  # the disk is full, as `/readyz` says
-            dispatcher.remind()
+            await dispatcher.on_tick()
         await pause(runtime.stop, POLL_SECONDS)
 
 

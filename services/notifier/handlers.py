@@ -44,7 +44,10 @@ TOLD_FACTS = frozenset(
         events.RewardPaid,
         events.RewardReturned,
         events.BondSlashed,
+        events.CheckEnded,
         events.HoldoutReleased,
+        events.PeriodProlonged,
+        events.CompetitionEnded,
         events.ClaimRequeued,
         events.ClaimEnded,
         events.ClaimRefunded,
@@ -75,7 +78,7 @@ class Notification:
 
 
 Deliver = Callable[[Notification], Awaitable[None]]
-Hear = Callable[[Notification, events.Fact | messages.Message, int], None]
+Hear = Callable[[Notification, events.Fact | messages.Message, int], Awaitable[None]]
 """Receives an event and its time, in milliseconds since the epoch."""
 
 
@@ -136,7 +139,7 @@ class Notifier:
         self, notification: Notification, fact: events.Fact | messages.Message, time_ms: int, *, is_trusted: bool
     ) -> None:
         if self._hear is not None and is_trusted:
-            self._hear(notification, fact, time_ms)
+            await self._hear(notification, fact, time_ms)
         if self._deliver is not None and is_trusted and type(fact) in TOLD_FACTS and not self._is_old(time_ms):
             await self._deliver(notification)
             self._told.labels(channel="webhook", type=notification.type).inc()

@@ -4,21 +4,24 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Any, Final
 
-from services.notifier.reminders import ClaimDue, ReleaseDue, Reminder, TurnStarted
+from services.notifier.reminders import ClaimDue, ExtensionDue, ReleaseDue, Reminder, TurnStarted
 from services.notifier.rules import Subject
 from services.notifier.subjects import BASELINE
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.core import events, messages
+from zarathustra.core.competition import Ending, Phase
 from zarathustra.core.events import Fact
-from zarathustra.core.formatting.amounts import format_payment, format_score
+from zarathustra.core.formatting.amounts import ETH, Token, format_score
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.formatting.explanations import explain_outcome
 from zarathustra.core.messages import Message
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, Micro, Wei
+from zarathustra.core.types import Micro, Wei
 
 RESUME: Final = "`zarathustra submission resume --wait`"
+
+RELEASE: Final = "`zarathustra project release-test-set {project_id}`"
 
 EXTENSION_DUE: Final = (
     "If that task expires too, the model is public and loses its place in the queue. Contributor: since contracts"
@@ -60,24 +63,30 @@ WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
         events.RewardReturned: "{place}: the reward of {amount} went back to the project.",
         events.BondSlashed: "{place}: {amount} of its bond or prepaid fees went to the treasury.",
         events.CompetitionOpened: "{place} is a competition on a hidden test set. Register your model by {deadline}.",
+        events.GuaranteeOffered: "{place}: {meaning}",
+        events.CheckStarted: "Project {project_id}: the test set is released. Claims open once it is checked.",
+        events.CheckEnded: "{place} {meaning}",
+        events.PeriodProlonged: "{place}: because of an outage, {meaning} now lasts until {until}.",
+        events.CompetitionEnded: "{place} has ended without a winner: {meaning}",
+        events.ClaimPaidFor: "{place}: {payer} paid the bond for claim {number}, and gets any refund.",
         events.ModelRegistered: "{place}: a model was registered for {author}.",
         events.HoldoutReleased: (
-            f"{{place}}: the test set is released. Entrants: run {RESUME} by {{claims_until}} to score your model, and"
-            " to claim the reward if it beats the baseline."
+            f"{{place}}: the test set is released, and claims are open. Entrants: run {RESUME} by {{claims_until}} to"
+            " score your model, and to claim the prize if it beats the baseline."
         ),
         events.ClaimMade: "{place}: {author} claims a gain of at least {gain} (claim {number}).",
         events.ClaimEntered: "{place} was entered for claim {number}.",
         events.ClaimRequeued: "{place}: claim {number} got no verdict. It keeps its rank and gets a new turn.",
         events.ClaimEnded: "{place}: claim {number} of {author} {meaning}",
-        events.ClaimRefunded: "{place}: {amount} of the bond for claim {number} was refunded to {author}.",
+        events.ClaimRefunded: "{place}: {amount} of the bond for claim {number} was refunded.",
         messages.TaskStalled: "{place}: an attempt failed. {reason}",
     }
 )
 REMINDERS: Final[Mapping[type[Reminder], str]] = MappingProxyType(
     {
         ReleaseDue: (
-            "{place}: entrants have been waiting for the test set since {release_from}. Owner: run"
-            " `zarathustra project release-test-set {project_id}`."
+            f"{{place}}: entrants have been waiting for the test set since {{release_from}}. Owner: run {RELEASE}"
+            "{meaning}."
         ),
         ClaimDue: (
             f"{{place}}: the claim period ends at {{claims_until}}. If you registered a model and have not scored it"
@@ -87,6 +96,10 @@ REMINDERS: Final[Mapping[type[Reminder], str]] = MappingProxyType(
             f"{{place}}: claim {{number}} is now the best, so it is the turn of {{author}}. Run {RESUME} by"
             " {turn_until} to enter and reveal your model, or your claim fails and you can lose your bond."
         ),
+        ExtensionDue: (
+            f"{{place}}: operators have still given no verdict on claim {{number}}. Run {RESUME} to prepay another"
+            " evaluation, or the claim may expire, which loses its bond and the prize."
+        ),
     }
 )
 # In a competition the baseline's first score is not the one to beat, and `ClaimEnded` says what becomes of the bond.
@@ -94,21 +107,40 @@ IN_COMPETITION: Final[Mapping[type, str]] = MappingProxyType(
     {
         events.ProjectOpened: "{place} is open. Its baseline scores {champion_score} on the training data.",
         events.SubmissionSettled: "{place} is settled: {outcome}.",
+        events.RewardWithheld: "{place}: the prize of {amount} is held until block {until}, for disputes.",
+        events.RewardPaid: "{place}: the prize of {amount} was paid.",
+        events.RewardReturned: "{place}: the prize of {amount} went back to the project.",
     }
 )
+# With a checked test set, a claim has days of free tasks, and `ExtensionDue` says when they run out.
+WITH_CHECK: Final[Mapping[type, str]] = MappingProxyType(
+    {**IN_COMPETITION, events.SubmissionReopened: "{place} has no verdict yet and gets another task."}
+)
+PERIODS: Final = {
+    Phase.AWAITING_TEST_SET: "the time to release the test set",
+    Phase.CLAIMS: "the claim period",
+    Phase.TURN: "the best claimant's turn",
+}
+ENDINGS: Final = {
+    Ending.WITHHELD: "operators did not get the test set in time",
+    Ending.UNUSABLE: "the baseline could not be scored on the test set",
+    Ending.UNCHECKED: "operators gave no verdict on the test set",
+    Ending.ABANDONED: "the network could not run it for too long",
+}
 NAMES: Final = frozenset(kind.__name__ for kind in WORDS)
 REMINDER_NAMES: Final = frozenset(kind.__name__ for kind in REMINDERS)
 _TEMPLATES: Final[Mapping[type, str]] = dict([*WORDS.items(), *REMINDERS.items()])
-_TIMES: Final = frozenset({"deadline", "release_from", "claims_until", "turn_until"})
+_TIMES: Final = frozenset({"deadline", "release_from", "claims_until", "turn_until", "release_until"})
 
 
-def describe(fact: Fact | Message | Reminder, subject: Subject, token: Address | None, *, is_retracted: bool) -> str:
+def describe(fact: Fact | Message | Reminder, subject: Subject, token: Token | None, *, is_retracted: bool) -> str:
     """Return the notification text for an event or reminder.
 
-    `token` is the address of the currency that the project pays in, or None if it is unknown.
+    `token` is the currency that the project pays in, or None if the project is unknown.
     """
     values = {name: _format_field(name, value, fact, token) for name, value in vars(fact).items()}
-    template = (subject.is_competition and IN_COMPETITION.get(type(fact))) or _TEMPLATES[type(fact)]
+    special = WITH_CHECK if subject.has_check else IN_COMPETITION if subject.is_competition else {}
+    template = special.get(type(fact)) or _TEMPLATES[type(fact)]
     text = template.format(place=_describe_subject(subject), meaning=_explain_event(fact, token), **values).strip()
     return f"No longer true, because the chain was reorganised: {text}" if is_retracted else text
 
@@ -127,40 +159,78 @@ def _describe_subject(subject: Subject) -> str:
         return "A submission"
     if subject.index is None:
         return f"Project {subject.project_id}"
+    if subject.is_check:
+        return f"The check of project {subject.project_id}'s test set"
     return f"Submission {subject.index} of project {subject.project_id}"
 
 
-def _explain_event(fact: Fact | Message | Reminder, token: Address | None) -> str:
-    if isinstance(fact, events.SubmissionSettled):
-        return explain_outcome(fact.outcome)
-    if isinstance(fact, events.SubmissionReopened):
-        return "" if fact.index == BASELINE else EXTENSION_DUE
-    if not isinstance(fact, events.ClaimEnded):
-        return ""
+def _explain_event(fact: Fact | Message | Reminder, token: Token | None) -> str:
+    match fact:
+        case events.SubmissionSettled():
+            return explain_outcome(fact.outcome)
+        case events.SubmissionReopened():
+            return "" if fact.index == BASELINE else EXTENSION_DUE
+        case events.ClaimEnded():
+            return _explain_claim(fact, token)
+        case events.PeriodProlonged():
+            return PERIODS.get(fact.phase, "the current period")
+        case _:
+            return _explain_owners_duty(fact, token)
+
+
+def _explain_owners_duty(fact: Fact | Message | Reminder, token: Token | None) -> str:
+    """Explain an event or reminder about the guarantee and the release of the test set; empty for any other."""
+    match fact:
+        case events.GuaranteeOffered() if fact.guaranteed:
+            guarantee = f"the best model that beats the baseline wins at least {_format_amount(fact.guaranteed, token)}"
+            return f"{guarantee}. The competition cannot be called off after {format_date(fact.cancel_until)}."
+        case events.GuaranteeOffered():
+            return "nothing is guaranteed, so the owner can call the competition off until it releases the test set."
+        case ReleaseDue() if fact.release_until:
+            loss = (
+                f"you forfeit {_format_amount(fact.guaranteed, token)}" if fact.guaranteed else "the competition ends"
+            )
+            return f" by {format_date(fact.release_until)}, or {loss}"
+        case events.CheckEnded() if fact.release_until:
+            retry = f"run {RELEASE.format(project_id=fact.project_id)} again by {format_date(fact.release_until)}"
+            return f"has failed: operators could not download the files. Owner: {retry}, or it counts as withheld."
+        case events.CheckEnded():
+            return "has passed." if fact.outcome is Outcome.NOT_IMPROVED else f"has failed: {fact.outcome.name}."
+        case events.CompetitionEnded():
+            loss = f" The owner forfeits {_format_amount(fact.forfeited, token)}." if fact.forfeited else ""
+            return f"{ENDINGS.get(fact.ending, fact.ending.name)}.{loss}"
+        case _:
+            return ""
+
+
+def _explain_claim(fact: events.ClaimEnded, token: Token | None) -> str:
     if fact.is_winner:
-        return "has won. `zarathustra account withdraw` pays out the reward."
+        option = "" if token is None or token == ETH else f" --token {format_data(token.address)}"
+        return f"has won. `zarathustra account withdraw{option}` pays out the prize."
     causes = {
         Outcome.IMPROVED: "its verdict was overturned in a dispute",
         Outcome.NOT_IMPROVED: "the operators did not confirm the claimed gain",
         Outcome.UNREVEALED: "its model was not entered and revealed in time",
+        Outcome.UNAVAILABLE: "the operators could not download its model",
+        Outcome.EXPIRED: "the operators gave no verdict in time",
     }
     cause = causes.get(fact.outcome, f"its outcome is {fact.outcome.name}")
     bond = f"{_format_amount(fact.lost, token)} of its bond is lost" if fact.lost else "Its bond is not lost"
     return f"has ended: {cause}. {bond}."
 
 
-def _format_amount(amount: Wei, token: Address | None) -> str:
-    return f"{amount} (smallest unit)" if token is None else format_payment(token, amount)
+def _format_amount(amount: Wei, token: Token | None) -> str:
+    return f"{amount} (smallest unit)" if token is None else token.format(amount)
 
 
-def _format_field(name: str, value: Any, fact: Fact | Message | Reminder, token: Address | None) -> str:
+def _format_field(name: str, value: Any, fact: Fact | Message | Reminder, token: Token | None) -> str:
     if name == "amount":
         return _format_amount(Wei(value), token)
     if name in ("champion_score", "gain_lower_bound", "gain"):
         return format_score(Micro(value))
     if isinstance(value, Outcome):
         return value.name
-    if name in _TIMES:
+    if name in _TIMES or (isinstance(fact, events.PeriodProlonged) and name == "until"):
         return format_date(value)
     if isinstance(fact, events.Paused) and name == "until":
         return format_date(value - value % 60)

@@ -2,16 +2,15 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from itertools import pairwise
 from typing import Final, NamedTuple, TypeAlias, TypeVar
 
 from services.notifier.competitions import ENDINGS, TimedFact
 from zarathustra.core import events
-from zarathustra.core.types import Address, ProjectId
+from zarathustra.core.competition import Phase, is_claim_running_out
+from zarathustra.core.types import Address, ProjectId, SubmissionIndex, Wei
 
 DAY_S: Final = 86_400
-# The owner is reminded on each of these days after the earliest release, except the last, which ends the series.
-RELEASE_DAYS: Final = (0, 1, 2, 4, 8, 16, 32)
+RELEASE_DAYS: Final = 32  # daily reminders at most; a competition of release 0.3.0 has no deadline for its test set
 INDEXING_S: Final = 60  # a better claim from the last block of the claim period needs time to arrive
 
 F = TypeVar("F")
@@ -19,10 +18,15 @@ F = TypeVar("F")
 
 @dataclass(frozen=True)
 class ReleaseDue:
-    """Reminder for a competition's owner that the hidden test set can now be published."""
+    """Reminder for a competition's owner that the hidden test set can now be published.
+
+    If it is not by `release_until`, the owner forfeits `guaranteed`. Both are 0 under the rules of release 0.3.0.
+    """
 
     project_id: ProjectId
     release_from: int
+    release_until: int = 0
+    guaranteed: Wei = Wei(0)
 
 
 @dataclass(frozen=True)
@@ -49,7 +53,16 @@ class TurnStarted:
     turn_until: int
 
 
-Reminder: TypeAlias = ReleaseDue | ClaimDue | TurnStarted
+@dataclass(frozen=True)
+class ExtensionDue:
+    """Reminder for an entrant to prepay another evaluation task, because its claim is running out of them."""
+
+    project_id: ProjectId
+    number: int
+    index: SubmissionIndex
+
+
+Reminder: TypeAlias = ReleaseDue | ClaimDue | TurnStarted | ExtensionDue
 
 
 class Planned(NamedTuple):
@@ -71,17 +84,34 @@ def plan_reminders(history: Sequence[TimedFact], owner: Address | None) -> list[
         _filter_events(history, events.HoldoutReleased),
     )
     is_won = any(ended.is_winner for ended, _ in _filter_events(history, events.ClaimEnded))
-    if not opened or is_won or any(isinstance(one.fact, ENDINGS) for one in history):
+    if not opened or is_won or any(isinstance(one.fact, (*ENDINGS, events.CompetitionEnded)) for one in history):
         return []
     if not released:
-        return _plan_release_reminder(opened[0][0], owner)
-    return [*_plan_claim_reminder(history, *released[0]), *_plan_reveal_reminder(history, released[0][0])]
+        return _plan_release_reminders(history, opened[0][0], owner)
+    return [
+        *_plan_claim_reminder(history, *released[0]),
+        *_plan_reveal_reminder(history, released[0][0]),
+        *_plan_extension_reminder(history, released[0][0]),
+    ]
 
 
-def _plan_release_reminder(opened: events.CompetitionOpened, owner: Address | None) -> list[Planned]:
-    reminder = ReleaseDue(opened.project_id, opened.release_from)
-    times = [opened.release_from + day * DAY_S for day in RELEASE_DAYS]
-    return [Planned(reminder, start, end, frozenset([owner] if owner else [])) for start, end in pairwise(times)]
+def _plan_release_reminders(
+    history: Sequence[TimedFact], opened: events.CompetitionOpened, owner: Address | None
+) -> list[Planned]:
+    """Plan a reminder for each day of the release period. None is due during a check, or if nobody has registered."""
+    reminder, first = ReleaseDue(opened.project_id, opened.release_from), opened.release_from
+    if offered := _filter_events(history, events.GuaranteeOffered):
+        failed = _filter_events(history, events.CheckEnded)
+        is_checking = len(_filter_events(history, events.CheckStarted)) > len(failed)
+        if is_checking or not _filter_events(history, events.ModelRegistered):
+            return []
+        planned = max([offered[0][0].release_until, *(fact.release_until for fact, _ in failed)])
+        until = _find_end(history, Phase.AWAITING_TEST_SET, planned)
+        reminder = ReleaseDue(opened.project_id, opened.release_from, until, offered[0][0].guaranteed)
+        first = max([first, *(time_s + DAY_S for _, time_s in failed)])  # the failure has a message of its own
+    last = min(reminder.release_until or first + RELEASE_DAYS * DAY_S, first + RELEASE_DAYS * DAY_S)
+    people = frozenset([owner] if owner else [])
+    return [Planned(reminder, start, min(start + DAY_S, last), people) for start in range(first, last, DAY_S)]
 
 
 def _plan_claim_reminder(
@@ -89,8 +119,8 @@ def _plan_claim_reminder(
 ) -> list[Planned]:
     registered = {fact.author for fact, _ in _filter_events(history, events.ModelRegistered)}
     waiting = frozenset(registered - {fact.author for fact, _ in _filter_events(history, events.ClaimMade)})
-    end = released.claims_until
-    start = end - (end - released_at) // 3
+    end = _find_end(history, Phase.CLAIMS, released.claims_until)
+    start = end - (released.claims_until - released_at) // 3
     return [Planned(ClaimDue(released.project_id, end), start, end, waiting)] if waiting else []
 
 
@@ -107,13 +137,36 @@ def _plan_reveal_reminder(history: Sequence[TimedFact], released: events.Holdout
     entries = sum(fact.number == best.number for fact, _ in _filter_events(history, events.ClaimEntered))
     if entries > sum(fact.number == best.number for fact, _ in requeued):
         return []  # it is being verified
-    start = max(
-        [released.claims_until, *(time_s for _, time_s in [*requeued, *_filter_events(history, events.ClaimEnded)])]
-    )
-    end = start + released.turn_time
+    claims_until = _find_end(history, Phase.CLAIMS, released.claims_until)
+    start = max([claims_until, *(time_s for _, time_s in [*requeued, *_filter_events(history, events.ClaimEnded)])])
+    prolonged = _filter_events(history, events.PeriodProlonged)
+    end = max([start + released.turn_time, *(fact.until for fact, at in prolonged if at >= start)])
     reminder = TurnStarted(best.project_id, best.number, best.author, end)
-    ranked_at = released.claims_until + min(INDEXING_S, released.turn_time // 10)
+    ranked_at = claims_until + min(INDEXING_S, released.turn_time // 10)
     return [Planned(reminder, max(start, ranked_at), end, frozenset([best.author]))]
+
+
+def _plan_extension_reminder(history: Sequence[TimedFact], released: events.HoldoutReleased) -> list[Planned]:
+    """Plan a reminder for each task in which the claim under verification should be extended, from day five on."""
+    best = _find_best_claim(history)
+    if best is None or not _filter_events(history, events.GuaranteeOffered):
+        return []
+    entries = [fact.index for fact, _ in _filter_events(history, events.ClaimEntered) if fact.number == best.number]
+    if not entries or any(fact.index in entries for fact, _ in _filter_events(history, events.SubmissionSettled)):
+        return []
+    missed = [time_s for fact, time_s in _filter_events(history, events.SubmissionReopened) if fact.index in entries]
+    prepaid = sum(fact.tasks for fact, _ in _filter_events(history, events.SubmissionExtended) if fact.index in entries)
+    if not is_claim_running_out(missed=len(missed), prepaid=prepaid):
+        return []
+    reminder = ExtensionDue(best.project_id, best.number, entries[0])
+    return [Planned(reminder, missed[-1], missed[-1] + released.turn_time, frozenset([best.author]))]
+
+
+def _find_end(history: Sequence[TimedFact], phase: Phase, planned: int) -> int:
+    """Return the end of the release period or the claim period, which an outage may have prolonged."""
+    return max(
+        [planned, *(fact.until for fact, _ in _filter_events(history, events.PeriodProlonged) if fact.phase is phase)]
+    )
 
 
 def _find_best_claim(history: Sequence[TimedFact]) -> events.ClaimMade | None:

@@ -61,6 +61,8 @@ class Subject:
     operators: frozenset[Address] = frozenset()
     people: frozenset[Address] = frozenset()  # in a competition: those who must act, or whose claim it is
     is_competition: bool = False
+    has_check: bool = False  # whether the competition's test set is checked, unlike those of release 0.3.0
+    is_check: bool = False  # whether the submission is such a check
 
 
 @dataclass(frozen=True)

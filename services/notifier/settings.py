@@ -11,6 +11,10 @@ from zarathustra.runtime.settings import Secret, setting
 @dataclass(frozen=True, kw_only=True)
 class Settings(BusSettings):
     deployment_file: Path = setting("chain id and contract addresses, JSON")
+    # Providers put API keys into URLs, and settings are logged.
+    eth_rpc_urls: Secret | None = setting(
+        "RPC nodes, comma-separated; without them, amounts of an ERC-20 token are in its smallest unit", default=None
+    )
     group: str = setting("consumer group; independent notifiers need different ones", default="notifier")
     # Receivers put tokens into URLs, and settings are logged.
     webhook_url: Secret | None = setting(

@@ -63,6 +63,8 @@ class Subjects:
             operators=frozenset(Address(one) for one in operators if one is not None),
             people=self._find_people(fact),
             is_competition=self.competitions.has(project_id),
+            has_check=self.competitions.has_check(project_id),
+            is_check=self.competitions.is_check(project_id, index),
         )
 
     def find_contributor(self, project_id: ProjectId | None, index: int | None) -> Address | None:
@@ -81,11 +83,21 @@ class Subjects:
         match fact:
             case events.HoldoutReleased():
                 return self.competitions.list_entrants(fact.project_id)
-            case events.ModelRegistered() | events.ClaimMade() | events.ClaimEnded() | events.ClaimRefunded():
+            case events.CheckStarted() | events.PeriodProlonged() | events.CompetitionEnded():
+                return self.competitions.list_entrants(fact.project_id) | self._find_owner(fact.project_id)
+            case events.GuaranteeOffered() | events.CheckEnded():
+                return self._find_owner(fact.project_id)
+            case events.ModelRegistered() | events.ClaimMade():
                 return frozenset([fact.author])
-            case events.ClaimRequeued():
+            case events.ClaimEnded() | events.ClaimRefunded():
+                return self.competitions.list_claimants(fact.project_id, fact.number) | {fact.author}
+            case events.ClaimRequeued() | events.ClaimPaidFor():
                 return self.competitions.list_claimants(fact.project_id, fact.number)
         return frozenset()
+
+    def _find_owner(self, project_id: ProjectId) -> frozenset[Address]:
+        owner = self.find_contributor(project_id, BASELINE)
+        return frozenset([owner] if owner else [])
 
     def _upsert(self, table: str, **values: object) -> None:
         """Insert or replace a row. Columns are named explicitly, because a newer release may have added some."""

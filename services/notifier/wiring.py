@@ -15,8 +15,11 @@ from services.notifier.outbox import File, Message, Outbox, open_file
 from services.notifier.rules import Channel, load_rules
 from services.notifier.settings import Settings
 from services.notifier.subjects import Subjects
+from services.notifier.tokens import FetchToken
 from services.notifier.webhook import Webhook
 from zarathustra.chain.deployments.deployment import load_deployment
+from zarathustra.chain.nodes.rpc import HttpRpc
+from zarathustra.chain.token_reader import TokenReader
 from zarathustra.core.digests import Domain
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -40,7 +43,8 @@ async def start(settings: Settings, runtime: Runtime) -> None:
     domain = Domain(deployment.chain_id, deployment.attestation_center)
     async with (
         open_webhook(settings) as deliver,
-        open_rules(settings, runtime) as (hear, couriers),
+        open_tokens(settings, deployment.chain_id) as fetch_token,
+        open_rules(settings, runtime, fetch_token) as (hear, couriers),
         open_kafka(settings, runtime, group=settings.group, topics=TOPICS) as bus,
     ):
         jobs = {**build_jobs(settings, runtime, bus, deliver, domain, hear), **couriers}
@@ -76,7 +80,19 @@ async def open_webhook(settings: Settings) -> AsyncIterator[Deliver | None]:
 
 
 @asynccontextmanager
-async def open_rules(settings: Settings, runtime: Runtime) -> AsyncIterator[tuple[Hear | None, Mapping[str, Job]]]:
+async def open_tokens(settings: Settings, chain_id: int) -> AsyncIterator[FetchToken | None]:
+    """Yield the function that reads a token's symbol, or None without RPC nodes. They need not be up at the start."""
+    if settings.eth_rpc_urls is None or settings.rules_file is None:
+        yield None
+        return
+    async with HttpRpc(settings.eth_rpc_urls.reveal_list(), chain_id=chain_id) as rpc:
+        yield TokenReader(rpc).fetch
+
+
+@asynccontextmanager
+async def open_rules(
+    settings: Settings, runtime: Runtime, fetch_token: FetchToken | None = None
+) -> AsyncIterator[tuple[Hear | None, Mapping[str, Job]]]:
     """Load the rules and open the outbox. Yield the event callback and the delivery jobs.
 
     Raises Invalid(BAD_SETTING).
@@ -90,13 +106,13 @@ async def open_rules(settings: Settings, runtime: Runtime) -> AsyncIterator[tupl
         with closing(open_file(settings.outbox_file)) as connection:
             outbox, subjects = Outbox(connection), Subjects(connection)
             dispatcher = NotificationDispatcher(
-                rules, outbox, subjects, portal_url=settings.portal_url, now_ms=runtime.now_ms
+                rules, outbox, subjects, portal_url=settings.portal_url, now_ms=runtime.now_ms, fetch_token=fetch_token
             )
             probes = {"outbox": probe_file(connection)}
             jobs = OutboxSender(channels, outbox, runtime).build_jobs()
             jobs["outbox"] = lambda: run_probe_loop(probes, runtime)
             jobs["reminders"] = lambda: run_reminder_loop(dispatcher, runtime)
-            yield dispatcher.hear, jobs
+            yield dispatcher.on_event, jobs
 
 
 def probe_file(file: File) -> Probe:

@@ -198,3 +198,11 @@ def compute_payout(gain: int, *, prize: int, rate: int, guaranteed: int = 0) -> 
     A model that does not beat the baseline earns nothing. This mirrors the LINEAR rule in `Rewards.sol`.
     """
     return Wei(min(prize, guaranteed + rate * gain) if gain > 0 else 0)
+
+
+def is_claim_running_out(*, missed: int, prepaid: int) -> bool:
+    """Return whether a claim should be extended: it is in its last two free tasks, or in its last prepaid one.
+
+    `missed` counts its tasks that ended without a verdict, and `prepaid` all tasks that were ever prepaid for it.
+    """
+    return missed >= FREE_CLAIM_TASKS - 2 and prepaid <= max(0, missed + 1 - FREE_CLAIM_TASKS)

@@ -7,15 +7,15 @@ from services.notifier.rules import Subject
 from tests.golden.make_wire import EXAMPLES
 from zarathustra.core import events
 from zarathustra.core.events import Fact
-from zarathustra.core.formatting.amounts import format_payment
+from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.messages import TaskStalled
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Attempt, Micro, ProjectId, SubmissionIndex, TaskId, Wei
 
-ALICE, TOKEN = Address(b"\xa1" * 20), Address(b"\x05" * 20)
+ALICE, TOKEN = Address(b"\xa1" * 20), Token(Address(b"\x05" * 20), "USDC", 6)
 PROJECT, INDEX = ProjectId(1), SubmissionIndex(2)
 SUBMISSION = Subject(PROJECT, INDEX)
-AMOUNT = Wei(5 * 10**18)
+AMOUNT = Wei(2_500 * 10**6)
 
 
 @pytest.mark.parametrize(
@@ -31,7 +31,7 @@ AMOUNT = Wei(5 * 10**18)
         (
             events.RewardWithheld(PROJECT, INDEX, AMOUNT, 4),
             SUBMISSION,
-            f"Submission 2 of project 1: the reward of {format_payment(TOKEN, AMOUNT)} is withheld until block 4.",
+            "Submission 2 of project 1: the reward of 2,500 USDC is withheld until block 4.",
         ),
         (
             TaskStalled(TaskId(bytes(32)), Attempt(1), "strangers_words"),

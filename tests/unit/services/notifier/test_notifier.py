@@ -197,13 +197,11 @@ async def test_notification_is_retried_when_the_receiver_is_down() -> None:
 )
 async def test_invalid_time_header_is_read_as_zero(header: bytes, time_ms: int) -> None:
     heard: list[tuple[str, int]] = []
-    notifier = Notifier(
-        None,
-        DOMAIN,
-        Metrics("notifier"),
-        trusted_operators=frozenset(),
-        hear=lambda notification, _fact, time: heard.append((notification.type, time)),
-    )
+
+    async def hear(notification: Notification, _fact: object, time: int) -> None:
+        heard.append((notification.type, time))
+
+    notifier = Notifier(None, DOMAIN, Metrics("notifier"), trusted_operators=frozenset(), hear=hear)
     honest = event_delivery(event_of(SETTLED))
     headers = {**honest.record.headers, Header.TIME: header}
     await notifier.on_chain_event(replace(honest, record=replace(honest.record, headers=headers)))

@@ -11,14 +11,19 @@ from services.notifier.dispatch import CATCH_UP_MS, NotificationDispatcher
 from services.notifier.handlers import Notification
 from services.notifier.message_texts import REMINDER_NAMES
 from services.notifier.outbox import Outbox, open_file
-from services.notifier.reminders import DAY_S, INDEXING_S
+from services.notifier.reminders import DAY_S, INDEXING_S, RELEASE_DAYS
 from services.notifier.rules import Channel, Rule, Rules
 from services.notifier.subjects import Subjects
+from services.notifier.tokens import FetchToken
 from services.notifier.wiring import TOLD_NAMES
 from tests.kit.chain.projects import build_params
 from zarathustra.core import events
+from zarathustra.core.competition import Ending, Phase
+from zarathustra.core.errors import Retry
 from zarathustra.core.events import Fact
+from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.outcomes import Outcome
+from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId, SubmissionIndex, TaskId, Wei
 from zarathustra.runtime.settings import Secret
 
@@ -30,6 +35,9 @@ PROJECT, INDEX = ProjectId(1), SubmissionIndex(1)
 OWNER, ALICE, BOB, CAROL = (Address(bytes([number]) * 20) for number in (0x01, 0xA1, 0xB0, 0xCA))
 PEOPLE = {"owner": OWNER, "alice": ALICE, "bob": BOB, "carol": CAROL}
 RELEASED = events.HoldoutReleased(PROJECT, bytes(32), CLAIMS_UNTIL, DAY_S)
+RELEASE_UNTIL = DEADLINE + 7 * DAY_S
+OFFERED = events.GuaranteeOffered(PROJECT, Wei(10**18), DEADLINE - DAY_S, RELEASE_UNTIL)
+CHECK_STARTED = events.CheckStarted(PROJECT, INDEX, bytes(32))
 
 
 @dataclass
@@ -40,6 +48,7 @@ class Site:
     rule: Rule = Rule("", "", REMINDER_NAMES)  # noqa: RUF009  a constant
     now_s: int = DEADLINE - DAY_S
     texts: list[str] = field(default_factory=list)
+    fetch_token: FetchToken | None = None
 
     @contextmanager
     def open(self) -> Iterator[None]:
@@ -49,7 +58,12 @@ class Site:
         with closing(open_file(self.path)) as file:
             self.outbox = Outbox(file)
             self.dispatcher = NotificationDispatcher(
-                Rules(channels, rules), self.outbox, Subjects(file), portal_url="", now_ms=lambda: self.now_s * 1_000
+                Rules(channels, rules),
+                self.outbox,
+                Subjects(file),
+                portal_url="",
+                now_ms=lambda: self.now_s * 1_000,
+                fetch_token=self.fetch_token,
             )
             yield
 
@@ -87,15 +101,29 @@ def site(tmp_path: Path) -> Iterator[Site]:
         yield opened
 
 
+@pytest.fixture
+def guaranteed(tmp_path: Path) -> Iterator[Site]:
+    """A competition with a guaranteed prize, whose people get all events that a rule reports by default."""
+    opened = Site(tmp_path / "outbox.sqlite", Rule("", "", TOLD_NAMES))
+    with opened.open():
+        opened.open_competition()
+        opened.hear(OFFERED)
+        yield opened
+
+
+def settle(index: int, outcome: Outcome) -> events.SubmissionSettled:
+    return events.SubmissionSettled(PROJECT, SubmissionIndex(index), TaskId(bytes(32)), outcome, *[Micro(0)] * 3)
+
+
 def end_claim(number: int, author: Address, outcome: Outcome, *, is_winner: bool = False) -> events.ClaimEnded:
     return events.ClaimEnded(PROJECT, number, author, outcome, is_winner, Wei(0 if is_winner else 10**17))
 
 
-def test_owner_is_reminded_of_an_unreleased_test_set_at_growing_intervals(site: Site) -> None:
+def test_owner_is_reminded_of_an_unreleased_test_set_every_day(site: Site) -> None:
     assert site.take(RELEASE_FROM - 1) == []
     assert site.take(RELEASE_FROM) == [("owner", "ReleaseDue")]
     assert "`zarathustra project release-test-set 1`" in site.texts[0]
-    assert [day for day in range(60) if site.take(RELEASE_FROM + day * DAY_S + 1)] == [1, 2, 4, 8, 16]
+    assert [day for day in range(60) if site.take(RELEASE_FROM + day * DAY_S + 1)] == list(range(1, RELEASE_DAYS))
 
 
 @pytest.mark.parametrize("fact", [RELEASED, events.ProjectClosed(PROJECT), events.ProjectSuspended(PROJECT)], ids=repr)
@@ -184,8 +212,95 @@ def test_claim_events_are_sent_only_to_the_claimant(tmp_path: Path) -> None:
         site.hear(events.SubmissionCommitted(PROJECT, INDEX, ALICE, bytes(32)))
         site.hear(events.ClaimEntered(PROJECT, 1, INDEX))
         site.hear(events.ClaimRequeued(PROJECT, 1))
-        site.hear(events.SubmissionSettled(PROJECT, INDEX, TaskId(bytes(32)), Outcome.NOT_IMPROVED, *[Micro(0)] * 3))
+        site.hear(settle(INDEX, Outcome.NOT_IMPROVED))
         site.hear(end_claim(1, ALICE, Outcome.NOT_IMPROVED))
         assert [name for name, _ in site.take(site.now_s)] == ["alice"] * 3
     assert site.texts[1] == "Submission 1 of project 1 is settled: NOT_IMPROVED."  # not "the bond comes back"
     assert site.texts[2].endswith("the operators did not confirm the claimed gain. 0.1 ETH of its bond is lost.")
+
+
+def test_owner_is_reminded_daily_of_what_it_forfeits_until_the_release_period_ends(guaranteed: Site) -> None:
+    assert guaranteed.take(RELEASE_FROM) == [("owner", "ReleaseDue")]
+    assert guaranteed.texts[0].endswith("release-test-set 1` by 2027-02-08 00:00 UTC, or you forfeit 1 ETH.")
+    assert [day for day in range(20) if guaranteed.take(RELEASE_FROM + day * DAY_S + 1)] == [1, 2, 3, 4, 5, 6]
+    guaranteed.hear(events.CompetitionEnded(PROJECT, Ending.WITHHELD, Wei(10**18)))
+    assert guaranteed.take(guaranteed.now_s) == [(name, "CompetitionEnded") for name in PEOPLE]
+    assert guaranteed.texts[0].endswith("did not get the test set in time. The owner forfeits 1 ETH.")
+
+
+def test_owner_is_not_reminded_until_somebody_has_registered(tmp_path: Path) -> None:
+    site = Site(tmp_path / "outbox.sqlite")
+    with site.open():
+        site.hear(events.ProjectCreated(PROJECT, OWNER, build_params()))
+        site.hear(events.CompetitionOpened(PROJECT, bytes(32), DEADLINE, RELEASE_FROM))
+        site.hear(OFFERED)
+        assert site.take(RELEASE_FROM) == []
+        site.hear(events.ModelRegistered(PROJECT, ALICE, bytes(32)), at=DEADLINE - 1)  # it reaches the notifier late
+        assert site.take(RELEASE_FROM + HOUR_S) == [("owner", "ReleaseDue")]
+
+
+def test_check_pauses_the_reminders_and_its_failure_asks_the_owner_to_release_again(guaranteed: Site) -> None:
+    site = guaranteed
+    site.hear(events.SubmissionCommitted(PROJECT, INDEX, OWNER, bytes(32)), at=RELEASE_FROM)
+    site.hear(CHECK_STARTED)
+    assert site.take(RELEASE_FROM + 6 * DAY_S + 12 * HOUR_S) == []
+    site.hear(settle(INDEX, Outcome.UNAVAILABLE))
+    site.hear(events.CheckEnded(PROJECT, INDEX, Outcome.UNAVAILABLE, RELEASE_UNTIL + DAY_S))
+    assert site.take(site.now_s) == [("owner", "CheckEnded")]
+    assert "run `zarathustra project release-test-set 1` again by 2027-02-09 00:00 UTC" in site.texts[0]
+    assert site.take(site.now_s + DAY_S) == [("owner", "ReleaseDue")]
+    assert "by 2027-02-09 00:00 UTC" in site.texts[0]
+
+
+def test_prolonged_periods_move_the_reminders(site: Site) -> None:
+    site.hear(OFFERED)
+    site.hear(RELEASED, at=RELEASE_FROM)
+    site.claim(1, ALICE, 5)
+    until = CLAIMS_UNTIL + 2 * DAY_S
+    site.hear(events.PeriodProlonged(PROJECT, Phase.CLAIMS, until), at=CLAIMS_UNTIL - 1)
+    assert site.take(CLAIMS_UNTIL + HOUR_S) == []
+    assert site.take(until - DAY_S) == [("bob", "ClaimDue"), ("carol", "ClaimDue")]
+    assert site.take(until + INDEXING_S) == [("alice", "TurnStarted")]
+    site.hear(events.PeriodProlonged(PROJECT, Phase.TURN, until + 2 * DAY_S + HOUR_S), at=until + HOUR_S)
+    assert site.take(site.now_s) == [("alice", "TurnStarted")]
+    assert "by 2027-02-08 02:00 UTC" in site.texts[0]
+
+
+def test_claimant_is_asked_to_extend_on_day_five_and_in_each_last_prepaid_task(site: Site) -> None:
+    index = SubmissionIndex(2)
+    for fact in (OFFERED, CHECK_STARTED, events.SubmissionReopened(PROJECT, INDEX), RELEASED):
+        site.hear(fact, at=RELEASE_FROM)
+    site.claim(1, ALICE, 5)
+    site.hear(events.ClaimEntered(PROJECT, 1, index), at=CLAIMS_UNTIL)
+    reminded = []
+    for day in range(2, 9):
+        site.hear(events.SubmissionReopened(PROJECT, index), at=CLAIMS_UNTIL + (day - 1) * DAY_S)
+        if due := site.take(site.now_s):
+            assert due == [("alice", "ExtensionDue")]
+            reminded.append(day)
+            site.hear(events.SubmissionExtended(PROJECT, index, 1), at=site.now_s + 1)
+    assert reminded == [5, 7, 8]
+    site.hear(events.SubmissionReopened(PROJECT, index), at=site.now_s + DAY_S)
+    site.hear(settle(index, Outcome.IMPROVED))
+    assert site.take(site.now_s) == []
+
+
+async def test_amounts_are_named_in_their_token_and_no_message_waits_for_a_node(tmp_path: Path) -> None:
+    usdc, is_up = Token(Address(b"\x05" * 20), "USDC", 6), False
+
+    async def fetch_token(address: Address) -> Token:
+        if not is_up:
+            raise Retry(Reason.RPC_UNREACHABLE, "no node responds")
+        return replace(usdc, address=address)
+
+    site = Site(tmp_path / "outbox.sqlite", fetch_token=fetch_token)
+    with site.open():
+        site.open_competition()
+        site.hear(events.ProjectCreated(PROJECT, OWNER, build_params(token=usdc.address)))
+        site.hear(replace(OFFERED, guaranteed=Wei(2_500 * usdc.unit)))
+        for at, amount in ((RELEASE_FROM, "2500000000 units"), (RELEASE_FROM + DAY_S, "2,500 USDC")):
+            site.now_s = at
+            await site.dispatcher.on_tick()
+            assert site.take(at) == [("owner", "ReleaseDue")]
+            assert site.texts[0].endswith(f"you forfeit {amount}.")
+            is_up = True

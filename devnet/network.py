@@ -281,6 +281,7 @@ class SpecBuilder:
             PUBLIC_GATEWAY_URLS=network.ipfs_api_url,
             PUBLIC_UPLOAD_URL=network.upload_url,
             PUBLIC_FORMATS=",".join(network.formats),
+            PUBLIC_TOKENS=",".join(f"{symbol}=0x{address.hex()}" for symbol, address in network.tokens.items()),
         )
 
     def performer(self, keys: OperatorKeys, lie_submission: int | None = None) -> ProcessSpec:

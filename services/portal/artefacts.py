@@ -13,18 +13,20 @@ from sqlalchemy import and_, delete, insert, select, tuple_
 from services.portal.projection.database import Database
 from services.portal.projection.tables import (
     ARCHITECTURE,
+    BOUND,
     EVALUATOR,
     METADATA,
     NAMES,
     OPEN_TERMS,
     PREPROCESSING,
+    PROBLEM,
     REPORT,
     TOKEN,
     files,
 )
 from services.portal.schemas import About, ParametersForm
 from services.portal.tokens import fetch_token
-from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.token_reader import TokenReader
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_REPORT_BYTES
 from zarathustra.formats.measures import Ceilings, describe_evaluator
@@ -37,9 +39,11 @@ from zarathustra.formats.open_architecture import (
 )
 from zarathustra.formats.parameters import compute_max_parameters_bytes
 from zarathustra.formats.preprocessing import TextPreprocessing, parse_preprocessing
+from zarathustra.formats.report import find_confidence_bound
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
+from zarathustra.starter_kit.problem import describe_problem
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.port import ArtefactReader
 
@@ -68,10 +72,10 @@ class Failures(NamedTuple):
     next_try: float = 0.0
 
 
-def build_finders(artefacts: ArtefactReader, rpc: Rpc | None) -> Mapping[str, Find]:
+def build_finders(artefacts: ArtefactReader, tokens: TokenReader | None) -> Mapping[str, Find]:
     """Build the function that fetches and parses each kind of IPFS file.
 
-    With `rpc`, the result also has a function that reads an ERC-20 token's symbol and decimals.
+    With `tokens`, the result also has a function that reads an ERC-20 token's symbol and decimals.
     """
 
     def build_fetcher(max_bytes: int, describe: Callable[[bytes], object]) -> Find:
@@ -86,9 +90,11 @@ def build_finders(artefacts: ArtefactReader, rpc: Rpc | None) -> Mapping[str, Fi
         OPEN_TERMS: build_fetcher(MAX_ARCHITECTURE_BYTES, find_open_terms),
         EVALUATOR: build_fetcher(MAX_EVALUATOR_BYTES, describe_evaluator),
         PREPROCESSING: build_fetcher(MAX_PREPROCESSING_BYTES, find_target_scale),
+        PROBLEM: build_fetcher(MAX_PREPROCESSING_BYTES, find_problem),
         REPORT: build_fetcher(MAX_REPORT_BYTES, find_reason),
+        BOUND: build_fetcher(MAX_REPORT_BYTES, find_confidence_bound),
     }
-    return finders if rpc is None else {**finders, TOKEN: partial(fetch_token, rpc)}
+    return finders if tokens is None else {**finders, TOKEN: partial(fetch_token, tokens)}
 
 
 def describe_metadata(raw: bytes) -> About:
@@ -97,13 +103,20 @@ def describe_metadata(raw: bytes) -> About:
     preprocessing_cid = None
     with suppress(Invalid):
         preprocessing_cid = parse_cid(found.preprocessing_cid or "").cid
-    return About(found.title, found.description, found.licence, found.tags, links, found.drop_box, preprocessing_cid)
+    about = About(found.title, found.description, found.licence, found.tags, links, found.drop_box, preprocessing_cid)
+    return replace(about, baseline_score=found.baseline_score, margin=found.margin)
 
 
 def find_target_scale(raw: bytes) -> float | None:
     """Return the scale by which a preprocessing file divides the target column; None for text data."""
     found = parse_preprocessing(raw)
     return None if isinstance(found, TextPreprocessing) else found.target.scale
+
+
+def find_problem(raw: bytes) -> str:
+    """Return a Markdown sentence on what a model predicts, and from what; empty for a language model."""
+    found = parse_preprocessing(raw)
+    return "" if isinstance(found, TextPreprocessing) else describe_problem(found)
 
 
 def describe_architecture(raw: bytes) -> ParametersForm:

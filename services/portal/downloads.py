@@ -1,8 +1,8 @@
-"""File downloads: a project's files, instructions and badge, the network file, and the evidence for verdicts."""
+"""File downloads: a project's files, instructions, calendar and badge, the network file, and verdicts' receipts."""
 
 import json
 from collections.abc import Callable, Mapping
-from typing import Any, Final
+from typing import Final
 
 from aiohttp import web
 from yarl import URL
@@ -11,27 +11,30 @@ from services.portal.api.cache import SingleFlightCache
 from services.portal.api.endpoints import read_request
 from services.portal.api.responses import BINARY, HEADERS, JSON, build_cache_headers, is_known, respond
 from services.portal.pages.badge import draw_badge
-from services.portal.pages.formatting import format_token_amount, invite
+from services.portal.pages.brief import Briefs
+from services.portal.pages.schedule import write_calendar
 from services.portal.projection.database import Database
 from services.portal.projection.reads import queries
 from services.portal.projection.reads.story import VerdictLocation, find_verdict
-from services.portal.schemas import DataSource, Project
+from services.portal.schemas import Project
 from services.portal.settings import Settings
+from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deployment import DeploymentRecord, to_document
 from zarathustra.chain.nodes.headers import fetch_seed_header
 from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.port import Deployment
 from zarathustra.chain.posted import fetch_posted
+from zarathustra.core.competition import Periods
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Micro, ProjectId, SubmissionIndex
+from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.formats.architecture import CPU, EXACT, FLOAT32
 from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_REPORT_BYTES
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.receipt import Receipt, encode_receipt
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
-from zarathustra.starter_kit.brief import Brief, format_micro_gain, format_micro_score, write_brief
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.port import ArtefactSource
 from zarathustra.store.unixfs import Walk
@@ -41,6 +44,7 @@ MAX_FILES: Final = 4  # concurrent downloads per client
 MAX_RECEIPTS: Final = 500  # cached, because each one uses up requests of the RPC provider's quota
 NEW_RECEIPTS: Final = 30  # per client and minute, because failed receipts are not cached
 MARKDOWN: Final = "text/markdown"
+CALENDAR: Final = "text/calendar"
 SVG: Final = "image/svg+xml"
 
 # Where to find the CID of each project file, by the name that `project pull` gives it.
@@ -62,6 +66,7 @@ class Downloads:
         database: Database,
         artefacts: ArtefactSource,
         settings: Settings,
+        deployment: Deployment,
         *,
         record: DeploymentRecord | None,
         rpc: Rpc | None,
@@ -74,12 +79,16 @@ class Downloads:
         self._places = ConcurrencyLimiter(MAX_FILES)
         self._new_receipts = RateLimiter(NEW_RECEIPTS)
         self._receipts = SingleFlightCache[tuple[VerdictLocation, Outcome], bytes](MAX_RECEIPTS)
+        chosen = record.parameters if record else None
+        periods = Periods(chosen.release_delay_s, chosen.claim_time_s, chosen.turn_time_s) if chosen else None
+        self.briefs = Briefs(deployment, periods, settings.public_software_url or "", self.has_network)
 
     def build_routes(self) -> list[web.RouteDef]:
         project = "/projects/{project}"
         return [
             web.get("/network.json", self.on_network),
             web.get(f"{project}/brief.md", self.on_brief),
+            web.get(f"{project}/calendar.ics", self.on_calendar),
             web.get(f"{project}/champion.svg", self.on_badge),
             web.get(f"{project}/files/{{name}}", self.on_file),
             web.get(f"{project}/submissions/{{submission}}/receipt.json", self.on_receipt),
@@ -95,7 +104,11 @@ class Downloads:
             "engines": [FLOAT32, EXACT, CPU],
             "deployment": to_document(self._record) if self._record else {},
         }
-        optional = {"formats": self._settings.public_formats, "upload_url": self._settings.public_upload_url}
+        optional = {
+            "formats": self._settings.public_formats,
+            "upload_url": self._settings.public_upload_url,
+            "tokens": {symbol: format_address(address) for symbol, address in self._settings.tokens.items()},
+        }
         document |= {name: value for name, value in optional.items() if value}
         return respond(request, (json.dumps(document, indent=2) + "\n").encode(), JSON)
 
@@ -122,8 +135,15 @@ class Downloads:
     async def on_brief(self, request: web.Request) -> web.Response:
         """Serve the instructions for entering a model, as Markdown."""
         project = await self._find_project(request)
-        portal_url = self.find_url(request) if self.has_network else ""
-        return respond(request, write_brief(build_brief(project, portal_url)), MARKDOWN)
+        return respond(request, self.briefs.write(project, self.find_url(request)), MARKDOWN)
+
+    async def on_calendar(self, request: web.Request) -> web.Response:
+        """Serve a competition's dates as an iCalendar file."""
+        project = await self._find_project(request)
+        if project.competition is None or project.competition.deadline is None:
+            raise Invalid(Reason.NOT_FOUND, "the project is not an opened competition, so it has no calendar")
+        url = f"{self.find_url(request)}/projects/{project.project_id}"
+        return respond(request, write_calendar(project, project.competition, url), CALENDAR)
 
     async def on_badge(self, request: web.Request) -> web.Response:
         """Serve a README badge with the champion's score and the prize."""
@@ -226,34 +246,3 @@ class Downloads:
         asked = read_request(request, has_parts=False)
         async with self._database.read() as connection:
             return await queries.find_project(connection, asked.get_number("project"))
-
-
-def build_brief(project: Project, portal_url: str) -> Brief:
-    terms, about, competition = project.terms, project.about, project.competition
-
-    def show(amount: str) -> str:
-        return format_token_amount(amount, project.token, project.unit)
-
-    values: dict[str, Any] = {
-        "title": about.title if about else f"Project {project.project_id}",
-        "description": about.description if about else "",
-    }
-    return Brief(
-        project_id=ProjectId(project.project_id),
-        invitation=invite(project),
-        **values,
-        measure=project.measure,
-        champion_score="–" if project.champion_score is None else format_micro_score(Micro(project.champion_score)),
-        min_gain=format_micro_gain(Micro(terms.min_gain)),
-        worse_tolerance=format_micro_gain(Micro(terms.worse_tolerance)),
-        bond=show(terms.bond),
-        fee=show(terms.fee),
-        owner_pays_misses=terms.owner_pays_misses,
-        open_until=project.open_until,
-        dispute_blocks=terms.dispute_blocks,
-        portal_url=portal_url,
-        is_gated=project.test_data is DataSource.GATE,
-        deadline=int(competition.deadline.timestamp()) if competition and competition.deadline else 0,
-        has_winner=bool(project.champion_index),
-        ceilings=project.ceilings,
-    )

@@ -9,6 +9,7 @@ from services.portal.api.responses import Bodies
 from services.portal.api.restaking import RestakingReader
 from services.portal.downloads import Downloads
 from services.portal.pages import home, leaderboard, network, project, submission
+from services.portal.pages.formatting import describe_promise
 from services.portal.pages.render import STATIC, Renderer, build_static_url, read_static
 from services.portal.pages.server import PageServer
 from services.portal.pages.wallet import WalletPages
@@ -39,7 +40,12 @@ class Pages:
         self._deployment = deployment
         self._agreement = agreement
         self.renderer = Renderer(downloads.explorer_url)
-        self.renderer.share(restaking=restaking)
+        self.renderer.share(
+            restaking=restaking,
+            software_url=downloads.briefs.software_url,
+            periods=downloads.briefs.periods,
+            promise_of=lambda one: describe_promise(one, deployment.get_release(one.project_id)),
+        )
         self._server = PageServer(database, bodies, self.renderer, downloads.find_url)
         self._wallet = WalletPages(self._server, database, deployment, downloads.settings, downloads.has_network)
 
@@ -47,6 +53,7 @@ class Pages:
         """Build the routes of all pages and static files."""
         return [
             *home.build_routes(self._server),
+            *self._downloads.briefs.build_routes(self._server),
             *leaderboard.build_routes(self._server),
             *submission.build_routes(self._server, has_receipts=self._downloads.has_receipts),
             *network.build_routes(

@@ -1,9 +1,11 @@
-"""Measures the size and compute cost of models in projects that accept any architecture, from file headers alone."""
+"""Finds the family, size and compute cost of models in projects that accept any architecture, from file headers."""
 
+from collections.abc import Sequence
 from typing import Final
 
+from services.portal.schemas import ModelSummary
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
-from zarathustra.formats.model_file import Usage, read_graph
+from zarathustra.formats.model_file import read_graph
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.tensor_file import MAX_HEADER_BYTES
 from zarathustra.store.cid import parse_cid
@@ -11,18 +13,30 @@ from zarathustra.store.port import ArtefactSource
 from zarathustra.store.unixfs import Walk
 
 LENGTH_BYTES: Final = 8  # a safetensors file starts with the length of its header
+# The first family that has one of a graph's ops is the model's.
+FAMILIES: Final = {
+    "transformer": ("Attention", "SelfAttention"),
+    "recurrent network": ("LSTM", "GRU"),
+    "convolutional network": ("Conv", "Conv1d", "Conv2d"),
+    "decision trees": ("Trees",),
+}
 
 
-async def fetch_usage(artefacts: ArtefactSource, name: str) -> Usage:
-    """Return a model's file size and compute cost per sample, each with the project's limit.
+async def fetch_usage(artefacts: ArtefactSource, name: str) -> ModelSummary:
+    """Return a model's file size, compute cost per sample, and family.
 
     `name` is "<architecture CID>/<model CID>". Raises Invalid if a file is malformed, and Retry if it is unavailable.
     """
     architecture_cid, _, model_cid = name.partition("/")
     architecture = parse_open_architecture(await artefacts.fetch(architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES))
     header, size = await _fetch_header(artefacts, Walk(parse_cid(model_cid), max_bytes=architecture.max_bytes))
-    work = architecture.compute_sample_work(read_graph(architecture, header))
-    return Usage(size, architecture.max_bytes, work, architecture.max_work)
+    graph = read_graph(architecture, header)
+    return ModelSummary(size, architecture.compute_sample_work(graph), find_family([node.op for node in graph.nodes]))
+
+
+def find_family(ops: Sequence[str]) -> str:
+    """Name the kind of model that has these ops; empty if no op gives it away, as for a linear model or an MLP."""
+    return next((family for family, typical in FAMILIES.items() if set(typical) & set(ops)), "")
 
 
 async def _fetch_header(artefacts: ArtefactSource, walk: Walk) -> tuple[bytes, int]:

@@ -57,6 +57,8 @@ class About:
     links: dict[str, str]
     drop_box: Annotated[str, Meta(description="The URL of the project's own upload service, or empty.")]
     preprocessing_cid: Annotated[CidText | None, Meta(description="How raw rows become the model's inputs.")] = None
+    baseline_score: Annotated[Score | None, Meta(description="An estimate of the baseline's test score.")] = None
+    margin: Annotated[Score | None, Meta(description="An estimate of the margin for luck in a proven gain.")] = None
 
 
 @dataclass(frozen=True)
@@ -76,6 +78,15 @@ class ParametersForm:
     outputs: Annotated[dict[str, tuple[int, ...]], Meta(description="The shape of each, for one sample.")] = field(
         default_factory=dict
     )
+
+
+@dataclass(frozen=True)
+class ModelSummary:
+    """A model's file size in bytes, its compute cost per sample, and its family, such as "transformer"."""
+
+    size: int
+    work: int
+    family: str
 
 
 @dataclass(frozen=True)
@@ -100,7 +111,10 @@ class Submission:
     parameters_cid: CidText | None = None
     champion_score: Annotated[Score | None, Meta(description="The champion's score on the same data.")] = None
     challenger_score: Score | None = None
-    gain_lower_bound: Annotated[Score | None, Meta(description="The lower confidence bound of the gain.")] = None
+    gain_lower_bound: Annotated[
+        Score | None,
+        Meta(description="The gain that counts: its lower confidence bound, unless the prize rule says plain."),
+    ] = None
     reward: Amount | None = None
     reward_status: Annotated[str | None, Meta(description="WITHHELD, DISPUTED, PAID or RETURNED.")] = None
     committed_block: Block | None = None
@@ -117,6 +131,9 @@ class Submission:
         Meta(description="In a competition, the claim that it verifies. The bond is recorded on that claim."),
     ] = None
     reopened: Annotated[int, Meta(description="How often it got another task because it had no verdict.")] = 0
+    is_check: Annotated[
+        bool, Meta(description="Whether it scores the baseline on the released test set. Lists leave checks out.")
+    ] = False
 
 
 @dataclass(frozen=True)
@@ -130,12 +147,12 @@ class Claim:
     project_id: int
     number: Annotated[int, Meta(description="Within its project, from 1.")]
     author: Account
-    gain: Annotated[Score, Meta(description="The claimed lower bound on the gain. A smaller one forfeits the bond.")]
+    gain: Annotated[Score, Meta(description="The claimed gain. If operators measure less, the bond is lost.")]
     registered_at: datetime
     status: Annotated[str, Meta(description="STANDING, WON or FAILED.")]
     locked: Annotated[Amount, Meta(description="The part of the bond that is neither lost nor refunded yet.")]
     lost: Amount = "0"
-    refunded: Annotated[Amount, Meta(description="Paid straight to the author, so there is nothing to withdraw.")] = "0"
+    refunded: Annotated[Amount, Meta(description="Paid straight to the payer, so there is nothing to withdraw.")] = "0"
     submission_index: Annotated[int | None, Meta(description="The submission that verifies the claim.")] = None
     outcome: Annotated[
         str | None,
@@ -143,31 +160,75 @@ class Claim:
             description="Null until it ends. A missed turn is UNREVEALED; an overturned claim is FAILED but IMPROVED."
         ),
     ] = None
+    payer: Annotated[Account | None, Meta(description="Who paid the bond, if not the author.")] = None
+
+
+@dataclass(frozen=True)
+class Payout:
+    """A gain over the baseline, the test score that it takes, and the amount that it earns at least."""
+
+    gain: Score
+    score: Annotated[Score | None, Meta(description="Null if it is unknown, or better than a perfect score.")]
+    amount: Amount
+
+
+@dataclass(frozen=True)
+class Prize:
+    """What a competition pays: min(max_reward, guaranteed + reward_rate × gain), or max_reward by the rule FIXED."""
+
+    rule: Annotated[str, Meta(description="The rule in one sentence.")]
+    payouts: Annotated[
+        tuple[Payout, ...], Meta(description="The first has the score to beat, and the last earns the whole prize.")
+    ]
+    is_plain_gain: Annotated[bool, Meta(description="If false, a margin for luck is subtracted from every gain.")]
+    baseline_score: Annotated[Score | None, Meta(description="On the test set, or else the owner's estimate.")]
+    is_estimate: Annotated[bool, Meta(description="Whether the payouts' scores depend on the owner's estimates.")]
+
+
+class Ending(StrEnum):
+    """The reason why a competition has no winner.
+
+    NO_ENTRIES: nobody registered a model.
+    NO_TRUE_CLAIM: nobody claimed a gain, or every claim failed.
+    CANCELLED: the owner closed the project before the competition was decided.
+    WITHHELD: operators did not get the test set in time. The owner forfeits the guaranteed prize.
+    UNUSABLE: the baseline could not be scored on the test set. The owner forfeits the guaranteed prize.
+    UNCHECKED: operators gave no verdict on the test set.
+    ABANDONED: the network or the project could not run the competition any more.
+    """
+
+    NO_ENTRIES = "NO_ENTRIES"
+    NO_TRUE_CLAIM = "NO_TRUE_CLAIM"
+    CANCELLED = "CANCELLED"
+    WITHHELD = "WITHHELD"
+    UNUSABLE = "UNUSABLE"
+    UNCHECKED = "UNCHECKED"
+    ABANDONED = "ABANDONED"
 
 
 @dataclass(frozen=True)
 class Competition:
     """The state of a competition with a hidden test set, as of the newest block.
 
-    The project's owner knows the test set, and no rule stops the owner from cancelling the competition or winning it.
-    The entrants' effort is then wasted, but their models stay private.
+    The project's owner knows the test set, and no rule stops it from winning with an entry of its own. The entrants'
+    effort is then wasted, but their models stay private.
     """
 
     phase: Annotated[
         str,
         Meta(
-            description="NONE (not opened yet), REGISTRATION, AWAITING_TEST_SET, CLAIMS, TURN (the best claimant must "
-            "reveal its model), VERIFICATION, WON or NO_WINNER."
+            description="NONE (not opened yet), REGISTRATION, AWAITING_TEST_SET, CHECKING (operators score the "
+            "baseline on it), CLAIMS, TURN (the best claimant must reveal its model), VERIFICATION, WON or NO_WINNER."
         ),
     ]
     is_sealed: Annotated[bool, Meta(description="Whether the owner fixed the test set's hash at the start.")] = False
     deadline: Annotated[datetime | None, Meta(description="When registration closes.")] = None
     release_from: Annotated[datetime | None, Meta(description="The earliest release of the test set.")] = None
-    claims_until: Annotated[datetime | None, Meta(description="When claims close; null before the release.")] = None
+    claims_until: Annotated[datetime | None, Meta(description="When claims close; null until they open.")] = None
     turn_until: Annotated[datetime | None, Meta(description="In phase TURN, when the best claim can be skipped.")] = (
         None
     )
-    turn_seconds: Annotated[int, Meta(description="The length of one turn; 0 before the release.")] = 0
+    turn_seconds: Annotated[int, Meta(description="The length of one turn; 0 until claims open.")] = 0
     registered_models: Annotated[int, Meta(description="Anyone can register any number, for any author.")] = 0
     claim_count: int = 0
     test_set_digest: Annotated[
@@ -179,8 +240,29 @@ class Competition:
     best_claim: Annotated[Claim | None, Meta(description="The best standing claim, or the winning one.")] = None
     winner: Annotated[
         Submission | None,
-        Meta(description="In phase WON. Its scores are on the test set, and `gain_lower_bound` is the proven gain."),
+        Meta(description="In phase WON. Its scores are on the test set, and `gain_lower_bound` is its paid gain."),
     ] = None
+    prize: Annotated[Prize | None, Meta(description="Null until the portal has read the evaluator.")] = None
+    version: Annotated[
+        int,
+        Meta(description="2; 1 for the weaker rules of release 0.3.0, without guarantee or check; 0 in phase NONE."),
+    ] = 0
+    guaranteed: Annotated[Amount, Meta(description="The part of the prize that a winner gets for any gain.")] = "0"
+    cancel_until: Annotated[
+        datetime | None, Meta(description="After this, the owner cannot cancel a guaranteed prize. Null in version 1.")
+    ] = None
+    release_until: Annotated[
+        datetime | None, Meta(description="The deadline for the test set, which outages can move. Null in version 1.")
+    ] = None
+    released_at: Annotated[datetime | None, Meta(description="When the test set was first released.")] = None
+    checks: Annotated[int, Meta(description="How often the test set was checked, in submissions 1 to this.")] = 0
+    check_outcome: Annotated[
+        str | None, Meta(description="Of the latest check, once it has one. NOT_IMPROVED means that it passed.")
+    ] = None
+    baseline_test_score: Annotated[Score | None, Meta(description="Once operators have measured it.")] = None
+    closed_at: Annotated[datetime | None, Meta(description="When the owner closed the project.")] = None
+    ending: Annotated[Ending | None, Meta(description="Set in phase NO_WINNER.")] = None
+    forfeited: Annotated[Amount, Meta(description="The part of the prize that the owner lost to the treasury.")] = "0"
 
 
 class DataSource(StrEnum):
@@ -210,7 +292,9 @@ class Project:
     token: Annotated[Account, Meta(description="The token of all payments; the zero address means ETH.")]
     created_at: datetime
     created_block: Block
-    open_until: Annotated[Block, Meta(description="The first block that accepts no submissions.")]
+    open_until: Annotated[
+        Block, Meta(description="The first block that accepts no submissions. In a competition, only a backstop.")
+    ]
     pool_left: Annotated[
         Amount, Meta(description="The reward pool; 0 once a closed project has no pending submission.")
     ]
@@ -220,7 +304,7 @@ class Project:
     baseline_score: Annotated[
         Score | None, Meta(description="In a competition, on training rows: not comparable with test set scores.")
     ]
-    submission_count: Annotated[int, Meta(description="Without the baseline.")]
+    submission_count: Annotated[int, Meta(description="Without the baseline, but with a competition's checks.")]
     metadata_cid: CidText
     terms: Terms
     about: About | None = None  # None until the metadata is fetched, or if it is invalid
@@ -354,6 +438,33 @@ class Participation:
     next_step: Annotated[str, Meta(description="What the account should do now; empty if nothing.")]
     token: Account
     unit: Token | None
+    rank: Annotated[int | None, Meta(description="On the leaderboard; null unless a claim stands or has won.")] = None
+    prize: Annotated[Amount, Meta(description="What the account won.")] = "0"
+
+
+@dataclass(frozen=True)
+class OwnerPrizes:
+    """The prizes of an owner's competitions in one token."""
+
+    token: Account
+    unit: Token | None
+    locked: Annotated[Amount, Meta(description="In competitions that are still running.")]
+    paid: Amount
+    forfeited: Annotated[Amount, Meta(description="Lost to the treasury, for withheld or unusable test sets.")]
+
+
+@dataclass(frozen=True)
+class OwnerRecord:
+    """How an account's latest 200 competitions went. An owner can use a new address, or pay an entry of its own."""
+
+    competitions: int = 0
+    running: int = 0
+    paid: Annotated[int, Meta(description="Competitions that paid a winner.")] = 0
+    cancelled: int = 0
+    withheld: Annotated[int, Meta(description="Competitions whose test set was withheld or unusable.")] = 0
+    unwon: Annotated[int, Meta(description="Competitions that had no winner for another reason.")] = 0
+    late_releases: Annotated[int, Meta(description="Test sets that came, or still are, more than a day late.")] = 0
+    prizes: tuple[OwnerPrizes, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -366,6 +477,7 @@ class AccountSummary:
     operators: Annotated[tuple[Account, ...], Meta(description="Operators that it owns or signs for.")]
     projects: Annotated[tuple[int, ...], Meta(description="Projects that it owns, the newest first.")]
     competitions: Annotated[tuple[Participation, ...], Meta(description="The newest first.")] = ()
+    record: Annotated[OwnerRecord, Meta(description="Its record as the owner of competitions.")] = OwnerRecord()
 
 
 @dataclass(frozen=True)
@@ -509,6 +621,7 @@ class Stats:
     operators: Annotated[dict[str, int], Meta(description="By status.")]
     open_tasks: int
     paid: Annotated[tuple[Paid, ...], Meta(description="Rewards paid so far, by token, ETH first.")] = ()
+    models: Annotated[int, Meta(description="Models registered in competitions, or submitted to other projects.")] = 0
 
 
 @dataclass(frozen=True)

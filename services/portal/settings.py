@@ -1,8 +1,12 @@
 """The portal's settings, from the environment."""
 
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from zarathustra.chain.deployments.addresses import parse_address
+from zarathustra.core.formatting.amounts import is_token_symbol
+from zarathustra.core.types import ZERO_ADDRESS, Address
 from zarathustra.runtime.bus_settings import BusSettings
 from zarathustra.runtime.settings import Secret, setting
 
@@ -31,11 +35,32 @@ class Settings(BusSettings):
         "the network's upload service, as `upload_url` in the network file; wallet users need it", default=None
     )
     public_formats: tuple[str, ...] = setting("formats that operators have enabled, for the network file", default=())
+    public_tokens: tuple[str, ...] = setting(
+        "ERC-20 tokens for the network file, such as `USDC=0x…`; no other token is shown with their symbols", default=()
+    )
     public_explorer_url: str | None = setting(
         "block explorer that pages link to, such as `https://sepolia.etherscan.io`", default=None
+    )
+    public_software_url: str | None = setting(
+        "web address of the Git repository with the software and its documentation, which pages link to", default=None
     )
     requests_per_minute: int = setting("rate limit for each client IP address", default=600)
     client_address_header: str | None = setting(
         "header in which your proxy passes the client's IP address", default=None
     )
     log_level: str = setting("lowest level that is logged", default="INFO")
+
+    @property
+    def tokens(self) -> dict[str, Address]:
+        """The addresses of `public_tokens`, by symbol. Raises ValueError if an address is malformed."""
+        pairs = (text.partition("=") for text in self.public_tokens)
+        return {symbol.strip(): parse_address(address.strip()) for symbol, _, address in pairs}
+
+    def list_contradictions(self) -> list[str]:
+        """Return an error message if PUBLIC_TOKENS is malformed."""
+        with suppress(ValueError):
+            tokens = self.tokens
+            counts = {len({symbol.upper() for symbol in tokens}), len({*tokens.values()} - {ZERO_ADDRESS})}
+            if all(map(is_token_symbol, tokens)) and counts == {len(self.public_tokens)}:
+                return []
+        return ["PUBLIC_TOKENS must list different ERC-20 tokens as SYMBOL=ADDRESS"]

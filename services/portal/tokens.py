@@ -1,56 +1,51 @@
-"""Reads an ERC-20 token's symbol and decimals from its contract.
+"""Reads the symbols and decimals of tokens, and formats amounts with them.
 
-A token contract is untrusted. A symbol that could mislead, such as "ETH", is rejected, and pages then show amounts in
-the token's smallest unit.
+A token contract is untrusted. If its symbol could mislead, such as "ETH", pages show amounts in its smallest unit.
 """
 
-import re
-from typing import Any, Final
+from decimal import Decimal
+from typing import Final
 
 from services.portal.schemas import Token
-from zarathustra.chain.abi import Abi, Contract, decode_result, parse_abi
-from zarathustra.chain.calls import ViewCall
-from zarathustra.chain.deployments.addresses import parse_address
-from zarathustra.chain.nodes.rpc import CallReverted, Rpc
-from zarathustra.core.errors import Invalid
+from zarathustra.chain.deployments.addresses import format_address, parse_address
+from zarathustra.chain.token_reader import TokenReader
+from zarathustra.core.errors import Retry
+from zarathustra.core.formatting.amounts import ETH
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ZERO_ADDRESS
 
-COIN: Final = Token("ETH", 18)
-MAX_DECIMALS: Final = 36
-SYMBOL: Final = re.compile(r"[A-Za-z][A-Za-z0-9.]{0,11}")
-WORD: Final = 32  # bytes
+COIN: Final = format_address(ETH.address)
+LONGEST: Final = 10**12
+SUPERSCRIPT: Final = str.maketrans("0123456789", "⁰¹²³⁴⁵⁶⁷⁸⁹")
 
 
-def _build_abi(output: str) -> Abi:
-    """Build the ABI of `symbol` and `decimals`. Some old tokens return `bytes32` instead of the standard `string`."""
-    outputs = {"symbol": output, "decimals": "uint8"}
-    views = [
-        {"type": "function", "name": name, "inputs": [], "outputs": [{"name": "", "type": kind}]}
-        for name, kind in outputs.items()
-    ]
-    return parse_abi("ERC20", {"abi": views})
+async def fetch_token(tokens: TokenReader, address: str) -> Token:
+    """Fetch a token's symbol and decimals. Raises Retry if it has none, because a failing node looks the same."""
+    token = await tokens.fetch(parse_address(address))
+    if not token.symbol:
+        raise Retry(Reason.UNAVAILABLE, "the token has no symbol that can be shown", token=address)
+    return Token(token.symbol, token.decimals)
 
 
-ABI: Final = _build_abi("string")
-OLD_ABI: Final = _build_abi("bytes32")
+def format_token_amount(amount: str | int | None, token: str = COIN, unit: Token | None = None) -> str:
+    """Format an amount with up to four decimals, or in the token's smallest unit if its decimals are unknown."""
+    if amount is None:
+        return "–"
+    if token == COIN:
+        unit = Token(ETH.symbol, ETH.decimals)
+    if unit is None:
+        return f"{_format_compact_number(Decimal(amount))} units of {shorten(token)}"
+    return f"{_format_compact_number(Decimal(amount).scaleb(-unit.decimals))} {unit.symbol}"
 
 
-async def fetch_token(rpc: Rpc, address: str) -> Token:
-    """Fetch a token's symbol and decimals. Raises Invalid(BAD_FORMAT) if they are missing or unusable, and Retry."""
-    if parse_address(address) == ZERO_ADDRESS:
-        return COIN
-    symbol, decimals = await _call_view(rpc, address, "symbol"), await _call_view(rpc, address, "decimals")
-    name = symbol.rstrip(b"\0").decode("ascii", "replace") if isinstance(symbol, bytes) else str(symbol)
-    if not SYMBOL.fullmatch(name) or name.upper() == COIN.symbol or not 0 <= decimals <= MAX_DECIMALS:
-        raise Invalid(Reason.BAD_FORMAT, "the token's symbol or decimals cannot be shown", token=address)
-    return Token(name, decimals)
+def shorten(text: str) -> str:
+    """Abbreviate a long address, hash or CID to its two ends."""
+    return text if len(text) <= 14 else f"{text[:6]}…{text[-4:]}"
 
 
-async def _call_view(rpc: Rpc, address: str, function: str) -> Any:
-    view = ViewCall(Contract(ABI, parse_address(address)), function)
-    try:
-        answer = bytes(await rpc.w3.eth.call(view.to_transaction()))
-        return decode_result(OLD_ABI if len(answer) == WORD else ABI, function, answer)[0]
-    except (CallReverted, ValueError) as error:
-        raise Invalid(Reason.BAD_FORMAT, "the token does not answer", token=address, function=function) from error
+def _format_compact_number(value: Decimal) -> str:
+    """Format a number in at most 15 characters, so that it fits in a table cell."""
+    if value >= LONGEST:
+        digits, power = f"{value:.2e}".split("e")
+        return f"{digits} × 10{power.lstrip('+').translate(SUPERSCRIPT)}"
+    text = f"{value:,.4f}".rstrip("0").rstrip(".")
+    return text if Decimal(text.replace(",", "")) or not value else "< 0.0001"

@@ -31,6 +31,8 @@ from zarathustra.bus.port import Consumer
 from zarathustra.chain.deployments.deployment import DeploymentRecord, load_record
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
+from zarathustra.chain.token_reader import TokenReader
+from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
 from zarathustra.runtime.probes import probe_bus, run_probe_loop
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
@@ -99,12 +101,14 @@ def build_portal(
         feed.announce()
 
     follower = Follower(consumer, database, deployment, runtime, announce=announce)
-    finders: dict[str, Find] = {**build_finders(artefacts, rpc), USAGE: partial(fetch_usage, artefacts)}
+    tokens = None if rpc is None else TokenReader(rpc, settings.tokens)
+    finders: dict[str, Find] = {**build_finders(artefacts, tokens), USAGE: partial(fetch_usage, artefacts)}
     keeper = FileFetcher(database, finders, runtime, announce=announce)
     agreement = Agreement(database, deployment, rpc, runtime)
     health = build_health(runtime, deployment.chain_id, follower.count_behind, agreement)
-    downloads = Downloads(database, artefacts, settings, record=record, rpc=rpc)
-    restaking = RestakingReader(rpc, deployment, runtime, announce)
+    downloads = Downloads(database, artefacts, settings, deployment, record=record, rpc=rpc)
+    stake_token = record.parameters.stake_token if record else ZERO_ADDRESS
+    restaking = RestakingReader(rpc, deployment, runtime, announce, token=stake_token)
     pages = Pages(database, bodies, deployment, agreement, downloads, restaking=restaking)
     rate_limiter, streams = RateLimiter(settings.requests_per_minute), ConcurrencyLimiter(MAX_STREAMS)
 

@@ -16,6 +16,7 @@ from services.portal.schemas import Project
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.evaluators.holdout import find_test_set_cid
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
@@ -54,6 +55,7 @@ class _Request:
     evaluator_cid: str
     preprocessing_cid: str | None
     content_cid: str | None
+    test_set_digest: str | None
     recovered: bytes
 
 
@@ -82,6 +84,7 @@ class Runner:
             project.terms.evaluator_cid,
             project.about.preprocessing_cid if project.about else None,
             project.champion_cid if output is Output.ONNX else project.measure.data_cid if project.measure else None,
+            project.competition.test_set_digest if project.competition and output is Output.TEST_CSV else None,
             recovered,
         )
         cache = self._previews if output is Output.PREVIEW else self._files
@@ -102,11 +105,15 @@ class Runner:
 
     async def _download_to_node(self, request: _Request) -> Mapping[str, tuple[str, int]]:
         """Have the IPFS node fetch the files. Return the CID and size of each, by its field in `Job`."""
+        content_cid = request.content_cid
+        if request.test_set_digest:
+            evaluator = await self._artefacts.fetch(request.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
+            content_cid = find_test_set_cid(evaluator, bytes.fromhex(request.test_set_digest[2:]))
         wanted = {
             "architecture": (request.architecture_cid, MAX_ARCHITECTURE_BYTES),
             "evaluator": (request.evaluator_cid, MAX_EVALUATOR_BYTES),
             "preprocessing": (request.preprocessing_cid, MAX_PREPROCESSING_BYTES),
-            "content": (request.content_cid, MAX_MODEL_BYTES if request.output is Output.ONNX else MAX_DATA_BYTES),
+            "content": (content_cid, MAX_MODEL_BYTES if request.output is Output.ONNX else MAX_DATA_BYTES),
         }
         files = {
             name: (cid, await self._artefacts.prepare(cid, max_bytes=limit))

@@ -13,6 +13,8 @@ class Output(StrEnum):
 
     PREVIEW = "preview"
     TABLE = "table"
+    CSV = "csv"
+    TEST_CSV = "test-csv"
     ONNX = "onnx"
 
 
@@ -20,8 +22,8 @@ class Output(StrEnum):
 class Job:
     """The input files for one run of the portal's worker process. A file that the project lacks is empty.
 
-    `content` is the data set or the model. `is_approximate` means that the preprocessing was reconstructed from the
-    project's description, where numbers have only six significant digits.
+    `content` is the data set, the test set or the model. `is_approximate` means that the preprocessing was
+    reconstructed from the project's description, where numbers have only six significant digits.
     """
 
     output: Output

@@ -18,7 +18,7 @@ from zarathustra.formats.preprocessing import parse_preprocessing
 
 MIB: Final = 1024 * 1024
 LIMITS: Final = {resource.RLIMIT_DATA: 640 * MIB, resource.RLIMIT_CPU: 30, resource.RLIMIT_CORE: 0}
-MAX_OUTPUT_BYTES: Final = {Output.PREVIEW: MIB, Output.TABLE: 65 * MIB, Output.ONNX: 65 * MIB}
+MAX_OUTPUT_BYTES: Final = {**dict.fromkeys(Output, 65 * MIB), Output.PREVIEW: MIB}
 
 
 def main() -> int:
@@ -45,6 +45,10 @@ def compute(job: Job) -> bytes:
         from zarathustra.starter_kit.table import write_table
 
         (result,) = write_table(job.content, job.preprocessing).values()
+    elif job.output in (Output.CSV, Output.TEST_CSV):
+        from services.portal.derived.tables import write_csv
+
+        result = write_csv(job.content, job.preprocessing)
     else:
         from zarathustra.scoring.onnx_export.export import export_model
 

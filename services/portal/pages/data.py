@@ -1,4 +1,4 @@
-"""A project's Data tab, and the downloads that the portal computes: its training table and its champion as ONNX."""
+"""A project's Data tab, and the downloads that the portal computes: its rows as tables and its champion as ONNX."""
 
 import asyncio
 from collections.abc import Callable
@@ -19,7 +19,7 @@ from services.portal.pages.server import HTML
 from services.portal.projection.database import Database
 from services.portal.projection.reads import queries
 from services.portal.projection.reads.clock import read_clock
-from services.portal.schemas import Project
+from services.portal.schemas import DataSource, Project
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.preprocessing import encode_preprocessing
@@ -55,7 +55,9 @@ class DataPages:
             web.get(f"{project}/data", self.on_page),
             web.get(f"{project}/data/samples.png", self.on_samples),
             web.get(rf"{project}/files/{{name:champion\.onnx}}", partial(self.on_file, Output.ONNX)),
-            web.get(rf"{project}/files/{{name:train\.(?:csv|parquet)}}", partial(self.on_file, Output.TABLE)),
+            web.get(rf"{project}/files/{{name:train\.parquet}}", partial(self.on_file, Output.TABLE)),
+            web.get(rf"{project}/files/{{name:train\.csv}}", partial(self.on_file, Output.CSV)),
+            web.get(rf"{project}/files/{{name:test-set\.csv}}", partial(self.on_file, Output.TEST_CSV)),
         ]
 
     async def on_page(self, request: web.Request) -> web.Response:
@@ -72,7 +74,8 @@ class DataPages:
         except Invalid as error:
             problem = "the portal is busy" if error.reason is Reason.TOO_MANY_REQUESTS else error.message
         formulas = read_description(project).formulas
-        values = {"preview": preview, "problem": problem, "formulas": formulas, "tile": TILE}
+        tables = list_tables(project, preview) if preview else {}
+        values = {"preview": preview, "problem": problem, "formulas": formulas, "tile": TILE, "tables": tables}
         return respond(request, await self._render("data.html", project, values), HTML)
 
     async def on_samples(self, request: web.Request) -> web.Response:
@@ -87,7 +90,7 @@ class DataPages:
         project, name = await self._find_project(request), request.match_info["name"]
         if output is Output.ONNX and project.champion_cid is None:
             raise Invalid(Reason.NOT_FOUND, "the project has no champion yet")
-        if output is Output.TABLE and (await self._find_preview(request, project)).table_name != name:
+        if output is not Output.ONNX and name not in list_tables(project, await self._find_preview(request, project)):
             raise Invalid(Reason.NOT_FOUND, "the project has no such file")
         client = self._name_client(request)
         with self._client_downloads.hold(client), self._downloads.hold("all"):
@@ -121,6 +124,17 @@ class DataPages:
         async with self._database.read() as connection:
             clock = await read_clock(connection)
         return await asyncio.to_thread(self._renderer.render, template, project=project, clock=clock, **values)
+
+
+def list_tables(project: Project, preview: Preview) -> dict[str, str]:
+    """Return the names and descriptions of the files that have a project's rows with their column names."""
+    if not preview.table_name:
+        return {}
+    tables = {preview.table_name: "The training rows, with column names and in their original units"}
+    tables.setdefault("train.csv", "The same rows as CSV")
+    if project.test_data is DataSource.HIDDEN and project.competition and project.competition.test_set_digest:
+        tables["test-set.csv"] = "The released test rows, with the same columns"
+    return tables
 
 
 async def _send_in_chunks(request: web.Request, content: bytes, name: str) -> web.StreamResponse:

@@ -2,7 +2,6 @@
 
 import re
 from datetime import datetime
-from decimal import Decimal
 from typing import Final
 
 from markupsafe import Markup
@@ -14,17 +13,15 @@ from services.portal.schemas import (
     Competition,
     DataSource,
     Project,
-    Token,
 )
-from zarathustra.core.competition import ClaimStatus, Phase
+from services.portal.tokens import format_token_amount
+from zarathustra.chain.contract_releases import Release
+from zarathustra.core.competition import CHECKED_VERSION, ClaimStatus, Phase
 from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.core.project import RewardRule
 from zarathustra.formats.measures import OWN_CODE
+from zarathustra.starter_kit.prize import describe_guarantee, describe_weaker_rules
 
-COIN: Final = "0x" + 40 * "0"
-COIN_DECIMALS: Final = 18
-LONGEST: Final = 10**12
-SUPERSCRIPT: Final = str.maketrans("0123456789", "⁰¹²³⁴⁵⁶⁷⁸⁹")
 MINUTE, HOUR, DAY = 60, 3_600, 86_400
 LONG: Final = 10 * DAY  # longer durations are shown in whole days
 UNITS: Final = ((DAY, "d", HOUR, "h"), (HOUR, "h", MINUTE, "min"), (MINUTE, "min", 1, "s"), (1, "s", 1, ""))
@@ -39,6 +36,7 @@ PHASES: Final = {
     Phase.NONE.name: "not opened yet",
     Phase.REGISTRATION.name: "registration open",
     Phase.AWAITING_TEST_SET.name: "awaiting test set",
+    Phase.CHECKING.name: "checking test set",
     Phase.CLAIMS.name: "claims open",
     Phase.TURN.name: "awaiting reveal",
     Phase.VERIFICATION.name: "verifying",
@@ -46,32 +44,18 @@ PHASES: Final = {
     Phase.NO_WINNER.name: "no winner",
 }
 # Why a claim failed, by its outcome.
-FAILURES: Final = {"IMPROVED": "overturned", "NOT_IMPROVED": "false", "WORSE": "false", "UNREVEALED": "not revealed"}
+FAILURES: Final = {
+    "IMPROVED": "overturned",
+    "NOT_IMPROVED": "false",
+    "WORSE": "false",
+    "UNREVEALED": "not revealed",
+    "EXPIRED": "no verdict",
+}
 
 
 def format_raw_score(score: int | None, decimals: int = 4) -> str:
     """Format a raw on-chain score, which is in millionths, as a decimal number."""
     return "–" if score is None else f"{score / 1_000_000:.{decimals}f}".replace("-", "−")
-
-
-def format_token_amount(amount: str | None, token: str = COIN, unit: Token | None = None) -> str:
-    """Format an amount with up to four decimals, or in the token's smallest unit if its decimals are unknown."""
-    if amount is None:
-        return "–"
-    if token == COIN:
-        unit = Token("ETH", COIN_DECIMALS)
-    if unit is None:
-        return f"{_format_compact_number(Decimal(amount))} units of {shorten(token)}"
-    return f"{_format_compact_number(Decimal(amount).scaleb(-unit.decimals))} {unit.symbol}"
-
-
-def _format_compact_number(value: Decimal) -> str:
-    """Format a number in at most 15 characters, so that it fits in a table cell."""
-    if value >= LONGEST:
-        digits, power = f"{value:.2e}".split("e")
-        return f"{digits} × 10{power.lstrip('+').translate(SUPERSCRIPT)}"
-    text = f"{value:,.4f}".rstrip("0").rstrip(".")
-    return text if Decimal(text.replace(",", "")) or not value else "< 0.0001"
 
 
 def format_max_reward(project: Project) -> str:
@@ -96,15 +80,29 @@ def _show_reward(project: Project) -> str:
 
 def _write_competition_tagline(project: Project, competition: Competition) -> str:
     metric = find_metric(project)
-    if competition.winner is not None:
-        reward = format_token_amount(competition.winner.reward, project.token, project.unit)
-        gain = metric.gain(competition.winner.gain_lower_bound)
-        return f"The winner improved the baseline's {metric.name} by at least {gain}, and was paid {reward}."
-    if project.obstacle or competition.deadline is None:
+    prize, winner = competition.prize, competition.winner
+    if winner is not None:
+        paid = format_token_amount(winner.reward, project.token, project.unit)
+        scores = f"from {metric.value(winner.champion_score)} to {metric.value(winner.challenger_score)}"
+        return f"The winner improved the baseline's {metric.name} {scores}, and was paid {paid}."
+    if competition.ending or competition.deadline is None:
         return f"{capitalize(project.obstacle)}."
-    return (
-        f"Register a model by {format_utc_time(competition.deadline)}. "
-        f"The best one that beats the baseline's {metric.name} wins {_show_reward(project)}."
+    rule = prize.rule if prize else f"The best model that beats the baseline wins {_show_reward(project)}."
+    return f"{rule} {capitalize(project.obstacle)}." if project.obstacle else rule
+
+
+def describe_promise(project: Project, release: Release) -> str:
+    """Say whether a competition can be called off; empty for any other project, or if it is not running."""
+    competition = project.competition
+    if competition is None or competition.deadline is None or Phase[competition.phase].is_over:
+        return ""
+    if competition.version < CHECKED_VERSION or competition.cancel_until is None:
+        return describe_weaker_rules(can_always_cancel=not release.has_guarantees)
+    if competition.claims_until:
+        return "This competition cannot be called off any more."
+    guaranteed = format_token_amount(competition.guaranteed, project.token, project.unit)
+    return describe_guarantee(
+        guaranteed if int(competition.guaranteed) else None, format_utc_time(competition.cancel_until)
     )
 
 
@@ -133,7 +131,7 @@ def describe_test_data(project: Project) -> str:
         case DataSource.HIDDEN if project.competition and project.competition.test_set_digest:
             return (
                 f"Hidden until registration had closed. The owner has since released the {measure.test_rows:,} test "
-                "rows, and only models that were registered before that can win."
+                "rows. Only models that were registered before that count."
             )
         case DataSource.HIDDEN:
             release_from = project.competition.release_from if project.competition else None
@@ -192,11 +190,6 @@ def format_duration(seconds: float | None) -> str:
 def format_submission_name(index: int) -> str:
     """Return a submission's display name. Number 0 is the owner's baseline."""
     return f"Submission {index}" if index else "Baseline"
-
-
-def shorten(text: str) -> str:
-    """Abbreviate a long address, hash or CID to its two ends."""
-    return text if len(text) <= 14 else f"{text[:6]}…{text[-4:]}"
 
 
 def format_status(name: str) -> str:

@@ -12,12 +12,12 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 from yarl import URL
 
 from services.portal.api.endpoints import WISHES, Question
-from services.portal.pages.formatting import COIN, shorten
 from services.portal.pages.server import PageServer
 from services.portal.projection.reads import queries, search
 from services.portal.projection.reads.offers import ProjectFilter, count_choices, list_others, read_open, sum_paid
 from services.portal.projection.tables import projects
 from services.portal.schemas import Project
+from services.portal.tokens import COIN, shorten
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.store.cid import BlockId, parse_cid

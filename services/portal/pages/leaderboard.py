@@ -9,9 +9,11 @@ from services.portal.api.endpoints import Question
 from services.portal.pages.server import PageServer
 from services.portal.projection.reads import queries
 from services.portal.projection.reads.leaderboard import (
+    count_entrants,
     count_entries,
     list_best_claims,
     list_failed_claims,
+    list_unranked,
     read_usages,
 )
 from zarathustra.core.errors import Invalid
@@ -31,7 +33,7 @@ def build_routes(server: PageServer) -> list[web.RouteDef]:
 async def find_leaders(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
     """Load the data of a project's leaderboard: each contributor's best submission.
 
-    In a competition, the leaderboard shows each entrant's best claimed score instead.
+    In a competition, the leaderboard shows each entrant's best claimed score instead, and then all other entrants.
     """
     project = await queries.find_project(connection, asked.get_number("project"))
     if project.competition is not None:
@@ -40,6 +42,8 @@ async def find_leaders(connection: AsyncConnection, asked: Question) -> dict[str
             "project": project,
             "claims": await list_best_claims(connection, project.project_id, asked.part.limit),
             "failed": await list_failed_claims(connection, project.project_id, MAX_FAILED),
+            "unranked": await list_unranked(connection, project.project_id, asked.part.limit),
+            "entrants": await count_entrants(connection, project.project_id),
             "usages": await read_usages(connection, project, [winner] if winner else []),
         }
     leaders = await queries.list_leaders(connection, project, asked.part, has_copies=False)

@@ -22,8 +22,8 @@ SCHEMES: Final = {"http", "https"}
 # These turn the direction of the following text. Metadata cannot contain them, but entities such as &#x202e; can.
 BIDI_CONTROLS: Final = re.compile("[\u202a-\u202e\u2066-\u2069]")
 TAGS: Final = {
-    *("p", "br", "hr", "h3", "h4", "blockquote", "ul", "ol", "li", "pre", "code", "em", "strong", "s", "a", "small"),
-    *("table", "thead", "tbody", "tr", "th", "td"),
+    *("p", "br", "hr", "blockquote", "ul", "ol", "li", "pre", "code", "em", "strong", "s", "a", "small"),
+    *("h1", "h2", "h3", "h4", "table", "thead", "tbody", "tr", "th", "td"),
 }
 CLEANER: Final = nh3.Cleaner(
     tags=TAGS,
@@ -35,6 +35,12 @@ CLEANER: Final = nh3.Cleaner(
 )
 WITH_TABLES: Final = MarkdownIt("commonmark", {"html": False, "breaks": True}).enable(["strikethrough", "table"])
 WITHOUT_TABLES: Final = MarkdownIt("commonmark", {"html": False, "breaks": True}).enable("strikethrough")
+DOCUMENT: Final = MarkdownIt("commonmark", {"html": False}).enable("table")
+
+
+def render_document(text: str) -> Markup:
+    """Convert one of our own Markdown pages to HTML. It may quote untrusted text, but only as code."""
+    return Markup(CLEANER.clean(DOCUMENT.render(text)))  # noqa: S704  (nh3 has sanitized it)
 
 
 @lru_cache(MAX_CACHED)

@@ -6,7 +6,7 @@ from typing import Final
 from services.portal.pages.description import read_description
 from services.portal.schemas import Project
 from zarathustra.core.formatting.sentences import capitalize
-from zarathustra.formats.measures import ONE, TARGET_POWERS, format_number
+from zarathustra.formats.measures import ONE, format_number
 
 SCIENTIFIC: Final = (1e-7, 1e12)  # numbers outside this range are too long for a table
 
@@ -60,7 +60,7 @@ def find_metric(project: Project) -> Metric:
     measure, about = project.measure, project.about
     if measure is None:
         return Metric()
-    if about and project.target_scale is None and measure.metric in TARGET_POWERS:
+    if about and project.target_scale is None and measure.unit_power:
         described = read_description(project)
         if described.target:
             measure = measure.in_target_unit(described.target.scale)

@@ -7,7 +7,6 @@ from functools import partial
 from typing import Any, Final
 
 from aiohttp import web
-from sqlalchemy import distinct, func, select
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.api.endpoints import Question
@@ -19,11 +18,11 @@ from services.portal.pages.plot import Plot, build_plot
 from services.portal.pages.server import PageServer
 from services.portal.projection.reads import queries
 from services.portal.projection.reads.clock import read_clock
+from services.portal.projection.reads.leaderboard import count_entrants, read_usages
+from services.portal.projection.reads.owners import read_owner_record
 from services.portal.projection.reads.queries import Part
-from services.portal.projection.tables import facts
 from services.portal.schemas import Project, Submission, Terms
 from zarathustra.chain.port import Deployment
-from zarathustra.core import events
 from zarathustra.core.project import RewardRule
 from zarathustra.core.types import ProjectId
 
@@ -36,7 +35,7 @@ SMALLEST_WEIGHT_BYTES: Final = 2  # float16
 
 @dataclass(frozen=True)
 class RewardRange:
-    """A project's minimum and maximum reward. `full_gain` is the smallest proven gain that earns the maximum."""
+    """A continuous project's minimum and maximum reward. A proven gain of `full_gain` earns the maximum."""
 
     least: str
     most: str
@@ -57,10 +56,13 @@ async def find_overview(connection: AsyncConnection, asked: Question) -> dict[st
     return {
         "project": project,
         "form": form,
+        "problem": render_markdown(await queries.read_problem(connection, project)),
+        "model": (await read_usages(connection, project, champions[-1:])).get(project.champion_index or 0),
         "is_exportable": form is None or form.parameters * SMALLEST_WEIGHT_BYTES <= MAX_MODEL_BYTES,
         "description": await asyncio.to_thread(render_markdown, write_description(read_description(project))),
         "rewards": compute_reward_range(project.terms),
         "entrants": await count_entrants(connection, project.project_id) if project.competition else None,
+        "record": await read_owner_record(connection, project.owner) if project.competition else None,
         "leaders": (await queries.list_leaders(connection, project, PODIUM, has_copies=False)).items,
         "plots": await _build_plots(connection, project, champions),
         "wins": [one for one in champions if one.reward][-MAX_WINS:],
@@ -103,11 +105,3 @@ def compute_reward_range(terms: Terms) -> RewardRange:
     if terms.reward_rule == RewardRule.FIXED.name or rate * terms.min_gain >= most:
         return RewardRange(terms.max_reward, terms.max_reward, terms.min_gain)
     return RewardRange(str(rate * terms.min_gain), terms.max_reward, -(-most // max(rate, 1)))
-
-
-async def count_entrants(connection: AsyncConnection, project_id: int) -> int:
-    """Count the accounts for which a model was registered in a competition."""
-    query = select(func.count(distinct(facts.c.account))).where(
-        facts.c.project_id == project_id, facts.c.type == events.ModelRegistered.__name__, facts.c.is_live
-    )
-    return await connection.scalar(query) or 0

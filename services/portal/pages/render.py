@@ -10,9 +10,12 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from services.portal.pages import formatting
 from services.portal.pages.description import summarize
 from services.portal.pages.metric import find_metric
+from services.portal.pages.schedule import find_next_date, list_dates
 from services.portal.projection.reads.story import explain_submission
-from zarathustra.core.formatting.competitions import OWNER_CAVEAT
+from services.portal.tokens import COIN, format_token_amount, shorten
+from zarathustra.core.competition import FREE_CLAIM_TASKS
 from zarathustra.core.formatting.sentences import capitalize
+from zarathustra.starter_kit.prize import OWN_ENTRY
 
 HERE: Final = Path(__file__).parent
 CONTENT_TYPES: Final = {".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml"}
@@ -34,10 +37,10 @@ class Renderer:
         )
         self._templates.filters.update(
             score=formatting.format_raw_score,
-            amount=formatting.format_token_amount,
+            amount=format_token_amount,
             time=formatting.format_utc_time,
             duration=formatting.format_duration,
-            short=formatting.shorten,
+            short=shorten,
             status=formatting.format_status,
             step=formatting.format_step,
             sentence=capitalize,
@@ -56,8 +59,12 @@ class Renderer:
             metric_of=find_metric,
             explorer_url=explorer_url,
             seconds_left=formatting.estimate_seconds_left,
+            coin=COIN,
             phases=formatting.PHASES,
-            owner_caveat=OWNER_CAVEAT,
+            own_entry=OWN_ENTRY,
+            list_dates=list_dates,
+            next_date=find_next_date,
+            free_claim_tasks=FREE_CLAIM_TASKS,
         )
 
     def share(self, **values: object) -> None:

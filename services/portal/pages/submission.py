@@ -30,6 +30,8 @@ async def find_submission(connection: AsyncConnection, asked: Question) -> dict[
     story = await read_story(connection, project.project_id, asked.get_number("submission"))
     one, metric = story.submission, find_metric(project)
     claimed = None if story.claim is None else story.claim.gain
+    is_plain = project.measure is not None and project.measure.is_plain_gain
+    has_interval = one.index and not one.is_check and not is_plain
     keys = await read_rotated_keys(connection)
     return {
         "project": project,
@@ -38,8 +40,11 @@ async def find_submission(connection: AsyncConnection, asked: Question) -> dict[
         "pictures": {
             name: picture
             for name, width in WIDTHS.items()
-            if one.index and (picture := build_verdict(one, project.terms, width=width, claimed=claimed, metric=metric))
+            if has_interval
+            and (picture := build_verdict(one, project.terms, width=width, claimed=claimed, metric=metric))
         },
+        "is_plain": is_plain,
+        "bound": await queries.read_confidence_bound(connection, one),
         "lost": str(find_lost_bond(one, project.terms, story.claim)),
         "usage": (await read_usages(connection, project, [one])).get(one.index),
         "task": await queries.read_latest_task(connection, one),

@@ -4,10 +4,11 @@ from dataclasses import dataclass
 from math import asinh
 from typing import Final
 
-from services.portal.pages.formatting import format_token_amount
 from services.portal.pages.metric import Metric, find_metric
 from services.portal.pages.plot import ON_CHAIN, Mark
+from services.portal.projection.reads.story import explain_submission
 from services.portal.schemas import Claim, Project, Submission, SubmissionStory, Terms
+from services.portal.tokens import format_token_amount
 from zarathustra.formats.measures import ONE
 
 MARGIN: Final = 64.0  # at both ends, for the labels beside the limits
@@ -24,6 +25,7 @@ class VerdictDiagram:
     low: Mark
     middle: float
     high: Mark
+    is_bond_at_risk: bool = True  # false for a true claim, where the zone below `loses` only means no prize
 
 
 def build_verdict(
@@ -31,9 +33,9 @@ def build_verdict(
 ) -> VerdictDiagram | None:
     """Lay out a diagram of a submission's gain and confidence interval; None if it has no scores.
 
-    The diagram marks the thresholds for winning the reward and for losing the bond. In a competition, both thresholds
-    equal the gain that the entrant `claimed`. The axis is logarithmic far from zero, because the interval can be a
-    thousand times further from zero than the thresholds are.
+    The diagram marks the thresholds for winning the reward and for losing the bond. In a competition, a false claim is
+    measured against the gain that the entrant `claimed`, and a true one against the minimum gain. The axis is
+    logarithmic far from zero, because the interval can be a thousand times further from zero than the thresholds are.
     """
     bound = submission.gain_lower_bound
     if submission.challenger_score is None or submission.champion_score is None or bound is None:
@@ -41,7 +43,9 @@ def build_verdict(
     gain = submission.challenger_score - submission.champion_score
     unit = max(terms.min_gain, terms.worse_tolerance, claimed or 1)
     low, high = bound, 2 * gain - bound
-    loses, wins = (-terms.worse_tolerance, terms.min_gain) if claimed is None else (claimed, claimed)
+    is_true_claim = claimed is not None and bound >= claimed
+    wins = terms.min_gain if claimed is None or is_true_claim else claimed
+    loses = -terms.worse_tolerance if claimed is None else wins
     ends = [asinh(value / unit) for value in (low, high, loses, wins, 0)]
     start, span = min(ends), max(ends) - min(ends)
 
@@ -52,9 +56,8 @@ def build_verdict(
     def build_mark(value: int) -> Mark:
         return Mark(to_x(value), format_signed(value, metric))
 
-    return VerdictDiagram(
-        width, build_mark(loses), to_x(0), build_mark(wins), build_mark(low), to_x(gain), build_mark(high)
-    )
+    interval = build_mark(low), to_x(gain), build_mark(high)
+    return VerdictDiagram(width, build_mark(loses), to_x(0), build_mark(wins), *interval, not is_true_claim)
 
 
 def format_signed(gain: int, metric: Metric = ON_CHAIN) -> str:
@@ -65,12 +68,14 @@ def format_signed(gain: int, metric: Metric = ON_CHAIN) -> str:
 def describe_verdict(story: SubmissionStory, project: Project) -> str:
     """Return a submission's result in one sentence."""
     one, metric = story.submission, find_metric(project)
+    if one.is_check:
+        return explain_submission(one)
     if one.reward_status == "RETURNED":
         return "A dispute overturned the verdict that this model had won."
     if one.outcome is None:
         return "The model is not revealed yet." if one.status == "COMMITTED" else "The model is not scored yet."
     if story.claim is not None and one.outcome != "UNAVAILABLE":
-        return _describe_claim_verdict(one, story.claim, metric)
+        return _describe_claim_verdict(one, story.claim, project)
     return _describe_outcome(one, project, metric)
 
 
@@ -100,14 +105,18 @@ def _describe_outcome(one: Submission, project: Project, metric: Metric) -> str:
             return "The submission ended without a score, and the bond was refunded."
 
 
-def _describe_claim_verdict(submission: Submission, claim: Claim, metric: Metric) -> str:
-    bound = submission.gain_lower_bound
+def _describe_claim_verdict(submission: Submission, claim: Claim, project: Project) -> str:
+    bound, metric = submission.gain_lower_bound, find_metric(project)
     if bound is None:
         return f"Claim {claim.number} ended without a score."
+    if bound >= claim.gain:
+        scores = f"from {metric.value(submission.champion_score)} to {metric.value(submission.challenger_score)}"
+        prize = (
+            format_token_amount(submission.reward, project.token, project.unit) if submission.reward else "the prize"
+        )
+        return f"The model improved the baseline's {metric.name} {scores}, and won {prize}."
     claimed, proven = metric.gain(claim.gain), metric.gain(bound)
-    if claimed == proven and bound != claim.gain:  # one millionth decides whether a claim is true
+    if claimed == proven:  # one millionth decides whether a claim is true
         claimed, proven = (f"{abs(metric.factor) * gain / ONE:,.12g}" for gain in (claim.gain, bound))
     opening = f"The entrant claimed a gain of at least {claimed} in {metric.name}"
-    if bound >= claim.gain:
-        return f"{opening}, and the test set proves {proven}."
     return f"{opening}, but the test set proves {f'only {proven}' if bound > 0 else 'no gain'}."

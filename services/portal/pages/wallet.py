@@ -14,6 +14,7 @@ from yarl import URL
 from services.portal.api.endpoints import Question, read_account_name, read_request
 from services.portal.api.responses import build_policy
 from services.portal.pages.server import Find, PageHandler, PageServer
+from services.portal.projection.actions import may_close
 from services.portal.projection.database import Database
 from services.portal.projection.history import read_events
 from services.portal.projection.reads import queries
@@ -106,16 +107,19 @@ class WalletPages:
         deployment, markets = self.deployment, {}
         for number, market in deployment.markets.items():
             holdout = deployment.holdouts.get(number)
+            release = deployment.get_release(ProjectId(number * PROJECTS_OF_MARKET))
             markets[number] = {
                 "address": format_address(market.address),
                 "holdout": holdout and format_address(holdout.address),
-                "revealsInTurn": deployment.get_release(ProjectId(number * PROJECTS_OF_MARKET)).reveals_in_turn,
+                "revealsInTurn": release.reveals_in_turn,
+                "hasGuarantees": release.has_guarantees,
             }
         return {
             "chainId": deployment.chain_id,
             "rpcUrls": self.settings.public_rpc_urls,
             "governance": format_address(deployment.governance),
             "markets": markets,
+            "tokens": {symbol: format_address(address) for symbol, address in self.settings.tokens.items()},
         }
 
     async def _load_account_page(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
@@ -139,7 +143,14 @@ class WalletPages:
 
     async def _load_owner_page(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
         project = await _find_project(connection, asked)
-        return {"project": project, "owned": await read_owned(connection, project, await read_clock(connection))}
+        clock, release = await read_clock(connection), self.deployment.get_release(ProjectId(project.project_id))
+        winner = project.competition and project.competition.winner
+        return {
+            "project": project,
+            "owned": await read_owned(connection, project, clock),
+            "may_close": may_close(project, release, clock.block_at or project.created_at),
+            "bound": await queries.read_confidence_bound(connection, winner) if winner else None,
+        }
 
     async def _list_account_upload_urls(self, connection: AsyncConnection, asked: Question) -> list[str]:
         account = f"0x{asked.get_bytes('account', 20).hex()}"

@@ -21,7 +21,7 @@ from services.portal.schemas import (
     Token,
 )
 from zarathustra.chain.contract_releases import Release
-from zarathustra.core.competition import ClaimStatus, Phase
+from zarathustra.core.competition import CHECKED_VERSION, ClaimStatus, Phase, is_claim_running_out
 from zarathustra.core.events import TaskOpened
 from zarathustra.core.project import FREE_TASKS, ProjectStatus, SubmissionStatus
 from zarathustra.core.types import ZERO_ADDRESS
@@ -92,6 +92,13 @@ def list_pending_actions(project: Project, submission: Submission, queue: QueueS
     """Return the to-do items for a contributor's submission that has no final result yet."""
     if submission.status == SubmissionStatus.COMMITTED.name:
         found = list(_list_reveal_actions(project, submission, queue, release))
+    elif project.competition and project.competition.version >= CHECKED_VERSION:
+        text = (
+            "Operators have given no verdict for days. Prepay another evaluation: a claim that runs out of them loses "
+            "its bond and the prize."
+        )
+        is_due = is_claim_running_out(missed=submission.reopened, prepaid=queue.prepaid_tasks)
+        found = [_build_action(ActionKind.EXTEND, project, text, RESUME, amount=project.terms.bond)] if is_due else []
     elif release.protects_contributors and submission.reopened + 1 >= FREE_TASKS + queue.prepaid_tasks:
         text = "Operators gave no verdict in time. Prepay another evaluation, or your public model may expire unpaid."
         deadline = queue.task.deadline if queue.task and submission.status == SubmissionStatus.EVALUATING.name else None
@@ -165,39 +172,45 @@ def list_skip_actions(project: Project, competition: Competition, account: str, 
 def build_reward_action(project: Project, submission: Submission, head: int) -> Action:
     """Build the to-do item for collecting a reward after its dispute period. `head` is the newest block."""
     is_due = head >= (submission.reward_until or 0)
-    text = "The dispute period is over." if is_due else "You won. The reward is held until the dispute period ends."
+    text = "The dispute period is over." if is_due else "You won. The money is held until the dispute period ends."
     block = None if is_due else submission.reward_until
     action = _build_action(
         ActionKind.RELEASE_REWARD, project, text, "", is_due=is_due, block=block, amount=submission.reward
     )
-    return replace(action, submission_index=submission.index)
+    return replace(action, submission_index=submission.index, claim_number=submission.claim_number)
 
 
-def list_entrant_actions(project: Project, competition: Competition, claims: Sequence[Claim]) -> list[Action]:
+def list_entrant_actions(
+    project: Project, competition: Competition, claims: Sequence[Claim], account: str
+) -> list[Action]:
     """Return the to-do items of an account that has registered a model in a competition.
 
-    `claims` holds the scores that the account has reported in that competition so far.
+    `claims` holds the claims that the account has made, or paid for, in that competition so far.
     """
     if claims:
-        found = [(claim, _find_claim_action(project, competition, claim)) for claim in claims]
+        found = [(claim, _find_claim_action(project, competition, claim, account)) for claim in claims]
         return [replace(action, claim_number=claim.number, amount=claim.locked) for claim, action in found if action]
     match Phase[competition.phase]:
         case Phase.REGISTRATION | Phase.AWAITING_TEST_SET:
             text = "Once the owner has released the test set, score your model on your machine and claim its gain."
             return [_build_action(ActionKind.CLAIM, project, text, RESUME, is_due=False, date=competition.release_from)]
+        case Phase.CHECKING:
+            text = "Operators are checking the released test set. Claims open with their verdict, for a limited time."
+            return [_build_action(ActionKind.CLAIM, project, text, RESUME, is_due=False)]
         case Phase.CLAIMS:
-            text = "The test set is released. Score your model on your machine; it is only claimed if it can win."
+            text = "Claims are open. Score your model on your machine; it is only claimed if it can win."
             return [_build_action(ActionKind.CLAIM, project, text, RESUME, date=competition.claims_until)]
     return []
 
 
-def _find_claim_action(project: Project, competition: Competition, claim: Claim) -> Action | None:
+def _find_claim_action(project: Project, competition: Competition, claim: Claim, account: str) -> Action | None:
     phase = Phase[competition.phase]
     if claim.status != ClaimStatus.STANDING.name or phase.is_over:
         text = "Your claim has ended, so its bond is no longer needed."
-        return _build_action(ActionKind.REFUND, project, text, RESUME) if int(claim.locked) else None
-    if claim.submission_index is not None:
-        return None  # its submission has the actions
+        is_owed = int(claim.locked) and (claim.payer or claim.author) == account
+        return _build_action(ActionKind.REFUND, project, text, RESUME) if is_owed else None
+    if claim.submission_index is not None or claim.author != account:
+        return None  # its submission, or its author, has the actions
     if phase is Phase.TURN and competition.best_claim == claim:
         text = "It is your turn: your claim is the highest. Reveal the model in time, or you lose the bond."
         return _build_action(ActionKind.TAKE_TURN, project, text, RESUME, date=competition.turn_until)
@@ -210,6 +223,14 @@ def build_settle_action(project: Project, submission: Submission) -> Action:
     """Build the to-do item that records the operators' verdict on an entrant's claim in the competition contract."""
     text = "Operators have checked your claim. Record the result in the competition, which frees what is owed to you."
     return _build_action(ActionKind.SETTLE, project, text, "", claim_number=submission.claim_number)
+
+
+def list_check_actions(project: Project) -> list[Action]:
+    """Return a to-do item for recording the operators' verdict on a released test set, which opens the claims."""
+    competition = project.competition
+    if competition is None or competition.phase != Phase.CHECKING.name or competition.check_outcome is None:
+        return []
+    return [_build_action(ActionKind.SETTLE, project, f"The check of the test set has ended. {UNBLOCK}", "")]
 
 
 def list_owner_actions(project: Project, now: datetime, *, escrow: int, pending: int) -> list[Action]:
@@ -226,17 +247,38 @@ def list_owner_actions(project: Project, now: datetime, *, escrow: int, pending:
         )
         return [action] if escrow else []
     if competition and competition.is_sealed and competition.phase in ("REGISTRATION", "AWAITING_TEST_SET"):
-        text = "Entrants cannot score their models until you release it."
-        command = f"zarathustra project release-test-set {number}"
-        action = _build_action(ActionKind.RELEASE_TEST_SET, project, text, command)
-        start = competition.release_from
-        return [replace(action, is_due=False, date=start) if start and now < start else action]
+        return [_build_release_action(project, competition, now)]
     if project.status in (ProjectStatus.OPEN.name, ProjectStatus.SUSPENDED.name) and _has_ended(project):
         text = "Nothing more can be won. Close the project to get the rest of your escrow back."
         is_due = project.status == ProjectStatus.OPEN.name or not pending
         command = f"zarathustra project close {number}"
         return [_build_action(ActionKind.CLOSE, project, text, command, is_due=is_due, amount=str(escrow))]
     return []
+
+
+def _build_release_action(project: Project, competition: Competition, now: datetime) -> Action:
+    text = "Entrants cannot score their models until you release it."
+    if competition.checks:
+        text = "Operators could not download the test set. Release it again."
+    guaranteed = competition.guaranteed if int(competition.guaranteed) else None
+    if guaranteed:
+        text += " If you miss the deadline, you forfeit the guaranteed prize."
+    command = f"zarathustra project release-test-set {project.project_id}"
+    action = _build_action(ActionKind.RELEASE_TEST_SET, project, text, command, amount=guaranteed)
+    if competition.release_from and now < competition.release_from:
+        return replace(action, is_due=False, date=competition.release_from)
+    return replace(action, date=competition.release_until)
+
+
+def may_close(project: Project, release: Release, now: datetime) -> bool:
+    """Return whether the contracts let the owner close a project now. This mirrors Holdout's `requireClosable`."""
+    competition = project.competition
+    if competition is None or not release.has_guarantees:
+        return True
+    phase = Phase[competition.phase]
+    if phase is Phase.NONE or phase.is_over or (competition.cancel_until and now < competition.cancel_until):
+        return True
+    return not int(competition.guaranteed) and phase in (Phase.REGISTRATION, Phase.AWAITING_TEST_SET)
 
 
 def _has_ended(project: Project) -> bool:
@@ -246,7 +288,7 @@ def _has_ended(project: Project) -> bool:
 def build_withdrawal(balance: Balance) -> Action:
     option = f" --token {balance.token}" if bytes.fromhex(balance.token[2:]) != ZERO_ADDRESS else ""
     text, command = (
-        "Rewards, returned bonds and escrow stay in the contract until you withdraw them.",
+        "Winnings, returned bonds and escrow stay in the contract until you withdraw them.",
         f"zarathustra account withdraw{option}",
     )
     return Action(ActionKind.WITHDRAW, text, command, balance.token, balance.unit, amount=balance.credit)

@@ -44,6 +44,7 @@ from services.portal.schemas import Submission
 from zarathustra.core import events
 from zarathustra.core.events import ChainEvent, Retracted, chain_record_id
 from zarathustra.core.messages import AttestationSigned, Message, task_of
+from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reorgs import Header
 from zarathustra.core.types import ZERO32, OperatorId
 from zarathustra.wire.codec import encode
@@ -306,7 +307,7 @@ async def _refresh_submissions(connection: AsyncConnection, places: Sequence[Pla
     stored = select(*(submissions.c[name] for name in Touched._fields)).where(_PLACE.in_(places))
     before = {Touched(*row) for row in await connection.execute(stored)}
     await connection.execute(delete(submissions).where(_PLACE.in_(places)))
-    reports = {place: _find_failed_report(events) for place, events in seen.items()}
+    reports = {place: _find_needed_report(events) for place, events in seen.items()}
     rows = [
         {
             "project_id": one.project_id,
@@ -316,7 +317,9 @@ async def _refresh_submissions(connection: AsyncConnection, places: Sequence[Pla
             "contributor": one.contributor,
             "parameters_cid": one.parameters_cid,
             "report_cid": reports[one.project_id, one.index],
-            "score": one.challenger_score,
+            "score": None if one.is_check else one.challenger_score,
+            "is_check": one.is_check,
+            "is_claim": one.claim_number is not None,
             "is_copy": False,
             "is_overturned": one.reward_status == "RETURNED",
             "is_best": False,
@@ -331,12 +334,15 @@ async def _refresh_submissions(connection: AsyncConnection, places: Sequence[Pla
     )
 
 
-def _find_failed_report(seen: Iterable[Dated]) -> str | None:
-    """Return the report CID of an evaluation that ended without scores. That report has the failure reason."""
+def _find_needed_report(seen: Iterable[Dated]) -> str | None:
+    """Return the CID of a report that says more than the chain: why there is no score, or whether a win may be luck."""
     facts_of_it = [dated.fact for dated in seen]
     settled = [fact.outcome for fact in facts_of_it if isinstance(fact, events.SubmissionSettled)]
     reports = [fact.proof_of_task for fact in facts_of_it if isinstance(fact, events.TaskSubmitted)]
-    return reports[-1] if reports and settled and settled[-1].name not in SCORED else None
+    if not reports or not settled:
+        return None
+    is_win = settled[-1] is Outcome.IMPROVED and any(isinstance(fact, events.ClaimEntered) for fact in facts_of_it)
+    return reports[-1] if is_win or settled[-1].name not in SCORED else None
 
 
 async def _refresh_projects(connection: AsyncConnection, changes: Mapping[int, Sequence[Row]]) -> None:
@@ -367,6 +373,7 @@ async def _refresh_projects(connection: AsyncConnection, changes: Mapping[int, S
             "architecture_cid": one.terms.architecture_cid,
             "evaluator_cid": one.terms.evaluator_cid,
             "token": one.token,
+            "host": one.owner if one.competition else None,
             "open_until": one.open_until,
             "has_winner": one.competition.winner is not None if one.competition else bool(one.champion_index),
             "reward": f"{build_offer(one, None).reward:0{AMOUNT_DIGITS}}",

@@ -34,6 +34,7 @@ async def refresh_claims(connection: AsyncConnection, rows: Iterable[Row], proje
             "project_id": project_id,
             "number": claim.number,
             "author": claim.author,
+            "payer": claim.payer or claim.author,
             "has_failed": claim.status == ClaimStatus.FAILED.name,
             "gain": claim.gain,
             "registered_s": registered_s,

@@ -24,9 +24,9 @@ from sqlalchemy import (
     select,
 )
 
-VERSION: Final = 6
+VERSION: Final = 7
 PREFIX: Final = f"portal{VERSION}_"
-EARLIER_PREFIXES: Final = ("portal5_", "portal4_", "portal_")  # of development builds, 0.2.0 and 0.1.0
+EARLIER_PREFIXES: Final = ("portal6_", "portal5_", "portal4_", "portal_")  # 0.3.0, a development build, 0.2.0, 0.1.0
 
 Place = tuple[int, int]
 """A submission's project and index."""
@@ -111,12 +111,14 @@ projects = Table(
     Column("architecture_cid", String(64), nullable=False),
     Column("evaluator_cid", String(64), nullable=False),
     Column("token", String(42), nullable=False),
+    Column("host", String(42)),  # the owner, if the project is a competition
     Column("open_until", BigInteger, nullable=False),
     Column("has_winner", Boolean, nullable=False),
     Column("reward", String(AMOUNT_DIGITS), nullable=False),  # the highest reward that its funds can pay next
     Column("paid", String(AMOUNT_DIGITS), nullable=False),  # to contributors so far
     Column("document", LargeBinary, nullable=False),
     Index(f"{PREFIX}projects_reward", "status", "reward"),
+    Index(f"{PREFIX}projects_host", "host", "project_id"),
 )
 submissions = Table(
     f"{PREFIX}submissions",
@@ -127,9 +129,11 @@ submissions = Table(
     Column("is_final", Boolean, nullable=False),
     Column("contributor", String(42), nullable=False),
     Column("parameters_cid", String(64)),  # null until the reveal
-    Column("report_cid", String(64)),  # only if the evaluation failed; the report has the reason
+    Column("report_cid", String(64)),  # of a failure, for its reason, or of a winning claim, for its confidence bound
     Column("score", BigInteger),  # null: not evaluated, or not comparable
     Column("is_copy", Boolean, nullable=False),  # another submission of the project has the same model
+    Column("is_check", Boolean, nullable=False),  # of a competition's test set; lists leave it out
+    Column("is_claim", Boolean, nullable=False),
     Column("is_overturned", Boolean, nullable=False),
     Column("is_best", Boolean, nullable=False),  # its contributor's best in the project; see `ranking.py`
     Column("document", LargeBinary, nullable=False),
@@ -148,12 +152,14 @@ claims = Table(
     Column("project_id", BigInteger, primary_key=True, autoincrement=False),
     Column("number", BigInteger, primary_key=True, autoincrement=False),
     Column("author", String(42), nullable=False),
+    Column("payer", String(42), nullable=False),  # of the bond; usually the author
     Column("has_failed", Boolean, nullable=False),
     Column("gain", BigInteger, nullable=False),
     Column("registered_s", BigInteger, nullable=False),
     Column("document", LargeBinary, nullable=False),
     Index(f"{PREFIX}claims_gain", "project_id", "gain"),
     Index(f"{PREFIX}claims_author", "author", "project_id"),
+    Index(f"{PREFIX}claims_payer", "payer", "project_id"),
 )
 CLAIM_RANKING: Final = (claims.c.gain.desc(), claims.c.registered_s, claims.c.number)  # as in the Holdout contract
 operators = Table(
@@ -176,8 +182,10 @@ ARCHITECTURE: Final = "architecture"
 OPEN_TERMS: Final = "open_terms"  # the small part of an architecture that every list of projects reads
 EVALUATOR: Final = "evaluator"
 PREPROCESSING: Final = "preprocessing"
+PROBLEM: Final = "problem"  # a sentence on the inputs and the target, by the CID of the preprocessing file
 REPORT: Final = "report"
-USAGE: Final = "usage"  # a model's size and work, by "<architecture CID>/<model CID>"
+BOUND: Final = "bound"  # the confidence bound of a plain gain, by the CID of its report
+USAGE: Final = "usage"  # a model's size, work and family, by "<architecture CID>/<model CID>"
 TOKEN: Final = "token"  # noqa: S105  # a coin, not a password
 files = Table(
     f"{PREFIX}files",
@@ -195,6 +203,7 @@ _open_models = (
     .where(files.c.document != b"null", submissions.c.score.is_not(None))
     .subquery()
 )
+_wins = select(submissions.c.report_cid).where(submissions.c.status == "IMPROVED").subquery()
 
 # For each kind, the column that lists the files to fetch.
 NAMES: Final[Mapping[str, ColumnElement[str]]] = {
@@ -203,7 +212,9 @@ NAMES: Final[Mapping[str, ColumnElement[str]]] = {
     OPEN_TERMS: projects.c.architecture_cid,
     EVALUATOR: projects.c.evaluator_cid,
     PREPROCESSING: files.c.preprocessing_cid,
+    PROBLEM: files.c.preprocessing_cid,
     REPORT: submissions.c.report_cid,
+    BOUND: _wins.c.report_cid,
     USAGE: _open_models.c.name,
     TOKEN: projects.c.token,
 }

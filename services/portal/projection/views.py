@@ -244,6 +244,8 @@ def _change_submission(old: Submission, fact: events.Fact, at: datetime) -> Subm
             return replace(old, status=status, parameters_cid=cid, reveal_until=None)
         case events.ClaimEntered():
             return replace(old, claim_number=fact.number)
+        case events.CheckStarted():
+            return replace(old, is_check=True)
         case events.SubmissionReopened():
             return replace(old, status=SubmissionStatus.REVEALED.name, reopened=old.reopened + 1)
         case events.TaskOpened():

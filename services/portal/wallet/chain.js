@@ -6,6 +6,7 @@ import {
   custom,
   erc20Abi,
   formatUnits,
+  hexToString,
   InsufficientFundsError,
   numberToHex,
   parseAbi,
@@ -36,6 +37,10 @@ const UNKNOWN_CHAIN = 4902; // EIP-3085
 const PROJECTS_PER_MARKET = 2 ** 32;
 const REORG_BLOCKS = 128n; // after a reorg, a commit can be in an earlier block than its ticket
 const ETHER = { symbol: "ETH", decimals: 18 };
+// As in zarathustra/core/formatting/amounts.py.
+const SYMBOL = /^[A-Za-z][A-Za-z0-9.]{0,11}$/;
+const RESERVED_SYMBOL = /^(eth|ether|gwei|wei|units)\.*$/i;
+const MAX_DECIMALS = 36;
 
 // Gas limits as in zarathustra/chain/contracts.py. These calls cost more if the queue moves after the estimate.
 const GAS_MARGIN_PERCENT = 25n;
@@ -44,9 +49,11 @@ const COMMIT_GAS = 180_000n;
 const PENDING_GAS = 6_000n;
 const MAX_COUNTED_PENDING = 1_000;
 
-const marketErrors = marketAbi.filter(({ type }) => type === "error");
 const limitsAbi = parseAbi(["function limits() view returns (uint32 maxPending)"]); // later fields differ by release
 const approvalAbi = parseAbi(["function approve(address spender, uint256 amount)"]); // some tokens return nothing
+const oldSymbolAbi = parseAbi(["function symbol() view returns (bytes32)"]); // tokens older than the standard
+const pauseErrors = parseAbi(["error PausedUntil(uint64 until)", "error EnforcedPause()"]); // of the network, of a token
+const marketErrors = [...marketAbi.filter(({ type }) => type === "error"), ...pauseErrors];
 const centerAbi = parseAbi(["function expireTask(bytes32 taskId)"]);
 const governanceAbi = parseAbi([
   "function creditOf(address account) view returns (uint256)",
@@ -55,18 +62,24 @@ const governanceAbi = parseAbi([
 ]);
 
 const REVERTS = {
+  Blocked: "The network or the token is paused, so no period can end now.",
+  CannotCancel: "This competition cannot be called off any more. You can close it once it is over.",
+  EnforcedPause: "The token's issuer has paused all transfers. Try again later.",
   NothingToWithdraw: "There is nothing left to withdraw.",
   NothingWithheld: "The reward has already been released.",
   NotOvertaken: "You can only forfeit if a new champion has appeared since you paid the bond.",
   NotProjectOwner: "Only the project's owner can do this.",
   OpeningFailed: "Operators cannot start an evaluation now, so your model stays private. Try again shortly.",
+  PausedUntil: "The network is paused. Try again when the pause is over.",
   ProjectNotOpen: "The project is not open.",
+  ProjectUnderfunded: "The project cannot pay for the evaluation. Its evaluation budget needs a top-up first.",
   RegistrationOver: "The registration deadline has passed.",
   ReleaseTooEarly: "It is too early to release the test set.",
   SubmissionNotNext: "It is not this submission's turn.",
   SubmissionsPending: "Some submissions are still pending. Try again once they are final.",
   TooManyPending: "The project's queue is full. Try again later.",
   TooManyPendingOfAccount: "You have too many pending submissions in this project. Wait until one is final.",
+  TurnNotOver: "That period has not ended yet.",
   WithheldUntil: "The reward can still be disputed. Try again later.",
   WrongPhase: "The competition has moved on to another phase. Reload the page.",
 };
@@ -106,6 +119,7 @@ class Wallet {
     this.account = account;
     this.chainId = network.chainId;
     this.markets = network.markets;
+    this.tokens = network.tokens;
     this.governance = this.#bind(network.governance, governanceAbi);
   }
 
@@ -117,7 +131,7 @@ class Wallet {
   // Return a market's contract, with its `holdout` contract and the rules of its release.
   getMarket(number) {
     const { address, holdout, ...rules } = this.markets[number];
-    const contract = this.#bind(address, marketAbi);
+    const contract = this.#bind(address, [...marketAbi, ...pauseErrors]);
     return { ...contract, ...rules, holdout: holdout && this.#bind(holdout, [...holdoutAbi, ...marketErrors]) };
   }
 
@@ -128,12 +142,25 @@ class Wallet {
     return { ...project, id: BigInt(id), market, currency: await this.fetchCurrency(project.token) };
   }
 
+  // A token's contract is untrusted. If its symbol could mislead, amounts are in its smallest unit.
   async fetchCurrency(token) {
     if (token === zeroAddress) return ether;
-    const contract = this.#bind(token, erc20Abi);
-    const [symbol, decimals] = await Promise.all([contract.read("symbol"), contract.read("decimals")]).catch(() => []);
-    const isPlausible = /^[A-Za-z][A-Za-z0-9.]{0,11}$/.test(symbol ?? "") && symbol.toUpperCase() !== "ETH";
-    return new Currency(isPlausible ? { symbol, decimals } : { symbol: `units of ${shorten(token)}`, decimals: 0 });
+    const listed = Object.keys(this.tokens).find((symbol) => this.tokens[symbol] === token.toLowerCase());
+    const decimals = await this.#bind(token, erc20Abi).read("decimals").catch(() => Infinity);
+    const symbol = listed ?? (await this.#fetchSymbol(token));
+    return symbol && decimals <= MAX_DECIMALS ? new Currency({ symbol, decimals }) : smallestUnitOf(token);
+  }
+
+  async #fetchSymbol(token) {
+    const readOld = async () => hexToString(await this.#bind(token, oldSymbolAbi).read("symbol"), { size: 32 });
+    const symbol = await this.#bind(token, erc20Abi).read("symbol").catch(readOld).catch(() => "");
+    const isTaken = Object.keys(this.tokens).some((listed) => listed.toUpperCase() === symbol.toUpperCase());
+    return SYMBOL.test(symbol) && !RESERVED_SYMBOL.test(symbol) && !isTaken ? symbol : "";
+  }
+
+  // Return whether a call would succeed now.
+  async canSend(call) {
+    return simulateContract(this.client, call).then(() => true, () => false);
   }
 
   getToken(address) {
@@ -228,19 +255,24 @@ class Currency {
     const [whole, fraction = ""] = formatUnits(amount, this.decimals).split(".");
     const shown = fraction.slice(0, 6).replace(/0+$/, "");
     if (amount && whole === "0" && !shown) return `< 0.000001 ${this.symbol}`;
-    return `${whole}${shown && `.${shown}`} ${this.symbol}`;
+    return `${BigInt(whole).toLocaleString("en")}${shown && `.${shown}`} ${this.symbol}`;
   }
 
   // An empty text is zero. Commas are refused, because "1,000" means different amounts in different countries.
   parse(text) {
-    const match = /^\d*(?:\.(\d+))?$/.exec(text.trim());
-    if (!match) throw new Error(`"${text}" is not an amount. Write a number such as 1.5, without commas or a unit.`);
-    if (match[1]?.length > this.decimals) throw new Error(`"${text}" has more than ${this.decimals} decimals.`);
-    return parseUnits(match[0] || "0", this.decimals);
+    const [, number, fraction, unit] = /^(\d*(?:\.(\d+))?)(?:(?<=\d) *([A-Za-z].*))?$/.exec(text.trim()) ?? [];
+    if (number === undefined) throw new Error(`"${text}" is not an amount. Write a number such as 1.5, without commas.`);
+    if (unit && unit.toLowerCase() !== this.symbol.toLowerCase()) throw new Error(`"${text}" is not in ${this.symbol}.`);
+    if (fraction?.length > this.decimals) throw new Error(`"${text}" has more than ${this.decimals} decimals.`);
+    return parseUnits(number || "0", this.decimals);
   }
 }
 
 export const ether = new Currency(ETHER);
+
+export function smallestUnitOf(token) {
+  return new Currency({ symbol: `units of ${shorten(token)}`, decimals: 0 });
+}
 
 export function shorten(address) {
   return `${address.slice(0, 6)}…${address.slice(-4)}`.toLowerCase();

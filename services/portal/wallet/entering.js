@@ -44,6 +44,7 @@ export async function register(session, options) {
   if (registeredAt) prepare();
   else {
     await send(session, "Register the model", project.market.holdout.call("register", ...args), {
+      text: options.promise,
       rows: { "Bond now": "none", "Bond if you claim a win later": project.currency.format(project.bond) },
       warning: "Your browser will download two files: the ticket and a copy of the model. You cannot win without both.",
       prepare,
@@ -52,7 +53,7 @@ export async function register(session, options) {
   return {
     text:
       `${registeredAt ? "This model was already registered" : "Your model is registered"}. Check that your downloads ` +
-      "have both the ticket (.json) and the model (.safetensors). Once the test set is released, run:",
+      "have both the ticket (.json) and the model (.safetensors). To claim the prize after the deadline, run:",
     command: "zarathustra submission resume --wait --tickets ~/Downloads",
     link: ["Go to my account", `/accounts/${entry.ticket.contributor}`],
   };

@@ -1,14 +1,19 @@
 // Wallet actions of a project's owner.
-import { keccak256 } from "viem";
+import { keccak256, zeroHash } from "viem";
 
+import { smallestUnitOf } from "./chain.js";
+import { AWAITING_TEST_SET, hasCheck, sendInTime } from "./competitions.js";
 import { computeDigest } from "./parameters.js";
 import { prepareValue, send, withdraw } from "./payments.js";
 import { fetchJson, readBytes, UploadService } from "./uploads.js";
 
 export async function topUp(session, options) {
   const project = await session.wallet.fetchProject(options.project);
-  const { id, market, currency } = project;
-  const [pool, budget] = [options.pool, options.budget].map((text) => currency.parse(text));
+  const { id, market, currency, token } = project;
+  // The amounts are in the unit that the form names. The portal may not know the token's decimals.
+  const unit = [currency, smallestUnitOf(token)].find(({ symbol }) => symbol === options.symbol);
+  if (!unit) throw new Error(`Your wallet's node does not confirm that this project pays in ${options.symbol}.`);
+  const [pool, budget] = [options.pool, options.budget].map((text) => unit.parse(text));
   if (!pool && !budget) throw new Error("Enter an amount for the prize pool or the evaluation budget.");
   const value = await prepareValue(session, project, pool + budget);
   const rows = { "Prize pool": currency.format(pool), "Evaluation budget": currency.format(budget) };
@@ -27,11 +32,12 @@ export async function editMetadata(session, { project, uploadUrl, title, descrip
   return { text: "The changes are saved. The project's page will show them shortly." };
 }
 
-// Release a competition's test set and upload it. If it is already released, only upload it.
-export async function releaseTestSet(session, { project, uploadUrl }) {
-  const { id, market } = await session.wallet.fetchProject(project);
-  const service = new UploadService(uploadUrl, id);
-  const { seal, claimsUntil } = await market.holdout.read("competitionOf", id);
+// Upload a competition's test set, and then release it. If it is already released, only upload it.
+export async function releaseTestSet(session, options) {
+  const project = await session.wallet.fetchProject(options.project);
+  const { id, market } = project;
+  const service = new UploadService(options.uploadUrl, id);
+  const { seal, phase, data } = await market.holdout.read("competitionOf", id);
   const prompt = { text: "Choose the .test-set.safetensors file that was created with the project.", accept: ".safetensors" };
   const { content, digest } = await session.dialog.askForFile("Test set file", prompt, async (file) => {
     const content = await readBytes(file);
@@ -39,17 +45,32 @@ export async function releaseTestSet(session, { project, uploadUrl }) {
     if (keccak256(digest) !== seal) throw new Error("This is not the file that was sealed when you published the project.");
     return { content, digest };
   });
-  if (!claimsUntil) {
-    await send(session, "Release the test set", market.holdout.call("release", id, digest), {
-      text: "This makes the test set public, and starts the period in which entrants claim their gains.",
-      prepare: async () => void (await service.probe(0)), // claims must not open while entrants cannot get the file
+  const isChecked = await hasCheck(project);
+  let isStored = false;
+  // This runs only after a simulation has shown that the release is due, because the upload makes the file public.
+  const prepare = async () => {
+    session.dialog.say("Uploading the test set. Keep this page open.");
+    try {
+      isStored = Boolean(await service.put("test-set", content));
+    } catch (error) {
+      // An upload service of release 0.3.0 takes the file only after the release. A check would fail without it.
+      if (isChecked || error.reason !== "wrong_phase") throw error;
+    }
+  };
+  if (phase === AWAITING_TEST_SET || data === zeroHash) {
+    const next = isChecked ? "Operators then check it, and claims open with their verdict." : "Claims open at once.";
+    const text = `This uploads the test set and makes it public. ${next}`;
+    await sendInTime(session, project, "Release the test set", market.holdout.call("release", id, digest), { text, prepare });
+  }
+  if (!isStored) {
+    session.dialog.say("Uploading the test set. Keep this page open.");
+    await service.putTestSet(content).catch((error) => {
+      throw new Error(`The test set is released, but not uploaded. Upload it again at once. ${error.message}`);
     });
   }
-  session.dialog.say("Uploading the test set. Keep this page open.");
-  await service.putTestSet(content).catch((error) => {
-    throw new Error(`The test set is released, but not uploaded. Upload it again at once. ${error.message}`);
-  });
-  return { text: "The test set is public. Entrants can now score their models." };
+  const isChecking = isChecked && phase === AWAITING_TEST_SET;
+  const next = isChecking ? "Come back for the result of its check: if that fails, you must release it again." : "";
+  return { text: `The test set is public. ${next}`.trim() };
 }
 
 export async function close(session, { project, warning }) {

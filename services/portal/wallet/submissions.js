@@ -1,5 +1,6 @@
 // A contributor's wallet actions after the bond is paid. Each reads the chain first, because the page may be out of date.
 import { sleep } from "./chain.js";
+import { hasCheck, sendInTime } from "./competitions.js";
 import { computeCid } from "./parameters.js";
 import { prepareValue, send } from "./payments.js";
 import { requireTicket } from "./tickets.js";
@@ -77,8 +78,7 @@ async function reveal(session, project, { index, claim, uploadUrl }, { ticket, c
   const service = new UploadService(uploadUrl, project.id);
   const upload = async () => {
     session.dialog.say("Uploading the model. Keep this page open.");
-    // In a competition, the salt exempts the claimant from quotas that others can use up.
-    await service.put("submissions", content, claim ? `?cid=${ticket.parameters_cid}&salt=${ticket.salt}` : "");
+    await service.put("submissions", content, claim ? proveClaim(ticket) : "");
   };
   let isUrgent;
   const prepare = async () => {
@@ -153,22 +153,50 @@ export async function expire(session, { project, index, claim, task }) {
 export async function releaseReward(session, options) {
   const { id, market, currency } = await session.wallet.fetchProject(options.project);
   const { reward } = await market.read("withheldReward", id, Number(options.index));
-  const rows = { Reward: currency.format(BigInt(reward)) };
-  await send(session, "Unlock the reward", market.call("release", id, Number(options.index)), { rows });
-  return { text: "The reward is ready to withdraw." };
+  const name = options.claim ? "prize" : "reward";
+  const rows = { "You won": currency.format(BigInt(reward)) };
+  await send(session, `Unlock the ${name}`, market.call("release", id, Number(options.index)), { rows });
+  return { text: `The ${name} is ready to withdraw.` };
 }
 
-// Move the best claim of a competition into the market, and reveal its model.
+// Move the best claim of a competition into the market, and reveal its model. The rules of 0.3.0 need two transactions.
 export async function takeTurn(session, options) {
   const project = await session.wallet.fetchProject(options.project);
   const { holdout } = project.market;
   const fetchIndex = async () => (await holdout.read("competitionOf", project.id)).index;
   const files = await askForFiles(session, project, (await fetchClaim(project, options.claim)).commitment);
+  if (await hasCheck(project)) return enterAndReveal(session, project, options, files);
   if (!(await fetchIndex())) {
     const text = "This is the first of two transactions. The second one reveals your model.";
     await send(session, "Start the verification", holdout.call("enter", project.id), { text });
   }
   return finishSubmission(session, { ...options, index: await fetchIndex() }, files);
+}
+
+// If the upload fails, the user can still take the turn: operators look for the model for half of their task.
+async function enterAndReveal(session, project, { uploadUrl }, { ticket, content }) {
+  const { id, market } = project;
+  const prepare = async () => {
+    session.dialog.say("Uploading the model. Keep this page open.");
+    const upload = new UploadService(uploadUrl, id).put("submissions", content, proveClaim(ticket));
+    await upload.catch((error) => confirmWithoutUpload(session.dialog, error));
+  };
+  const call = market.holdout.call("enterAndReveal", id, ticket.parameters_cid, ticket.salt);
+  await sendInTime(session, project, "Reveal the model", call, {
+    text: "This uploads your model, makes it public, and starts its verification.",
+    warning: "If you do not reveal it before the deadline, you lose the bond.",
+    prepare,
+  });
+  const { index } = await market.holdout.read("competitionOf", id);
+  return {
+    text: "Your model is revealed. If operators give no verdict for days, your account page will ask you to extend.",
+    link: ["Follow the verification", `/projects/${id}${index ? `/submissions/${index}` : ""}`],
+  };
+}
+
+// The salt exempts a claimant from upload quotas that others can use up.
+function proveClaim(ticket) {
+  return `?cid=${ticket.parameters_cid}&salt=${ticket.salt}`;
 }
 
 export async function settle(session, options) {

@@ -5,11 +5,13 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 import msgspec
-from sqlalchemy import RowMapping, Select, and_, func, select, tuple_
+from sqlalchemy import ColumnElement, RowMapping, Select, and_, func, or_, select, tuple_
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.actions import RESUME, get_title, list_entrant_actions
 from services.portal.projection.money import find_lost_bond
+from services.portal.projection.reads.leaderboard import find_rank
+from services.portal.projection.reads.owners import read_owner_record
 from services.portal.projection.reads.queries import (
     Part,
     cut,
@@ -83,8 +85,7 @@ def find_next_step(submission: Submission, project: Project, *, reveals_in_turn:
 async def read_account(connection: AsyncConnection, account: bytes) -> AccountSummary:
     """Return an account's summary. An unknown address gets an empty one."""
     name = format_address(Address(account))
-    entered = (submissions.c.contributor == name, submissions.c.index != BASELINE)
-    counts = select(submissions.c.status, func.count()).where(*entered).group_by(submissions.c.status)
+    counts = select(submissions.c.status, func.count()).where(is_entered_by(name)).group_by(submissions.c.status)
     owned = select(projects.c.project_id).join(submissions, submissions.c.project_id == projects.c.project_id)
     is_owner = and_(submissions.c.index == BASELINE, submissions.c.contributor == name)
     numbers = await connection.scalars(owned.where(is_owner).order_by(projects.c.project_id.desc()).limit(MAX_ENTRIES))
@@ -96,21 +97,28 @@ async def read_account(connection: AsyncConnection, account: bytes) -> AccountSu
         operators=await _find_operators(connection, name),
         projects=tuple(numbers),
         competitions=competitions,
+        record=await read_owner_record(connection, name),
     )
 
 
 async def list_entries(connection: AsyncConnection, account: bytes, part: Part, deployment: Deployment) -> Page[Entry]:
     """Return an account's submissions with their next steps, the newest project first."""
     place = part.parse(2)
-    entered = (submissions.c.contributor == format_address(Address(account)), submissions.c.index != BASELINE)
     order = (submissions.c.project_id.desc(), submissions.c.index.desc())
-    query = _select_entries().where(*entered).order_by(*order).limit(part.limit + 1)
+    query = (
+        _select_entries().where(is_entered_by(format_address(Address(account)))).order_by(*order).limit(part.limit + 1)
+    )
     if place:
         query = query.where(tuple_(submissions.c.project_id, submissions.c.index) < place)
     rows = (await connection.execute(query)).mappings().all()
     named = await read_projects(connection, {row["project_id"] for row in rows})
     found = [await _read_entry(connection, row, named[row["project_id"]], deployment) for row in rows]
     return cut(found, part, lambda last: f"{last.submission.project_id}_{last.submission.index}")
+
+
+def is_entered_by(account: str) -> ColumnElement[bool]:
+    """Build the SQL condition for an account's submissions, without baselines and their checks."""
+    return and_(submissions.c.contributor == account, submissions.c.index != BASELINE, ~submissions.c.is_check)
 
 
 def _select_entries() -> Select[Any]:
@@ -142,10 +150,9 @@ async def _read_entry(connection: AsyncConnection, row: RowMapping, project: Pro
 
 
 async def _read_competitions(connection: AsyncConnection, account: bytes, name: str) -> tuple[Participation, ...]:
-    """Return an account's competitions: those where it has claimed a win, and the most recent ones it has entered."""
-    latest = (
-        select(claims.c.document).where(claims.c.author == name).order_by(claims.c.project_id.desc(), claims.c.number)
-    )
+    """Return an account's competitions: those where it made or paid for a claim, and the latest that it entered."""
+    is_its = or_(claims.c.author == name, claims.c.payer == name)
+    latest = select(claims.c.document).where(is_its).order_by(claims.c.project_id.desc(), claims.c.number)
     own: dict[int, list[Claim]] = {}
     for document in await connection.scalars(latest.limit(MAX_ENTRIES)):
         claim = msgspec.json.decode(document, type=Claim)
@@ -154,6 +161,8 @@ async def _read_competitions(connection: AsyncConnection, account: bytes, name: 
     counted = select(facts.c.project_id, func.count()).where(is_own).group_by(facts.c.project_id)
     registered = {row[0]: row[1] for row in await connection.execute(counted)}
     named = await read_projects(connection, {*own, *sorted(registered)[-MAX_COMPETITIONS:]})
+    recent = sorted(own)[-MAX_COMPETITIONS:]
+    ranks = {project_id: await find_rank(connection, project_id, name) for project_id in recent}
     return tuple(
         Participation(
             project_id=project_id,
@@ -162,10 +171,12 @@ async def _read_competitions(connection: AsyncConnection, account: bytes, name: 
             registered_models=registered.get(project_id, 0),
             claims=tuple(own.get(project_id, ())),
             next_step=" ".join(
-                one.text for one in list_entrant_actions(project, project.competition, own.get(project_id, ()))
+                one.text for one in list_entrant_actions(project, project.competition, own.get(project_id, ()), name)
             ),
             token=project.token,
             unit=project.unit,
+            rank=ranks.get(project_id),
+            prize=project.paid if (winner := project.competition.winner) and winner.contributor == name else "0",
         )
         for project_id, project in sorted(named.items(), reverse=True)
         if project.competition is not None
@@ -179,8 +190,9 @@ async def _read_balances(
     credited = msgspec.json.decode(document or b"{}", type=dict[str, str])
     sums = {kind: Counter[str]() for kind in ("won", "withheld", "lost", "locked")}
     for competition in competitions:
-        sums["lost"][competition.token] += sum(int(claim.lost) for claim in competition.claims)
-        sums["locked"][competition.token] += sum(int(claim.locked) for claim in competition.claims)
+        bonded = [claim for claim in competition.claims if (claim.payer or claim.author) == name]
+        sums["lost"][competition.token] += sum(int(claim.lost) for claim in bonded)
+        sums["locked"][competition.token] += sum(int(claim.locked) for claim in bonded)
     latest = select(submissions.c.project_id, submissions.c.document).where(submissions.c.contributor == name)
     rows = (await connection.execute(latest.order_by(submissions.c.project_id.desc()).limit(MAX_ENTRIES))).all()
     named = await read_projects(connection, {row.project_id for row in rows})

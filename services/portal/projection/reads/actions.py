@@ -12,7 +12,7 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 from services.portal.projection import actions
 from services.portal.projection.actions import Action, QueueState
 from services.portal.projection.history import read_events
-from services.portal.projection.reads.accounts import BASELINE, MAX_ENTRIES, read_projects
+from services.portal.projection.reads.accounts import MAX_ENTRIES, is_entered_by, read_projects
 from services.portal.projection.reads.clock import ChainClock, read_clock
 from services.portal.projection.tables import facts, stages, submissions
 from services.portal.projection.views import ProjectStage
@@ -50,7 +50,8 @@ async def list_actions(connection: AsyncConnection, summary: AccountSummary, dep
     entered = await read_projects(connection, {one.project_id for one in summary.competitions})
     for one in summary.competitions:
         if competition := (project := entered[one.project_id]).competition:
-            found += actions.list_entrant_actions(project, competition, one.claims)
+            found += actions.list_check_actions(project)
+            found += actions.list_entrant_actions(project, competition, one.claims, summary.account)
             if clock.block_at and any(int(claim.locked) for claim in one.claims):
                 found += actions.list_skip_actions(project, competition, summary.account, clock.block_at)
     for project in await list_pending_projects(connection, summary.account):
@@ -65,8 +66,11 @@ async def list_actions(connection: AsyncConnection, summary: AccountSummary, dep
 async def _list_submission_actions(
     connection: AsyncConnection, account: str, deployment: Deployment, head: int
 ) -> list[Action]:
-    is_own = and_(submissions.c.contributor == account, submissions.c.index != BASELINE)
-    query = select(submissions.c.document).where(is_own).order_by(submissions.c.is_final, submissions.c.index.desc())
+    query = (
+        select(submissions.c.document)
+        .where(is_entered_by(account))
+        .order_by(submissions.c.is_final, submissions.c.index.desc())
+    )
     own = [msgspec.json.decode(one, type=Submission) for one in await connection.scalars(query.limit(MAX_ENTRIES))]
     projects = await read_projects(connection, {one.project_id for one in own})
     found: list[Action] = []
@@ -139,6 +143,7 @@ async def read_owned(connection: AsyncConnection, project: Project, clock: Chain
         pool, budget = await _read_closed_escrow(connection, project.project_id)
     now = clock.block_at or project.created_at
     found = actions.list_owner_actions(project, now, escrow=pool + budget, pending=pending)
+    found += actions.list_check_actions(project)
     if pending:
         found += await _list_expiry_actions(connection, project, project.owner, clock)
     return OwnedProject(project, pool, budget, pending, found)

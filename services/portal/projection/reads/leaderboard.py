@@ -1,14 +1,16 @@
 """Queries behind a project's Leaderboard tab, which has one row for each contributor."""
 
 from collections.abc import Iterable, Sequence
+from typing import Any
 
 import msgspec
-from sqlalchemy import and_, exists, func, select, tuple_
+from sqlalchemy import ColumnElement, Select, and_, distinct, exists, func, select, tuple_
 from sqlalchemy.ext.asyncio import AsyncConnection
 
-from services.portal.projection.tables import CLAIM_RANKING, USAGE, claims, files, submissions
-from services.portal.schemas import Claim, Project, Submission
-from zarathustra.formats.model_file import Usage
+from services.portal.projection.tables import CLAIM_RANKING, USAGE, claims, facts, files, submissions
+from services.portal.schemas import Claim, ModelSummary, Project, Submission
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.core.events import ModelRegistered
 
 
 async def count_entries(connection: AsyncConnection, project_id: int, contributors: Iterable[str]) -> dict[str, int]:
@@ -19,18 +21,35 @@ async def count_entries(connection: AsyncConnection, project_id: int, contributo
     return {row[0]: row[1] for row in rows}
 
 
-async def read_usages(connection: AsyncConnection, project: Project, shown: Iterable[Submission]) -> dict[int, Usage]:
+async def read_usages(
+    connection: AsyncConnection, project: Project, shown: Iterable[Submission]
+) -> dict[int, ModelSummary]:
     """Return the file size and compute cost of the submitted models measured so far, by submission index."""
     if project.ceilings is None:
         return {}
     names = {one.index: f"{project.terms.architecture_cid}/{one.parameters_cid}" for one in shown if one.parameters_cid}
     query = select(files.c.cid, files.c.document).where(files.c.kind == USAGE, files.c.cid.in_(names.values()))
-    found = {row.cid: msgspec.json.decode(row.document, type=Usage | None) for row in await connection.execute(query)}
+    found = {
+        row.cid: msgspec.json.decode(row.document, type=ModelSummary | None) for row in await connection.execute(query)
+    }
     return {index: usage for index, name in names.items() if (usage := found.get(name))}
 
 
 async def list_best_claims(connection: AsyncConnection, project_id: int, limit: int) -> Sequence[Claim]:
     """Return each entrant's highest claimed gain that has not failed, in the order in which operators verify them."""
+    documents = await connection.scalars(_select_best_claims(project_id).order_by(*CLAIM_RANKING).limit(limit))
+    return [msgspec.json.decode(document, type=Claim) for document in documents]
+
+
+async def find_rank(connection: AsyncConnection, project_id: int, author: str) -> int | None:
+    """Return an entrant's place on a competition's leaderboard; None if it has no claim that stands or has won."""
+    rank = func.row_number().over(order_by=CLAIM_RANKING).label("rank")
+    ranked = _select_best_claims(project_id).with_only_columns(claims.c.author, rank).subquery()
+    found: int | None = await connection.scalar(select(ranked.c.rank).where(ranked.c.author == author))
+    return found
+
+
+def _select_best_claims(project_id: int) -> Select[Any]:
     other = claims.alias()
     is_higher = tuple_(-other.c.gain, other.c.registered_s, other.c.number) < tuple_(
         -claims.c.gain, claims.c.registered_s, claims.c.number
@@ -38,9 +57,26 @@ async def list_best_claims(connection: AsyncConnection, project_id: int, limit: 
     has_higher = exists().where(
         other.c.author == claims.c.author, other.c.project_id == project_id, ~other.c.has_failed, is_higher
     )
-    query = select(claims.c.document).where(claims.c.project_id == project_id, ~claims.c.has_failed, ~has_higher)
-    documents = await connection.scalars(query.order_by(*CLAIM_RANKING).limit(limit))
-    return [msgspec.json.decode(document, type=Claim) for document in documents]
+    return select(claims.c.document).where(claims.c.project_id == project_id, ~claims.c.has_failed, ~has_higher)
+
+
+async def count_entrants(connection: AsyncConnection, project_id: int) -> int:
+    """Count the accounts for which a model was registered in a competition."""
+    return await connection.scalar(select(func.count(distinct(facts.c.account))).where(_is_entry(project_id))) or 0
+
+
+async def list_unranked(connection: AsyncConnection, project_id: int, limit: int) -> dict[str, int]:
+    """Return the entrants who have made no claim, the earliest first, each with its number of registered models."""
+    claimants = await connection.scalars(select(claims.c.author).distinct().where(claims.c.project_id == project_id))
+    ranked = set(claimants)
+    counted = select(facts.c.account, func.count()).where(_is_entry(project_id)).group_by(facts.c.account)
+    rows = await connection.execute(counted.order_by(func.min(facts.c.sequence)).limit(limit + len(ranked)))
+    found = [(name, count) for account, count in rows if (name := format_address(account)) not in ranked]
+    return dict(found[:limit])
+
+
+def _is_entry(project_id: int) -> ColumnElement[bool]:
+    return and_(facts.c.project_id == project_id, facts.c.type == ModelRegistered.__name__, facts.c.is_live)
 
 
 async def list_failed_claims(connection: AsyncConnection, project_id: int, limit: int) -> Sequence[Claim]:

@@ -12,11 +12,11 @@ from services.portal.projection.reads.queries import Part, read_project, read_un
 from services.portal.projection.reads.search import join_searched_text
 from services.portal.projection.tables import AMOUNT_DIGITS, projects, state
 from services.portal.schemas import Page, Paid, Project
+from services.portal.tokens import COIN
 from zarathustra.core.project import ProjectStatus
 
 MAX_OFFERS: Final = 500  # anyone can publish projects, so only this many with the highest rewards are loaded
 NOTHING: Final = "0" * AMOUNT_DIGITS
-COIN: Final = "0x" + 40 * "0"
 
 
 @dataclass(frozen=True)

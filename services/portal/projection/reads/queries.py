@@ -26,14 +26,17 @@ from sqlalchemy import (
 )
 from sqlalchemy.ext.asyncio import AsyncConnection
 
-from services.portal.projection.competitions import OBSTACLES, advance_phase
+from services.portal.projection.competitions import ENDINGS, OBSTACLES, advance_phase
 from services.portal.projection.history import read_rotated_keys
+from services.portal.projection.prizes import build_prize, describe_prize
 from services.portal.projection.tables import (
     ARCHITECTURE,
+    BOUND,
     CLAIM_RANKING,
     METADATA,
     NAMES,
     PREPROCESSING,
+    PROBLEM,
     TOKEN,
     claims,
     facts,
@@ -140,12 +143,19 @@ async def read_parameters_form(connection: AsyncConnection, project_id: int) -> 
     return msgspec.json.decode(await connection.scalar(query) or b"null", type=ParametersForm | None)
 
 
+async def read_problem(connection: AsyncConnection, project: Project) -> str:
+    """Return a Markdown sentence on what a project's models predict, and from what; empty if that is unknown."""
+    is_it = and_(files.c.kind == PROBLEM, files.c.cid == (project.about and project.about.preprocessing_cid))
+    document = await connection.scalar(select(files.c.document).where(is_it))
+    return msgspec.json.decode(document or b"null", type=str | None) or ""
+
+
 async def list_submissions(
     connection: AsyncConnection, project_id: int, part: Part, *, contributor: str | None = None
 ) -> Page[Submission]:
-    """Return a project's submissions, or those of one contributor, the newest first."""
+    """Return a project's submissions, or those of one contributor, the newest first. Checks are left out."""
     place = part.parse(1)
-    query = select(submissions.c.document).where(submissions.c.project_id == project_id)
+    query = select(submissions.c.document).where(submissions.c.project_id == project_id, ~submissions.c.is_check)
     if contributor is not None:
         query = query.where(submissions.c.contributor == contributor)
     if place:
@@ -236,6 +246,14 @@ async def read_claim(connection: AsyncConnection, submission: Submission) -> Cla
     )
 
 
+async def read_confidence_bound(connection: AsyncConnection, submission: Submission) -> int | None:
+    """Return the lower confidence bound of a winning claim's plain gain; None for others, or until it is fetched."""
+    is_it = and_(submissions.c.project_id == submission.project_id, submissions.c.index == submission.index)
+    is_report = and_(files.c.kind == BOUND, files.c.cid == submissions.c.report_cid)
+    document = await connection.scalar(select(files.c.document).join_from(submissions, files, is_report).where(is_it))
+    return msgspec.json.decode(document or b"null", type=int | None)
+
+
 async def list_champions(connection: AsyncConnection, project_id: int) -> Sequence[Submission]:
     """Return the baseline and every submission that became champion, in order, without those that were overturned."""
     query = select(submissions.c.document).where(submissions.c.project_id == project_id)
@@ -302,13 +320,17 @@ async def read_stats(connection: AsyncConnection) -> Stats:
     """Count projects, submissions and operators by status."""
     tip = (await connection.execute(select(state.c.block_number, state.c.block_ms))).one()
     evaluating = submissions.c.status == SubmissionStatus.EVALUATING.name
+    is_entered = and_(submissions.c.index > 0, ~submissions.c.is_check)
+    submitted = select(func.count()).select_from(submissions).where(is_entered, ~submissions.c.is_claim)
+    registered = select(func.count()).where(facts.c.type == events.ModelRegistered.__name__, facts.c.is_live)
     return Stats(
         block=tip.block_number,
         block_at=None if tip.block_ms is None else to_time(tip.block_ms),
         projects=await _count_by(connection, projects.c.status),
-        submissions=await _count_by(connection, submissions.c.status, submissions.c.index > 0),
+        submissions=await _count_by(connection, submissions.c.status, is_entered),
         operators=await _count_by(connection, operators.c.status),
         open_tasks=await connection.scalar(select(func.count()).select_from(submissions).where(evaluating)) or 0,
+        models=sum([await connection.scalar(query) or 0 for query in (submitted, registered)]),
     )
 
 
@@ -389,8 +411,11 @@ def _add_competition_state(project: Project, offer: Offer, tip: _Tip) -> Project
     is_open = not offer.is_over and offer.status in (ProjectStatus.BASELINE, ProjectStatus.OPEN)
     stored = project.competition or Competition(Phase.NONE.name)
     competition = advance_phase(stored, now_s=tip.time_s, paused_until_s=tip.paused_until_s, is_open=is_open)
+    if prize := build_prize(project, competition):
+        competition = replace(competition, prize=describe_prize(prize))
     never_opened = project.competition is None and not is_open
     obstacle = offer.obstacle if never_opened else OBSTACLES.get(competition.phase, offer.obstacle)
+    obstacle = ENDINGS[competition.ending] if competition.ending else obstacle
     project = replace(project, competition=competition, score_to_beat=None, obstacle=obstacle)
     return project if obstacle else replace(project, reward=str(offer.reward), winners=1)
 

@@ -15,6 +15,7 @@ from services.portal.projection.tables import REPORT, facts, files, state, submi
 from services.portal.projection.views import find_stakes, to_time
 from services.portal.schemas import CastVote, Change, Submission, SubmissionStory, TimelineStep, Why
 from zarathustra.core import events
+from zarathustra.core.competition import TaskKind
 from zarathustra.core.errors import Unknown
 from zarathustra.core.events import ChainEvent
 from zarathustra.core.formatting.explanations import explain_outcome
@@ -46,9 +47,11 @@ async def read_story(connection: AsyncConnection, project_id: int, index: int) -
     is_waiting = submission.status in (SubmissionStatus.REVEALED.name, SubmissionStatus.EVALUATING.name)
     reports = [one.fact.proof_of_task for one in seen if isinstance(one.fact, events.TaskSubmitted)]
     reason = await _read_reason(connection, reports[-1]) if reports else None
+    is_first = and_(submissions.c.project_id == project_id, submissions.c.index == 1)
+    has_check = bool(await connection.scalar(select(submissions.c.is_check).where(is_first)))
     return SubmissionStory(
         submission=submission,
-        explanation=explain_submission(submission, reason),
+        explanation=explain_submission(submission, reason, has_check=has_check),
         timeline=_describe_steps(steps),
         votes=tuple(vote for one in seen if (vote := _describe_vote(one)) is not None),
         report_cid=reports[-1] if reports else None,
@@ -58,16 +61,18 @@ async def read_story(connection: AsyncConnection, project_id: int, index: int) -
     )
 
 
-def explain_submission(submission: Submission, reason: Reason | None = None) -> str:
+def explain_submission(submission: Submission, reason: Reason | None = None, *, has_check: bool = False) -> str:
     """Return the text that explains a submission's outcome to its contributor.
 
-    A win that a dispute overturned gets its own text, although its stored outcome is still IMPROVED.
+    A win that a dispute overturned gets its own text, although its stored outcome is still IMPROVED. `has_check` says
+    whether the project is a competition whose test set was checked.
     """
     is_claim = submission.claim_number is not None
     if submission.reward_status == "RETURNED":
         bond = " The claim loses its bond." if is_claim else ""
         return f"The verdict was overturned, so the reward went back to the pool.{bond}"
-    return explain_outcome(Outcome[submission.outcome or Outcome.NONE.name], reason, is_claim=is_claim)
+    kind = TaskKind.CHECK if submission.is_check else TaskKind.CLAIM if is_claim and has_check else TaskKind.OTHER
+    return explain_outcome(Outcome[submission.outcome or Outcome.NONE.name], reason, is_claim=is_claim, kind=kind)
 
 
 async def _read_reason(connection: AsyncConnection, report_cid: str) -> Reason | None:

@@ -1,21 +1,37 @@
 """Tests that the portal's view of a competition matches the Holdout contract after every step."""
 
+import json
 import re
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from datetime import datetime
+from html import unescape
 from pathlib import Path
 from typing import TypeVar
 
 import msgspec
+import pytest
 import pytest_asyncio
 
 from services.portal.agreement import find_differences
+from services.portal.projection.actions import Action
 from services.portal.projection.claims import START, take_snapshot
 from services.portal.projection.database import Database, open_database
-from services.portal.schemas import AccountSummary, Claim, Entry, Health, LeaderboardRow, Page, Project
+from services.portal.schemas import (
+    AccountSummary,
+    Claim,
+    Competition,
+    Entry,
+    Health,
+    LeaderboardRow,
+    OwnerRecord,
+    Page,
+    Project,
+    Submission,
+)
 from tests.kit.chain.anvil import mine, reorganise
-from tests.kit.chain.market import BOND, TestMarket
+from tests.kit.chain.holdout import GUARANTEED, PRIZE
+from tests.kit.chain.market import BOND, TestMarket, Verdict
 from tests.kit.portal.competition import MODEL, ON_TEST_SET, RATE, PublishedCompetition
 from tests.kit.portal.live import open_live_site
 from tests.kit.portal.site import Site
@@ -26,8 +42,11 @@ from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.holdout import HoldoutReader
 from zarathustra.chain.sending.transactions import Sender
-from zarathustra.core.competition import Phase
-from zarathustra.core.formatting.competitions import OWNER_CAVEAT
+from zarathustra.core.competition import Details, Phase
+from zarathustra.core.outcomes import Code
+from zarathustra.formats.report import FORMAT as REPORT_FORMAT
+from zarathustra.formats.report import REPORT_KEYS
+from zarathustra.starter_kit.prize import OWN_ENTRY
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -83,9 +102,27 @@ class Portal:
         assert await find_differences(self.market.rpc, snapshot) == []
         offers = (await self.get("/v1/offers", Page[Project])).items
         assert bool(offers) == (phase is Phase.REGISTRATION)
-        assert OWNER_CAVEAT.partition(".")[0] in await self.read("/projects/1")
-        await self.read("/projects/1/leaderboard")
+        self._compare_details(shown, stored.details)
+        if project.status == "OPEN" and phase not in (Phase.CHECKING, Phase.VERIFICATION):  # nothing is reserved
+            funds = await self.market.reader.fetch_stored_project(1)
+            assert (int(project.pool_left), int(project.budget_left)) == (funds.pool_free, funds.budget_free)
+        assert (OWN_ENTRY in unescape(await self.read("/projects/1/rules"))) != phase.is_over
+        for tab in ("", "/leaderboard", "/manage", "/brief"):
+            await self.read(f"/projects/1{tab}")
         return project
+
+    def _compare_details(self, shown: Competition, details: Details) -> None:
+        numbers = (shown.version, int(shown.guaranteed), to_seconds(shown.cancel_until), shown.checks)
+        assert numbers == (details.version, details.guaranteed, details.cancel_until, details.checks)
+        assert to_seconds(shown.release_until) == details.release_until
+        assert not details.ending or shown.ending == details.ending.name
+
+    async def list_due(self, account: Sender) -> list[str]:
+        actions = await self.get(f"/v1/accounts/0x{account.address.hex()}/actions", list[Action])
+        return [one.kind for one in actions if one.is_due]
+
+    async def read_record(self) -> OwnerRecord:
+        return (await self.get(f"/v1/accounts/0x{self.market.owner.address.hex()}", AccountSummary)).record
 
 
 def to_seconds(at: datetime | None) -> int:
@@ -200,12 +237,71 @@ async def test_pause_restarts_the_turn_and_an_overturned_verdict_leaves_no_winne
     assert "The verdict was overturned" in await portal.read("/projects/1/submissions/1")
 
 
-async def test_portal_shows_the_latest_possible_deadline_and_then_the_cancellation(
+async def test_portal_follows_a_guaranteed_prize_through_a_failed_check_a_broken_model_and_a_lucky_win(
     market: TestMarket, portal: Portal
 ) -> None:
-    competition = await PublishedCompetition.create(market)
-    await competition.open(deadline=2**39)
-    await portal.site.wait_for("/projects/1", "Register a model by 31 Dec 9999")
-    await market.owner_market.close_project(competition.project_id)
-    await portal.site.wait_for("/v1/projects/1", '"phase":"NO_WINNER"')
-    assert (await competition.fetch()).phase is Phase.NO_WINNER
+    broken, winner, idle = market.contributor, *market.operators[1:3]
+    competition = await PublishedCompetition.create(market, has_prize=True, dispute_blocks=0)
+    await competition.open(guaranteed=GUARANTEED)
+    for author in (broken, winner, idle):
+        await competition.register(author, MODEL)
+    await competition.release(passes_check=False)
+    await market.certify(Verdict(Code.UNAVAILABLE, 0, 0))
+    await portal.expect(Phase.CHECKING)
+    assert "cannot be called off any more" in await portal.read("/projects/1/manage")
+    assert await portal.list_due(idle) == ["SETTLE"]
+    await competition.send("settle")
+    await portal.expect(Phase.AWAITING_TEST_SET)
+    assert await portal.list_due(market.owner) == ["RELEASE_TEST_SET"]
+
+    await competition.release(passes_check=False)
+    await competition.certify(0, margin=0)
+    await competition.send("settle")
+    await competition.claim(broken, MODEL, 90_000)
+    await competition.claim(winner, MODEL, 50_000)
+    prize = (await portal.expect(Phase.CLAIMS)).competition.prize
+    assert (prize.is_estimate, prize.payouts[-1].score) == (False, ON_TEST_SET + 100_000)
+    assert "It passed: operators have the test set" in await portal.read("/projects/1/submissions/2")
+    await competition.end_claim_period()
+    await competition.enter(broken, MODEL)
+    await market.certify(Verdict(Code.EVALUATOR_FAILED, 0, 0))
+    await competition.send("settle")
+    await portal.expect(Phase.TURN)
+
+    await competition.enter(winner, MODEL)
+    report = {**dict.fromkeys(REPORT_KEYS), "format": REPORT_FORMAT, "bound": "plain", "confidenceBound": -1}
+    report_cid = await market.artefacts.add(json.dumps(report).encode())
+    await market.certify(Verdict(Code.VALID, ON_TEST_SET, ON_TEST_SET + 50_000, 50_000, report_cid=report_cid))
+    await competition.send("settle")
+    project = await portal.expect(Phase.WON)
+    assert int(project.paid) == int(prize.payouts[2].amount) == PRIZE * 3 // 4
+    await portal.site.wait_for("/projects/1/manage", "This win may be luck")
+    listed = await portal.get("/v1/projects/1/submissions", Page[Submission])
+    assert [one.index for one in listed.items] == [4, 3, 0]
+    board = (await portal.read("/projects/1/leaderboard")).partition("<tbody>")[2].partition("</tbody>")[0]
+    rows = [" ".join(re.sub(r"<[^>]*>|0x\w+…\w+", " ", row).split()) for row in board.split("</tr>")[:-1]]
+    assert rows == ["1 1,300 100 verified winner Claim 2", "Baseline 1,400 – verified", "– – No claim 1 model"]
+    (entry,) = (await portal.get(f"/v1/accounts/0x{winner.address.hex()}", AccountSummary)).competitions
+    assert (entry.rank, entry.prize) == (1, project.paid)
+    record = await portal.read_record()
+    assert (record.paid, record.running, record.prizes[0].paid) == (1, 0, project.paid)
+
+
+@pytest.mark.parametrize("ending", ["WITHHELD", "CANCELLED", "NO_ENTRIES"])
+async def test_owners_record_says_why_a_guaranteed_prize_was_not_paid(
+    market: TestMarket, portal: Portal, ending: str
+) -> None:
+    competition = await PublishedCompetition.create(market, has_prize=True)
+    await competition.open(guaranteed=GUARANTEED)
+    if ending != "NO_ENTRIES":
+        await competition.register(market.contributor, MODEL)
+    if ending == "CANCELLED":
+        await market.owner_market.close_project(competition.project_id)
+    await competition.skip_to((await competition.fetch()).details.release_until)
+    if ending == "WITHHELD":
+        await competition.send("skip")
+    shown, record = (await portal.expect(Phase.NO_WINNER)).competition, await portal.read_record()
+    forfeited = GUARANTEED if ending == "WITHHELD" else 0
+    assert (shown.ending, int(shown.forfeited), int(record.prizes[0].forfeited)) == (ending, forfeited, forfeited)
+    counts = {"WITHHELD": record.withheld, "CANCELLED": record.cancelled, "NO_ENTRIES": record.unwon}
+    assert counts == {name: name == ending for name in counts}

@@ -185,7 +185,7 @@ async def test_token_project_charges_and_pays_only_in_its_token(
         await market.certify(IMPROVED)
         await mine(market.rpc, terms.dispute_blocks)
         await user.open_todo("The dispute period is over")
-        await user.inspect("Rewards on hold")
+        await user.inspect("On hold")
         await user.press("Unlock")
         await user.finish("Unlock the reward", result="ready to withdraw")
         await user.press("Withdraw")

@@ -66,12 +66,12 @@ async def test_competition_tabs_show_phase_entrants_rewards_and_ceilings(tmp_pat
     authors = (CONTRIBUTOR, CONTRIBUTOR, name_operator(0))
     chain.mine([events.ModelRegistered(1, author, bytes([n]) * 32) for n, author in enumerate(authors)])
     async with open_site(tmp_path, chain, store=store) as site:
-        for text in ("3 registered models", "Hidden until", "bring your own"):
+        for text in ("3 registered models", "Hidden until", "any architecture, up to 16.0 MiB"):
             await site.wait_for("/projects/1", text)
         await site.wait_for("/projects/1/rules", "Work per sample")
         overview, rules = await read(site, "/projects/1"), await read(site, "/projects/1/rules")
         assert "Entrants 2 " in overview
-        assert "Reward up to 2 ETH a winner gets at least 0.5 ETH" in overview
+        assert "Prize 2 ETH the winner gets at least 0.5 ETH" in overview
         assert "Registration now Until 15 Jan 2027, 08:00 UTC" in overview
         assert "Hidden until 15 Jan 2027, 09:00 UTC at the earliest" in overview
         assert "The owner can call it off" in rules

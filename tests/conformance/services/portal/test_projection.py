@@ -395,7 +395,7 @@ async def test_hosted_database_url_leaves_no_named_prepared_statements(postgresq
             assert not (await connection.exec_driver_sql("SELECT name FROM pg_prepared_statements")).all()
 
 
-@pytest.mark.parametrize("prefixes", [["portal_"], ["portal4_"], ["portal5_"], ["portal_", "portal4_"]])
+@pytest.mark.parametrize("prefixes", [["portal_"], ["portal5_"], ["portal6_"], ["portal_", "portal4_"]])
 async def test_votes_stored_by_earlier_portal_versions_are_migrated_once(
     url: str, database: Database, chain: MarketChain, prefixes: list[str]
 ) -> None:

@@ -16,7 +16,7 @@ from services.portal.downloads import MAX_FILES, NEW_RECEIPTS
 from services.portal.pages.render import build_static_url
 from services.portal.schemas import Health, Page, Project, SubmissionStory
 from services.portal.wiring import MAX_STREAMS
-from tests.kit.chain.deployment import DEPLOYMENT
+from tests.kit.chain.deployment import DEPLOYMENT, build_record
 from tests.kit.portal.market import CONTRIBUTOR, MarketChain, enter, find_task, name_operator, publish, register
 from tests.kit.portal.site import Site, open_site
 from tests.kit.scoring.artefacts import SQUARE, evaluator
@@ -274,7 +274,7 @@ async def test_requests_for_a_receipt_that_the_node_lacks_are_rate_limited(tmp_p
         async def call(self, *_question, **_parse):
             raise Retry(Reason.RPC_ERROR, "no such transaction")
 
-    async with open_site(tmp_path, chain, rpc=Node(), record=DEPLOYMENT) as site:
+    async with open_site(tmp_path, chain, rpc=Node(), record=build_record()) as site:
         await site.wait_for("/v1/projects", '"champion_index":1')
         path = "/projects/1/submissions/1/receipt.json"
         statuses = [(await site.ask(path))[0] for _ in range(NEW_RECEIPTS + 1)]

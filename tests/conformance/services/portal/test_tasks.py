@@ -62,7 +62,7 @@ async def search(tab: Page, text: str) -> None:
 
 async def test_contributor_sees_the_best_paying_project_first_and_enters_it(tmp_path: Path, width: int) -> None:
     async with open_market(tmp_path, width) as tab:
-        await arrive(tab, "Paid to contributors 4 ETH")
+        await arrive(tab, "Paid to winners 4 ETH")
         titles = await tab.locator(".offers h3").all_inner_texts()
         assert titles == ["large prize", "small prize"]
         await tab.click("text=large prize")

@@ -7,12 +7,13 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from services.portal.pages.formatting import format_duration, format_raw_score, format_token_amount
+from services.portal.pages.formatting import format_duration, format_raw_score
 from services.portal.pages.metric import Metric
 from services.portal.pages.plot import build_plot, choose_ticks
 from services.portal.pages.render import HERE, read_static
 from services.portal.pages.wallet import find_origin
 from services.portal.schemas import Submission, Token
+from services.portal.tokens import format_token_amount
 from zarathustra.cli.main import cli
 
 START = datetime(2026, 1, 1, tzinfo=UTC)
@@ -130,7 +131,7 @@ def test_wallet_bundle_matches_its_sources() -> None:
 
 def test_cli_commands_shown_on_pages_exist() -> None:
     pages = "".join(path.read_text() for path in (HERE / "templates").iterdir())
-    commands = re.findall(r"<code>zarathustra ([a-z]+ [a-z][a-z-]*)", pages)
+    commands = re.findall(r"(?m)(?:<code>|%}|^)zarathustra ([a-z]+ [a-z][a-z-]*)", pages)
     assert commands
     for command in commands:
         group, name = command.split()

@@ -1,0 +1,80 @@
+"""A project's step-by-step brief, which the portal serves as Markdown and as a page."""
+
+from dataclasses import dataclass, replace
+from typing import Any
+
+from aiohttp import web
+from markupsafe import Markup
+from sqlalchemy.ext.asyncio import AsyncConnection
+
+from services.portal.api.endpoints import Question
+from services.portal.pages.formatting import describe_promise, invite
+from services.portal.pages.markdown import render_document
+from services.portal.pages.metric import find_metric
+from services.portal.pages.server import PageServer
+from services.portal.projection.prizes import build_prize
+from services.portal.projection.reads import queries
+from services.portal.schemas import Competition, DataSource, Project
+from services.portal.tokens import COIN, format_token_amount
+from zarathustra.chain.port import Deployment
+from zarathustra.core.competition import CHECKED_VERSION, Periods
+from zarathustra.core.types import ProjectId
+from zarathustra.starter_kit.brief import Brief, write_brief
+
+
+@dataclass(frozen=True)
+class Briefs:
+    """Writes the briefs of one network's projects. `periods` is None if the portal has no deployment record."""
+
+    deployment: Deployment
+    periods: Periods | None
+    software_url: str
+    has_network_file: bool
+
+    def build_routes(self, server: PageServer) -> list[web.RouteDef]:
+        return [web.get("/projects/{project}/brief", server.show("brief.html", self._load_page))]
+
+    def write(self, project: Project, portal_url: str) -> bytes:
+        """Return a project's brief as Markdown."""
+        terms, about, metric = project.terms, project.about, find_metric(project)
+        brief = Brief(
+            project_id=ProjectId(project.project_id),
+            invitation=invite(project),
+            title=about.title if about else f"Project {project.project_id}",
+            description=about.description if about else "",
+            measure=project.measure,
+            champion_score=metric.score(project.champion_score),
+            min_gain=metric.gain(terms.min_gain),
+            worse_tolerance=metric.gain(terms.worse_tolerance),
+            bond=format_token_amount(terms.bond, project.token, project.unit),
+            fee=format_token_amount(terms.fee, project.token, project.unit),
+            owner_pays_misses=terms.owner_pays_misses,
+            open_until=project.open_until,
+            dispute_blocks=terms.dispute_blocks,
+            portal_url=portal_url if self.has_network_file else "",
+            is_gated=project.test_data is DataSource.GATE,
+            has_winner=bool(project.champion_index),
+            ceilings=project.ceilings,
+            licence=about.licence if about else "",
+            token_address="" if project.token == COIN else project.token,
+            software_url=self.software_url,
+        )
+        return write_brief(self._add_competition(brief, project, project.competition) if project.competition else brief)
+
+    def _add_competition(self, brief: Brief, project: Project, competition: Competition) -> Brief:
+        return replace(
+            brief,
+            deadline=int(competition.deadline.timestamp()) if competition.deadline else 0,
+            periods=self.periods if competition.deadline else None,
+            prize=build_prize(project, competition),
+            promise=describe_promise(project, self.deployment.get_release(brief.project_id)),
+            has_check=competition.version >= CHECKED_VERSION,
+        )
+
+    async def _load_page(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+        project = await queries.find_project(connection, asked.get_number("project"))
+
+        def render(portal_url: str) -> Markup:
+            return render_document(self.write(project, portal_url).decode())
+
+        return {"project": project, "render_brief": render}

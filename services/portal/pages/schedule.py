@@ -1,0 +1,74 @@
+"""A competition's dates: the next deadline, and a calendar file (iCalendar, RFC 5545) with all of them."""
+
+import re
+from collections.abc import Iterator
+from datetime import datetime
+from typing import Final, NamedTuple
+
+from services.portal.projection.actions import RESUME, get_title
+from services.portal.schemas import Competition, Project
+from zarathustra.core.competition import Phase
+
+LINE_BYTES: Final = 75
+TIME_FORMAT: Final = "%Y%m%dT%H%M%SZ"
+
+
+class Date(NamedTuple):
+    """A date in a competition, the phase that it ends, and what has to be done by then."""
+
+    label: str
+    at: datetime
+    phase: Phase
+    advice: str
+
+
+def list_dates(competition: Competition) -> list[Date]:
+    """Return the dates of a competition that are known so far, in order."""
+    is_awaited = competition.phase in (Phase.REGISTRATION.name, Phase.AWAITING_TEST_SET.name)
+    claim = f"Entrants: run `{RESUME}` and leave it running. Only a model that is claimed in time can win."
+    release = "Owner: release the test set by now, or the competition ends without a winner."
+    dates = (
+        ("Registration closes", competition.deadline, Phase.REGISTRATION, "Register your model by now."),
+        ("Test set from", competition.release_from, Phase.AWAITING_TEST_SET, claim),
+        ("Test set due", competition.release_until if is_awaited else None, Phase.AWAITING_TEST_SET, release),
+        ("Claims close", competition.claims_until, Phase.CLAIMS, claim),
+        ("Turn ends", competition.turn_until, Phase.TURN, "The best claimant must reveal its model by now."),
+    )
+    return [Date(label, at, phase, advice) for label, at, phase, advice in dates if at is not None]
+
+
+def find_next_date(competition: Competition, now: datetime | None) -> Date | None:
+    """Return the next date of a competition's current phase, if it has one."""
+    current = [date for date in list_dates(competition) if date.phase.name == competition.phase]
+    return next((date for date in current if now is None or date.at > now), None)
+
+
+def write_calendar(project: Project, competition: Competition, url: str) -> bytes:
+    """Return an iCalendar file with a competition's dates, each with a reminder a day before. `url` is its page."""
+    lines = ["BEGIN:VCALENDAR", "VERSION:2.0", "PRODID:-//Zarathustra//Portal//EN"]
+    for date in list_dates(competition):
+        summary = _escape(f"{date.label}: {get_title(project)}")
+        lines += [
+            "BEGIN:VEVENT",
+            f"UID:{_escape(url)}#{date.label.replace(' ', '-').lower()}",
+            f"DTSTAMP:{project.created_at:{TIME_FORMAT}}",
+            f"DTSTART:{date.at:{TIME_FORMAT}}",
+            f"SUMMARY:{summary}",
+            f"DESCRIPTION:{_escape(f'{date.advice} {url}')}",
+            *("BEGIN:VALARM", "ACTION:DISPLAY", f"DESCRIPTION:{summary}", "TRIGGER:-P1D", "END:VALARM"),
+            "END:VEVENT",
+        ]
+    return "".join(f"{part}\r\n" for line in (*lines, "END:VCALENDAR") for part in _fold(line)).encode()
+
+
+def _escape(text: str) -> str:
+    return re.sub(r"[\\;,]", r"\\\g<0>", " ".join(text.split()))
+
+
+def _fold(line: str) -> Iterator[str]:
+    """Split a long line between characters. Each continuation starts with a space."""
+    while len(line.encode()) > LINE_BYTES:
+        start = line.encode()[:LINE_BYTES].decode(errors="ignore")
+        yield start
+        line = f" {line[len(start) :]}"
+    yield line

@@ -82,6 +82,7 @@ RARE_EVENTS = {"FeesClaimedIn", "HeadWaits", "SubmissionPaidFor", "TaskUnfinishe
 RARE_EVENTS |= {"OperatorJailed", "OperatorUnjailed", "SubmissionExtended"}
 # These need a gate or a competition, which have their own tests.
 RARE_EVENTS |= {"GateNamed", *(fact.__name__ for fact in get_args(HoldoutFact))}
+RARE_EVENTS |= {"PerformerGuilty"}  # emitted only by contracts up to 0.3.0
 DISPUTE_BLOCKS = 3
 
 
@@ -410,9 +411,8 @@ async def play_every_event(market: TestMarket, project_id: ProjectId) -> None:
 
     search = EventSearch(market.rpc, market.deployment)
     operators = [OperatorId(one.address) for one in market.operators]
-    blameless = [one for one in operators if not await search.is_slashed(one)]
-    assert len(blameless) == len(operators) - 1  # the performer whose evaluation was rejected
-    operator = blameless[0]
+    assert not any([await search.is_slashed(one) for one in operators])  # not even the rejected performer
+    operator = operators[0]
     count = await market.reader.fetch_settlement_count()
     await market.center.claim(operator, count)
 

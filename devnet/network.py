@@ -86,9 +86,9 @@ class Devnet:
     treasury: Address
     chain: DevelopmentChain
     token: DevelopmentToken
-    usdc: DevelopmentUsdc
     broker: KafkaBroker
     aggregators: Sequence[int] = field(default=(1,))
+    usdc: DevelopmentUsdc | None = None  # networks of earlier releases have none
 
     @property
     def portal_url(self) -> str:
@@ -114,7 +114,8 @@ class Devnet:
         await self.chain.fund(self.rpc, address, amount)
         async with in_a_hurry(self.chain, self.rpc):
             await self.token.give(address, amount)
-            await self.usdc.give(address)
+            if self.usdc is not None:
+                await self.usdc.give(address)
 
 
 @asynccontextmanager

@@ -275,7 +275,8 @@ class Validator:
                 self._log.warning(
                     "Proposal not evaluated yet", task_id=case.task.task_id, reason=error.reason.code, error=str(error)
                 )
-                if error.reason is Reason.OUT_OF_TIME or await clock.wait_for_next() >= case.last_block:
+                is_over = error.reason is Reason.OUT_OF_TIME or clock.head >= case.last_block
+                if is_over or await clock.wait_for_next() >= case.last_block:
                     return Decision(Answer.ABSTAIN, error.reason)
 
     async def _decide(self, case: Case) -> Decision:

@@ -101,10 +101,9 @@ def _bound(node: Node, sources: Array) -> tuple[float, float]:
         found = sources
     elif node.op in ("Affine", "Linear"):
         terms = np.multiply.outer(sources[0], node.tensors.get("scale", node.tensors.get("weight", 1)))
-        ends = np.array([terms.min(axis=0), terms.max(axis=0)])
-        found = (ends.sum(axis=-1) if node.op == "Linear" else ends) + node.tensors.get(
-            "shift", node.tensors.get("bias", 0)
-        )
+        ends = (terms.min(axis=0), terms.max(axis=0))
+        shift = node.tensors.get("shift", node.tensors.get("bias", 0))
+        found = np.array([(end.sum(axis=-1) if node.op == "Linear" else end) + shift for end in ends])
     elif node.op in COMBINING_OPS and (node.op != "Div" or sources[1, 0] > 0):
         found = reduce(COMBINING_OPS[node.op].outer, sources)
     else:

@@ -72,7 +72,7 @@ def test_every_explained_error_exists_in_a_contract() -> None:
     contracts = [release.load_abi(name) for release in RELEASES for name in release.contracts]
     contracts.append(abi.load_abi(abi.EIGENLAYER_ADAPTER))
     names = {entry.name for contract in contracts for entry in contract.errors.values()}
-    assert MEANINGS.keys() <= names
+    assert MEANINGS.keys() - names == {"NotAdapter"}  # FeeVault has no ABI file, because only the adapter calls it
 
 
 def test_every_contract_error_has_an_explanation() -> None:

@@ -112,6 +112,16 @@ async def place(market: TestMarket, tmp_path: Path) -> Place:
     return Place(market, await publish_example(market), tmp_path / "user")
 
 
+@pytest.fixture(autouse=True)
+def skip_blockhash_probe(monkeypatch: pytest.MonkeyPatch) -> None:
+    """These tests revert the chain many times, and anvil's `blockhash` then sometimes differs from its headers."""
+
+    async def accept(_rpc, _head) -> None:
+        pass
+
+    monkeypatch.setattr("zarathustra.chain.deployments.fitness._validate_evm", accept)
+
+
 class Fate(StrEnum):
     """The fate of a pending transaction after its sender is killed. Each value is the anvil method that causes it."""
 

@@ -30,8 +30,8 @@ from devnet.running.processes import ProcessSpec, Supervisor, python_service
 from devnet.running.progress import Progress
 from devnet.token import USDC, DevelopmentToken, DevelopmentUsdc
 from services.aggregator.settings import Settings as AggregatorSettings
-from services.dropbox.settings import Settings as DropBoxSettings
 from services.evaluator.settings import Settings as EvaluatorSettings
+from services.gateway.settings import Settings as GatewaySettings
 from services.indexer.settings import Settings as IndexerSettings
 from services.notifier.settings import Settings as NotifierSettings
 from services.performer.settings import Settings as PerformerSettings
@@ -60,7 +60,7 @@ SETTINGS: Mapping[str, type[object]] = {
     "signer": SignerSettings,
     "aggregator": AggregatorSettings,
     "portal": PortalSettings,
-    "dropbox": DropBoxSettings,
+    "dropbox": GatewaySettings,
 }
 
 

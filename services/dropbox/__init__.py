@@ -1,1 +1,1 @@
-"""Upload service: accepts models from contributors who have no IPFS node, and pins those that are revealed."""
+"""The name of `services.gateway` in releases up to 0.3.0. Its modules are aliases; see `zarathustra/compat`."""

@@ -1,7 +1,7 @@
-"""Entry point of the upload service: `python -m services.dropbox`."""
+"""Runs the gateway under its former name, which its logs and metrics then have: `python -m services.dropbox`."""
 
-from services.dropbox.settings import Settings
-from services.dropbox.wiring import start
+from services.gateway.settings import Settings
+from services.gateway.wiring import start
 from zarathustra.runtime.lifecycle import run_service
 
 if __name__ == "__main__":

@@ -4,8 +4,8 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Final
 
-from services.dropbox.competitions import Competitions
-from services.dropbox.handlers import Quotas, UploadService, build_middleware
+from services.gateway.competitions import Competitions
+from services.gateway.handlers import Quotas, UploadService, build_middleware
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment

@@ -10,6 +10,7 @@ from tools.pages.settings import KINDS, SERVICES
 def build_chart_settings() -> str:
     """Build the chart's `settings.json`, which its templates use to validate values and to mount files and secrets."""
     document = {service: _describe(settings_class) for service, settings_class in SERVICES.items()}
+    document["dropbox"] = document["gateway"]  # its former name, which released values files use
     return json.dumps(document, indent=1) + "\n"
 
 

@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Any, get_type_hints
 
 from services.aggregator.settings import Settings as AggregatorSettings
-from services.dropbox.settings import Settings as DropBoxSettings
 from services.evaluator.settings import Settings as EvaluatorSettings
+from services.gateway.settings import Settings as GatewaySettings
 from services.indexer.settings import Settings as IndexerSettings
 from services.notifier.settings import Settings as NotifierSettings
 from services.performer.settings import Settings as PerformerSettings
@@ -31,7 +31,7 @@ SERVICES: Mapping[str, Any] = {
     "notifier": NotifierSettings,
     "store": StoreSettings,
     "portal": PortalSettings,
-    "dropbox": DropBoxSettings,
+    "gateway": GatewaySettings,
 }
 
 # The name on the page of each type that `zarathustra.runtime.settings` can parse.

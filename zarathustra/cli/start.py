@@ -22,6 +22,7 @@ SERVICES: Final = (
     "aggregator",
     "dropbox",
     "evaluator",
+    "gateway",
     "indexer",
     "notifier",
     "performer",
@@ -38,8 +39,8 @@ SERVICES: Final = (
 def run(service: str, arguments: Sequence[str]) -> None:
     """Run one of an operator's services. Its settings come from environment variables.
 
-    SERVICE is aggregator, dropbox, evaluator, indexer, notifier, performer, portal, signer, store or validator.
-    portal.rebuild makes the portal rebuild its database.
+    SERVICE is aggregator, evaluator, gateway, indexer, notifier, performer, portal, signer, store or validator.
+    dropbox is the gateway's former name. portal.rebuild makes the portal rebuild its database.
     """
     if sys.platform == "win32":
         raise Invalid(Reason.BAD_SETTING, "the services do not run on Windows; use Linux")

@@ -6,7 +6,7 @@ from typing import Final
 RENAMED: Final[dict[str, str]] = {
     "services.aggregator.early_records.Patience": "services.aggregator.early_records.EarlyRecordPolicy",
     "services.aggregator.wiring.note_recovery": "services.aggregator.wiring.watch_recovery",
-    "services.dropbox.handlers.DropBox": "services.dropbox.handlers.UploadService",
+    "services.gateway.handlers.DropBox": "services.gateway.handlers.UploadService",
     "services.evaluator.wiring.keep_ready": "services.evaluator.wiring.keep_workers_running",
     "services.notifier.apprise_channel.PeopleChannel": "services.notifier.apprise_channel.AppriseChannel",
     "services.notifier.apprise_channel.put_rare_first": "services.notifier.apprise_channel.interleave_by_type",
@@ -306,7 +306,7 @@ RENAMED_METHODS: Final[dict[str, str]] = {
     "services.aggregator.fold_loop.FoldLoop.list_early": "list_deferred",
     "services.aggregator.progress.Progress.count_unfolded": "count_unprocessed",
     "services.aggregator.progress.Progress.note_folded": "mark_processed",
-    "services.dropbox.competitions.Competitions.name_pin_end": "fetch_pin_expiry",
+    "services.gateway.competitions.Competitions.name_pin_end": "fetch_pin_expiry",
     "services.notifier.outbox.File.check_room": "check_free_space",
     "services.notifier.outbox.Outbox.forget_old": "delete_expired",
     "services.performer.restaking.RestakingWatcher.list_readings": "list_refresh_calls",

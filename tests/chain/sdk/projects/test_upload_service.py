@@ -9,7 +9,7 @@ import pytest
 import pytest_asyncio
 
 from devnet.example import load_artefacts
-from services.dropbox.pinning import Pinner
+from services.gateway.pinning import Pinner
 from tests.kit.chain.accounts import open_account, publish
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, TestMarket
 from tests.kit.drop_box import serve_drop_box

@@ -10,7 +10,7 @@ import pytest_asyncio
 from devnet.example import load_artefacts
 from devnet.parts.anvil import Anvil
 from devnet.token import RESET_FIRST
-from services.dropbox.handlers import Quotas
+from services.gateway.handlers import Quotas
 from tests.kit.chain.accounts import TERMS, open_account, publish
 from tests.kit.chain.anvil import mine
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, TestMarket

@@ -23,7 +23,7 @@ from typing import IO, Final
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
-from services.dropbox.competitions import Competitions
+from services.gateway.competitions import Competitions
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.project import MAX_PROJECT, Project

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from services.dropbox.pinning import KEPT_BLOCKS, LAST_PASSES, LATE_BLOCKS, Pinner
+from services.gateway.pinning import KEPT_BLOCKS, LAST_PASSES, LATE_BLOCKS, Pinner
 from tests.kit.chain.fake import build_stored_project
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.errors import Retry

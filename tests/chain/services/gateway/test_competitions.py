@@ -12,8 +12,8 @@ from typing import Any
 import aiohttp
 import pytest
 
-from services.dropbox.handlers import MAX_ARRIVING, Quotas
-from services.dropbox.pinning import KEPT_BLOCKS, NoSource
+from services.gateway.handlers import MAX_ARRIVING, Quotas
+from services.gateway.pinning import KEPT_BLOCKS, NoSource
 from tests.kit.chain.holdout import GUARANTEED, BareCompetition, make_prize_params, open_competition
 from tests.kit.chain.market import SALT, TestMarket, Verdict, make_params
 from tests.kit.drop_box import FREE, serve_drop_box

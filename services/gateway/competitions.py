@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from services.dropbox.pinning import KEPT_BLOCKS
+from services.gateway.pinning import KEPT_BLOCKS
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.holdout import HoldoutReader
 from zarathustra.chain.nodes.rpc import Rpc

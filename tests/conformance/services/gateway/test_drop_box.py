@@ -13,8 +13,8 @@ import aiohttp
 import numpy as np
 import pytest
 
-from services.dropbox.handlers import MAX_OF_CLIENT, Quotas
-from services.dropbox.pinning import NoSource
+from services.gateway.handlers import MAX_OF_CLIENT, Quotas
+from services.gateway.pinning import NoSource
 from tests.kit.chain.contract_node import ContractNode
 from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.chain.projects import OWNER, PROJECT, build_params, store_project

@@ -2,10 +2,10 @@
 
 from typing import Final
 
-from services.dropbox.competitions import Competitions
-from services.dropbox.handlers import Quotas, UploadService, build_middleware
-from services.dropbox.pinning import NoSource, Pinner
-from services.dropbox.settings import Settings
+from services.gateway.competitions import Competitions
+from services.gateway.handlers import Quotas, UploadService, build_middleware
+from services.gateway.pinning import NoSource, Pinner
+from services.gateway.settings import Settings
 from zarathustra.chain.deployments.deployment import load_record
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.market import MarketReader

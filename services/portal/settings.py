@@ -34,6 +34,12 @@ class Settings(BusSettings):
     public_upload_url: str | None = setting(
         "the network's upload service, as `upload_url` in the network file; wallet users need it", default=None
     )
+    public_relayer_urls: tuple[str, ...] = setting(
+        "relayers for the network file and for wallet users; the portal shows their leaderboards and names", default=()
+    )
+    relayer_urls: tuple[str, ...] = setting(
+        "internal URLs of the same relayers, in the same order; default: the public ones", default=()
+    )
     public_formats: tuple[str, ...] = setting("formats that operators have enabled, for the network file", default=())
     public_tokens: tuple[str, ...] = setting(
         "ERC-20 tokens for the network file, such as `USDC=0x…`; no other token is shown with their symbols", default=()
@@ -57,7 +63,9 @@ class Settings(BusSettings):
         return {symbol.strip(): parse_address(address.strip()) for symbol, _, address in pairs}
 
     def list_contradictions(self) -> list[str]:
-        """Return an error message if PUBLIC_TOKENS is malformed."""
+        """Return an error message if PUBLIC_TOKENS is malformed, or the two lists of relayers do not match."""
+        if self.relayer_urls and len(self.relayer_urls) != len(self.public_relayer_urls):
+            return ["RELAYER_URLS must have one URL for each of PUBLIC_RELAYER_URLS"]
         with suppress(ValueError):
             tokens = self.tokens
             counts = {len({symbol.upper() for symbol in tokens}), len({*tokens.values()} - {ZERO_ADDRESS})}

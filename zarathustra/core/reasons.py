@@ -372,6 +372,23 @@ class Reason(Enum):
         "The project's drop box refused or did not answer. If the bond is paid, run `zarathustra submission resume` "
         "before the time to reveal is over; with `ipfs_api_url` in the network file it uses your own IPFS node.",
     )
+    GATEWAY_FAILED = _service(
+        "gateway_failed",
+        "gateway failed",
+        "An operator's gateway is unreachable, too slow, at a private address, or sent an invalid response.",
+    )
+    WRONG_GATEWAY = _service(
+        "wrong_gateway",
+        "gateway does not match the chain",
+        "The server at an operator's URL does not name this deployment and that operator. The operator must correct "
+        "the URL on chain, or the gateway's OPERATORS setting.",
+    )
+    KEY_IN_USE = _service(
+        "key_in_use",
+        "voting key is in use elsewhere",
+        "A vote with this operator's key is missing from its slashing-protection database, so the validator stopped. "
+        "Stop every other validator with this key, and import its votes or wait until the task has ended.",
+    )
     PINNING_FAILED = _service(
         "pinning_failed",
         "pinning service has no copy",

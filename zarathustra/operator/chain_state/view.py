@@ -15,13 +15,13 @@ from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import OperatorSet, Task, TaskStatus, next_look
 from zarathustra.core.types import BlockNumber, OperatorId, Seed, SetVersion, TaskId
+from zarathustra.gateways.directory import LISTED_SETS
 from zarathustra.operator.chain_state.announced_tasks import fetch_announced_task
 from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.operator.chain_state.seeds import SeedDeriver
 from zarathustra.operator.chain_state.task_updates import TaskUpdates
 
 MAX_KNOWN_TASKS: Final = 10_000  # an attacker can replay old records; evicted tasks are read again
-LISTED_SETS: Final = 3  # operators still serve the tasks of earlier sets, and a task may outlive an epoch
 
 T = TypeVar("T")
 

@@ -1,0 +1,1 @@
+"""Finds operators' gateways on chain and sends them guarded HTTP requests. Shared by gateways and users' clients."""

@@ -39,8 +39,9 @@ from zarathustra.sdk.baselines.network_training import has_classes
 from zarathustra.sdk.baselines.networks import INPUT, TARGET
 from zarathustra.sdk.baselines.problem import find_scale
 from zarathustra.sdk.baselines.validation import PseudoValues, score_outputs
-from zarathustra.sdk.competitions.creation import Encoded, build_competition, encode_rows
+from zarathustra.sdk.competitions.creation import Encoded, build_competition
 from zarathustra.sdk.competitions.drafts import Draft, Options
+from zarathustra.sdk.competitions.hidden_rows import encode_rows
 from zarathustra.sdk.converters import import_model
 from zarathustra.sdk.datasets.sources import load_fitted_rows
 from zarathustra.sdk.evaluation.holdout import score_test_set

@@ -45,7 +45,8 @@ from zarathustra.sdk.baselines.bigrams import validate_counts
 from zarathustra.sdk.baselines.networks import INPUT, TARGET
 from zarathustra.sdk.baselines.selection import validate_references
 from zarathustra.sdk.baselines.validation import PseudoValues, Validation
-from zarathustra.sdk.competitions.creation import (
+from zarathustra.sdk.competitions.drafts import Draft, Options, Parts, build_draft, count_scorable_rows
+from zarathustra.sdk.competitions.hidden_rows import (
     TEST_SET_IS,
     build_problem,
     check_test_set,
@@ -53,11 +54,9 @@ from zarathustra.sdk.competitions.creation import (
     describe_rows,
     describe_test_set,
     encode_rows,
-    find_keys,
-    split_rows,
 )
-from zarathustra.sdk.competitions.drafts import Draft, Options, Parts, build_draft, count_scorable_rows
 from zarathustra.sdk.competitions.labels import Encoded, number_groups, select_complete_rows, to_encoded
+from zarathustra.sdk.competitions.splitting import find_keys, split_rows
 from zarathustra.sdk.competitions.texts import check_text_overlap, split_text
 from zarathustra.sdk.datasets.categories import list_categories, list_input_categories
 from zarathustra.sdk.datasets.features import HEADER_BYTES, take_rows

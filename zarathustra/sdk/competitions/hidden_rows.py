@@ -1,0 +1,125 @@
+"""Encodes, validates and describes the rows whose labels entrants do not get."""
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.promotion import mean_score
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.evaluators.holdout import MIN_ROWS
+from zarathustra.formats.measures import describe_evaluator
+from zarathustra.formats.metadata import clean_text
+from zarathustra.formats.open_architecture import is_open_architecture
+from zarathustra.formats.preprocessing import (
+    Array,
+    Columns,
+    RawPreprocessing,
+    Supervised,
+    Tabular,
+    apply_preprocessing,
+    count_unseen,
+    match_categories,
+)
+from zarathustra.scoring.holdout import OUT_OF_RANGE
+from zarathustra.sdk.baselines.objectives import fit_constant
+from zarathustra.sdk.baselines.problem import Folds, Problem, find_scale
+from zarathustra.sdk.baselines.validation import Validation, score_outputs
+from zarathustra.sdk.competitions.drafts import Options
+from zarathustra.sdk.competitions.labels import Encoded, attach_labels
+from zarathustra.sdk.competitions.splitting import describe_split
+from zarathustra.sdk.datasets.features import format_count, take_rows
+from zarathustra.sdk.projects.documents import encode_document
+
+TEST_SET_IS: Final = "The hidden test set is"
+RARE_ROWS: Final = 10  # a class with fewer hidden rows is reported
+MANY_DUPLICATES: Final = 0.01  # fraction of the hidden rows
+
+
+def build_problem(
+    architecture: bytes, fitted: Supervised, rows: Encoded, evaluator: Mapping[str, Any], folds: Folds
+) -> Problem:
+    """Return the problem of predicting these rows, as the evaluator scores it."""
+    metric, positive_class = evaluator["metric"], evaluator.get("positive_class")
+    return Problem(architecture, fitted, rows.inputs, rows.targets, metric, folds, rows.weights, positive_class)
+
+
+def encode_rows(fitted: Supervised, columns: Columns, target: str, notes: dict[str, str]) -> Encoded:
+    """Apply the fitted preprocessing to new rows. Rows whose class did not occur in training are left out."""
+    if fitted.target.classes:
+        known = np.flatnonzero(match_categories(fitted.target.classes, columns[target]) >= 0)
+        if unknown := len(columns[target]) - len(known):
+            notes["new classes"] = f"{format_count(unknown)} left out, for a class that no training row has"
+            columns = take_rows(columns, known)
+    if isinstance(fitted, Tabular) and (unseen := count_unseen(fitted, columns)):
+        counts = ", ".join(f"{name} ({format_count(count)})" for name, count in unseen.items())
+        how = "count as missing" if isinstance(fitted, RawPreprocessing) else "are encoded as zeros"
+        notes["other values"] = f"new or rare categories in the test set {how}: {counts}"
+    return attach_labels(apply_preprocessing(fitted, columns), fitted, columns, target)
+
+
+def check_test_set(problem: Problem, hidden: Encoded, notes: dict[str, str]) -> list[str]:
+    """Validate a competition's test set, add remarks about it to `notes`, and return warnings.
+
+    Raises Invalid(BAD_DATA) if it cannot be scored.
+    """
+    training, target, rows = Encoded(problem.inputs, problem.targets), problem.preprocessing.target, len(hidden.targets)
+    center, scale = fit_constant(problem), find_scale(problem.architecture)
+    if rows < MIN_ROWS:
+        raise Invalid(Reason.BAD_DATA, f"only {rows} hidden rows have a class from training; {MIN_ROWS} are needed")
+    # When the project opens, operators also score the baseline on the first training rows.
+    first = training.targets[:rows], None if problem.weights is None else problem.weights[:rows]
+    for where, (targets, weights) in (
+        ("hidden rows", (hidden.targets, hidden.weights)),
+        ("first training rows", first),
+    ):
+        constant = np.tile(center, (len(targets), 1))
+        if score_outputs(problem.metric, constant, targets, where, scale=scale, weights=weights) == OUT_OF_RANGE:
+            extreme = targets.flat[np.abs(targets - center).argmax()] * target.scale + target.mean
+            why = f"{target.name!r} has outliers too extreme to score, such as {extreme:.6g}: remove or transform them"
+            raise Invalid(Reason.BAD_DATA, why)
+    if target.classes:
+        sizes = np.bincount(hidden.targets, minlength=len(target.classes))
+        rare = [f"{name} ({size})" for name, size in zip(target.classes, sizes, strict=True) if size < RARE_ROWS]
+        if rare:
+            shown = ", ".join(rare[:8]) + (f" and {len(rare) - 8} more" if len(rare) > 8 else "")
+            notes["rare classes"] = f"too few hidden rows to judge {shown}"
+    if duplicates := count_duplicates(training, hidden):
+        notes["duplicates"] = (
+            f"{format_count(duplicates, 'hidden row')} with the same inputs and target as a training row"
+        )
+    if duplicates < MANY_DUPLICATES * rows:
+        return []
+    return [
+        f"{duplicates / rows:.0%} of the hidden rows are duplicates of training rows, so memorizing earns a gain. "
+        "Unless new data repeats rows as often, remove the duplicates or use --group."
+    ]
+
+
+def count_duplicates(training: Encoded, hidden: Encoded) -> int:
+    """Count the hidden rows that equal a training row."""
+    return int(np.isin(_hash_rows(hidden), _hash_rows(training)).sum())
+
+
+def _hash_rows(rows: Encoded) -> Array:
+    pairs = zip(rows.inputs, rows.targets.reshape(len(rows.targets), -1), strict=True)
+    return np.fromiter((hash(inputs.tobytes() + targets.tobytes()) for inputs, targets in pairs), np.int64)
+
+
+def describe_rows(training: Encoded, hidden: Encoded, options: Options) -> dict[str, str]:
+    """Return the summary lines that say how many rows are public and hidden, and how they were split."""
+    rows = f"{len(training.targets):,} public, {len(hidden.targets):,} hidden"
+    return {"rows": rows, "test set": describe_split(options)}
+
+
+def describe_test_set(
+    options: Options, architecture: bytes, evaluator: Mapping[str, Any], validation: Validation
+) -> str:
+    """Return the paragraph of a competition's description that tells entrants how to validate and what to beat."""
+    text = f"{TEST_SET_IS} {describe_split(options)}."
+    if is_open_architecture(architecture):  # the chain shows the score on training rows, which trees fit too well
+        measure = describe_evaluator(encode_document(evaluator), architecture=architecture)
+        score = measure.format_score(mean_score(validation.runs[validation.baseline]))
+        text += f" The baseline's validation score is {score}."
+    return clean_text(text)

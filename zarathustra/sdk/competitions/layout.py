@@ -1,0 +1,162 @@
+"""Fits the preprocessing, the architecture and the evaluator of a competition to its training rows."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from typing import Any, cast
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.architecture import Input
+from zarathustra.formats.open_architecture import MAX_SCALE, MIN_SCALE, Output
+from zarathustra.formats.preprocessing import Array, Columns, RawPreprocessing, Supervised, Tabular, match_categories
+from zarathustra.sdk.baselines.networks import INPUT, OUTPUT, TARGET, describe_network
+from zarathustra.sdk.competitions.drafts import Options, count_scorable_rows, describe_scoring
+from zarathustra.sdk.competitions.labels import (
+    Encoded,
+    attach_labels,
+    choose_group_name,
+    encode_targets,
+    number_groups,
+    select_complete_rows,
+)
+from zarathustra.sdk.competitions.metric_choice import choose_scoring
+from zarathustra.sdk.competitions.splitting import require_training_rows, split_rows
+from zarathustra.sdk.datasets.categories import list_categories
+from zarathustra.sdk.datasets.features import (
+    Features,
+    Rows,
+    drop_columns,
+    find_labelled_rows,
+    fit_features,
+    is_classification,
+    take_rows,
+)
+from zarathustra.sdk.datasets.sources import Table
+from zarathustra.sdk.datasets.splits import MAX_HIDDEN_ROWS, Split
+from zarathustra.sdk.datasets.tables.table import find_column, fold_name
+from zarathustra.sdk.templates.ceilings import describe_open_architecture, import_own_model
+from zarathustra.sdk.templates.folders import upgrade_engine
+from zarathustra.starter_kit.table import WEIGHT
+
+
+@dataclass(frozen=True)
+class Layout:
+    """A split of the table, its encoded training rows, and the architecture and evaluator that fit them."""
+
+    split: Split
+    features: Features
+    preprocessing: Supervised
+    columns: Columns  # of all rows, with the group numbers
+    training: Encoded
+    architecture: bytes
+    own_model: bytes
+    evaluator: Mapping[str, Any]
+
+    @property
+    def public(self) -> Rows:
+        """The rows of `training`, which are fewer than the split's if a data set cannot hold them all."""
+        return self.split.public[-len(self.training.targets) :]
+
+
+def lay_out_within_limits(table: Table, keys: Array | None, options: Options) -> Layout:
+    """Split and encode a table. The limit on hidden rows depends on the features, which depend on the split."""
+    names, notes = list(table.columns), dict(table.notes)
+    others = [find_column(name, names) for name in options.other_targets]
+    weight = options.weight and find_column(options.weight, names)
+    rows = select_complete_rows(
+        table.columns, find_labelled_rows(table), other_targets=others, weight=weight, notes=notes
+    )
+    table, labels = replace(table, notes=notes), table.columns[table.target][rows]
+    if others and (options.has_classes or labels.dtype == object):
+        raise Invalid(Reason.BAD_SETTING, "several targets must all be numeric: to predict classes, name one --target")
+    has_classes = not others and is_classification(table, forced=options.has_classes)
+    classes = match_categories(list_categories(labels), labels) if has_classes else None
+    options, most = replace(options, other_targets=others, weight=weight, has_classes=has_classes), MAX_HIDDEN_ROWS
+    while True:
+        split = split_rows(rows, keys, options, classes=classes, most=most)
+        require_training_rows(split)
+        layout = _lay_out(table, keys, split, options)
+        rows_and_bytes = {"rows": len(layout.public), "row_bytes": layout.training.row_bytes}
+        allowed = count_scorable_rows(layout.architecture, layout.evaluator, **rows_and_bytes)
+        if len(split.hidden) <= allowed:
+            return layout
+        most = min(allowed, most - 1)
+
+
+def _lay_out(table: Table, keys: Array | None, split: Split, options: Options) -> Layout:
+    """Encode the public rows of a split. The column names in `options` are spelled as in the table."""
+    options.progress(f"encoding {len(split.public):,} rows")
+    labels = [*options.other_targets, *filter(None, [options.weight])]
+    features = fit_features(
+        drop_columns(table, labels),
+        split.public,
+        has_classes=options.has_classes,
+        is_competition=True,
+        is_raw=not options.is_fixed,
+        time=next((name for name in table.columns if fold_name(name) == fold_name(options.time or "")), None),
+        extra_bytes=4 * (len(labels) + bool(options.group)),
+    )
+    fitted, columns = cast(Supervised, features.preprocessing), dict(table.columns)
+    if isinstance(fitted, RawPreprocessing):
+        fitted = replace(fitted, weight=options.weight, other_targets=tuple(options.other_targets))
+    elif labels:
+        why = "--weight and several targets need a table on which any model can enter, without --fixed-architecture"
+        raise Invalid(Reason.BAD_SETTING, why)
+    if options.group and keys is not None and isinstance(fitted, Tabular):
+        fitted = replace(fitted, group=(group := choose_group_name(columns)))
+        columns[group] = number_groups(keys, np.concatenate([split.public, split.hidden]))
+    needed = {
+        name: values for name, values in columns.items() if name in (table.target, *labels) or name not in table.columns
+    }
+    public = take_rows(needed, split.public[-len(features.targets) :])
+    training = attach_labels(features.inputs, fitted, public, table.target)
+    architecture, own = _build_architecture_and_own_model(fitted, training, options)
+    hidden = take_rows(needed, split.hidden)
+    evaluator = _build_evaluator(fitted, training, hidden, table.target, options)
+    return Layout(split, features, fitted, columns, training, architecture, own, evaluator)
+
+
+def _build_evaluator(
+    fitted: Supervised, training: Encoded, hidden: Columns, target: str, options: Options
+) -> dict[str, Any]:
+    targets = training.targets
+    if not fitted.target.classes:  # a hidden zero or negative number also rules out some metrics
+        targets = np.concatenate([targets, encode_targets(fitted, hidden, target)])
+    scoring = choose_scoring(
+        fitted.target,
+        targets,
+        metric=options.metric,
+        positive_class=options.positive_class,
+        weight=WEIGHT if options.weight else None,
+        is_raw=isinstance(fitted, RawPreprocessing),
+    )
+    labels = {TARGET: targets[0].size, **dict.fromkeys(training.extras, 1)}
+    return describe_scoring(INPUT, {"labels": labels}, {"target": TARGET, **scoring})
+
+
+def _build_architecture_and_own_model(fitted: Supervised, training: Encoded, options: Options) -> tuple[bytes, bytes]:
+    """Return the competition's architecture file, and the owner's converted model (empty if there is none)."""
+    shape, classes, targets = training.inputs.shape[1:], len(fitted.target.classes), training.targets
+    if options.model is None and not isinstance(fitted, RawPreprocessing):
+        return upgrade_engine(describe_network(shape, classes, is_competition=True), options.engines), b""
+    output = (
+        Output(OUTPUT, (classes,)) if classes else Output(OUTPUT, (targets[0].size,), _measure_target_scale(targets))
+    )
+    architecture = describe_open_architecture([Input(INPUT, shape, is_integer=False)], [output])
+    if options.model is None:
+        return architecture, b""
+    options.progress("importing your model")
+    return import_own_model(options.model, architecture, rows=training.inputs, preprocessing=fitted, targets=targets)
+
+
+def _measure_target_scale(targets: Array) -> float:
+    """Return the scale by which regression errors are divided: normally the target's standard deviation.
+
+    The scale is at least 1/100,000 of the largest absolute target, so that no scaled target is clipped.
+    """
+    scale = float(f"{max(targets.std(axis=0, dtype=np.float64).mean(), np.abs(targets).max() / 1e5):.3g}")
+    if not MIN_SCALE <= scale <= MAX_SCALE:
+        raise Invalid(Reason.BAD_DATA, f"the target's standard deviation, {scale:g}, is too extreme: change its unit")
+    return scale

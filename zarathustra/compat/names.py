@@ -197,7 +197,9 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.sdk.competitions.creation.MANY_DUPLICATES": "zarathustra.sdk.competitions.hidden_rows.MANY_DUPLICATES",
     "zarathustra.sdk.competitions.creation.RARE_ROWS": "zarathustra.sdk.competitions.hidden_rows.RARE_ROWS",
     "zarathustra.sdk.competitions.creation.TEST_SET_IS": "zarathustra.sdk.competitions.hidden_rows.TEST_SET_IS",
-    "zarathustra.sdk.competitions.creation.count_duplicates": "zarathustra.sdk.competitions.hidden_rows.count_duplicates",
+    "zarathustra.sdk.competitions.creation.count_duplicates": (
+        "zarathustra.sdk.competitions.hidden_rows.count_duplicates"
+    ),
     "zarathustra.sdk.competitions.creation.find_keys": "zarathustra.sdk.competitions.splitting.find_keys",
     "zarathustra.sdk.competitions.creation.split_rows": "zarathustra.sdk.competitions.splitting.split_rows",
     "zarathustra.sdk.competitions.drafts.CONSTANT": "zarathustra.sdk.baselines.validation.CONSTANT",

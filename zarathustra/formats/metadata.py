@@ -8,13 +8,16 @@
 In a competition, `licence` is that of the winning model. It may also have the owner's estimates in on-chain millionths:
 `baselineScore`, the baseline's score on unseen rows, and `margin`, the gain that luck can explain.
 
+A competition with a public leaderboard has `"leaderboard": {"rows": 1024, "inputs": CID, "labels": CID}`. The labels
+are secret until the test set is released, so their CID serves as a commitment.
+
 The link `"preprocessing": "ipfs://CID"` points to the project's `preprocessing/1` file.
 """
 
 import json
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from typing import Final
 from unicodedata import bidirectional, category
 
@@ -33,16 +36,30 @@ MAX_TEXT: Final = 8_000
 MAX_ADDRESS: Final = 2_000  # characters; longer ones do not work in every browser
 MAX_ITEMS: Final = 32  # of tags and of links
 PREPROCESSING_LINK: Final = "preprocessing"
+LEADERBOARD: Final = "leaderboard"
 IPFS: Final = "ipfs://"
 LINK_SCHEMES: Final = ("https", "http", "ipfs")  # others, such as javascript: and file:, run code or read local files
 DROP_BOX_SCHEMES: Final = ("https", "http")  # contributors' tools upload weights to this URL
 # A scheme, a host and a path, in ASCII without spaces, control characters, or anything that ends a URL in HTML or a
 # shell.
 _ADDRESS: Final = re.compile(r"""([a-z]+)://[A-Za-z0-9\[][^\x00-\x20"'<>\\^`{|}\x7f-\U0010ffff]*""")
+_CID: Final = re.compile("b[a-z2-7]{58}")  # version 1 with sha2-256, as `compute_cid` writes it
 # Control characters, which terminals interpret, and lone surrogates, which cannot be printed.
 _UNPRINTABLE: Final = ("Cc", "Cs")
 # Bidirectional text controls. After a title with one of these, a table could show a reward of 0.1 as 1.0.
 _BIDI_CONTROLS: Final = ("LRE", "RLE", "LRO", "RLO", "PDF", "LRI", "RLI", "FSI", "PDI")
+
+
+@dataclass(frozen=True)
+class LeaderboardSplit:
+    """The rows on which a competition's public leaderboard is scored. They never count for the prize.
+
+    `inputs` and `labels` are the CIDs of two safetensors files, which together have the tensors of the training file.
+    """
+
+    rows: int
+    inputs: Cid
+    labels: Cid
 
 
 @dataclass(frozen=True)
@@ -60,6 +77,7 @@ class Metadata:
     drop_box: str = ""
     baseline_score: Micro | None = None
     margin: Micro | None = None
+    leaderboard: LeaderboardSplit | None = None
 
     @property
     def preprocessing_cid(self) -> Cid | None:
@@ -85,6 +103,7 @@ def parse_metadata(raw: bytes) -> Metadata:
         drop_box=_parse_drop_box(document.get("dropBox", "")),
         baseline_score=_find_score(document.get("baselineScore")),
         margin=_find_score(document.get("margin")),
+        leaderboard=_find_leaderboard(document.get(LEADERBOARD)),
     )
 
 
@@ -105,6 +124,17 @@ def link_preprocessing(raw: bytes, cid: Cid | None) -> bytes:
     return linked
 
 
+def set_leaderboard(raw: bytes, split: LeaderboardSplit | None) -> bytes:
+    """Return the metadata file with this leaderboard split, or without any if `split` is None. Raises Invalid."""
+    if parse_metadata(raw).leaderboard == split:
+        return raw
+    document = {name: value for name, value in json.loads(raw).items() if name != LEADERBOARD}
+    document |= {} if split is None else {LEADERBOARD: asdict(split)}
+    changed = (json.dumps(document, ensure_ascii=False, indent=1) + "\n").encode()
+    parse_metadata(changed)  # the entry may exceed a limit
+    return changed
+
+
 def clean_text(text: str) -> str:
     """Make untrusted text safe to print by replacing control characters and runs of whitespace with one space."""
     if not text.isprintable():
@@ -119,6 +149,15 @@ def _is_control(character: str) -> bool:
 def _find_score(value: object) -> Micro | None:
     """Return an estimate, or None if it is no score. Earlier releases accepted any value under these keys."""
     return Micro(value) if type(value) is int and abs(value) <= MAX_SCORE_MICRO else None
+
+
+def _find_leaderboard(value: object) -> LeaderboardSplit | None:
+    """Return the split, or None if it is malformed. Earlier releases accepted any value under this key."""
+    match value:
+        case {"rows": int(rows), "inputs": str(inputs), "labels": str(labels)} if rows > 1:
+            is_valid = _CID.fullmatch(inputs) and _CID.fullmatch(labels)
+            return LeaderboardSplit(rows, Cid(inputs), Cid(labels)) if is_valid else None
+    return None
 
 
 def _parse_links(value: object) -> Mapping[str, str]:

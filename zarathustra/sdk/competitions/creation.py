@@ -16,6 +16,7 @@ from zarathustra.sdk.competitions.hidden_rows import (
     check_test_set,
     describe_rows,
     describe_test_set,
+    encode_leaderboard,
     encode_rows,
 )
 from zarathustra.sdk.competitions.labels import Encoded, check_target_precision
@@ -51,8 +52,14 @@ def init_competition(folder: Path, data: Path | Any, options: Options) -> Draft:
     """
     require_empty(folder)  # before a large file is read
     draft = build_competition(data, options)
-    write_competition(folder, draft.artefacts, terms=draft.terms, test_set=draft.test_set, drop_box=options.drop_box)
+    write_draft(folder, draft, options)
     return draft
+
+
+def write_draft(folder: Path, draft: Draft, options: Options) -> None:
+    """Write a competition's public files into an empty folder, and its secret ones beside it."""
+    secrets = {"test_set": draft.test_set, "leaderboard_labels": draft.leaderboard_labels}
+    write_competition(folder, draft.artefacts, terms=draft.terms, drop_box=options.drop_box, **secrets)
 
 
 def build_competition(data: Path | Any, options: Options) -> Draft:
@@ -118,6 +125,7 @@ def build_row_parts(table: Table, keys: Array | None, options: Options, *, title
         validation=validation,
         notes=describe_rows(training, hidden, options) | notes,
         warnings=warnings,
+        leaderboard=encode_leaderboard(problem, take_rows(layout.columns, layout.split.leaderboard), table.target),
     )
 
 

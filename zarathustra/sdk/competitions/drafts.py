@@ -19,13 +19,15 @@ from zarathustra.core.types import Micro, Wei
 from zarathustra.formats import metrics
 from zarathustra.formats.evaluators.holdout import BLOCKS, FORMAT, MIN_ROWS
 from zarathustra.formats.measures import Measure, describe_evaluator
-from zarathustra.formats.metadata import MAX_TITLE, link_preprocessing
+from zarathustra.formats.metadata import MAX_TITLE, LeaderboardSplit, link_preprocessing, set_leaderboard
 from zarathustra.formats.preprocessing import Preprocessing, encode_preprocessing
 from zarathustra.formats.versions import EVALUATOR_4
 from zarathustra.formats.work import count_max_rows
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound
 from zarathustra.sdk.baselines.validation import Progress, Validation
+from zarathustra.sdk.competitions.labels import Encoded
 from zarathustra.sdk.datasets.data_file import DataFile
+from zarathustra.sdk.files.arrays import encode_data_set
 from zarathustra.sdk.network.config import LEGACY_ENGINES
 from zarathustra.sdk.projects.defaults import choose_fee, compute_scoring_work, count_attempt_blocks
 from zarathustra.sdk.projects.definition import Artefacts
@@ -41,6 +43,7 @@ from zarathustra.sdk.projects.guarantees import (
     derive_prize,
 )
 from zarathustra.sdk.projects.prizes import MAX_REWARD, Prize, choose_prize, write_prize_terms, write_terms
+from zarathustra.starter_kit.table import INPUT
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
 
@@ -162,6 +165,7 @@ class Draft:
         token: The currency of the prize. Its `format` shows an amount.
         notes: How the data was read and split, by topic.
         warnings: Problems to look at before you publish.
+        leaderboard_labels: The secret labels of the public leaderboard's rows. Empty if there is no leaderboard.
     """
 
     artefacts: Artefacts = field(repr=False)
@@ -175,6 +179,7 @@ class Draft:
     notes: Mapping[str, str]
     warnings: Sequence[str]
     token: Token = ETH
+    leaderboard_labels: bytes = field(default=b"", repr=False)
 
     def __str__(self) -> str:
         scores = {one.model: self.measure.format_score(one.score) for one in self.estimates}
@@ -221,6 +226,7 @@ class Parts:
     notes: Mapping[str, str]
     warnings: Sequence[str] = ()
     base: bytes = b""
+    leaderboard: Encoded | None = None  # the rows of the public leaderboard, with their labels
 
 
 def describe_scoring(name: str, data: Mapping[str, Any], goal: Mapping[str, Any]) -> dict[str, Any]:
@@ -265,8 +271,10 @@ def build_draft(parts: Parts, options: Options) -> Draft:
 
     metadata = _complete_metadata(parts.metadata, options, baseline=baseline, margin=margins[rival])
     metadata = link_preprocessing(metadata, compute_cid(preprocessing))
+    split, inputs, labels = _separate_labels(parts.leaderboard)
+    files = parts.architecture, parts.baseline, evaluator, set_leaderboard(metadata, split), training.content
     return Draft(
-        Artefacts(parts.architecture, parts.baseline, evaluator, metadata, training.content, parts.base, preprocessing),
+        Artefacts(*files, parts.base, preprocessing, inputs),
         hidden.content,
         terms,
         measure,
@@ -274,10 +282,32 @@ def build_draft(parts: Parts, options: Options) -> Draft:
         [Estimate(name, score, prize.compute_reward(gains[name])) for name, score in scores.items()],
         margins[rival],
         prize,
-        {**parts.notes, "licence": f"{json.loads(metadata)['licence']}, for the winning model"},
+        {
+            **parts.notes,
+            **_describe_leaderboard(parts, options),
+            "licence": f"{json.loads(metadata)['licence']}, for the winning model",
+        },
         [*parts.warnings, *warnings],
         options.token,
+        labels,
     )
+
+
+def _separate_labels(rows: Encoded | None) -> tuple[LeaderboardSplit | None, bytes, bytes]:
+    """Return the metadata entry of the leaderboard's rows, the file of their inputs, and the file of their labels."""
+    if rows is None:
+        return None, b"", b""
+    inputs = encode_data_set({INPUT: rows.inputs})
+    labels = encode_data_set({name: values for name, values in rows.tensors.items() if name != INPUT})
+    return LeaderboardSplit(len(rows.targets), compute_cid(inputs), compute_cid(labels)), inputs, labels
+
+
+def _describe_leaderboard(parts: Parts, options: Options) -> dict[str, str]:
+    if parts.leaderboard is not None:
+        return {"leaderboard": f"{len(parts.leaderboard.targets):,} more rows, which never count for the prize"}
+    if options.prize is None or metrics.get_metric(parts.evaluator["metric"]).is_language_model:
+        return {}
+    return {"leaderboard": "none before the deadline, because too few rows can be set aside for it"}
 
 
 def _set_gain_rule(evaluator: Mapping[str, Any], options: Options) -> dict[str, Any]:

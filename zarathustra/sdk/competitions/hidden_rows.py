@@ -97,6 +97,22 @@ def check_test_set(problem: Problem, hidden: Encoded, notes: dict[str, str]) -> 
     ]
 
 
+def encode_leaderboard(problem: Problem, columns: Columns, target: str) -> Encoded | None:
+    """Encode the rows of the public leaderboard. Returns None if there are none, or if the metric cannot score them."""
+    if not len(columns[target]):
+        return None
+    try:
+        rows = encode_rows(problem.preprocessing, columns, target, {})
+        constant = np.tile(fit_constant(problem), (len(rows.targets), 1))
+        scale, positive = find_scale(problem.architecture), problem.positive_class
+        scores = score_outputs(
+            problem.metric, constant, rows.targets, "rows", scale=scale, weights=rows.weights, positive_class=positive
+        )
+    except Invalid:  # for example, AUC on rows of one class
+        return None
+    return None if scores == OUT_OF_RANGE else rows
+
+
 def count_duplicates(training: Encoded, hidden: Encoded) -> int:
     """Count the hidden rows that equal a training row."""
     return int(np.isin(_hash_rows(hidden), _hash_rows(training)).sum())

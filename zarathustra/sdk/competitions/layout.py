@@ -74,8 +74,9 @@ def lay_out_within_limits(table: Table, keys: Array | None, options: Options) ->
     has_classes = not others and is_classification(table, forced=options.has_classes)
     classes = match_categories(list_categories(labels), labels) if has_classes else None
     options, most = replace(options, other_targets=others, weight=weight, has_classes=has_classes), MAX_HIDDEN_ROWS
+    outputs = 1 + (len(others) if classes is None else int(classes.max()))
     while True:
-        split = split_rows(rows, keys, options, classes=classes, most=most)
+        split = split_rows(rows, keys, options, classes=classes, most=most, outputs=outputs)
         require_training_rows(split)
         layout = _lay_out(table, keys, split, options)
         rows_and_bytes = {"rows": len(layout.public), "row_bytes": layout.training.row_bytes}
@@ -106,14 +107,14 @@ def _lay_out(table: Table, keys: Array | None, split: Split, options: Options) -
         raise Invalid(Reason.BAD_SETTING, why)
     if options.group and keys is not None and isinstance(fitted, Tabular):
         fitted = replace(fitted, group=(group := choose_group_name(columns)))
-        columns[group] = number_groups(keys, np.concatenate([split.public, split.hidden]))
+        columns[group] = number_groups(keys, np.concatenate([split.public, split.leaderboard, split.hidden]))
     needed = {
         name: values for name, values in columns.items() if name in (table.target, *labels) or name not in table.columns
     }
     public = take_rows(needed, split.public[-len(features.targets) :])
     training = attach_labels(features.inputs, fitted, public, table.target)
     architecture, own = _build_architecture_and_own_model(fitted, training, options)
-    hidden = take_rows(needed, split.hidden)
+    hidden = take_rows(needed, np.concatenate([split.leaderboard, split.hidden]))
     evaluator = _build_evaluator(fitted, training, hidden, table.target, options)
     return Layout(split, features, fitted, columns, training, architecture, own, evaluator)
 

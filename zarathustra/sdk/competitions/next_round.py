@@ -34,6 +34,7 @@ from zarathustra.formats.preprocessing import (
     Tabular,
     TextPreprocessing,
     is_present,
+    list_targets,
     match_categories,
     parse_preprocessing,
 )
@@ -45,6 +46,7 @@ from zarathustra.sdk.baselines.bigrams import validate_counts
 from zarathustra.sdk.baselines.networks import INPUT, TARGET
 from zarathustra.sdk.baselines.selection import validate_references
 from zarathustra.sdk.baselines.validation import PseudoValues, Validation
+from zarathustra.sdk.competitions.creation import write_draft
 from zarathustra.sdk.competitions.drafts import Draft, Options, Parts, build_draft, count_scorable_rows
 from zarathustra.sdk.competitions.hidden_rows import (
     TEST_SET_IS,
@@ -53,6 +55,7 @@ from zarathustra.sdk.competitions.hidden_rows import (
     count_duplicates,
     describe_rows,
     describe_test_set,
+    encode_leaderboard,
     encode_rows,
 )
 from zarathustra.sdk.competitions.labels import Encoded, number_groups, select_complete_rows, to_encoded
@@ -70,7 +73,7 @@ from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.documents import encode_document
 from zarathustra.sdk.projects.download import fetch_files
 from zarathustra.sdk.projects.scoring import fetch_test_set
-from zarathustra.sdk.templates.folders import upgrade_engine, write_competition
+from zarathustra.sdk.templates.folders import upgrade_engine
 from zarathustra.sdk.templates.texts import encode_text
 from zarathustra.starter_kit.table import GROUP, WEIGHT
 
@@ -130,7 +133,7 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
     else:
         parts = _build_next_round_from_rows(last, fitted, data, options)
     draft = build_draft(parts, options)
-    write_competition(folder, draft.artefacts, terms=draft.terms, test_set=draft.test_set, drop_box=options.drop_box)
+    write_draft(folder, draft, options)
     return draft
 
 
@@ -146,12 +149,14 @@ def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: P
     capacity = (MAX_DATA_BYTES - HEADER_BYTES) // old.row_bytes
     allowed = count_scorable_rows(last.artefacts.architecture, last.evaluator, rows=capacity, row_bytes=old.row_bytes)
     keys = find_keys(columns, target, options)
-    split = split_rows(rows, keys, options, classes=None, most=min(MAX_HIDDEN_ROWS, allowed), is_first=False)
+    most, outputs = min(MAX_HIDDEN_ROWS, allowed), len(fitted.target.classes) or len(list_targets(fitted))
+    split = split_rows(rows, keys, options, classes=None, most=most, is_first=False, outputs=outputs)
     notes |= split.notes
     if isinstance(fitted, Tabular) and fitted.group:  # without --group, each new row is a group of its own
         groups = keys if options.group and keys is not None else np.arange(len(columns[target]))
         first = int(np.max(known.extras.get(GROUP, 0))) + 1
-        columns[fitted.group] = number_groups(groups, np.concatenate([split.public, split.hidden]), first=first)
+        ordered = np.concatenate([split.public, split.leaderboard, split.hidden])
+        columns[fitted.group] = number_groups(groups, ordered, first=first)
     public = take_rows(columns, split.public[-capacity:])
     if isinstance(fitted, RawPreprocessing):
         fitted = replace(fitted, columns=tuple(_add_categories(one, public[one.name]) for one in fitted.columns))
@@ -175,6 +180,7 @@ def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: P
         test_set=hidden.to_file(),
         notes=describe_rows(training, hidden, options) | notes,
         warnings=warnings,
+        leaderboard=encode_leaderboard(problem, take_rows(columns, split.leaderboard), target),
     )
 
 

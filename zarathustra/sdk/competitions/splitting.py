@@ -17,6 +17,7 @@ from zarathustra.sdk.datasets.splits import (
     MIN_TRAINING_ROWS,
     Split,
     count_hidden_rows,
+    set_aside_leaderboard,
     split_at_random,
     split_by_group,
     split_by_time,
@@ -76,11 +77,19 @@ def find_keys(columns: Columns, target: str, options: Options) -> Array | None:
 
 
 def split_rows(
-    rows: Rows, keys: Array | None, options: Options, *, classes: Array | None, most: int, is_first: bool = True
+    rows: Rows,
+    keys: Array | None,
+    options: Options,
+    *,
+    classes: Array | None,
+    most: int,
+    is_first: bool = True,
+    outputs: int = 1,
 ) -> Split:
     """Split rows into training and test sets at random, by group or by time. The test set has at most `most` rows.
 
-    In a split by group or time, rows whose group or time is missing are left out.
+    In a split by group or time, rows whose group or time is missing are left out. A competition with a prize also gets
+    a leaderboard split, whose size depends on the number of a model's `outputs` per row.
     """
     known = rows if keys is None else rows[is_present(keys[rows])]
     count = count_hidden_rows(len(known), options.holdout, most=most, spare=MIN_TRAINING_ROWS if is_first else 0)
@@ -96,7 +105,14 @@ def split_rows(
     if count != round(options.holdout * len(known)):
         limit = f"at least {MIN_ROWS}" if count == MIN_ROWS else f"at most {most:,}"
         notes["holdout"] = f"adjusted to {len(split.hidden) / len(known):.1%}, because the test set has {limit} rows"
-    return replace(split, notes=notes)
+    split = replace(split, notes=notes)
+    if options.prize is None:
+        return split
+    if keys is not None:
+        values = keys[split.public]
+        return set_aside_leaderboard(split, outputs=outputs, **{"groups" if options.group else "times": values})
+    labels = None if classes is None else classes[np.searchsorted(rows, split.public)]
+    return set_aside_leaderboard(split, outputs=outputs, classes=labels)
 
 
 def require_training_rows(split: Split) -> None:

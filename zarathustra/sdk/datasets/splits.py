@@ -1,6 +1,6 @@
-"""Splits rows into a public training set and a hidden test set: at random, by group, or by time."""
+"""Splits rows into a training set, a leaderboard split and a hidden test set: at random, by group, or by time."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import pairwise
 from typing import Final
 
@@ -17,18 +17,25 @@ MIN_TRAINING_ROWS: Final = 200
 FOLDS: Final = 5
 TIME_FOLDS: Final = 2  # earlier folds would be trained on too little history to be representative
 ENOUGH_VALIDATION_ROWS: Final = 4_000
+LEADERBOARD_SHARE: Final = 0.1  # of all rows
+MIN_LEADERBOARD_ROWS: Final = 200  # with fewer, the order of the entries is mostly luck
+MAX_LEADERBOARD_ROWS: Final = 5_000
+MAX_LEADERBOARD_OUTPUTS: Final = 250_000  # rows × outputs, so that an entrant uploads at most 1 MB of predictions
+MIN_LEADERBOARD_GROUPS: Final = 8
 
 
 @dataclass(frozen=True)
 class Split:
     """Row indices of the training set (`public`) and the test set (`hidden`).
 
-    `public` is ordered so that its last rows can serve as a validation set.
+    `public` is ordered so that its last rows can serve as a validation set. `leaderboard` has the rows of the public
+    leaderboard, which are in neither set.
     """
 
     public: Rows
     hidden: Rows
     notes: dict[str, str] = field(default_factory=dict)
+    leaderboard: Rows = field(default_factory=lambda: np.empty(0, np.int64))
 
 
 def count_hidden_rows(rows: int, share: float, *, most: int = MAX_HIDDEN_ROWS, spare: int = MIN_TRAINING_ROWS) -> int:
@@ -117,6 +124,39 @@ def split_by_time(rows: Rows, times: Array, count: int, *, most: int) -> Split:
         )
     cut = len(rows) - allowed[np.abs(allowed - count).argmin()]
     return Split(rows[order[:cut]], rows[order[cut:]])
+
+
+def set_aside_leaderboard(
+    split: Split, *, outputs: int, classes: Array | None = None, groups: Array | None = None, times: Array | None = None
+) -> Split:
+    """Move training rows into the split of the public leaderboard, if there are enough. The test set stays the same.
+
+    The rows are whole `groups`, or the latest by `times`, or else a random sample that is stratified by `classes`.
+    Each of these has one value for each row of `split.public`. `outputs` is the number of a model's outputs per row.
+    """
+    rows = split.public
+    share = int(LEADERBOARD_SHARE * (len(rows) + len(split.hidden)))
+    count = min(share, MAX_LEADERBOARD_ROWS, MAX_LEADERBOARD_OUTPUTS // outputs, len(split.hidden), len(rows) // 4)
+    if count < MIN_LEADERBOARD_ROWS:
+        return split
+    if groups is None and times is None:
+        sample = split_at_random(rows, classes, count)
+        return replace(split, public=sample.public, leaderboard=sample.hidden)
+    if groups is not None:
+        is_chosen = _choose_small_groups(groups, count)
+    elif times is not None:
+        cuts = np.append(_find_boundaries(times), len(rows))
+        is_chosen = np.arange(len(rows)) >= cuts[np.searchsorted(cuts, len(rows) - count)]
+    if is_chosen.sum() < MIN_LEADERBOARD_ROWS:
+        return split
+    return replace(split, public=rows[~is_chosen], leaderboard=rows[is_chosen])
+
+
+def _choose_small_groups(groups: Array, count: int) -> Array:
+    """Return a mask of up to `count` rows from the first groups that are too small to dominate a score."""
+    sizes = np.diff([0, *_find_boundaries(groups), len(groups)])
+    is_small = sizes <= count // MIN_LEADERBOARD_GROUPS
+    return np.repeat(is_small & (np.cumsum(sizes * is_small) <= count), sizes)
 
 
 def list_folds(rows: int, keys: Array | None = None, *, is_by_time: bool = False) -> list[tuple[Rows, Rows]]:

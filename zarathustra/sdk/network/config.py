@@ -7,6 +7,7 @@ to an upload service.
 `engines` are the scoring engines that the network's operators run. `formats` are the newer artefact formats that they
 have enabled, such as `evaluator/2`. `upload_url` is the operators' upload service, which accepts winning models and
 released test sets. `tokens` gives the addresses of the ERC-20 tokens that users can name by symbol, as in "5000 USDC".
+`relayers` are the URLs of services through which entrants take part in competitions without paying gas or a bond.
 """
 
 import json
@@ -54,6 +55,7 @@ class Network:
     formats: tuple[str, ...] = ()
     upload_url: str = ""
     tokens: Mapping[str, Address] = field(default_factory=dict, hash=False)
+    relayers: tuple[str, ...] = ()
 
     @property
     def required_formats(self) -> tuple[str, ...]:
@@ -84,6 +86,7 @@ class NetworkFile:
     formats: tuple[str, ...] = ()
     upload_url: str = ""
     tokens: Mapping[str, Address] = field(default_factory=dict)
+    relayers: tuple[str, ...] = ()
 
     @property
     def network(self) -> Network:
@@ -96,6 +99,7 @@ class NetworkFile:
             formats=self.formats,
             upload_url=self.upload_url,
             tokens=self.tokens,
+            relayers=self.relayers,
         )
 
 
@@ -119,7 +123,7 @@ def parse_network_file(text: str, folder: Path) -> NetworkFile:
     Raises ValueError if it is malformed, and Invalid if the deployment file that it refers to cannot be loaded.
     """
     document = parse_json(text)
-    optional = (*IPFS_NAMES, "engines", "formats", "upload_url", "tokens")
+    optional = (*IPFS_NAMES, "engines", "formats", "upload_url", "tokens", "relayers")
     validate_names("network file", document, ("rpc_urls", "deployment"), optional=optional)
     has_own, has_gateways = (name in document for name in IPFS_NAMES)
     if not has_own and not has_gateways:
@@ -133,6 +137,7 @@ def parse_network_file(text: str, folder: Path) -> NetworkFile:
         formats=_parse_formats(document.get("formats", [])),
         upload_url=_parse_url("upload_url", document["upload_url"]) if "upload_url" in document else "",
         tokens=_parse_tokens(document.get("tokens", {})),
+        relayers=_parse_urls("relayers", document["relayers"]) if document.get("relayers", []) != [] else (),
     )
     return replace(file, added=find_unknown_entries(document, _to_document(file)))
 
@@ -151,6 +156,7 @@ def _to_document(file: NetworkFile) -> dict[str, Any]:
     ipfs = {"ipfs_api_url": file.ipfs_api_url, "ipfs_gateway_urls": list(file.ipfs_gateway_urls)}
     tokens = {symbol: format_address(address) for symbol, address in file.tokens.items()}
     optional = {"formats": list(file.formats), "upload_url": file.upload_url, "tokens": tokens}
+    optional["relayers"] = list(file.relayers)
     return {
         "rpc_urls": list(file.rpc_urls),
         **{name: value for name, value in ipfs.items() if value},

@@ -13,7 +13,8 @@ class Artefacts:
 
     `data` is empty if the evaluator uses no data set, and `base` if the architecture has no frozen base model.
     `preprocessing` turns raw rows into the model's inputs; it is empty unless the project was built from data. A hidden
-    test set is never part of the artefacts, so publishing them cannot leak it.
+    test set is never part of the artefacts, so publishing them cannot leak it. `leaderboard` has the inputs of the
+    public leaderboard's rows, without their labels.
     """
 
     architecture: bytes
@@ -23,6 +24,7 @@ class Artefacts:
     data: bytes = b""
     base: bytes = b""
     preprocessing: bytes = b""
+    leaderboard: bytes = b""
 
 
 class GuessedToken(Token):

@@ -32,6 +32,8 @@ BASE: Final = "base.safetensors"  # only if the architecture has a frozen base m
 METADATA: Final = "metadata.json"
 PREPROCESSING: Final = "preprocessing.json"  # only if the project was built from data
 TEST_SET: Final = ".test-set.safetensors"  # appended to the folder's name
+LEADERBOARD: Final = "leaderboard.safetensors"  # only if there is a public leaderboard: the inputs of its rows
+LEADERBOARD_LABELS: Final = ".leaderboard-labels.safetensors"  # appended to the folder's name
 INITIAL: Final = "initial.safetensors"  # in the owner's folder: the baseline
 CHAMPION: Final = "champion.safetensors"  # in a pulled folder: the model to beat
 TERMS: Final = "terms.toml"
@@ -50,7 +52,7 @@ def load_artefacts(folder: Path) -> Artefacts:
     base, architecture = _read_referenced_file(folder / BASE, read_parameters, architecture)
     data, evaluator = _read_referenced_file(folder / DATA, read_data_set, _read_evaluator(folder))
     metadata = read_document(folder / METADATA, max_bytes=MAX_METADATA_BYTES)
-    preprocessing = _read_preprocessing(folder / PREPROCESSING)
+    preprocessing, inputs = _read_preprocessing(folder / PREPROCESSING), folder / LEADERBOARD
     return Artefacts(
         architecture=architecture,
         parameters=read_model_file(folder / INITIAL, architecture),
@@ -59,6 +61,7 @@ def load_artefacts(folder: Path) -> Artefacts:
         data=data,
         base=base,
         preprocessing=preprocessing,
+        leaderboard=read_file(inputs, max_bytes=MAX_PARAMETERS_BYTES) if inputs.exists() else b"",
     )
 
 
@@ -78,6 +81,11 @@ def locate_test_set(folder: Path) -> Path:
     """Return the path of a project's hidden test set. It is beside the folder, so sharing the folder cannot leak it."""
     named = folder.resolve() if folder.name in ("", "..") else folder
     return named.with_name(named.name + TEST_SET)
+
+
+def locate_leaderboard_labels(test_set: Path) -> Path:
+    """Return the path of the public leaderboard's secret labels, which are beside the test set."""
+    return test_set.with_name(test_set.name.removesuffix(TEST_SET) + LEADERBOARD_LABELS)
 
 
 def _read_evaluator(folder: Path) -> bytes:

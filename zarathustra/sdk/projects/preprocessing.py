@@ -3,7 +3,7 @@
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
-from zarathustra.formats.metadata import link_preprocessing, parse_metadata
+from zarathustra.formats.metadata import link_preprocessing, parse_metadata, set_leaderboard
 from zarathustra.formats.preprocessing import MAX_BYTES
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.listing import fetch_metadata, fetch_metadata_cid
@@ -26,8 +26,13 @@ async def fetch_linked_preprocessing(reader: Reader, metadata: bytes) -> bytes:
 
 
 async def copy_preprocessing_link(reader: Reader, project_id: ProjectId, metadata: bytes) -> bytes:
-    """Copy the published link to the preprocessing file into new metadata. Predicting raw rows needs that link."""
+    """Copy the published link to the preprocessing file into new metadata. Predicting raw rows needs that link.
+
+    The leaderboard split is copied too, because the scores on the public leaderboard depend on it.
+    """
     published = await fetch_metadata(reader, project_id, await reader.market.fetch_project(project_id))
+    if published is not None and published.leaderboard is not None:
+        metadata = set_leaderboard(metadata, published.leaderboard)
     if published is None or published.preprocessing_cid is None:
         return metadata
     return link_preprocessing(metadata, published.preprocessing_cid)

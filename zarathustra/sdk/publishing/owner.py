@@ -83,7 +83,11 @@ def check_artefacts(artefacts: Artefacts, *, rounds: int) -> None:
             classes = max(2, prod(shapes[goal.output or architecture.outputs[0]]))
             _validate_rows(evaluator.data, goal, classes=classes)
     read_model(architecture, artefacts.parameters, artefacts.base)
-    linked = parse_metadata(artefacts.metadata).preprocessing_cid
+    metadata = parse_metadata(artefacts.metadata)
+    if metadata.leaderboard and metadata.leaderboard.inputs != compute_cid(artefacts.leaderboard):
+        why = 'leaderboard.safetensors is missing or was changed: restore it, or remove "leaderboard" from the metadata'
+        raise Invalid(Reason.BAD_DATA, why)
+    linked = metadata.preprocessing_cid
     if artefacts.preprocessing and linked != compute_cid(artefacts.preprocessing):
         raise Invalid(Reason.BAD_DATA, "the metadata must link to the CID of the preprocessing file", linked=linked)
 
@@ -190,7 +194,7 @@ async def _upload_and_create_project(
     client: Client, artefacts: Artefacts, terms: Terms, payment: Payment | None, *, gate: Address | None = None
 ) -> ProjectId:
     add = _require_ipfs_writer(client).add
-    for file in filter(None, (artefacts.base, artefacts.data, artefacts.preprocessing)):
+    for file in filter(None, (artefacts.base, artefacts.data, artefacts.preprocessing, artefacts.leaderboard)):
         await add(file)
     params = build_params(
         terms,

@@ -32,11 +32,13 @@ from zarathustra.sdk.projects.folder import (
     DATA,
     EVALUATOR,
     INITIAL,
+    LEADERBOARD,
     METADATA,
     PREPROCESSING,
     PYTHON_EVALUATOR,
     TERMS,
     build_table,
+    locate_leaderboard_labels,
     locate_test_set,
     require_empty,
     write_folder,
@@ -138,21 +140,29 @@ def create_from_data(
 
 
 def write_competition(
-    folder: Path, artefacts: Artefacts, *, terms: bytes, test_set: bytes, drop_box: str = ""
+    folder: Path,
+    artefacts: Artefacts,
+    *,
+    terms: bytes,
+    test_set: bytes,
+    drop_box: str = "",
+    leaderboard_labels: bytes = b"",
 ) -> list[Path]:
     """Write a competition's files into a folder and its test set next to the folder. Return the paths in the folder.
 
-    Raises Invalid if the folder is not empty or cannot be written, and Invalid(FILE_EXISTS) if a different test set is
-    already there.
+    The labels of the public leaderboard go beside the test set. Raises Invalid if the folder is not empty or cannot be
+    written, and Invalid(FILE_EXISTS) if a different test set is already there.
     """
     require_empty(folder)
     files = _add_upload_url(_list_files(artefacts, terms), drop_box)
-    _write_test_set(locate_test_set(folder), test_set)
+    _write_secret(locate_test_set(folder), test_set, "test set")
+    if leaderboard_labels:
+        _write_secret(locate_leaderboard_labels(locate_test_set(folder)), leaderboard_labels, "file of labels")
     return write_folder(folder, files)
 
 
-def _write_test_set(path: Path, content: bytes) -> None:
-    """Write the test set with private permissions. An identical existing file is fine, so a run can be repeated."""
+def _write_secret(path: Path, content: bytes, kind: str) -> None:
+    """Write a file with private permissions. An identical existing file is fine, so a run can be repeated."""
     try:
         if not path.exists():
             path.parent.mkdir(parents=True, exist_ok=True)
@@ -160,10 +170,10 @@ def _write_test_set(path: Path, content: bytes) -> None:
         elif path.is_file() and path.read_bytes() == content:
             path.chmod(PRIVATE)
         else:
-            why = "a different test set has this name, and a published project may need it: move it, or rename FOLDER"
+            why = f"a different {kind} has this name, and a published project may need it: move it, or rename FOLDER"
             raise Invalid(Reason.FILE_EXISTS, why, path=path)
     except OSError as error:
-        raise Invalid(Reason.UNREADABLE, "cannot write the test set", path=path, error=error.strerror) from error
+        raise Invalid(Reason.UNREADABLE, f"cannot write the {kind}", path=path, error=error.strerror) from error
 
 
 def _list_files(artefacts: Artefacts, terms: bytes) -> dict[str, bytes]:
@@ -173,6 +183,7 @@ def _list_files(artefacts: Artefacts, terms: bytes) -> dict[str, bytes]:
         INITIAL: artefacts.parameters,
         EVALUATOR: artefacts.evaluator,
         DATA: artefacts.data,
+        LEADERBOARD: artefacts.leaderboard,
         # `load_artefacts` adds the link, so the file can be edited.
         METADATA: link_preprocessing(artefacts.metadata, None),
         PREPROCESSING: artefacts.preprocessing,

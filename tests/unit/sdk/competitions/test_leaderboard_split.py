@@ -1,0 +1,84 @@
+"""Tests for the rows that `project init --prize` sets aside for the public leaderboard."""
+
+import json
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pandas as pd
+import pytest
+from safetensors.numpy import load
+
+from tests.kit.table_competitions import create
+from zarathustra.core.errors import Invalid
+from zarathustra.formats.metadata import parse_metadata
+from zarathustra.sdk.competitions.drafts import Options
+from zarathustra.sdk.competitions.splitting import split_rows
+from zarathustra.sdk.datasets.splits import MAX_HIDDEN_ROWS, Split
+from zarathustra.sdk.publishing.folders import load_project
+from zarathustra.store.unixfs import compute_cid
+
+
+def split(rows: int, keys: Any = None, *, classes: Any = None, outputs: int = 1, **options: Any) -> Split:
+    chosen = Options(**{"deadline": 1, "prize": "1 ETH", **options})
+    return split_rows(np.arange(rows), keys, chosen, classes=classes, most=MAX_HIDDEN_ROWS, outputs=outputs)
+
+
+@pytest.mark.parametrize(
+    ("rows", "outputs", "expected"), [(1_999, 1, 0), (2_000, 1, 200), (100_000, 1, 5_000), (100_000, 500, 500)]
+)
+def test_leaderboard_takes_a_tenth_of_the_rows_within_limits(rows: int, outputs: int, expected: int) -> None:
+    found, without_prize = split(rows, outputs=outputs), split(rows, prize=None)
+    assert (len(found.leaderboard), len(without_prize.leaderboard)) == (expected, 0)
+    assert found.hidden.tolist() == without_prize.hidden.tolist()
+    assert sorted([*found.public, *found.leaderboard, *found.hidden]) == list(range(rows))
+
+
+def test_random_leaderboard_is_stratified() -> None:
+    classes = (np.arange(5_000) % 50 == 0).astype(int)
+    assert classes[split(5_000, classes=classes).leaderboard].sum() == pytest.approx(10, abs=1)
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_leaderboard_shares_no_group_with_the_other_rows(seed: int) -> None:
+    groups = np.random.default_rng(seed).integers(0, 600, 6_000).astype(float)
+    found = split(6_000, groups, group="patient")
+    assert 550 < len(found.leaderboard) <= 600
+    assert not {*groups[found.leaderboard]} & {*groups[found.public], *groups[found.hidden]}
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_leaderboard_lies_between_training_and_test_rows_in_time(seed: int) -> None:
+    times = np.random.default_rng(seed).integers(0, 90, 6_000).astype(float)
+    found = split(6_000, times, time="day")
+    assert times[found.public].max() < times[found.leaderboard].min()
+    assert times[found.leaderboard].max() < times[found.hidden].min()
+
+
+def test_coarse_times_give_no_leaderboard_and_keep_the_training_rows() -> None:
+    found = split(6_000, np.arange(6_000.0) // 2_000, time="year")
+    assert (len(found.public), len(found.leaderboard)) == (4_000, 0)
+
+
+def test_folder_has_the_inputs_and_only_a_private_file_beside_it_has_the_labels(tmp_path: Path) -> None:
+    rng = np.random.default_rng(0)
+    table = pd.DataFrame({"a": rng.normal(size=2_400), "w": rng.uniform(1, 2, 2_400)})
+    made = create(tmp_path, table.assign(y=2 * table.a + rng.normal(size=2_400) / 10), prize="1 ETH", weight="w")
+    inputs, secret = made.folder / "leaderboard.safetensors", tmp_path / "project.leaderboard-labels.safetensors"
+    entry = parse_metadata(load_project(made.folder).artefacts.metadata).leaderboard
+    assert (entry.rows, entry.inputs, entry.labels) == (240, *(compute_cid(f.read_bytes()) for f in (inputs, secret)))
+    assert secret.stat().st_mode & 0o077 == 0
+    (x,), labels = load(inputs.read_bytes()).values(), load(secret.read_bytes())
+    assert labels.keys() == {"target", "weight"}
+    assert labels["target"] == pytest.approx(2 * x[:, 0], abs=0.5)
+    assert not {*x[:, 0]} & {*made.public.a.astype("float32"), *load(made.draft.test_set)["x"][:, 0]}
+
+    inputs.unlink()
+    with pytest.raises(Invalid, match=r"leaderboard\.safetensors is missing"):
+        load_project(made.folder)
+
+
+@pytest.mark.parametrize("entry", ["yes", {"rows": 300}, {"rows": 300, "inputs": "../x", "labels": "../y"}])
+def test_malformed_leaderboard_entry_counts_as_none(entry: object) -> None:
+    document = {"format": "metadata/1", "title": "Houses", "leaderboard": entry}
+    assert parse_metadata(json.dumps(document).encode()).leaderboard is None

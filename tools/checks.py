@@ -91,6 +91,7 @@ def build_nightly_checks() -> list[Check]:
             (sys.executable, "-m", "tests.simnet", "--competitions", "--seed", str(choose_seed()), "--faults", "10000"),
             deadline_s=NIGHTLY_DEADLINE_S,
         ),
+        _pytest_whole("properties on new examples", "tests/property", {"PROPERTY_SEEDS": "random"}),
         _pytest_whole("every scripted competition", "tests/simnet/test_prizes.py", {"COMPETITIONS": "all"}),
         _pytest_whole("every crash point", "tests/simnet/test_crashes.py", {"SIMNET_CRASH_POINTS": "all"}),
         _pytest_whole("sixteen contributors and outages", "tests/simnet/test_contributors.py", {"CONTRIBUTORS": "16"}),

@@ -37,9 +37,11 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockHash, BlockNumber
 
 FILTER = LogFilter((Address(CONTRACT),), (TOPIC,))
-TIMEOUT_S = 0.2
+TIMEOUT_S = 30.0
+SHORT_TIMEOUT_S = 0.2  # only for a node that never responds, because a busy machine can exceed it too
+EXPLICIT_REFUSALS = {name: how for name, how in REFUSALS.items() if name != "no-answer"}
 BATCH_REFUSALS = {
-    name: how for name, how in REFUSALS.items() if name not in ("no-answer", "status-413-text", "code-32603")
+    name: how for name, how in EXPLICIT_REFUSALS.items() if name not in ("status-413-text", "code-32603")
 } | {
     "batch-limit": refuse_with({"code": -32000, "message": "batch limit 100 exceeded"}),
     "free-tier": refuse_with({"code": 31, "message": "Batch of more than 3 requests are not allowed on free tier"}),
@@ -57,11 +59,13 @@ def ledger() -> Ledger:
     return chain
 
 
-async def scan(node: Server, last: int, *, pace: Pace | None = None, turns: int = 1) -> list[int]:
+async def scan(
+    node: Server, last: int, *, pace: Pace | None = None, turns: int = 1, timeout_s: float = TIMEOUT_S
+) -> list[int]:
     """Scan logs and return their block numbers. Like the indexer, resume after a failure, for up to `turns` tries."""
     numbers: list[int] = []
     first = 1
-    async with HttpRpc([node.url], timeout_s=TIMEOUT_S) as rpc:
+    async with HttpRpc([node.url], timeout_s=timeout_s) as rpc:
         for turn in range(turns):
             try:
                 async for span in scan_spans(rpc, FILTER, BlockNumber(first), BlockNumber(last), pace=pace):
@@ -84,7 +88,7 @@ def list_lengths(node: Server, skipped: int = 0) -> list[int]:
 # ---- ranges
 
 
-@pytest.mark.parametrize("how", REFUSALS)
+@pytest.mark.parametrize("how", EXPLICIT_REFUSALS)
 async def test_scan_returns_every_log_once_when_long_ranges_are_rejected(ledger: Ledger, how: str) -> None:
     async with serve_ledger(ledger, refuse_ranges(300, REFUSALS[how])) as node:
         assert await scan(node, 1_200) == list(range(10, 1_201, 10))
@@ -92,10 +96,17 @@ async def test_scan_returns_every_log_once_when_long_ranges_are_rejected(ledger:
         assert {length for length in list_lengths(node) if length > 300} == {1_000, 500}
 
 
-@pytest.mark.parametrize("how", REFUSALS)
+@pytest.mark.parametrize("how", EXPLICIT_REFUSALS)
 async def test_scan_returns_every_log_once_when_only_single_blocks_are_served(ledger: Ledger, how: str) -> None:
     async with serve_ledger(ledger, refuse_ranges(1, REFUSALS[how])) as node:
         assert await scan(node, 60, pace=Pace(), turns=4) == [10, 20, 30, 40, 50, 60]
+
+
+@pytest.mark.parametrize(("longest", "last"), [(300, 1_200), (1, 60)])
+async def test_scan_returns_every_log_once_when_long_ranges_time_out(ledger: Ledger, longest: int, last: int) -> None:
+    async with serve_ledger(ledger, refuse_ranges(longest, REFUSALS["no-answer"])) as node:
+        found = await scan(node, last, pace=Pace(), turns=20, timeout_s=SHORT_TIMEOUT_S)
+    assert found == list(range(10, last + 1, 10))
 
 
 async def test_second_scan_reuses_the_learned_range_limit(ledger: Ledger) -> None:

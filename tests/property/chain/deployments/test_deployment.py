@@ -49,8 +49,8 @@ def test_any_deployment_record_round_trips(record: DeploymentRecord) -> None:
 def test_deployment_record_with_a_missing_key_is_rejected(record: DeploymentRecord, data: st.DataObject) -> None:
     document = to_document(record)
     place = data.draw(st.sampled_from(list(list_objects(document))))
-    # A missing Holdout parses, and is rejected when the release is identified.
-    del place[data.draw(st.sampled_from(sorted(place.keys() - {"Holdout"})))]
+    # Older releases lack these contracts, so such a file parses, and is rejected when its release is identified.
+    del place[data.draw(st.sampled_from(sorted(place.keys() - {"Holdout", "ProjectDesk"})))]
     with pytest.raises(ValueError, match=MESSAGE):
         parse_record(json.dumps(document))
 

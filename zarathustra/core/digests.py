@@ -48,6 +48,7 @@ CONSENT_TYPE = "SigningConsent(address owner,bytes32 keyHash)"
 ENTRY_TYPE = "Entry(bytes32 commitment,address payer)"
 REVEAL_TYPE = "Reveal(bytes32 commitment,uint32 submissionIndex)"
 CLAIM_TYPE = "Claim(bytes32 commitment,uint32 minGain,address payer)"
+WITHDRAWAL_TYPE = "Withdrawal(address account,address token,address to,uint256 nonce,uint40 expiry)"
 TERMS_TYPE = (
     "Terms(string architectureCid,string parametersCid,string evaluatorCid,"
     "uint16 rounds,uint32 alphaPpm,uint32 tolerance)"
@@ -64,7 +65,7 @@ COMMITMENT_TYPE = (
 WORD_LENGTH = 32
 LENGTHS = {"bytes32": 32, "address": 20}
 RANGES = {"bool": (0, 1), "int64": (-(2**63), 2**63 - 1)}
-RANGES |= {f"uint{bits}": (0, 2**bits - 1) for bits in (8, 16, 32, 256)}
+RANGES |= {f"uint{bits}": (0, 2**bits - 1) for bits in (8, 16, 32, 40, 256)}
 
 EIP2537_G1_LENGTH = 128  # x ‖ y, each 16 zero bytes and 48 bytes big-endian
 
@@ -115,7 +116,7 @@ class TaskInput:
 
 def evaluation_digest(domain: Domain, evaluation: Evaluation) -> Digest:
     """Return the EIP-712 digest of an evaluation result, which the operator that proposes the result signs (ECDSA)."""
-    return _typed_data_digest(domain, evaluation_hash(evaluation))
+    return typed_data_digest(domain, evaluation_hash(evaluation))
 
 
 def evaluation_hash(evaluation: Evaluation) -> bytes:
@@ -137,7 +138,7 @@ def evaluation_hash(evaluation: Evaluation) -> bytes:
 def vote_digest(domain: Domain, vote: Vote) -> Digest:
     """Return the EIP-712 digest of a vote on an evaluation result, which each voting operator signs (BLS)."""
     struct_hash = hash_struct(VOTE_TYPE, vote.task_id, vote.attempt, vote.evaluation_hash, vote.approved)
-    return _typed_data_digest(domain, struct_hash)
+    return typed_data_digest(domain, struct_hash)
 
 
 def possession_digest(domain: Domain, owner: Address, operator: OperatorId, key_hash: bytes) -> Digest:
@@ -146,7 +147,7 @@ def possession_digest(domain: Domain, owner: Address, operator: OperatorId, key_
     The digest binds the key to the operator's owner and signing address, so that an attacker cannot register with a
     copied proof. `domain` is that of AvsGovernance.
     """
-    return _typed_data_digest(domain, hash_struct(POSSESSION_TYPE, owner, operator, key_hash))
+    return typed_data_digest(domain, hash_struct(POSSESSION_TYPE, owner, operator, key_hash))
 
 
 def consent_digest(domain: Domain, owner: Address, key_hash: bytes) -> Digest:
@@ -155,17 +156,17 @@ def consent_digest(domain: Domain, owner: Address, key_hash: bytes) -> Digest:
     Without the consent, anyone could register a known signing address and so prevent its real holder from registering.
     `domain` is that of AvsGovernance.
     """
-    return _typed_data_digest(domain, hash_struct(CONSENT_TYPE, owner, key_hash))
+    return typed_data_digest(domain, hash_struct(CONSENT_TYPE, owner, key_hash))
 
 
 def entry_digest(domain: Domain, committed: bytes, payer: Address) -> Digest:
     """Return the EIP-712 digest with which a contributor lets `payer` commit a submission on its behalf."""
-    return _typed_data_digest(domain, hash_struct(ENTRY_TYPE, committed, payer))
+    return typed_data_digest(domain, hash_struct(ENTRY_TYPE, committed, payer))
 
 
 def reveal_digest(domain: Domain, committed: bytes, index: SubmissionIndex) -> Digest:
     """Return the digest that a contributor signs (ECDSA) to let anyone reveal its submission in ModelSubmission."""
-    return _typed_data_digest(domain, hash_struct(REVEAL_TYPE, committed, index))
+    return typed_data_digest(domain, hash_struct(REVEAL_TYPE, committed, index))
 
 
 def claim_digest(domain: Domain, committed: bytes, min_gain: Micro, payer: Address) -> Digest:
@@ -173,7 +174,15 @@ def claim_digest(domain: Domain, committed: bytes, min_gain: Micro, payer: Addre
 
     `domain` is that of Holdout.
     """
-    return _typed_data_digest(domain, hash_struct(CLAIM_TYPE, committed, min_gain, payer))
+    return typed_data_digest(domain, hash_struct(CLAIM_TYPE, committed, min_gain, payer))
+
+
+def withdrawal_digest(domain: Domain, account: Address, token: Address, to: Address, nonce: int, expiry: int) -> Digest:
+    """Return the digest with which an account lets anyone send its credit in a token to `to`, until Unix time `expiry`.
+
+    `domain` is that of ModelSubmission.
+    """
+    return typed_data_digest(domain, hash_struct(WITHDRAWAL_TYPE, account, token, to, nonce, expiry))
 
 
 def key_hash(key_eip2537: bytes) -> bytes:
@@ -184,7 +193,7 @@ def key_hash(key_eip2537: bytes) -> bytes:
 
 def envelope_digest(domain: Domain, topic: str, payload_hash: bytes, operator: OperatorId) -> Digest:
     """Return the digest that an operator signs for each record that it sends (ECDSA)."""
-    return _typed_data_digest(domain, hash_struct(ENVELOPE_TYPE, _hash_topic(topic), payload_hash, operator))
+    return typed_data_digest(domain, hash_struct(ENVELOPE_TYPE, _hash_topic(topic), payload_hash, operator))
 
 
 @lru_cache(maxsize=16)  # more than there are topics
@@ -291,7 +300,8 @@ def cid_hash(cid: Cid) -> bytes:
 # -- encoding ----------------------------------------------------------------------------------------------
 
 
-def _typed_data_digest(domain: Domain, struct_hash: bytes) -> Digest:
+def typed_data_digest(domain: Domain, struct_hash: bytes) -> Digest:
+    """Return the EIP-712 digest of a struct hash in a domain."""
     separator = domain_separator(domain.chain_id, domain.verifying_contract)
     return Digest(keccak(b"\x19\x01" + separator + struct_hash))
 

@@ -396,6 +396,17 @@ class Reason(Enum):
         "`zarathustra submission resume` before the time to reveal is over; unset ZARATHUSTRA_PINNING_URL to go on "
         "without a copy.",
     )
+    RELAYER_FAILED = _service(
+        "relayer_failed",
+        "the relayer did not respond",
+        "The relayer is down or busy. Try again later, or pay the gas and the bond yourself.",
+    )
+    RELAYER_DECLINED = _service(
+        "relayer_declined",
+        "the relayer declined",
+        "The relayer has reached a limit, or does not serve this competition. You do not need it: send ETH to your "
+        "account, and pay the gas and the bond yourself.",
+    )
     UNREADABLE = _service(
         "unreadable",
         "file cannot be read",

@@ -63,7 +63,7 @@ def prepare_evaluator(architecture: AnyArchitecture, raw: bytes, raw_data: bytes
     evaluator = parse_evaluator(raw, architecture.engine, rounds=rounds)
     validate_work(architecture, evaluator, rounds)
     if isinstance(architecture, OpenArchitecture):
-        evaluator = _scale_losses(architecture, evaluator)
+        evaluator = scale_losses(architecture, evaluator)
     data, holdout = evaluator.data, evaluator.holdout
     if data is None:
         return evaluator
@@ -72,7 +72,8 @@ def prepare_evaluator(architecture: AnyArchitecture, raw: bytes, raw_data: bytes
     return replace(evaluator, data=load_data(data, architecture, raw_data))
 
 
-def _scale_losses(architecture: OpenArchitecture, evaluator: Evaluator) -> Evaluator:
+def scale_losses(architecture: OpenArchitecture, evaluator: Evaluator) -> Evaluator:
+    """Return an evaluator that measures errors in units of each output's scale."""
     scales = {output.id: output.scale for output in architecture.output_specs}
     goals = (scale_goal(goal, scales[goal.output or architecture.outputs[0]]) for goal in evaluator.goals)
     return replace(evaluator, goals=tuple(goals))

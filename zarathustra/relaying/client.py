@@ -1,0 +1,271 @@
+"""HTTP client of a relayer.
+
+The relayer is untrusted: connections pass the SSRF guard, redirects are not followed, responses are bounded, and its
+text is cleaned before it is shown. Requests are idempotent.
+"""
+
+import asyncio
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from typing import Final, TypeVar
+
+import aiohttp
+from yarl import URL
+
+from zarathustra.chain.port import Deployment
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.keccak import keccak
+from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address, Cid, Digest, EcdsaSignature, Micro, ProjectId
+from zarathustra.formats.metadata import clean_text
+from zarathustra.relaying import messages
+from zarathustra.relaying.codec import MAX_JSON_BYTES, decode, encode
+from zarathustra.relaying.messages import MAX_NAME, MESSAGE_HEADER, Digests, require_signer, validate_name
+from zarathustra.relaying.public_split import PublicSplit
+from zarathustra.relaying.ranking import rank_board
+from zarathustra.relaying.responses import (
+    AccountStatus,
+    Board,
+    BoardRow,
+    Entry,
+    Names,
+    Offer,
+    Placement,
+    Ranking,
+    RelayerInfo,
+    Subscribed,
+)
+from zarathustra.runtime.web.connector import build_guarded_connector
+from zarathustra.store.fetch import read_bounded
+
+T = TypeVar("T")
+
+TIMEOUT_SECONDS: Final = 30.0  # in addition to the time for transferring a file
+BYTES_PER_SECOND: Final = 1 << 18
+MAX_DETAIL: Final = 400  # characters of the relayer's text
+WITHDRAWAL_SECONDS: Final = 365 * 86_400  # a withdrawal may be signed long before the prize is paid
+DOWNLOAD_ATTEMPTS: Final = 4
+RATE_WINDOW_SECONDS: Final = 20.0
+
+Sign = Callable[[Digest], EcdsaSignature]
+
+
+@dataclass(frozen=True)
+class _Problem:
+    reason: str = ""
+    message: str = ""
+
+
+@dataclass(frozen=True)
+class RelayerClient:
+    """The requests to a relayer that need no signature.
+
+    Methods raise Retry(RELAYER_FAILED) if the relayer cannot respond now, and Invalid with its reason if it rejects the
+    request. The reason is RELAYER_DECLINED at one of its limits, or if it does not serve the competition.
+    """
+
+    url: str
+    deployment: Deployment
+    may_be_local: bool = False
+    timeout_seconds: float = TIMEOUT_SECONDS
+
+    async def fetch_info(self) -> RelayerInfo:
+        """Return the relayer's address and its competitions. Raises Invalid(RELAYER_DECLINED) on another chain."""
+        info = await self.call(RelayerInfo, "GET", "relayer")
+        if info.chain_id != self.deployment.chain_id:
+            raise Invalid(Reason.RELAYER_DECLINED, "the relayer serves another chain", relayer=self.url)
+        return info
+
+    async def fetch_offer(self, project_id: ProjectId) -> Offer:
+        """Return whether the relayer registers entries, lends bonds and keeps the leaderboard of a competition."""
+        offer = await self.call(Offer, "GET", f"projects/{project_id}")
+        return replace(offer, detail=_clean(offer.detail))
+
+    async def fetch_status(self, project_id: ProjectId, account: Address) -> AccountStatus:
+        """Return the progress of an account's entries and of its withdrawal."""
+        status = await self.call(AccountStatus, "GET", f"projects/{project_id}/accounts/0x{account.hex()}")
+        entries = tuple(map(_clean_entry, status.entries))
+        return replace(status, entries=entries, withdrawal_detail=_clean(status.withdrawal_detail))
+
+    async def fetch_board(self, project_id: ProjectId) -> Board:
+        """Return the public leaderboard. Raises Invalid(NOT_FOUND) if this relayer does not have its labels."""
+        board = await self.call(Board, "GET", f"projects/{project_id}/leaderboard")
+        return replace(board, rows=tuple(replace(row, name=_clean(row.name, MAX_NAME)) for row in board.rows))
+
+    async def fetch_ranking(self, project_id: ProjectId) -> Ranking:
+        """Return the final ranking. Raises Invalid(WRONG_PHASE) before the test set is released."""
+        ranking = await self.call(Ranking, "GET", f"projects/{project_id}/ranking")
+        return replace(ranking, rows=tuple(replace(row, name=_clean(row.name, MAX_NAME)) for row in ranking.rows))
+
+    async def fetch_names(self) -> dict[Address, str]:
+        """Return the display names, without any that is malformed or that its account did not sign."""
+        digests, listed = await self.fetch_digests(), await self.call(Names, "GET", "names")
+        return {one.account: one.name for one in listed.names if _is_genuine(digests, one)}
+
+    async def put_labels(self, project_id: ProjectId, labels: bytes) -> None:
+        """Give the relayer the labels of the public split, which it checks against the project's metadata."""
+        await self.request("PUT", f"projects/{project_id}/labels", body=labels)
+
+    async def fetch_labels(self, project_id: ProjectId) -> bytes:
+        """Download the labels of the public split after the release. Compare their CID with the metadata's."""
+        return await self.request("GET", f"projects/{project_id}/labels", max_bytes=MAX_DATA_BYTES)
+
+    async def recompute_board(self, project_id: ProjectId, board: Board, split: PublicSplit) -> Board:
+        """Download and score every row's predictions after the release. An honest relayer's `board` equals the result.
+
+        Raises Invalid if an account did not sign the file that the relayer serves for it.
+        """
+        digests, rows = await self.fetch_digests(), []
+        for row in {row.account: row for row in board.rows}.values():
+            file = await self._download_predictions(project_id, row, split.max_file_bytes)
+            require_signer(row.account, digests.predictions(project_id, keccak(file)), row.signature)
+            rows.append(replace(row, score=await asyncio.to_thread(split.score, file), file_hash=keccak(file)))
+        return replace(board, split_rows=split.rows, rows=rank_board(rows))
+
+    async def fetch_digests(self) -> Digests:
+        return Digests(self.deployment, (await self.fetch_info()).address)
+
+    async def sign_in(self, account: Address, sign: Sign) -> "RelayedAccount":
+        """Return the client for an account's signed requests. `sign` signs a digest with the account's key."""
+        return RelayedAccount(self, await self.fetch_digests(), account, sign)
+
+    async def call(self, kind: type[T], method: str, path: str, message: object = None, file: bytes | None = None) -> T:
+        """Send a message, in a header if there is a file too, and decode the response."""
+        if file is not None:
+            content = await self.request(method, path, body=file, header=encode(message))
+        else:
+            content = await self.request(method, path, body=b"" if message is None else encode(message).encode())
+        try:
+            return decode(kind, content)
+        except Invalid as error:
+            raise Retry(Reason.RELAYER_FAILED, f"the relayer's response is malformed: {error.message}") from error
+
+    async def request(
+        self, method: str, path: str, *, body: bytes = b"", header: str = "", max_bytes: int = MAX_JSON_BYTES
+    ) -> bytes:
+        """Send one request, and return the body of a successful response."""
+        downloaded = 0 if max_bytes == MAX_JSON_BYTES else max_bytes
+        timeout = aiohttp.ClientTimeout(total=self.timeout_seconds + (len(body) + downloaded) / BYTES_PER_SECOND)
+        connector = build_guarded_connector(may_be_local=self.may_be_local)
+        headers = {MESSAGE_HEADER: header} if header else {}
+        try:
+            async with (
+                aiohttp.ClientSession(connector=connector, timeout=timeout) as session,
+                session.request(
+                    method, URL(self.url) / "v1" / path, data=body, headers=headers, allow_redirects=False
+                ) as response,
+            ):
+                content = await read_bounded(response, max_bytes)
+        except (aiohttp.ClientError, TimeoutError, ValueError) as error:
+            cause = _clean(str(error)) or type(error).__name__
+            raise Retry(Reason.RELAYER_FAILED, "the relayer did not respond", relayer=self.url, cause=cause) from error
+        if response.status != 200 or len(content) > max_bytes:
+            raise self._parse_error(response.status, content)
+        return content
+
+    def _parse_error(self, status: int, content: bytes) -> Invalid | Retry:
+        try:
+            problem = decode(_Problem, content)
+            reason = Reason.from_code(problem.reason)
+        except (Invalid, KeyError):  # a proxy's error page
+            return Retry(Reason.RELAYER_FAILED, "the relayer sent an unknown error", relayer=self.url, status=status)
+        if status >= 500 or reason is Reason.TOO_MANY_REQUESTS:
+            text = f"the relayer cannot respond now: {_clean(problem.message)}"
+            return Retry(Reason.RELAYER_FAILED, text, relayer=self.url, status=status)
+        return Invalid(reason, _clean(problem.message), relayer=self.url)
+
+    async def _download_predictions(self, project_id: ProjectId, row: BoardRow, max_bytes: int) -> bytes:
+        """Download one file of a long series, and wait for the next window if that exceeds the rate limit."""
+        path = f"projects/{project_id}/predictions/0x{row.account.hex()}"
+        for _ in range(DOWNLOAD_ATTEMPTS):
+            try:
+                return await self.request("GET", path, max_bytes=max_bytes)
+            except Retry as error:
+                if error.details.get("status") != 429:
+                    raise
+                await asyncio.sleep(RATE_WINDOW_SECONDS)
+        return await self.request("GET", path, max_bytes=max_bytes)
+
+
+@dataclass(frozen=True)
+class RelayedAccount:
+    """An account's signed requests to a relayer. Methods raise like those of `RelayerClient`."""
+
+    client: RelayerClient
+    digests: Digests
+    account: Address
+    sign: Sign
+
+    async def register(self, project_id: ProjectId, commitment: bytes) -> Entry:
+        """Queue a commitment for the next batch of registrations. Confirm on chain that it arrives."""
+        signature = self.sign(self.digests.registration(project_id, commitment))
+        request = messages.RegistrationRequest(self.account, commitment, signature)
+        return _clean_entry(await self.client.call(Entry, "POST", f"projects/{project_id}/entries", request))
+
+    async def put_predictions(self, project_id: ProjectId, file: bytes) -> Placement:
+        """Upload a file from `encode_predictions`, and return its score and the account's place."""
+        file_hash = keccak(file)
+        signature = self.sign(self.digests.predictions(project_id, file_hash))
+        request = messages.PredictionsRequest(self.account, file_hash, signature)
+        return await self.client.call(Placement, "POST", f"projects/{project_id}/predictions", request, file)
+
+    async def put_claim(self, project_id: ProjectId, model: bytes, cid: Cid, salt: bytes, min_gain: Micro) -> Entry:
+        """Leave a registered model with the relayer, which scores it, and claims and reveals it if it could win.
+
+        `min_gain` is the gain that the author measured, or the project's minimum before the release. Before the
+        deadline, the relayer could register a copy of the model and take the prize.
+        """
+        commitment = self.digests.commitment(project_id, self.account, cid, salt)
+        signature = self.sign(self.digests.claim(project_id, commitment, min_gain))
+        request = messages.ClaimRequest(self.account, cid, salt, min_gain, signature)
+        return _clean_entry(await self.client.call(Entry, "POST", f"projects/{project_id}/claims", request, model))
+
+    async def report_score(self, project_id: ProjectId, commitment: bytes, score: Micro) -> None:
+        """Report a registered model's score on the test set for the final ranking, and keep the model private."""
+        signature = self.sign(self.digests.score(project_id, commitment, score))
+        request = messages.ScoreRequest(self.account, commitment, score, signature)
+        await self.client.request("POST", f"projects/{project_id}/scores", body=encode(request).encode())
+
+    async def withdraw(self, project_id: ProjectId, to: Address, *, now: int) -> None:
+        """Have the prize sent to `to`, now or as soon as it is paid. `now` is the chain's time.
+
+        The account must be the winner, or have left a model with the relayer. `fetch_status` shows the progress.
+        """
+        status, expiry = await self.client.fetch_status(project_id, self.account), now + WITHDRAWAL_SECONDS
+        digest = self.digests.withdrawal(project_id, self.account, status.token, to, status.withdrawal_nonce, expiry)
+        request = messages.WithdrawalRequest(self.account, to, status.withdrawal_nonce, expiry, self.sign(digest))
+        await self.client.request("POST", f"projects/{project_id}/withdrawals", body=encode(request).encode())
+
+    async def set_name(self, name: str) -> None:
+        """Set the account's display name, or remove it if `name` is empty."""
+        validate_name(name)
+        now = int(time.time())
+        request = messages.NameRequest(self.account, name, now, self.sign(self.digests.name(name, now)))
+        await self.client.request("POST", "names", body=encode(request).encode())
+
+    async def subscribe(self, target: str) -> Subscribed:
+        """Have reminders and results sent to an e-mail address or a webhook URL. An empty `target` stops them."""
+        now = int(time.time())
+        signature = self.sign(self.digests.subscription(target, now))
+        request = messages.SubscriptionRequest(self.account, target, now, signature)
+        subscribed = await self.client.call(Subscribed, "POST", "subscriptions", request)
+        return replace(subscribed, webhook_secret=_clean(subscribed.webhook_secret))
+
+
+def _is_genuine(digests: Digests, request: messages.NameRequest) -> bool:
+    try:
+        validate_name(request.name)
+        require_signer(request.account, digests.name(request.name, request.time), request.signature)
+    except Invalid:
+        return False
+    return True
+
+
+def _clean_entry(entry: Entry) -> Entry:
+    return replace(entry, detail=_clean(entry.detail))
+
+
+def _clean(text: str, limit: int = MAX_DETAIL) -> str:
+    return clean_text(text)[:limit]

@@ -1,0 +1,159 @@
+"""The requests that entrants sign for a relayer. All are EIP-712 messages, so browser wallets can sign them too.
+
+A claim and a withdrawal are verified by the contracts, in their own domains. The other messages use the relayer's
+address as `verifyingContract`, so one relayer cannot replay them at another.
+"""
+
+import unicodedata
+from dataclasses import dataclass
+from typing import Final
+
+from zarathustra.chain.holdout import require_holdout
+from zarathustra.chain.port import Deployment
+from zarathustra.core import digests
+from zarathustra.core.digests import Domain, hash_struct, typed_data_digest
+from zarathustra.core.errors import Invalid
+from zarathustra.core.keccak import keccak
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address, Cid, Digest, EcdsaSignature, Micro, ProjectId
+from zarathustra.signing.ecdsa import recover_address
+
+REGISTRATION_TYPE: Final = "Registration(uint256 projectId,bytes32 commitment)"
+PREDICTIONS_TYPE: Final = "Predictions(uint256 projectId,bytes32 fileHash)"
+SCORE_TYPE: Final = "TestScore(uint256 projectId,bytes32 commitment,int64 score)"
+NAME_TYPE: Final = "DisplayName(string name,uint40 time)"
+SUBSCRIPTION_TYPE: Final = "Subscription(string target,uint40 time)"
+
+MESSAGE_HEADER: Final = "X-Signed-Message"  # carries the JSON of a request whose body is a file
+MAX_NAME: Final = 32  # characters
+
+
+@dataclass(frozen=True)
+class RegistrationRequest:
+    """Asks the relayer to register a model's commitment on chain."""
+
+    account: Address
+    commitment: bytes
+    signature: EcdsaSignature
+
+
+@dataclass(frozen=True)
+class PredictionsRequest:
+    """Accompanies a file of predictions for the public leaderboard. `file_hash` is the file's keccak."""
+
+    account: Address
+    file_hash: bytes
+    signature: EcdsaSignature
+
+
+@dataclass(frozen=True)
+class ClaimRequest:
+    """Accompanies a model, and lets the relayer claim any gain of at least `min_gain` with it."""
+
+    account: Address
+    parameters_cid: Cid
+    salt: bytes
+    min_gain: Micro
+    signature: EcdsaSignature
+
+
+@dataclass(frozen=True)
+class ScoreRequest:
+    """Reports a registered model's score on the released test set, for the final ranking."""
+
+    account: Address
+    commitment: bytes
+    score: Micro
+    signature: EcdsaSignature
+
+
+@dataclass(frozen=True)
+class WithdrawalRequest:
+    """Asks the relayer to send an account's credit in a competition's token to `to`. `expiry` is a Unix time."""
+
+    account: Address
+    to: Address
+    nonce: int
+    expiry: int
+    signature: EcdsaSignature
+
+
+@dataclass(frozen=True)
+class NameRequest:
+    """Sets an account's display name, or removes it if `name` is empty. The latest Unix `time` counts."""
+
+    account: Address
+    name: str
+    time: int
+    signature: EcdsaSignature
+
+
+@dataclass(frozen=True)
+class SubscriptionRequest:
+    """Sets the e-mail address or webhook URL for an account's reminders. An empty `target` unsubscribes."""
+
+    account: Address
+    target: str
+    time: int
+    signature: EcdsaSignature
+
+
+@dataclass(frozen=True)
+class Digests:
+    """Computes the digests of the messages for one relayer. Methods raise Invalid if a value does not fit its type."""
+
+    deployment: Deployment
+    relayer: Address
+
+    def registration(self, project_id: ProjectId, commitment: bytes) -> Digest:
+        return self._for_relayer(REGISTRATION_TYPE, project_id, commitment)
+
+    def predictions(self, project_id: ProjectId, file_hash: bytes) -> Digest:
+        return self._for_relayer(PREDICTIONS_TYPE, project_id, file_hash)
+
+    def score(self, project_id: ProjectId, commitment: bytes, score: Micro) -> Digest:
+        return self._for_relayer(SCORE_TYPE, project_id, commitment, score)
+
+    def name(self, name: str, time: int) -> Digest:
+        return self._for_relayer(NAME_TYPE, keccak(name.encode()), time)
+
+    def subscription(self, target: str, time: int) -> Digest:
+        return self._for_relayer(SUBSCRIPTION_TYPE, keccak(target.encode()), time)
+
+    def claim(self, project_id: ProjectId, commitment: bytes, min_gain: Micro) -> Digest:
+        domain = Domain(self.deployment.chain_id, require_holdout(self.deployment, project_id).address)
+        return digests.claim_digest(domain, commitment, min_gain, self.relayer)
+
+    def withdrawal(
+        self, project_id: ProjectId, account: Address, token: Address, to: Address, nonce: int, expiry: int
+    ) -> Digest:
+        domain = Domain(self.deployment.chain_id, self.deployment.get_market(project_id).address)
+        return digests.withdrawal_digest(domain, account, token, to, nonce, expiry)
+
+    def commitment(self, project_id: ProjectId, account: Address, parameters_cid: Cid, salt: bytes) -> bytes:
+        market = self.deployment.get_market(project_id).address
+        return digests.commitment(self.deployment.chain_id, market, project_id, account, parameters_cid, salt)
+
+    def _for_relayer(self, struct: str, *values: bytes | int) -> Digest:
+        return typed_data_digest(Domain(self.deployment.chain_id, self.relayer), hash_struct(struct, *values))
+
+
+def require_signer(account: Address, digest: Digest, signature: EcdsaSignature) -> None:
+    """Raise Invalid(BAD_SIGNATURE) unless `account` signed the digest."""
+    if recover_address(digest, signature) != account:
+        raise Invalid(Reason.BAD_SIGNATURE, "the account did not sign this message for this relayer and network")
+
+
+def validate_name(name: str) -> None:
+    """Raise Invalid(BAD_ARGUMENT) unless a display name is safe to print, and cannot be mistaken for an address."""
+    if len(name) > MAX_NAME or name != " ".join(name.split()):
+        raise Invalid(Reason.BAD_ARGUMENT, f"a name has at most {MAX_NAME} characters, and no extra spaces")
+    if name and not (name[0].isalnum() and all(one in " ._-" or unicodedata.category(one)[0] in "LMN" for one in name)):
+        raise Invalid(Reason.BAD_ARGUMENT, "a name starts with a letter or digit, and has no symbols except . _ -")
+    if normalize_name(name).startswith("0x"):
+        raise Invalid(Reason.BAD_ARGUMENT, "a name must not start with 0x")
+
+
+def normalize_name(name: str) -> str:
+    """Return the form in which names must be unique: without case, punctuation and Unicode variants."""
+    return "".join(one for one in unicodedata.normalize("NFKC", name).casefold() if one not in " ._-")

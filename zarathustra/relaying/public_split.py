@@ -1,0 +1,124 @@
+"""The labels and predictions of a competition's public leaderboard, and their score, with the same bits everywhere.
+
+Both are safetensors files. The labels file has the label tensors of the training file. A predictions file has one
+float32 tensor, `predictions`, with the model's raw outputs as rows × columns. No model runs here.
+"""
+
+from dataclasses import dataclass
+from fractions import Fraction
+from math import isqrt, prod
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import NDArray
+from safetensors.numpy import save
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Micro
+from zarathustra.formats.evaluators.data_set import DTYPES
+from zarathustra.formats.evaluators.evaluator import parse_evaluator
+from zarathustra.formats.evaluators.holdout import BLOCKS, split_blocks
+from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
+from zarathustra.formats.tensor_file import read_tensors
+from zarathustra.formats.work import scale_losses
+from zarathustra.scoring.metrics import MICRO, Columns, to_micro
+from zarathustra.scoring.rows import RowScorer
+
+TENSOR: Final = "predictions"
+HEADER_BYTES: Final = 4096  # allowance for the header of a predictions file
+STEPS_PER_ERROR: Final = 2  # a score is rounded to at most half its standard error
+
+
+@dataclass(frozen=True, eq=False)
+class PublicSplit:
+    """The labels of the public rows, with the project's metric. A model has `columns` outputs for each row."""
+
+    scorer: RowScorer
+    targets: Columns
+    weights: Columns | None
+    columns: int
+
+    @property
+    def rows(self) -> int:
+        return len(self.targets)
+
+    @property
+    def max_file_bytes(self) -> int:
+        """The size limit of a predictions file."""
+        return HEADER_BYTES + 4 * self.rows * self.columns
+
+    def score(self, file: bytes) -> Micro:
+        """Return the rounded score of a predictions file. Raises Invalid if it is malformed."""
+        score, step = self.score_exactly(self._parse_predictions(file))
+        return round_score(score, step)
+
+    def score_exactly(self, outputs: Columns) -> tuple[Micro, int]:
+        """Return the unrounded score of a model's outputs, and the step to which the leaderboard rounds it.
+
+        The step follows the score's own standard error. An attacker who distorts a few rows to read their labels from
+        the score therefore makes the rounding as coarse as the distortion.
+        """
+        measured = self.scorer.measure(outputs, self.targets)
+        try:
+            scores = self.scorer.score(measured, self.targets, self.weights, split_blocks(self.rows))
+        except Invalid:  # one block has all rows of a rare class
+            scores = self.scorer.score(measured, self.targets, self.weights)
+        if scores is None:
+            raise Invalid(Reason.OUT_OF_RANGE, "the predictions are too large to score")
+        error = _compute_jackknife_error(scores[1:]) if scores[1:] else MICRO // isqrt(self.rows)
+        return to_micro(scores[0]), choose_step(error)
+
+    def _parse_predictions(self, file: bytes) -> Columns:
+        try:
+            values = read_tensors(file, {TENSOR: (self.rows, self.columns)}, {"F32": DTYPES["F32"]})[TENSOR]
+        except Invalid as error:
+            wanted = f"a safetensors file with one float32 tensor, `{TENSOR}`, of {self.rows} × {self.columns} values"
+            raise Invalid(error.reason, f"predictions must be {wanted}: {error.message}", **error.details) from error
+        if not (is_finite := np.isfinite(values).all(axis=1)).all():
+            raise Invalid(Reason.NOT_FINITE, f"the prediction for row {is_finite.argmin()} is NaN or infinite")
+        return values.astype(np.float64)
+
+
+def load_public_split(architecture: bytes, evaluator: bytes, labels: bytes, rows: int) -> PublicSplit:
+    """Load a labels file of `rows` rows with its project's metric. Raises Invalid if they cannot make a leaderboard."""
+    network = parse_any_architecture(architecture)
+    parsed = parse_evaluator(evaluator, network.engine, rounds=BLOCKS)
+    if isinstance(network, OpenArchitecture):
+        parsed = scale_losses(network, parsed)
+    goal, columns = parsed.goals[0], prod(network.output_shapes[0])
+    if parsed.holdout is None or parsed.data is None or not goal.target.names <= parsed.data.labels.keys():
+        raise Invalid(Reason.BAD_EVALUATOR, "a leaderboard needs a competition whose target is not among its inputs")
+    if rows < BLOCKS or 4 * rows * columns > MAX_DATA_BYTES:
+        raise Invalid(Reason.BAD_DATA, "the leaderboard has too few rows, or too many predictions", rows=rows)
+    shapes = {name: (rows,) if width == 1 else (rows, width) for name, width in parsed.data.labels.items()}
+    tensors = read_tensors(labels, shapes, DTYPES)
+    targets, weights = parsed.compute_targets(tensors)[0], parsed.compute_weights(tensors)
+    split = PublicSplit(RowScorer.of(goal), targets, weights, columns)
+    split.score_exactly(np.zeros((rows, columns)))  # whether a metric is defined depends only on the labels
+    return split
+
+
+def encode_predictions(outputs: NDArray[Any]) -> bytes:
+    """Encode a model's raw outputs for the public rows as a predictions file."""
+    return save({TENSOR: np.ascontiguousarray(outputs.reshape(len(outputs), -1), dtype="<f4")})
+
+
+def choose_step(standard_error: int) -> int:
+    """Return the largest of 1, 5, 10, 50, … that is at most half a standard error. Each divides the next."""
+    limit = max(1, standard_error // STEPS_PER_ERROR)
+    power = int(10 ** (len(str(limit)) - 1))
+    return 5 * power if 5 * power <= limit else power
+
+
+def round_score(score: Micro, step: int) -> Micro:
+    """Round a score to the nearest multiple of `step`, and an exact half down."""
+    return to_micro(Fraction((2 * score + step - 1) // (2 * step) * step, MICRO))
+
+
+def _compute_jackknife_error(without: list[Fraction]) -> int:
+    """Return a score's standard error in millionths, from its values with each block of rows left out."""
+    mean = sum(without, Fraction(0)) / len(without)
+    variance = sum(((one - mean) ** 2 for one in without), Fraction(0)) * (len(without) - 1) / len(without)
+    return isqrt(int(variance * MICRO**2))

@@ -1,0 +1,153 @@
+"""The relayer's responses. Scores are in on-chain millionths, where higher is better, and times are Unix seconds."""
+
+from dataclasses import dataclass
+from enum import StrEnum
+
+from zarathustra.core.types import Address, EcdsaSignature, Micro, ProjectId
+from zarathustra.relaying.messages import NameRequest
+
+
+@dataclass(frozen=True)
+class RelayerInfo:
+    """A relayer's address and chain, and the competitions that it has entrants or labels for."""
+
+    address: Address
+    chain_id: int
+    has_email: bool
+    projects: tuple[ProjectId, ...]
+
+
+@dataclass(frozen=True)
+class Offer:
+    """A relayer's services in one competition. If it no longer `registers` or `lends`, `detail` says why."""
+
+    registers: bool
+    lends: bool
+    has_leaderboard: bool
+    detail: str = ""
+
+
+class EntryState(StrEnum):
+    """The progress of one model at the relayer."""
+
+    QUEUED = "queued"  # waits for the next batch of registrations
+    REGISTERED = "registered"
+    MISSED = "missed"  # the deadline passed before it was registered
+    HELD = "held"  # the relayer has the model, and has not scored it yet
+    SCORED = "scored"  # it beats the baseline, and is claimed if it is the relayer's best when the next bond is due
+    CLAIMED = "claimed"  # the relayer has paid the bond, and does everything else
+    WON = "won"
+    LOST = "lost"  # it does not beat the baseline, or another model won
+    DECLINED = "declined"  # the relayer will not claim with it; its author still can
+
+
+@dataclass(frozen=True)
+class Entry:
+    """One model of an account. `score` and `gain` are the relayer's own results on the test set."""
+
+    commitment: bytes
+    state: EntryState
+    detail: str = ""
+    score: Micro | None = None
+    gain: Micro | None = None
+
+
+class WithdrawalState(StrEnum):
+    """The progress of a signed withdrawal."""
+
+    NONE = "none"
+    WAITING = "waiting"  # for the prize, or for its transaction
+    SENT = "sent"
+    FAILED = "failed"
+
+
+@dataclass(frozen=True)
+class AccountStatus:
+    """An account's entries and withdrawal in one competition, with the token and nonce to sign for a withdrawal."""
+
+    entries: tuple[Entry, ...]
+    token: Address
+    withdrawal_nonce: int
+    withdrawal: WithdrawalState = WithdrawalState.NONE
+    withdrawal_detail: str = ""
+
+
+@dataclass(frozen=True)
+class Placement:
+    """The result of an upload of predictions: its rounded score, and the account's best score and place so far."""
+
+    score: Micro
+    best_score: Micro
+    place: int
+    entrants: int
+    uploads_left: int  # today
+
+
+@dataclass(frozen=True)
+class BoardRow:
+    """An account's best predictions on the public rows. Equal scores share a place."""
+
+    place: int
+    account: Address
+    name: str
+    score: Micro
+    uploads: int
+    uploaded_at: int
+    file_hash: bytes
+    signature: EcdsaSignature
+
+
+@dataclass(frozen=True)
+class Board:
+    """The public leaderboard. No money depends on it. Once it `is_published`, its labels and predictions are public."""
+
+    split_rows: int
+    is_published: bool
+    rows: tuple[BoardRow, ...]
+
+
+class Evidence(StrEnum):
+    """Who vouches for a score on the test set."""
+
+    VERIFIED = "verified"  # the operators
+    CHECKED = "checked"  # the relayer
+    SELF_REPORTED = "self_reported"
+    NONE = "none"  # the entrant has not reported a score
+
+
+@dataclass(frozen=True)
+class RankingRow:
+    """An entrant's final place. `move` is the number of places that it rose from the public leaderboard."""
+
+    place: int
+    account: Address
+    name: str
+    score: Micro | None
+    evidence: Evidence
+    is_winner: bool
+    public_place: int | None
+    move: int | None
+
+
+@dataclass(frozen=True)
+class Ranking:
+    """The final ranking on the test set. The winner comes first, and entrants without a score share the last place."""
+
+    baseline_score: Micro
+    is_over: bool
+    rows: tuple[RankingRow, ...]
+
+
+@dataclass(frozen=True)
+class Names:
+    """Display names, each with its account's signature."""
+
+    names: tuple[NameRequest, ...]
+
+
+@dataclass(frozen=True)
+class Subscribed:
+    """A new subscription. An e-mail address must be confirmed first; a webhook gets the secret that signs its calls."""
+
+    needs_confirmation: bool = False
+    webhook_secret: str = ""

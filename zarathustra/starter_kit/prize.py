@@ -88,7 +88,9 @@ class Prize:
         measure = self.measure
         if whole.score is None or self.baseline is None:
             kind = "gain" if measure.is_plain_gain else "proven gain"
-            return f"for a {kind} of {self.format_gain(whole.gain)} in {measure.name}"
+            is_impossible = measure.is_plain_gain and self.baseline is not None
+            remark = ", which even a perfect model does not reach" if is_impossible else ""
+            return f"for a {kind} of {self.format_gain(whole.gain)} in {measure.name}{remark}"
         goal = f"if its {measure.name} reaches {self.format_score(whole.score)}"
         if measure.best is None:
             return goal

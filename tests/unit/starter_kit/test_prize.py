@@ -28,7 +28,11 @@ PROVEN = replace(PRIZE, measure=replace(RMSE, is_plain_gain=False), guaranteed=0
             " wins at least 2,500 USDC, and all 5,000 USDC if its AUC reaches 0.7300 (10% closer to a perfect score).",
         ),
         (replace(PRIZE, baseline=None), " wins at least 2,500 USDC, and all 5,000 USDC for a gain of 2,400 in RMSE."),
-        (replace(PRIZE, baseline=0), " wins at least 2,500 USDC, and all 5,000 USDC for a gain of 2,400 in RMSE."),
+        (
+            replace(PRIZE, baseline=0),
+            " wins at least 2,500 USDC, and all 5,000 USDC for a gain of 2,400 in RMSE, which even a perfect model "
+            "does not reach.",
+        ),
         (replace(PRIZE, rate=None), " wins 5,000 USDC."),
         (replace(PRIZE, guaranteed=PRIZE.total), " wins 5,000 USDC."),
         (

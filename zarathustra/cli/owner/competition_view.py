@@ -1,6 +1,7 @@
 """The output of `project show` and `project list` for a competition, with scores in the metric's own unit."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final
 
 from zarathustra.chain.deployments.addresses import format_address
@@ -12,7 +13,7 @@ from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.formats.measures import Measure, format_number
 from zarathustra.sdk.competitions.closing import describe_cancel_period
-from zarathustra.sdk.projects.guarantees import find_prize
+from zarathustra.sdk.projects.guarantees import build_prize
 from zarathustra.sdk.projects.listing import MAX_SHOWN, Entry, Listing
 
 NO_VALUE: Final = "-"
@@ -35,7 +36,7 @@ def describe_competition(found: Listing, competition: Competition, measure: Meas
         "test data": f"{rows}, {'released' if competition.has_data else 'hidden until after the deadline'}",
         "baseline": _describe_baseline(found, measure),
         "champion": f"{winner}. {luck}".removesuffix(". ") if project.champion_index else "",
-        **_describe_prize(found, competition, measure),
+        "prize": _describe_prize(found, competition, measure),
         "forfeited": f"{found.format_amount(details.guaranteed)}, to the network's treasury" if is_lost else "",
         "licence": found.metadata.licence if found.metadata else "",
         "can be cancelled": describe_cancel_period(competition) if is_early and competition.has_check else "",
@@ -89,17 +90,7 @@ def _describe_baseline(found: Listing, measure: Measure) -> str:
     return f"{measure.format_score(project.champion_score)} on training rows" if is_scored else ""
 
 
-def _describe_prize(found: Listing, competition: Competition, measure: Measure) -> dict[str, str]:
-    params = found.project.params
-    prize = find_prize(params, competition.details.guaranteed)
-    if competition.details.guaranteed or (measure.is_plain_gain and params.min_gain == 1):
-        text = prize.describe(found.token, measure, _find_baseline_score(found))
-        return {
-            "prize": text if measure.is_plain_gain or measure.best is None else f"{text} Only a proven gain counts."
-        }
-    kind = "gain" if measure.is_plain_gain else "proven gain"
-    full = measure.format_gain(max(params.min_gain, prize.full_gain))
-    return {
-        "reward": f"up to {found.format_amount(params.max_reward)}, for a {kind} of {full} in {measure.name}",
-        "gain needed": measure.format_gain(params.min_gain),
-    }
+def _describe_prize(found: Listing, competition: Competition, measure: Measure) -> str:
+    prize = build_prize(found.project.params, competition.details.guaranteed, found.token, measure)
+    is_measured, margin = found.baseline_test_score is not None, found.metadata.margin if found.metadata else None
+    return replace(prize, baseline=_find_baseline_score(found), is_measured=is_measured, margin=margin).describe()

@@ -18,6 +18,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, Wei
 from zarathustra.formats.measures import Measure
 from zarathustra.sdk.projects.definition import Terms
+from zarathustra.starter_kit.prize import Prize
 
 GUARANTEED: Final = 0.5  # the default share of the prize that any winner gets
 FULL_GAIN: Final = 0.1  # the default share of the baseline's loss that a model must remove to win everything
@@ -53,12 +54,9 @@ class GuaranteedPrize:
         return compute_payout(Micro(gain), prize=self.amount, rate=self.rate, guaranteed=self.guaranteed)
 
     def describe(self, token: Token, measure: Measure, baseline: int | None) -> str:
-        """Describe who wins how much. With the `baseline`'s score, this names the score that wins everything."""
-        start = f"{token.format(self.amount)}. The best model that beats the baseline"
-        if self.guaranteed == self.amount:
-            return f"{start} wins all of it."
-        least = f"at least {token.format(self.guaranteed)}" if self.guaranteed else "in proportion to its gain"
-        return f"{start} wins {least}, and all of it at {_describe_full_gain(self.full_gain, measure, baseline)}."
+        """Return the rule in one sentence. With the `baseline`'s estimated score, it names the score that wins all."""
+        prize = Prize(self.amount, self.rate, self.min_gain, measure, token.format, self.guaranteed, baseline)
+        return prize.describe()
 
 
 def derive_prize(amount: Wei, *, guaranteed: Decimal, full_gain: Decimal, baseline_loss: int) -> GuaranteedPrize:
@@ -87,6 +85,12 @@ def find_prize(terms: Terms | ProjectParams | StoredProject, guaranteed: Wei) ->
     return GuaranteedPrize(terms.max_reward, guaranteed, terms.reward_rate)
 
 
+def build_prize(terms: Terms | ProjectParams | StoredProject, guaranteed: Wei, token: Token, measure: Measure) -> Prize:
+    """Return a competition's prize for showing it to users. The baseline's score is left unknown."""
+    rate = None if terms.reward_rule is RewardRule.FIXED else terms.reward_rate
+    return Prize(terms.max_reward, rate, max(1, terms.min_gain), measure, token.format, guaranteed)
+
+
 def compute_loss(measure: Measure, score: int) -> Micro:
     """Return a score's distance from a perfect score."""
     return Micro((measure.best or 0) - score)
@@ -113,14 +117,3 @@ def check_fees(prize: Wei, fee: Wei, token: Token) -> list[str]:
         f"The three evaluations that you pay for cost {token.format(cost)}, which is {cost / prize:.0%} of the prize. "
         f"They cost less than a tenth of a prize above {token.format(int(cost / FEES_SHARE))}."
     ]
-
-
-def _describe_full_gain(gain: Micro, measure: Measure, baseline: int | None) -> str:
-    plain = f"a gain of {measure.format_gain(gain)} in {measure.name}"
-    if baseline is None or measure.best is None:
-        return plain
-    loss = compute_loss(measure, baseline)
-    if gain > loss:
-        return f"{plain}, which even a perfect model does not reach"
-    how = "closer to a perfect score" if measure.best else "better"
-    return f"{measure.format_score(baseline + gain)} ({float(f'{100 * gain / loss:.2g}'):g}% {how})"

@@ -1,6 +1,6 @@
 """The result of checking a project, and its description as text and as JSON."""
 
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from typing import Final
 
 from zarathustra.core.competition import Rules
@@ -24,7 +24,7 @@ from zarathustra.sdk.evaluation.preflight import (
 from zarathustra.sdk.evaluation.ranking import Reversal
 from zarathustra.sdk.projects.defaults import choose_fee
 from zarathustra.sdk.projects.definition import Terms
-from zarathustra.sdk.projects.guarantees import MIN_FULL_GAIN, check_fees, compute_loss, find_prize
+from zarathustra.sdk.projects.guarantees import MIN_FULL_GAIN, build_prize, check_fees, compute_loss, find_prize
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.publishing.folders import LocalProject
 from zarathustra.sdk.publishing.owner import check_engine_rounding
@@ -228,7 +228,8 @@ def _warn_of_split_improvements(project: LocalProject, tried: Preflight | Compet
 def describe_rewards(terms: Terms, measure: Measure, baseline: Micro | None = None) -> str:
     """Describe the smallest gain that is paid, and the gain that earns the maximum reward."""
     if measure.is_plain_gain and terms.min_gain == 1:
-        return find_prize(terms, terms.guaranteed).describe(terms.currency, measure, baseline)
+        prize = build_prize(terms, terms.guaranteed, terms.currency, measure)
+        return replace(prize, baseline=baseline).describe()
     least = (
         f"a {'' if measure.is_plain_gain else 'proven '}gain of {measure.format_gain(terms.min_gain)} in {measure.name}"
     )

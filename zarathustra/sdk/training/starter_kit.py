@@ -32,6 +32,7 @@ from zarathustra.sdk.projects.folder import (
     require_empty,
     write_folder,
 )
+from zarathustra.sdk.projects.guarantees import build_prize
 from zarathustra.sdk.projects.quotes import fetch_offer
 from zarathustra.starter_kit.brief import (
     BRIEF,
@@ -87,7 +88,8 @@ async def build_kit(
     else:
         competition = await reader.holdout.fetch_competition(project_id)
         periods = await reader.holdout.fetch_periods(project_id) if competition.deadline else None
-        prize = _build_prize(project, about, measure, token, competition.details.guaranteed)
+        prize = build_prize(project, competition.details.guaranteed, token, measure)
+        prize = replace(prize, baseline=about.baseline_score, margin=about.margin)
         release = reader.network.deployment.get_release(project_id)
         brief = replace(_add_competition(brief, competition, prize, release), periods=periods)
         obstacle = _explain_closed_registration(competition) or obstacle
@@ -122,19 +124,6 @@ def _build_brief(
         has_winner=project.champion_index != 0,
         licence=about.licence,
         token_address="" if token == ETH else format_address(token.address),
-    )
-
-
-def _build_prize(project: StoredProject, about: Metadata, measure: Measure, token: Token, guaranteed: int) -> Prize:
-    return Prize(
-        total=project.max_reward,
-        rate=None if project.reward_rule is RewardRule.FIXED else project.reward_rate,
-        min_gain=project.min_gain,
-        measure=measure,
-        format_amount=token.format,
-        guaranteed=guaranteed,
-        baseline=about.baseline_score,
-        margin=about.margin,
     )
 
 

@@ -14,7 +14,13 @@ from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
 from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import parse_open_architecture
-from zarathustra.formats.preprocessing import Target, TextPreprocessing, parse_preprocessing
+from zarathustra.formats.preprocessing import (
+    PredictionFiles,
+    Preprocessing,
+    Target,
+    TextPreprocessing,
+    parse_preprocessing,
+)
 from zarathustra.formats.python_evaluator import is_python, parse_python_evaluator
 
 OWN_CODE: Final = "own code"
@@ -52,6 +58,7 @@ class Measure:
     factor: float = 1.0
     test_rows: int | None = None
     is_plain_gain: bool = False  # every improvement counts, without a margin for luck
+    is_predictions: bool = False  # entries are files of predictions, and the training rows have dummy targets
 
     @property
     def unit_power(self) -> int:
@@ -127,15 +134,19 @@ def describe_evaluator(raw: bytes, preprocessing: bytes = b"", architecture: byt
         name, words = f"weighted {name}", f"{words}, with a weight for each row"
     if goal.target_count > 1:
         name, words = f"mean {name}", f"{words}, averaged over {goal.target_count} targets"
+    parsed = _find_preprocessing(preprocessing)
+    target = Target("") if parsed is None or isinstance(parsed, TextPreprocessing) else parsed.target
     if metric.needs_positive_class:
-        words += f"; the positive class is {_name_class(preprocessing, goal.positive_class)}"
+        positive = repr(target.classes[goal.positive_class]) if target.classes else f"class {goal.positive_class}"
+        words += f"; the positive class is {positive}"
     measure = Measure(metric.task.value, metric.name, words, metric.best_score, evaluator.samples, cid, rows, name)
     return replace(
         measure,
         factor=1.0 if metric.is_higher_better else -1.0,
         test_rows=holdout.rows if holdout else None,
         is_plain_gain=holdout is not None and holdout.is_plain_gain,
-    ).in_target_unit(_find_target(preprocessing).scale * _find_output_scale(architecture))
+        is_predictions=isinstance(parsed, PredictionFiles),
+    ).in_target_unit(target.scale * _find_output_scale(architecture))
 
 
 def describe_test_data(measure: Measure, *, is_gated: bool = False) -> str:
@@ -150,17 +161,10 @@ def describe_test_data(measure: Measure, *, is_gated: bool = False) -> str:
     return f"samples from {rows}; contributors can train on all of it, so scores can overstate real performance"
 
 
-def _find_target(preprocessing: bytes) -> Target:
+def _find_preprocessing(preprocessing: bytes) -> Preprocessing | None:
     with suppress(Invalid):
-        parsed = parse_preprocessing(preprocessing)
-        if not isinstance(parsed, TextPreprocessing):
-            return parsed.target
-    return Target("")
-
-
-def _name_class(preprocessing: bytes, number: int) -> str:
-    classes = _find_target(preprocessing).classes
-    return repr(classes[number]) if classes else f"class {number}"
+        return parse_preprocessing(preprocessing)
+    return None
 
 
 def _find_output_scale(architecture: bytes) -> float:

@@ -164,14 +164,15 @@ def _parse_links(value: object) -> Mapping[str, str]:
     links = expect_object(value, "links")
     if len(links) > MAX_ITEMS:
         raise Invalid(Reason.BAD_JSON, "links has too many items", limit=MAX_ITEMS)
-    return {_expect_name(name, "name of a link"): _expect_address(link, LINK_SCHEMES) for name, link in links.items()}
+    return {_expect_name(name, "name of a link"): expect_address(link, LINK_SCHEMES) for name, link in links.items()}
 
 
 def _parse_drop_box(value: object) -> str:
-    return "" if value == "" else _expect_address(value, DROP_BOX_SCHEMES)
+    return "" if value == "" else expect_address(value, DROP_BOX_SCHEMES)
 
 
-def _expect_address(value: object, schemes: tuple[str, ...]) -> str:
+def expect_address(value: object, schemes: tuple[str, ...] = LINK_SCHEMES) -> str:
+    """Return a URL that is safe to show in a page or a terminal. Raises Invalid(BAD_JSON) for any other value."""
     address = _expect_text(value, "address", MAX_ADDRESS)
     found = _ADDRESS.fullmatch(address)
     if found is None or found[1] not in schemes:

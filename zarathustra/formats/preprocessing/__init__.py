@@ -1,5 +1,6 @@
 """Preprocessing: how raw rows become a model's inputs, and how its outputs become predictions."""
 
+from zarathustra.formats.preprocessing.attachments import find_attachments, list_attachments
 from zarathustra.formats.preprocessing.dates import join_dates, locate_dates, split_dates
 from zarathustra.formats.preprocessing.encoding import (
     apply_preprocessing,
@@ -24,8 +25,10 @@ from zarathustra.formats.preprocessing.schema import (
     CategoryColumn,
     Column,
     Columns,
+    DataLink,
     ImagePreprocessing,
     NumberColumn,
+    PredictionFiles,
     Preprocessing,
     RawColumn,
     RawPreprocessing,
@@ -45,8 +48,10 @@ __all__ = [
     "CategoryColumn",
     "Column",
     "Columns",
+    "DataLink",
     "ImagePreprocessing",
     "NumberColumn",
+    "PredictionFiles",
     "Preprocessing",
     "RawColumn",
     "RawPreprocessing",
@@ -60,9 +65,11 @@ __all__ = [
     "decode_target",
     "encode_preprocessing",
     "encode_target",
+    "find_attachments",
     "fold_text",
     "is_present",
     "join_dates",
+    "list_attachments",
     "list_case_sensitive",
     "list_features",
     "list_labels",

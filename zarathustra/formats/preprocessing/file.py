@@ -33,6 +33,11 @@ in case, and a date's `order` may be "unix". A table may name its `group`. A raw
   {"type": "category", "name": "barcode", "categories": ["4006381333901"], "numeric": true}],
  "target": {"name": "price"}, "other_targets": ["rent"], "group": "group", "weight": "exposure"}
 
+It also describes a competition whose entries are files of predictions. Several targets then share their classes:
+
+{"format": "preprocessing/3", "kind": "predictions", "id": "id", "target": …, "other_targets": ["rent"],
+ "sample": "bafk…", "files": "bafy…", "links": [{"url": "https://…", "sha256": "9f86…"}]}
+
 A file gets the lowest version that can express it, so that older releases can read it if possible.
 
 No evaluation reads this file. A project's metadata links to it.
@@ -49,7 +54,7 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
-from zarathustra.formats.metadata import clean_text
+from zarathustra.formats.metadata import MAX_ITEMS, clean_text, expect_address
 from zarathustra.formats.preprocessing.dates import locate_dates
 from zarathustra.formats.preprocessing.encoding import list_case_sensitive, list_labels, normalize_category
 from zarathustra.formats.preprocessing.schema import (
@@ -57,8 +62,10 @@ from zarathustra.formats.preprocessing.schema import (
     UNIX,
     CategoryColumn,
     Column,
+    DataLink,
     ImagePreprocessing,
     NumberColumn,
+    PredictionFiles,
     Preprocessing,
     RawColumn,
     RawPreprocessing,
@@ -76,6 +83,8 @@ MAX_BYTES: Final = 16 * 1024 * 1024
 MAX_FEATURES: Final = 65_536  # a hostile file could otherwise make each row of a prediction take gigabytes
 MAX_CODES: Final = 2**24  # float32 holds every integer up to here; MAX_BYTES is reached first
 WHOLE_NUMBER: Final = re.compile(r"0|-?[1-9][0-9]{0,15}")
+SHA256: Final = re.compile(r"[0-9a-f]{64}")
+CID: Final = re.compile(r"b[a-z2-7]{58}")
 DATE_ORDERS: Final = ("", "ymd", "dmy", "mdy", UNIX)  # empty: the training file stored dates, not text
 
 
@@ -85,6 +94,12 @@ def encode_preprocessing(preprocessing: Preprocessing) -> bytes:
     name = _choose_format(preprocessing)
     if isinstance(preprocessing, TextPreprocessing):
         document = {"kind": "text", "tokenizer": fields.pop("has_tokenizer"), **fields}
+    elif isinstance(preprocessing, PredictionFiles):
+        target = {
+            key: fields["target"][key] for key in _list_target_keys(bool(preprocessing.target.classes), is_raw=True)
+        }
+        head = {"kind": "predictions", "id": fields.pop("id_column")}
+        document = head | {key: value for key, value in (fields | {"target": target}).items() if value}
     else:
         target = fields.pop("target")
         target = {key: target[key] for key in _list_target_keys(bool(target["classes"]), is_raw=is_raw)}
@@ -101,6 +116,8 @@ def _choose_format(preprocessing: Preprocessing) -> str:
     """Return the lowest version of the format that can express a preprocessing."""
     if isinstance(preprocessing, TextPreprocessing):
         return FORMAT
+    if isinstance(preprocessing, PredictionFiles):
+        return FORMAT_3
     is_new = bool(list_case_sensitive(preprocessing.target.classes))
     if isinstance(preprocessing, Tabular):
         is_new = is_new or preprocessing.group is not None or any(map(_needs_version_3, preprocessing.columns))
@@ -149,6 +166,8 @@ def parse_preprocessing(raw: bytes) -> Preprocessing:
     document = parse_object(raw, max_bytes=MAX_BYTES)
     if (name := document.pop("format", None)) not in (FORMAT, RAW_FORMAT, FORMAT_3):
         raise Invalid(Reason.BAD_FORMAT, f"format is not {FORMAT}, {RAW_FORMAT} or {FORMAT_3}")
+    if name == FORMAT_3 and document.get("kind") == "predictions":
+        return _parse_prediction_files(document)
     is_raw = _expect_flag(document.pop("raw", False), "raw") if name == FORMAT_3 else name == RAW_FORMAT
     kind = _expect_choice(document.pop("kind", None), "kind", ("table",) if is_raw else ("table", "image", "text"))
     if kind == "table":
@@ -257,6 +276,35 @@ def _parse_text(document: dict[str, object]) -> Preprocessing:
     validate_keys(document, "preprocessing", required=("length", "vocabulary", "tokenizer"))
     length, vocabulary = (_expect_integer(document[key], key, low=1) for key in ("length", "vocabulary"))
     return TextPreprocessing(length, vocabulary, _expect_flag(document["tokenizer"], "tokenizer"))
+
+
+def _parse_prediction_files(document: dict[str, object]) -> PredictionFiles:
+    required, optional = ("kind", "id", "target", "sample"), ("other_targets", "files", "links")
+    validate_keys(document, "preprocessing", required=required, optional=optional)
+    target = _parse_target(document["target"], is_raw=True)
+    parsed = PredictionFiles(
+        id_column=_expect_text(document["id"]),
+        target=target,
+        sample=_expect_match(document["sample"], "sample", CID),
+        other_targets=_parse_other_targets(document, replace(target, classes=())),
+        files=_expect_match(document["files"], "files", CID) if "files" in document else "",
+        links=tuple(map(_parse_link, expect_list(document.get("links", []), "links", low=0, high=MAX_ITEMS))),
+    )
+    if parsed.id_column in parsed.target_names or (parsed.other_targets and len(target.classes) > 2):
+        raise Invalid(Reason.BAD_JSON, "the id must not be a target, and several targets must be numeric or binary")
+    return parsed
+
+
+def _parse_link(value: object) -> DataLink:
+    fields = expect_object(value, "a link")
+    validate_keys(fields, "a link", required=("url", "sha256"))
+    return DataLink(expect_address(fields["url"]), _expect_match(fields["sha256"], "sha256", SHA256))
+
+
+def _expect_match(value: object, name: str, pattern: re.Pattern[str]) -> str:
+    if not isinstance(value, str) or not pattern.fullmatch(value):
+        raise Invalid(Reason.BAD_JSON, f"{name} is malformed", found=repr(value)[:80])
+    return value
 
 
 def _parse_target(value: object, *, is_raw: bool = False) -> Target:

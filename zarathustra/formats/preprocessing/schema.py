@@ -147,7 +147,35 @@ class TextPreprocessing:
     has_tokenizer: bool
 
 
+@dataclass(frozen=True)
+class DataLink:
+    """A data file that is hosted elsewhere, and its SHA-256 hash in hexadecimal."""
+
+    url: str
+    sha256: str
+
+
+@dataclass(frozen=True)
+class PredictionFiles:
+    """The setup of a competition whose entries are files of predictions, which become lookup tables by row number.
+
+    `sample` is the CID of the sample submission, whose ids define the row numbers. `files` is the CID of a zip archive
+    with the owner's data, and is empty if all data is behind `links`.
+    """
+
+    id_column: str
+    target: Target
+    sample: str
+    other_targets: tuple[str, ...] = ()
+    files: str = ""
+    links: tuple[DataLink, ...] = ()
+
+    @property
+    def target_names(self) -> tuple[str, ...]:
+        return (self.target.name, *self.other_targets)
+
+
 Column = NumberColumn | CategoryColumn | RawColumn
 Tabular = TablePreprocessing | RawPreprocessing
 Supervised = Tabular | ImagePreprocessing  # has a target column
-Preprocessing = Supervised | TextPreprocessing
+Preprocessing = Supervised | TextPreprocessing | PredictionFiles

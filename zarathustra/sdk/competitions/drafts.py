@@ -227,6 +227,7 @@ class Parts:
     warnings: Sequence[str] = ()
     base: bytes = b""
     leaderboard: Encoded | None = None  # the rows of the public leaderboard, with their labels
+    attachments: Mapping[str, bytes] = field(default_factory=dict)  # the files that `preprocessing` names
 
 
 def describe_scoring(name: str, data: Mapping[str, Any], goal: Mapping[str, Any]) -> dict[str, Any]:
@@ -274,7 +275,7 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     split, inputs, labels = _separate_labels(parts.leaderboard)
     files = parts.architecture, parts.baseline, evaluator, set_leaderboard(metadata, split), training.content
     return Draft(
-        Artefacts(*files, parts.base, preprocessing, inputs),
+        Artefacts(*files, parts.base, preprocessing, inputs, parts.attachments),
         hidden.content,
         terms,
         measure,

@@ -1,5 +1,6 @@
 """`Artefacts` and `Terms`: the files and the rules that are needed to publish a project."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from zarathustra.core.formatting.amounts import ETH, Token
@@ -25,6 +26,7 @@ class Artefacts:
     base: bytes = b""
     preprocessing: bytes = b""
     leaderboard: bytes = b""
+    attachments: Mapping[str, bytes] = field(default_factory=dict, hash=False)  # named by the preprocessing file
 
 
 class GuessedToken(Token):

@@ -7,6 +7,7 @@ from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_c
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.formats.named_file import find_named_cid
+from zarathustra.formats.preprocessing import find_attachments
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, DATA, EVALUATOR, METADATA, PREPROCESSING
 from zarathustra.sdk.projects.listing import fetch_metadata_cid
@@ -27,6 +28,8 @@ async def fetch_files(reader: Reader, project_id: ProjectId) -> Mapping[str, byt
         DATA: await fetch_referenced_file(reader, evaluator),
         PREPROCESSING: await fetch_linked_preprocessing(reader, metadata),
     }
+    for name, cid in find_attachments(named[PREPROCESSING]).items():
+        named[name] = await fetch(cid, max_bytes=MAX_PARAMETERS_BYTES)
     return {
         ARCHITECTURE: architecture,
         EVALUATOR: evaluator,

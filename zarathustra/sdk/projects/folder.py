@@ -16,7 +16,7 @@ from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.formats.metadata import link_preprocessing
 from zarathustra.formats.open_architecture import is_open_architecture
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
-from zarathustra.formats.preprocessing import parse_preprocessing
+from zarathustra.formats.preprocessing import find_attachments, parse_preprocessing
 from zarathustra.sdk.files.user_files import read_data_set, read_file, read_parameters, read_text, write_file
 from zarathustra.sdk.files.weights import fit_parameters
 from zarathustra.sdk.projects.definition import Artefacts, Terms
@@ -62,6 +62,9 @@ def load_artefacts(folder: Path) -> Artefacts:
         base=base,
         preprocessing=preprocessing,
         leaderboard=read_file(inputs, max_bytes=MAX_PARAMETERS_BYTES) if inputs.exists() else b"",
+        attachments={
+            name: read_file(folder / name, max_bytes=MAX_PARAMETERS_BYTES) for name in find_attachments(preprocessing)
+        },
     )
 
 

@@ -20,6 +20,7 @@ from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
+from zarathustra.formats.preprocessing import find_attachments
 from zarathustra.formats.python_evaluator import is_python, prepare_python
 from zarathustra.formats.versions import find_level, find_opt_in_format
 from zarathustra.formats.work import prepare_evaluator
@@ -90,6 +91,9 @@ def check_artefacts(artefacts: Artefacts, *, rounds: int) -> None:
     linked = metadata.preprocessing_cid
     if artefacts.preprocessing and linked != compute_cid(artefacts.preprocessing):
         raise Invalid(Reason.BAD_DATA, "the metadata must link to the CID of the preprocessing file", linked=linked)
+    for name, cid in find_attachments(artefacts.preprocessing).items():
+        if compute_cid(artefacts.attachments.get(name, b"")) != cid:
+            raise Invalid(Reason.BAD_DATA, f"{name} was changed or is missing: run `project init` again")
 
 
 def _validate_referenced_cid(artefact: bytes, file: bytes, message: str) -> None:
@@ -194,7 +198,8 @@ async def _upload_and_create_project(
     client: Client, artefacts: Artefacts, terms: Terms, payment: Payment | None, *, gate: Address | None = None
 ) -> ProjectId:
     add = _require_ipfs_writer(client).add
-    for file in filter(None, (artefacts.base, artefacts.data, artefacts.preprocessing, artefacts.leaderboard)):
+    named = artefacts.base, artefacts.data, artefacts.preprocessing, artefacts.leaderboard
+    for file in filter(None, (*named, *artefacts.attachments.values())):
         await add(file)
     params = build_params(
         terms,

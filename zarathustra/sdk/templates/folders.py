@@ -187,6 +187,7 @@ def _list_files(artefacts: Artefacts, terms: bytes) -> dict[str, bytes]:
         # `load_artefacts` adds the link, so the file can be edited.
         METADATA: link_preprocessing(artefacts.metadata, None),
         PREPROCESSING: artefacts.preprocessing,
+        **artefacts.attachments,
         TERMS: terms,
         SCRIPT: write_owner_script(artefacts.architecture, artefacts.evaluator, artefacts.preprocessing),
     }

@@ -1,0 +1,27 @@
+"""The further files of a project, which its preprocessing file names by CID."""
+
+from contextlib import suppress
+from typing import Final
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.types import Cid
+from zarathustra.formats.preprocessing.file import parse_preprocessing
+from zarathustra.formats.preprocessing.schema import PredictionFiles, Preprocessing
+
+SAMPLE_SUBMISSION: Final = "sample_submission.csv"
+DATA_ARCHIVE: Final = "data.zip"
+
+
+def list_attachments(preprocessing: Preprocessing) -> dict[str, Cid]:
+    """Return the CID of each attachment, by its file name in a project's folder."""
+    named: dict[str, str] = {}
+    if isinstance(preprocessing, PredictionFiles):
+        named = {SAMPLE_SUBMISSION: preprocessing.sample, DATA_ARCHIVE: preprocessing.files}
+    return {name: Cid(cid) for name, cid in named.items() if cid}
+
+
+def find_attachments(preprocessing: bytes) -> dict[str, Cid]:
+    """Return the attachments that a preprocessing file names; none if the file is empty or invalid."""
+    with suppress(Invalid):
+        return list_attachments(parse_preprocessing(preprocessing))
+    return {}

@@ -55,6 +55,8 @@ PRODUCT = Export(
         "Timelock",
     ),
 )
+# Compiled on its own, because it joins deployments of every release: changes to the others must not alter its code.
+GATEWAYS = Export("src", PRODUCT.target, ("Gateways",))
 DEVELOPMENT = Export(
     "devtokens",
     CONTRACTS.parent / "devnet" / "abi",
@@ -68,6 +70,7 @@ DEVELOPMENT = Export(
         "RewardsStandIn",
     ),
 )
+EXPORTS = (PRODUCT, GATEWAYS, DEVELOPMENT)
 MAX_DEPLOYED_BYTES = 24_576  # the contract size limit of EIP-170
 SEAL = CONTRACTS / "abi.sha256"
 # Strings are matched first, so that a `//` inside one is not taken for a comment.
@@ -83,7 +86,7 @@ def main() -> int:
         return check({SEAL: compute_seal()})
 
     texts: dict[Path, str] = {}
-    for export in (PRODUCT, DEVELOPMENT):
+    for export in EXPORTS:
         build(export)
         immutables = read_immutables()
         texts |= {export.target / f"{name}.json": render(name, immutables) for name in export.names}
@@ -96,7 +99,7 @@ def compute_seal() -> str:
     plain = {name: value for name, value in settings.items() if not isinstance(value, dict)}  # the rest is for tests
     digest = hashlib.sha256(json.dumps(plain, sort_keys=True).encode())
     digest.update((CONTRACTS / "package-lock.json").read_bytes())  # solc and OpenZeppelin
-    for export in (PRODUCT, DEVELOPMENT):
+    for export in EXPORTS:
         for path in sorted((CONTRACTS / export.source).rglob("*.sol")):
             digest.update(f"{path.relative_to(CONTRACTS).as_posix()}\n{strip_comments(path.read_text())}".encode())
         for name in export.names:

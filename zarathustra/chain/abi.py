@@ -30,6 +30,7 @@ ADMINISTRATION: Final = "Administration"
 TIMELOCK: Final = "Timelock"
 EIGENLAYER_ADAPTER: Final = "EigenLayerAdapter"  # optional, and not in the deployment file
 PROJECT_DESK: Final = "ProjectDesk"  # ModelSubmission runs its code; in the deployment file from 0.4.0 on
+GATEWAYS: Final = "Gateways"  # belongs to no release: it can be added to any deployment
 CONTRACTS: Final = (
     GOVERNANCE,
     ATTESTATION_CENTER,
@@ -283,7 +284,7 @@ def _error_entries() -> Mapping[bytes, Entry]:
     )
     entries = {entry.selector: entry for entry in builtin}
     folders = [entry.name for entry in _FOLDER.iterdir() if entry.is_dir()]
-    for name, folder in product((*CONTRACTS, EIGENLAYER_ADAPTER), (*folders, NEWEST)):
+    for name, folder in product((*CONTRACTS, EIGENLAYER_ADAPTER, GATEWAYS), (*folders, NEWEST)):
         if _FOLDER.joinpath(folder, f"{name}.json").is_file():
             entries |= load_abi(name, folder).errors
     return entries

@@ -53,6 +53,7 @@ class Deployment:
     release: Release = NEWEST  # of the contracts
     later_markets: tuple[LaterMarket, ...] = ()  # sorted by number
     holdout: Address | None = None  # of the first market; None before release 0.3.0
+    gateways: Address | None = None  # the contract with the operators' URLs; None if the deployment has none
 
     @cached_property
     def markets(self) -> Mapping[int, Contract]:

@@ -10,6 +10,7 @@ MEANINGS: Final[Mapping[str, str]] = MappingProxyType(
     {
         "AccessControlUnauthorizedAccount": "The account does not hold the role that this call needs.",
         "BadParameter": "The named parameter is outside the range that the contract allows.",
+        "BadUrl": "A gateway's URL has at most 200 printable ASCII characters, and no spaces.",
         "DisputeTooLate": "The time to dispute this verdict, or to rule on the dispute, is over.",
         "KeyAlreadyRegistered": "This BLS key has been registered before. A key can be registered only once.",
         "MissingRole": "The account does not hold the role that this call needs.",
@@ -17,6 +18,7 @@ MEANINGS: Final[Mapping[str, str]] = MappingProxyType(
         "NotDisputed": "This verdict is not disputed, or the dispute has already been resolved.",
         "NotDeployed": "The named contract is not at its expected address. Start the deployment again.",
         "NotOperatorOwner": "Only the operator's owner may do this.",
+        "NotOwnerOrSigningKey": "Only a registered operator's owner, or its current signing key, may do this.",
         "NotOvertaken": "A submission can be forfeited only if the champion has changed since its commit.",
         "NotProjectOwner": "Only the project's owner may do this.",
         "NothingWithheld": "There is no withheld reward for this submission.",

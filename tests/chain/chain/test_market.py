@@ -28,7 +28,7 @@ from tests.kit.chain.market import (
     make_sender,
     open_market,
 )
-from zarathustra.chain.abi import FACT_CLASSES, MODEL_SUBMISSION, PROJECT_DESK, encode_call, load_abi
+from zarathustra.chain.abi import FACT_CLASSES, GATEWAYS, MODEL_SUBMISSION, PROJECT_DESK, encode_call, load_abi
 from zarathustra.chain.contracts import COIN, SendingContract
 from zarathustra.chain.deployments.deploy import ORDER, build_creation_code, deploy, plan_deployment
 from zarathustra.chain.deployments.releases import SECOND, find_desk
@@ -113,7 +113,7 @@ async def test_contracts_deploy_at_the_computed_addresses_from_a_used_account(rp
     await mine(rpc, 3)
     first, second = await deploy_market(rpc), await deploy_market(rpc)
     assert first.deployment.model_submission != second.deployment.model_submission
-    assert second.deployment.deployed_at == first.deployment.deployed_at + len(ORDER)
+    assert second.deployment.deployed_at == first.deployment.deployed_at + len((*ORDER, GATEWAYS))
 
 
 async def test_deployment_fails_if_the_last_contract_has_an_unexpected_address(rpc: HttpRpc) -> None:

@@ -114,7 +114,24 @@ async def deploy(
         parameters=parameters,
     )
     await insist(lambda: validate_new_deployment(rpc, record))
-    return record
+    return await add_gateways(sender, rpc, record, on_step=on_step)
+
+
+async def add_gateways(
+    sender: Sender, rpc: Rpc, record: DeploymentRecord, *, on_step: Callable[[Step, Receipt], None] = ignore_step
+) -> DeploymentRecord:
+    """Deploy the Gateways contract for a deployment of any release, and return the updated deployment record.
+
+    Any account may do this. Raises Invalid(WRONG_DEPLOYMENT) if its key sends another transaction meanwhile.
+    """
+    nonce = await sender.fetch_next_nonce()
+    address = compute_contract_address(sender.address, nonce)
+    step = Step(abi.GATEWAYS, nonce, address, (record.addresses[abi.GOVERNANCE],))
+    mined = await sender.send(Transaction(None, build_creation_code(step.contract, step.arguments)))
+    await _require_nonce(sender, step)
+    on_step(step, mined.receipt)
+    deployed = await insist(lambda: fetch_contracts(rpc, {abi.GATEWAYS: address}))
+    return replace(record, gateways=deployed[abi.GATEWAYS])
 
 
 async def deploy_market(sender: Sender, rpc: Rpc, record: DeploymentRecord, number: int) -> DeploymentRecord:

@@ -21,6 +21,9 @@ A file is written in the oldest format that can hold it, so that earlier release
 Holdout, that is "deployment/1" for one market and "deployment/2" for several; neither has Holdout's parameters.
 "deployment/3" has a Holdout of release 0.3.0. "deployment/4" also lists ProjectDesk, and the parameters of guarantees.
 
+"contracts" may list Gateways in any format, because that contract can be added to any deployment. Releases 0.2.0 and
+0.3.0 ignore it. Release 0.1.0 rejects unknown names, so its programs keep their old file.
+
 A missing key is an error. The module `wiring` verifies a deployment against the chain.
 """
 
@@ -47,12 +50,13 @@ from zarathustra.chain.deployments.deploy_parameters import (
     parse_count,
     parse_plain_parameters,
 )
-from zarathustra.chain.deployments.releases import MARKET_CONTRACTS, Release, find_release
+from zarathustra.chain.deployments.releases import MARKET_CONTRACTS, Release, compute_gateways_code, find_release
 from zarathustra.chain.deployments.roles import Role, RoleHolders
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.port import Deployment, LaterMarket
 from zarathustra.core.config_files import decode_text, parse_json
 from zarathustra.core.errors import Invalid
+from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber
 from zarathustra.core.unknown_keys import NEARLY_THE_SAME, find_intended_key
@@ -64,7 +68,7 @@ GUARANTEE_FORMAT: Final = "deployment/4"
 FORMATS: Final = (FORMAT, MARKETS_FORMAT, HOLDOUT_FORMAT, GUARANTEE_FORMAT)
 MAX_FILE_LENGTH: Final = 256 * 1024  # an untrusted network file could point to an endless file
 _CODE_HASH: Final = re.compile(r"0x[0-9a-f]{64}")
-OPTIONAL_CONTRACTS: Final = (abi.TIMELOCK, abi.HOLDOUT, abi.PROJECT_DESK)
+OPTIONAL_CONTRACTS: Final = (abi.TIMELOCK, abi.HOLDOUT, abi.PROJECT_DESK, abi.GATEWAYS)
 REQUIRED_CONTRACTS: Final = tuple(name for name in abi.CONTRACTS if name not in OPTIONAL_CONTRACTS)
 MAX_MARKET: Final = 255
 
@@ -110,7 +114,7 @@ class MarketRecord:
 
 @dataclass(frozen=True)
 class DeploymentRecord:
-    """The contents of a deployment file. `contracts` includes the OPTIONAL_CONTRACTS only if they were deployed."""
+    """The contents of a deployment file. `contracts` has those of the first market's release that were deployed."""
 
     chain_id: int
     deployer: Address
@@ -118,11 +122,17 @@ class DeploymentRecord:
     contracts: Mapping[str, DeployedContract]
     parameters: DeploymentParameters
     markets: tuple[MarketRecord, ...] = ()  # the additional markets, sorted by number
+    gateways: DeployedContract | None = None  # not in `contracts`, because it is no part of a release
 
     @property
     def addresses(self) -> dict[str, Address]:
         """The contracts' addresses by name, without those of additional markets."""
         return {name: contract.address for name, contract in self.contracts.items()}
+
+    @property
+    def listed_contracts(self) -> dict[str, DeployedContract]:
+        """`contracts`, and Gateways if the deployment has it."""
+        return {**self.contracts, **({abi.GATEWAYS: self.gateways} if self.gateways else {})}
 
     @property
     def roles(self) -> RoleHolders:
@@ -134,6 +144,8 @@ class DeploymentRecord:
     def deployment(self) -> Deployment:
         """The addresses and release, as services and clients use them. Raises Invalid(WRONG_DEPLOYMENT)."""
         addresses = self.addresses
+        if self.gateways and self.gateways.code_hash != keccak(compute_gateways_code(addresses[abi.GOVERNANCE])):
+            raise Invalid(Reason.WRONG_DEPLOYMENT, "Gateways has unknown code, or belongs to another deployment")
         return Deployment(
             chain_id=self.chain_id,
             administration=addresses[abi.ADMINISTRATION],
@@ -154,6 +166,7 @@ class DeploymentRecord:
                 for market in self.markets
             ),
             holdout=addresses.get(abi.HOLDOUT),
+            gateways=None if self.gateways is None else self.gateways.address,
         )
 
     def find_release_of(self, market: MarketRecord) -> Release:
@@ -217,7 +230,7 @@ def to_document(record: DeploymentRecord) -> dict[str, Any]:
         "chain_id": record.chain_id,
         "deployer": format_address(record.deployer),
         "deployed_at": record.deployed_at,
-        "contracts": _dump_contracts(record.contracts),
+        "contracts": _dump_contracts(record.listed_contracts),
         "roles": {role.name: [format_address(holder) for holder in holders] for role, holders in roles.items()},
         "timelock_delay_s": admin.delay_s if isinstance(admin, TimelockParameters) else None,
         "resolver": format_address(record.parameters.resolver),
@@ -277,7 +290,8 @@ def parse_document(document: Any) -> DeploymentRecord:
         raise ValueError(f"format is {found!r}; this version reads {', '.join(FORMATS)}")
     has_markets = found == MARKETS_FORMAT or (found != FORMAT and "markets" in document)
     validate_names("deployment", document, (*FIELDS, "markets") if has_markets else FIELDS, optional=("markets",))
-    contracts = _parse_contracts_by_name(document["contracts"], (*abi.CONTRACTS, abi.PROJECT_DESK))
+    contracts = _parse_contracts_by_name(document["contracts"], (*abi.CONTRACTS, abi.PROJECT_DESK, abi.GATEWAYS))
+    gateways = contracts.pop(abi.GATEWAYS, None)
     record = DeploymentRecord(
         chain_id=parse_count("chain_id", document["chain_id"]),
         deployer=parse_account("deployer", document["deployer"]),
@@ -285,6 +299,7 @@ def parse_document(document: Any) -> DeploymentRecord:
         contracts=contracts,
         parameters=_parse_parameters(document, has_timelock=abi.TIMELOCK in contracts),
         markets=_parse_markets(document["markets"]) if has_markets else (),
+        gateways=gateways,
     )
     if _parse_roles(document["roles"]) != list_roles(record.parameters, record.addresses):
         raise ValueError(

@@ -41,6 +41,11 @@ def compute_codes(
     return {name: fill_template(release.load_abi(name).template, values[name]) for name in names}
 
 
+def compute_gateways_code(governance: Address) -> bytes:
+    """Return the runtime code of the Gateways contract of the deployment with this AvsGovernance."""
+    return fill_template(abi.load_abi(abi.GATEWAYS).template, {"governance": governance})
+
+
 def find_desk(
     release: Release, chain_id: int, addresses: Mapping[str, Address], parameters: DeploymentParameters
 ) -> tuple[Address, bytes] | None:

@@ -154,7 +154,7 @@ def list_contracts(record: DeploymentRecord) -> list[tuple[str, DeployedContract
         for market in record.markets
         for name, contract in market.contracts.items()
     ]
-    return [*record.contracts.items(), *later]
+    return [*record.listed_contracts.items(), *later]
 
 
 def list_desks(record: DeploymentRecord) -> list[tuple[str, DeployedContract]]:

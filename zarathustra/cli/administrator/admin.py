@@ -15,6 +15,7 @@ from zarathustra.cli.administrator.calls import (
     unpause,
 )
 from zarathustra.cli.administrator.deploy import deploy
+from zarathustra.cli.administrator.gateways import deploy_gateways
 from zarathustra.cli.administrator.markets import admit as admit_market
 from zarathustra.cli.administrator.markets import deploy as deploy_market
 from zarathustra.cli.administrator.operations import cancel, execute, operations
@@ -46,6 +47,7 @@ for command in (
     deploy_adapter,
     set_metadata,
     set_stake_source,
+    deploy_gateways,
     deploy_market,
     admit_market,
     pause,

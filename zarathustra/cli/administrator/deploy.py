@@ -112,7 +112,7 @@ def deploy(parameters: Path, account: Account, chain_id: int, force: bool, as_js
     """Deploy all contracts with PARAMETERS (TOML), and write the deployment file.
 
     `contracts/deployments/example.toml` lists all parameters. The command first checks that the chain's randomness and
-    block numbers suit the protocol. Your account pays for seven or eight transactions and gets no role; do not use it
+    block numbers suit the protocol. Your account pays for eight or nine transactions and gets no role; do not use it
     for anything else meanwhile. If the command fails before it writes the file, run it again from the start.
 
     If PARAMETERS has an [eigenlayer] table, the command continues like `zarathustra admin deploy-adapter`.

@@ -33,7 +33,14 @@ from zarathustra.chain.deployments.deployment import (
     parse_record,
     to_document,
 )
-from zarathustra.chain.deployments.releases import MARKET_CONTRACTS, NEWEST, THIRD, Release, compute_codes
+from zarathustra.chain.deployments.releases import (
+    MARKET_CONTRACTS,
+    NEWEST,
+    THIRD,
+    Release,
+    compute_codes,
+    compute_gateways_code,
+)
 from zarathustra.chain.deployments.roles import Role
 from zarathustra.chain.deployments.wiring import list_first_values, list_fixed_values
 from zarathustra.chain.events.logs import Log
@@ -297,6 +304,8 @@ def build_deployed_node(record: DeploymentRecord) -> FakeRpc:
         format_data(record.addresses[name]): code
         for name, code in compute_codes(NEWEST, record.chain_id, record.addresses, record.parameters).items()
     }
+    gateways = compute_contract_address(ACCOUNT, len(record.contracts))
+    codes[format_data(gateways)] = compute_gateways_code(record.addresses[abi.GOVERNANCE])
     header = {"number": "0x63", "hash": "0x" + "00" * 32, "parentHash": "0x" + "00" * 32, "timestamp": "0x1"}
     has_role = (1).to_bytes(32)
 
@@ -330,7 +339,8 @@ async def test_deploy_records_the_first_block_and_verifies_against_the_chain() -
         )
 
     record = await run(build_deployed_node(planned))
-    assert (record.addresses, record.deployed_at, steps) == (plan.addresses, 1, list(plan.addresses))
+    assert (record.addresses, record.deployed_at, steps) == (plan.addresses, 1, [*plan.addresses, abi.GATEWAYS])
+    assert record.deployment.gateways == compute_contract_address(ACCOUNT, len(plan.steps))
     other = build_record(replace(parameters, resolver=ACCOUNT), addresses=planned.addresses)
     with pytest.raises(Invalid, match=r"^wrong_deployment:"):
         await run(build_deployed_node(other))

@@ -102,7 +102,7 @@ class RelayerClient:
     async def fetch_names(self) -> dict[Address, str]:
         """Return the display names, without any that is malformed or that its account did not sign."""
         digests, listed = await self.fetch_digests(), await self.call(Names, "GET", "names")
-        return {one.account: one.name for one in listed.names if _is_genuine(digests, one)}
+        return {one.account: one.name for one in listed.names if is_genuine_name(digests, one)}
 
     async def put_labels(self, project_id: ProjectId, labels: bytes) -> None:
         """Give the relayer the labels of the public split, which it checks against the project's metadata."""
@@ -254,7 +254,8 @@ class RelayedAccount:
         return replace(subscribed, webhook_secret=_clean(subscribed.webhook_secret))
 
 
-def _is_genuine(digests: Digests, request: messages.NameRequest) -> bool:
+def is_genuine_name(digests: Digests, request: messages.NameRequest) -> bool:
+    """Return whether a display name is well-formed, and signed by its account."""
     try:
         validate_name(request.name)
         require_signer(request.account, digests.name(request.name, request.time), request.signature)

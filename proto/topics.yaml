@@ -3,6 +3,7 @@
 # never changes, because keys would move to other partitions. To grow, add a topic with the next version.
 profiles:
   production: {partitions: 12, replication: 3, min_insync_replicas: 2}
+  single: {partitions: 12, replication: 1, min_insync_replicas: 1} # an operator's own broker
   test: {partitions: 3, replication: 1, min_insync_replicas: 1}
 
 topics:

@@ -27,6 +27,7 @@ _CATALOGUE_PATHS: Final = (
 
 class Profile(StrEnum):
     PRODUCTION = "production"
+    SINGLE = "single"
     TEST = "test"
 
 

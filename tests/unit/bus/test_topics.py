@@ -21,6 +21,7 @@ from zarathustra.core.types import OperatorId, Topic
 TABLE = """
 profiles:
   production: {partitions: 12, replication: 3, min_insync_replicas: 2}
+  single: {partitions: 12, replication: 1, min_insync_replicas: 1}
   test: {partitions: 3, replication: 1, min_insync_replicas: 1}
 topics:
   - {name: a.v1, meaning: m, key: k, facts: f, producer: p, consumers: [c],
@@ -59,7 +60,9 @@ def test_one_batch_per_partition_fits_in_an_event_hubs_request() -> None:
     assert MAX_BATCH_BYTES * load_catalogue().profiles[Profile.PRODUCTION].partitions < 1_000_000
 
 
-@pytest.mark.parametrize(("profile", "partitions", "replication"), [("production", 12, 3), ("test", 3, 1)])
+@pytest.mark.parametrize(
+    ("profile", "partitions", "replication"), [("production", 12, 3), ("single", 12, 1), ("test", 3, 1)]
+)
 def test_profile_sets_partition_count_and_replication(profile: str, partitions: int, replication: int) -> None:
     plans = plan_topics(load_catalogue(), profile=Profile(profile), groups=["performer.aa"])
 

@@ -3,12 +3,13 @@
 from dataclasses import dataclass
 from pathlib import Path
 
+from services.gateway.records.settings import RecordSettings
 from zarathustra.core.types import Address
 from zarathustra.runtime.settings import Secret, setting
 
 
 @dataclass(frozen=True, kw_only=True)
-class Settings:
+class Settings(RecordSettings):
     # Providers put API keys into URLs, and settings are logged.
     eth_rpc_urls: Secret = setting("RPC nodes, comma-separated, in failover order")
     deployment_file: Path = setting("chain id, contract addresses and first block, JSON")

@@ -15,6 +15,7 @@ class Header(StrEnum):
     TRACEPARENT = "traceparent"
     OPERATOR = "operator"
     SIGNATURE = "signature"
+    IMPORTED = "imported"  # set by a gateway on the records that it got from a peer
     # Set by the loop on retries and dead letters, never by a service.
     ATTEMPT = "attempt"  # number of the delivery attempt: the next one on a retry, the last one on a dead letter
     NOT_BEFORE = "not-before"  # milliseconds since the epoch

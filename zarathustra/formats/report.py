@@ -137,6 +137,14 @@ def check_report(report: bytes, evaluation: Evaluation) -> None:
             _require(is_right, "report's confidence bound does not follow from its rounds")
 
 
+def is_report(data: bytes) -> bool:
+    """Return whether a file is a JSON object that calls itself a report, in this or a later format."""
+    try:
+        return bool(_ANY_FORMAT.fullmatch(str(parse_object(data, max_bytes=MAX_REPORT_BYTES).get("format"))))
+    except Invalid:
+        return False
+
+
 def find_confidence_bound(report: bytes) -> Micro | None:
     """Return the lower confidence bound that a report states beside a plain gain, or None for any other report.
 

@@ -179,6 +179,10 @@ class FakeChain:
             raise Invalid(Reason.UNKNOWN_TASK, "read task", task_id=task_id.hex())
         return self._tasks[task_id]
 
+    async def fetch_set_versions(self, task_ids: Sequence[TaskId]) -> list[SetVersion]:
+        self._check_reachable()
+        return [self._tasks[one].set_version if one in self._tasks else SetVersion(0) for one in task_ids]
+
     async def fetch_operator_set(self, version: SetVersion) -> OperatorSet:
         self._check_reachable()
         if version not in self._sets:

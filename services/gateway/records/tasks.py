@@ -1,0 +1,77 @@
+"""Tracks the open tasks and their operator sets, which decide whose records the gateway forwards."""
+
+import asyncio
+from collections.abc import Callable, Collection, Sequence
+from typing import Final, NamedTuple, Protocol
+
+from zarathustra.core.errors import Retry
+from zarathustra.core.task import OperatorSet
+from zarathustra.core.types import BlockNumber, OperatorId, SetVersion, TaskId
+from zarathustra.operator.chain_state.head import BlockClock
+from zarathustra.telemetry.log import get_logger
+
+GRACE_BLOCKS: Final = 16  # an ended task stays this long, for late votes and for a reorg that reopens it
+REORG_BLOCKS: Final = 64  # until then, a reorg may give a task another operator set
+MAX_TASKS: Final = 20_000  # the newest; twice as many as a performer tracks
+
+
+class OpenTaskReader(Protocol):
+    """The part of `ChainTaskReader` that the gateway needs."""
+
+    async def fetch_open_tasks(self) -> Sequence[TaskId]: ...
+
+    async def fetch_set_versions(self, task_ids: Sequence[TaskId]) -> list[SetVersion]: ...
+
+    async def fetch_operator_set(self, version: SetVersion) -> OperatorSet: ...
+
+
+class _Known(NamedTuple):
+    operators: OperatorSet
+    first_seen: BlockNumber
+    last_seen: BlockNumber
+
+
+class ActiveTasks:
+    """The tasks that are open or have just ended. Lookups use no RPC, so records cannot cause requests to the node."""
+
+    def __init__(self, reader: OpenTaskReader) -> None:
+        self.loaded = asyncio.Event()
+        self.head = BlockNumber(0)  # of the last refresh
+        self._reader = reader
+        self._known: dict[TaskId, _Known] = {}
+
+    def __contains__(self, task_id: object) -> bool:
+        return task_id in self._known
+
+    def has_member(self, task_id: TaskId, operator: OperatorId) -> bool:
+        """Return whether the task is active and the operator is in its set."""
+        known = self._known.get(task_id)
+        return known is not None and operator in known.operators.stakes
+
+    async def run(self, clock: BlockClock, listeners: Collection[Callable[[], None]]) -> None:
+        """Refresh the tasks at every block, and then call the listeners."""
+        head = await clock.wait_for(0)
+        while True:
+            try:
+                await self.refresh(head)
+            except Retry as error:
+                get_logger(component="gateway").warning("Open tasks not read", reason=error.reason.code)
+            else:
+                for listener in listeners:
+                    listener()
+            head = await clock.wait_for_next(head)
+
+    async def refresh(self, head: BlockNumber) -> None:
+        """Read the open tasks, and the sets of the new ones. Raises Retry if no node responds."""
+        old, open_tasks = self._known, (await self._reader.fetch_open_tasks())[-MAX_TASKS:]
+        young = [one for one in open_tasks if one not in old or head - old[one].first_seen < REORG_BLOCKS]
+        versions = dict(zip(young, await self._reader.fetch_set_versions(young) if young else (), strict=True))
+        sets = {version: await self._reader.fetch_operator_set(version) for version in {*versions.values()} if version}
+        known = {task_id: one for task_id, one in old.items() if head - one.last_seen <= GRACE_BLOCKS}
+        for task_id in open_tasks:
+            before = old.get(task_id)
+            operators = sets.get(versions.get(task_id, SetVersion(0))) or (before and before.operators)
+            if operators:  # otherwise a reorg has just removed the task
+                known[task_id] = _Known(operators, before.first_seen if before else head, head)
+        self._known, self.head = known, head
+        self.loaded.set()

@@ -1,17 +1,19 @@
 """Builds and starts the upload service: its RPC and IPFS clients, HTTP routes and pinning job."""
 
+from contextlib import AsyncExitStack
 from typing import Final
 
 from services.gateway.competitions import Competitions
 from services.gateway.handlers import Quotas, UploadService, build_middleware
 from services.gateway.pinning import NoSource, Pinner
+from services.gateway.records.wiring import open_exchange
 from services.gateway.settings import Settings
 from zarathustra.chain.deployments.deployment import load_record
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.core.reasons import Reason
-from zarathustra.runtime.lifecycle import Runtime, serve
+from zarathustra.runtime.lifecycle import Job, Runtime, serve
 from zarathustra.runtime.probes import Probe, run_probe_loop
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.runtime.rpc_nodes import open_nodes
@@ -28,6 +30,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
     async with (
         open_nodes(settings.eth_rpc_urls, record, runtime.metrics) as rpc,
         Fetcher(list_endpoints(settings.ipfs_api_url)) as artefacts,
+        AsyncExitStack() as stack,
     ):
         deployment = record.deployment
         writer = Writer(settings.ipfs_api_url, source=NoSource())
@@ -51,13 +54,17 @@ async def start(settings: Settings, runtime: Runtime) -> None:
             "chain": Probe(tasks.fetch_block_number, Reason.RPC_UNREACHABLE),
             "store": Probe(artefacts.probe, Reason.UNAVAILABLE),
         }
-        await serve(
-            runtime,
-            settings.http_listen,
-            {"pins": pinner.run, "probes": lambda: run_probe_loop(probes, runtime)},
-            box.build_routes(),
-            middlewares=[build_middleware(runtime.metrics)],
-        )
+        jobs: dict[str, Job] = {"pins": pinner.run, "probes": lambda: run_probe_loop(probes, runtime)}
+        routes = box.build_routes()
+        if settings.operators:
+            header = settings.client_address_header
+            exchange = await stack.enter_async_context(
+                open_exchange(
+                    settings, runtime, rpc, deployment, artefacts=artefacts, writer=writer, address_header=header
+                )
+            )
+            jobs, routes = jobs | exchange.jobs, routes + exchange.routes
+        await serve(runtime, settings.http_listen, jobs, routes, middlewares=[build_middleware(runtime.metrics)])
 
 
 def build_quotas(settings: Settings) -> Quotas:

@@ -18,7 +18,8 @@ class RecordSettings(BusSettings):
         default="",
     )
     operators: tuple[Address, ...] = setting(
-        "signing addresses of the operators that publish this gateway's URL", default=()
+        "signing addresses of the operators that publish this gateway's URL; without them it only takes uploads",
+        default=(),
     )
     peer_networks: tuple[str, ...] = setting(
         "private address ranges (CIDR) in which peers may be; also allows plain HTTP", default=()
@@ -26,15 +27,12 @@ class RecordSettings(BusSettings):
     poll_seconds: float = setting("interval between polls for the chain head; shorter when a block is due", default=2.0)
 
     def list_contradictions(self) -> list[str]:
-        """Return error messages for a broker without operators, and for a malformed address range."""
-        problems = []
-        if self.kafka_bootstrap_servers and not self.operators:
-            problems.append("OPERATORS is missing: peers poll a gateway only if it names an operator")
+        """Return an error message for a malformed address range."""
         try:
             self.parse_peer_networks()
         except ValueError as error:
-            problems.append(f"PEER_NETWORKS needs ranges such as 10.0.0.0/8: {error}")
-        return problems
+            return [f"PEER_NETWORKS needs ranges such as 10.0.0.0/8: {error}"]
+        return []
 
     def parse_peer_networks(self) -> list[IpNetwork]:
         return [ip_network(text) for text in self.peer_networks]

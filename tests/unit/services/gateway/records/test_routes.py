@@ -113,11 +113,7 @@ async def test_bad_parameter_is_named_in_the_refusal(name: str, value: str) -> N
     assert json.loads(refused.text or "")["detail"].lower().startswith(name)
 
 
-@pytest.mark.parametrize(
-    "environ, message",
-    [({"KAFKA_BOOTSTRAP_SERVERS": "kafka:9092"}, "OPERATORS is missing"), ({"PEER_NETWORKS": "lan"}, "PEER_NETWORKS")],
-)
-def test_incomplete_settings_are_rejected(environ: dict[str, str], message: str) -> None:
-    assert load_settings(RecordSettings, {}).operators == ()
-    with pytest.raises(Invalid, match=message):
-        load_settings(RecordSettings, environ)
+def test_malformed_address_range_is_rejected() -> None:
+    assert load_settings(RecordSettings, {"PEER_NETWORKS": "10.0.0.0/8, ::1"}).parse_peer_networks()
+    with pytest.raises(Invalid, match="PEER_NETWORKS needs ranges"):
+        load_settings(RecordSettings, {"PEER_NETWORKS": "lan"})

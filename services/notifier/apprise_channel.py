@@ -1,22 +1,17 @@
 """E-mail and chat notification channels, implemented with Apprise."""
 
-import asyncio
-import json
-import os
-import sys
 from collections.abc import Sequence
 from typing import Final
 
-from services.notifier.announce import BAD_URL, NO_APPRISE
 from services.notifier.outbox import Message
 from services.notifier.rules import Channel
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.runtime.notifications.announce import BAD_URL, NO_APPRISE
+from zarathustra.runtime.notifications.apprise_process import TIMEOUT_SECONDS, run_apprise
 from zarathustra.starter_kit.install_source import build_install_hint
 
-TIMEOUT_SECONDS: Final = 60.0
 MAX_TEXT: Final = 3_000  # characters; chat services truncate or reject longer messages
-PASSED_ON: Final = ("PATH", "PYTHONPATH", "HOME", "LANG")  # no secrets, and no proxy that would bypass the SSRF guard
 
 
 class AppriseChannel:
@@ -38,26 +33,12 @@ class AppriseChannel:
         await self._run_apprise(join_texts([one.text for one in shown]))
 
     async def _run_apprise(self, text: str) -> None:
-        request = {"url": self._channel.url.reveal(), "text": text, "may_be_private": self._may_be_private}
-        process = await asyncio.create_subprocess_exec(
-            sys.executable,
-            "-m",
-            "services.notifier.announce",
-            env={name: os.environ[name] for name in PASSED_ON if name in os.environ},
-            stdin=asyncio.subprocess.PIPE,
-            stdout=asyncio.subprocess.DEVNULL,
-            stderr=asyncio.subprocess.DEVNULL,  # Apprise logs URLs there, including their tokens
-        )
+        url, seconds = self._channel.url.reveal(), self._timeout_seconds
         try:
-            async with asyncio.timeout(self._timeout_seconds):
-                await process.communicate(json.dumps(request).encode())
+            status = await run_apprise(url, text, may_be_private=self._may_be_private, timeout_seconds=seconds)
         except TimeoutError as error:
             raise Retry(Reason.WEBHOOK_FAILED, "service did not answer", channel=self._channel.name) from error
-        finally:
-            if process.returncode is None:
-                process.kill()
-                await process.wait()
-        self._check_exit_status(process.returncode)
+        self._check_exit_status(status)
 
     def _check_exit_status(self, status: int | None) -> None:
         place = f"channels.{self._channel.name}.url"

@@ -1,7 +1,6 @@
 """The notifier's Kafka handlers, which log every event, send important ones to the webhook and apply the rules."""
 
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass
 from typing import Any, Final
 from uuid import UUID
 
@@ -13,6 +12,7 @@ from zarathustra.core.events import chain_record_id
 from zarathustra.core.messages import message_record_id
 from zarathustra.core.types import OperatorId
 from zarathustra.runtime.lifecycle import now_ms
+from zarathustra.runtime.notifications.webhook import Notification as Notification  # noqa: PLC0414  (released here)
 from zarathustra.runtime.rate_limits.dead_letters import DeadLetterQuota
 from zarathustra.runtime.records import read_chain_event, read_message
 from zarathustra.telemetry.log import get_logger
@@ -61,21 +61,6 @@ MAX_REMEMBERED: Final = 10_000  # deduplication, as anyone can replay an operato
 # redelivers everything, while a receiver cannot remember every id forever.
 TELLING_MS: Final = 7 * 86_400_000
 FIRST_MS: Final = 1_735_689_600_000  # 2025: no network is older, so an earlier timestamp is meaningless
-
-
-@dataclass(frozen=True)
-class Notification:
-    """An event as it is sent to a webhook receiver, which deduplicates by `id`.
-
-    The id is computed from the content, because the record's `id` header is unsigned. An attacker could copy another
-    record's id into its own, and receivers would then drop the real one.
-    """
-
-    id: str
-    type: str
-    is_retracted: bool
-    data: dict[str, Any]
-
 
 Deliver = Callable[[Notification], Awaitable[None]]
 Hear = Callable[[Notification, events.Fact | messages.Message, int], Awaitable[None]]

@@ -16,7 +16,6 @@ from services.notifier.rules import Channel, load_rules
 from services.notifier.settings import Settings
 from services.notifier.subjects import Subjects
 from services.notifier.tokens import FetchToken
-from services.notifier.webhook import Webhook
 from zarathustra.chain.deployments.deployment import load_deployment
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.token_reader import TokenReader
@@ -28,6 +27,7 @@ from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings
 from zarathustra.runtime.consumer_loop.routes import Route, Routes, lane_by_key
 from zarathustra.runtime.consumer_loop.service import Bus, build_consumer_loop, open_kafka
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
+from zarathustra.runtime.notifications.webhook import Webhook
 from zarathustra.runtime.probes import Probe, probe_bus, run_probe_loop
 from zarathustra.runtime.settings import Secret
 from zarathustra.runtime.web.connector import build_guarded_connector

@@ -8,6 +8,7 @@ RENAMED: Final[dict[str, str]] = {
     "services.aggregator.wiring.note_recovery": "services.aggregator.wiring.watch_recovery",
     "services.gateway.handlers.DropBox": "services.gateway.handlers.UploadService",
     "services.evaluator.wiring.keep_ready": "services.evaluator.wiring.keep_workers_running",
+    "services.notifier.apprise_channel.PASSED_ON": "zarathustra.runtime.notifications.apprise_process.PASSED_ON",
     "services.notifier.apprise_channel.PeopleChannel": "services.notifier.apprise_channel.AppriseChannel",
     "services.notifier.apprise_channel.put_rare_first": "services.notifier.apprise_channel.interleave_by_type",
     "services.notifier.dispatch.Courier": "services.notifier.dispatch.OutboxSender",

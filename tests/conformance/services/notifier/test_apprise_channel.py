@@ -10,7 +10,6 @@ import psutil
 import pytest
 from aiohttp import web
 
-from services.notifier.announce import BAD_URL, NO_APPRISE, REFUSED, announce
 from services.notifier.apprise_channel import MAX_TEXT, AppriseChannel, join_texts
 from services.notifier.handlers import Notification
 from services.notifier.outbox import Message
@@ -19,6 +18,7 @@ from tests.kit.waiting import within
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.http import serve_http
+from zarathustra.runtime.notifications.announce import BAD_URL, NO_APPRISE, REFUSED, announce
 from zarathustra.runtime.settings import Secret
 
 MESSAGE = Message(Notification("1", "Test", is_retracted=False, data={}), "Submission 2 is settled: IMPROVED. ✓")

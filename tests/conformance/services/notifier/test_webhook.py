@@ -18,7 +18,6 @@ import pytest
 from aiohttp import web
 
 from services.notifier.handlers import Notification
-from services.notifier.webhook import Webhook
 from tests.kit.store.hostile import (
     Behaviour,
     cut_short,
@@ -32,6 +31,7 @@ from tests.kit.waiting import within
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.http import serve_http
+from zarathustra.runtime.notifications.webhook import Webhook
 from zarathustra.runtime.settings import Secret
 
 KEY = bytes(range(32))

@@ -5,7 +5,7 @@ from typing import Any
 import apprise
 import pytest
 
-from services.notifier.announce import refuse_private_addresses, split_long_texts
+from zarathustra.runtime.notifications.announce import refuse_private_addresses, split_long_texts
 
 
 @pytest.mark.parametrize(

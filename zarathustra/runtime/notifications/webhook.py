@@ -9,11 +9,11 @@ import hashlib
 import hmac
 import json
 from collections.abc import Callable
+from typing import Any
 from urllib.parse import urlsplit
 
 import aiohttp
 
-from services.notifier.handlers import Notification
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.settings import Secret
@@ -21,6 +21,20 @@ from zarathustra.runtime.settings import Secret
 SECRET_PREFIX = "whsec_"  # noqa: S105  the specification's prefix, not a secret
 MIN_SECRET_BYTES = 24
 TIMEOUT_SECONDS = 10.0
+
+
+@dataclasses.dataclass(frozen=True)
+class Notification:
+    """An event as it is sent to a webhook receiver, which deduplicates by `id`.
+
+    The id is computed from the content, because the record's `id` header is unsigned. An attacker could copy another
+    record's id into its own, and receivers would then drop the real one.
+    """
+
+    id: str
+    type: str
+    is_retracted: bool
+    data: dict[str, Any]
 
 
 class Webhook:

@@ -1,6 +1,6 @@
 """Subprocess that sends one message to one Apprise URL.
 
-    echo '{"url": "slack://…", "text": "…", "may_be_private": false}' | python -m services.notifier.announce
+It reads `{"url": "slack://…", "title": "…", "text": "…", "may_be_private": false}` from its standard input.
 
 Apprise follows redirects and has no way to restrict where it connects. In a separate process, an audit hook can check
 every connection (an SSRF guard), and the parent can kill it on a timeout.
@@ -30,7 +30,8 @@ def announce(request: Mapping[str, Any]) -> int:
     channel = apprise.Apprise()
     if not channel.add(split_long_texts(request["url"])):
         return BAD_URL
-    if request["text"] and not channel.notify(body=request["text"], body_format=apprise.NotifyFormat.TEXT):
+    text, title = request["text"], request.get("title", "")
+    if text and not channel.notify(body=text, title=title, body_format=apprise.NotifyFormat.TEXT):
         return REFUSED
     return 0
 

@@ -102,7 +102,7 @@ class Notifier:
         event = value.event if isinstance(value, events.Retracted) else value
         is_retracted = isinstance(value, events.Retracted)
         notification = _build_notification(chain_record_id(value), event.fact, is_retracted=is_retracted)
-        await self._report(notification, event.fact, _read_time(delivery), is_trusted=True)
+        await self._report(notification, event.fact, read_time(delivery), is_trusted=True)
         return ()
 
     async def on_certificate(self, delivery: Delivery) -> Sequence[Record]:
@@ -116,7 +116,7 @@ class Notifier:
         sender, message = read_message(delivery, self._domain)
         notification = _build_notification(message_record_id(message, delivery.record.value), message)
         if notification.id not in self._told_messages:
-            await self._report(notification, message, _read_time(delivery), is_trusted=sender in self._trusted)
+            await self._report(notification, message, read_time(delivery), is_trusted=sender in self._trusted)
             self._told_messages[notification.id] = None
         return ()
 
@@ -142,7 +142,7 @@ def _build_notification(
     return Notification(str(record_id), type(fact).__name__, is_retracted, to_json_value(fact))
 
 
-def _read_time(delivery: Delivery) -> int:
+def read_time(delivery: Delivery) -> int:
     """Return the time in a record's unsigned `time` header, or 0 if it is missing or malformed."""
     text = delivery.record.headers.get(Header.TIME, b"")
     return int(text) if text.isdigit() and len(text) <= MAX_TIME_DIGITS else 0

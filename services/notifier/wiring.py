@@ -3,6 +3,7 @@
 import time
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, closing
+from functools import partial
 from uuid import uuid4
 
 import aiohttp
@@ -10,12 +11,15 @@ import aiohttp
 from services.notifier.apprise_channel import AppriseChannel
 from services.notifier.dispatch import NotificationDispatcher, OutboxSender, Send, run_reminder_loop
 from services.notifier.handlers import TOLD_FACTS, Deliver, Hear, Notification, Notifier
+from services.notifier.history import IterHistory, restore_history
 from services.notifier.message_texts import NAMES, REMINDER_NAMES
 from services.notifier.outbox import File, Message, Outbox, open_file
 from services.notifier.rules import Channel, load_rules
 from services.notifier.settings import Settings
 from services.notifier.subjects import Subjects
 from services.notifier.tokens import FetchToken
+from services.notifier.webhook import Webhook
+from zarathustra.bus.kafka.reading import iter_topic
 from zarathustra.chain.deployments.deployment import load_deployment
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.token_reader import TokenReader
@@ -41,10 +45,11 @@ async def start(settings: Settings, runtime: Runtime) -> None:
     """Run the notifier until it is stopped."""
     deployment = load_deployment(settings.deployment_file)
     domain = Domain(deployment.chain_id, deployment.attestation_center)
+    iter_history = partial(iter_topic, settings.bus_access, Topic.CHAIN_EVENTS)
     async with (
         open_webhook(settings) as deliver,
         open_tokens(settings, deployment.chain_id) as fetch_token,
-        open_rules(settings, runtime, fetch_token) as (hear, couriers),
+        open_rules(settings, runtime, fetch_token, iter_history) as (hear, couriers),
         open_kafka(settings, runtime, group=settings.group, topics=TOPICS) as bus,
     ):
         jobs = {**build_jobs(settings, runtime, bus, deliver, domain, hear), **couriers}
@@ -91,11 +96,11 @@ async def open_tokens(settings: Settings, chain_id: int) -> AsyncIterator[FetchT
 
 @asynccontextmanager
 async def open_rules(
-    settings: Settings, runtime: Runtime, fetch_token: FetchToken | None = None
+    settings: Settings, runtime: Runtime, fetch_token: FetchToken | None = None, iter_history: IterHistory | None = None
 ) -> AsyncIterator[tuple[Hear | None, Mapping[str, Job]]]:
     """Load the rules and open the outbox. Yield the event callback and the delivery jobs.
 
-    Raises Invalid(BAD_SETTING).
+    A new file is filled from `iter_history` first. Raises Invalid(BAD_SETTING), and Retry if that fails.
     """
     if settings.rules_file is None:
         yield None, {}
@@ -105,6 +110,8 @@ async def open_rules(
         channels = {name: await open_channel(settings, session, one) for name, one in rules.channels.items()}
         with closing(open_file(settings.outbox_file)) as connection:
             outbox, subjects = Outbox(connection), Subjects(connection)
+            if iter_history is not None:
+                await restore_history(connection, subjects, iter_history)
             dispatcher = NotificationDispatcher(
                 rules, outbox, subjects, portal_url=settings.portal_url, now_ms=runtime.now_ms, fetch_token=fetch_token
             )

@@ -1,6 +1,6 @@
 """Tests for competition reminders: who receives each one, when, and how often."""
 
-from collections.abc import Iterator
+from collections.abc import AsyncIterator, Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -9,6 +9,7 @@ import pytest
 
 from services.notifier.dispatch import CATCH_UP_MS, NotificationDispatcher
 from services.notifier.handlers import Notification
+from services.notifier.history import restore_history
 from services.notifier.message_texts import REMINDER_NAMES
 from services.notifier.outbox import Outbox, open_file
 from services.notifier.reminders import DAY_S, INDEXING_S, RELEASE_DAYS
@@ -16,7 +17,9 @@ from services.notifier.rules import Channel, Rule, Rules
 from services.notifier.subjects import Subjects
 from services.notifier.tokens import FetchToken
 from services.notifier.wiring import TOLD_NAMES
+from tests.kit.bus.records import deliver
 from tests.kit.chain.projects import build_params
+from zarathustra.bus.records import Delivery, Header, Record
 from zarathustra.core import events
 from zarathustra.core.competition import Ending, Phase
 from zarathustra.core.errors import Retry
@@ -24,8 +27,19 @@ from zarathustra.core.events import Fact
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, Micro, ProjectId, SubmissionIndex, TaskId, Wei
+from zarathustra.core.types import (
+    Address,
+    BlockHash,
+    BlockNumber,
+    Micro,
+    ProjectId,
+    SubmissionIndex,
+    TaskId,
+    Topic,
+    Wei,
+)
 from zarathustra.runtime.settings import Secret
+from zarathustra.wire.codec import encode, record_type
 
 HOUR_S = 3_600
 DEADLINE = 1_801_440_000  # 2027-02-01 00:00 UTC
@@ -124,6 +138,30 @@ def test_owner_is_reminded_of_an_unreleased_test_set_every_day(site: Site) -> No
     assert site.take(RELEASE_FROM) == [("owner", "ReleaseDue")]
     assert "`zarathustra project release-test-set 1`" in site.texts[0]
     assert [day for day in range(60) if site.take(RELEASE_FROM + day * DAY_S + 1)] == list(range(1, RELEASE_DAYS))
+
+
+async def test_lost_file_is_rebuilt_once_from_the_events_on_kafka(tmp_path: Path) -> None:
+    opened = events.CompetitionOpened(PROJECT, bytes(32), DEADLINE, RELEASE_FROM)
+    facts = (events.ProjectCreated(PROJECT, OWNER, build_params()), opened, events.ProjectClosed(PROJECT))
+    history = [events.ChainEvent(1, BlockNumber(1), BlockHash(bytes(32)), bytes(32), 0, PROJECT, one) for one in facts]
+    outcomes = [Retry(Reason.BUS_UNREACHABLE, "read topic"), None]
+
+    async def iter_history() -> AsyncIterator[Delivery]:
+        yield deliver(Record(Topic.CHAIN_EVENTS, b"", b"malformed"))
+        for one in (*history, events.Retracted(history[-1])):
+            yield deliver(Record(Topic.CHAIN_EVENTS, b"", encode(one), {Header.TYPE: record_type(one).encode()}))
+        if error := outcomes.pop(0):  # a third read fails the test
+            raise error
+
+    site = Site(tmp_path / "outbox.sqlite")
+    with closing(open_file(site.path)) as file:
+        with pytest.raises(Retry):
+            await restore_history(file, Subjects(file), iter_history)
+        await restore_history(file, Subjects(file), iter_history)
+        await restore_history(file, Subjects(file), iter_history)
+    with site.open():
+        assert site.take(RELEASE_FROM) == [("owner", "ReleaseDue")]
+    assert not outcomes
 
 
 @pytest.mark.parametrize("fact", [RELEASED, events.ProjectClosed(PROJECT), events.ProjectSuspended(PROJECT)], ids=repr)

@@ -3,6 +3,7 @@
     stage.py      the starting state: anvil with the contracts deployed and the operators registered
     node.py       the RPC client for that chain
     services.py   builds each service
+    sites.py      gives each operator its own broker, store and gateway
     ailments.py   faults that can be injected into a service
     net.py        one run: start and stop services, inspect the bus and the chain, wait for blocks
     run.py        opens a run and mines a block every BLOCK_S simulated seconds
@@ -125,7 +126,7 @@ class Service:
                 await asyncio.sleep(RESTART_S)
 
     def _open_lifetime(self) -> Lifetime:
-        return open_lifetime(self.name, self._net.broker, self._net.crash_plan, self.ailments)
+        return open_lifetime(self.name, self._net.get_broker(self.name), self._net.crash_plan, self.ailments)
 
 
 RunService = Callable[["Simnet", Lifetime], Coroutine[Any, Any, None]]
@@ -147,6 +148,7 @@ class Simnet:
     open_tracer: Callable[[str], Tracer] = lambda _service: SILENT  # called when a service starts
     outdated: set[int] = field(default_factory=set)  # operators that treat competitions as release 0.3.0 does
     head: BlockNumber = field(default=BlockNumber(0))
+    own_brokers: dict[int, LateBroker] = field(default_factory=dict)  # by operator; all other services share `broker`
 
     def __post_init__(self) -> None:
         self.deployment = self.stage.deployment
@@ -184,6 +186,10 @@ class Simnet:
         return build_client(self.rpc, self.deployment, key, OperatorStore(self.artefacts), poll_s=POLL_S)
 
     # the bus
+
+    def get_broker(self, service: str) -> LateBroker:
+        """Return the broker of a service's site."""
+        return next((one for number, one in self.own_brokers.items() if service.endswith(f"-{number}")), self.broker)
 
     def read(self, topic: str) -> list[Delivery]:
         return self.broker.get_deliveries(topic)

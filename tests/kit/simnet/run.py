@@ -26,7 +26,7 @@ async def open_simnet(stage: Stage, *, crash: CrashPoint | None = None) -> Async
     with TemporaryDirectory() as directory, Node(stage.anvil.port) as node:
         await stage.reset(node)
         net = Simnet(stage, node, Path(directory), CrashPlan(), LateBroker(now_ms=now_ms))
-        net.broker.create_topics(_plan_topics(net))
+        net.broker.create_topics(plan_simnet_topics(net))
         await net.note_head()
         add_services(net)
         async with _in_background(net, crash):
@@ -53,7 +53,8 @@ async def _in_background(net: Simnet, crash: CrashPoint | None) -> AsyncIterator
             await service.crash()
 
 
-def _plan_topics(net: Simnet) -> list[TopicPlan]:
+def plan_simnet_topics(net: Simnet) -> list[TopicPlan]:
+    """Return the topics of a broker on which any of the services can run."""
     plans = plan_topics(load_catalogue(), profile=Profile.TEST, groups=net.list_groups())
     return [replace(plan, configs={**plan.configs, "max.message.bytes": _double(plan)}) for plan in plans]
 

@@ -10,7 +10,8 @@ A proposal with the wrong attempt, input or the like is dead-lettered and gets n
 its in-flight slot, if our node is behind or its performer has no free slot. An evaluation is cancelled when its task
 becomes final.
 
-The validator also reads other operators' attestations, to check their evaluation proofs.
+The validator also reads other operators' attestations, to check their evaluation proofs, and those with its own key, to
+detect a second validator that uses it.
 """
 
 from collections.abc import Sequence
@@ -19,6 +20,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from services.validator.admission import Decisions
+from services.validator.foreign_votes import ForeignVotes
 from services.validator.proofs import ProofChecker
 from zarathustra.bus.records import Delivery, Header, Record
 from zarathustra.core.decision import APPROVAL, Answer, Decision, check_duty, check_proposal, decide
@@ -97,6 +99,7 @@ class Validator:
     """Votes on proposals. At most one vote per task, attempt and input: the signer enforces this."""
 
     def __init__(self, ports: Ports, metrics: Metrics) -> None:
+        self.foreign_votes = ForeignVotes(ports.signer, ports.view, ports.clock, ports.domain, metrics)
         self._ports = ports
         self._unsettled = PerBlockLimiter()
         self._unknown = PerBlockLimiter()  # unknown tasks, each of which costs an RPC read
@@ -121,6 +124,7 @@ class Validator:
         except Retry as error:
             self._rate_limit_requeued(evaluation, error)
             raise
+        await self.foreign_votes.on_proposal(case.evaluation_hash, evaluation.input_hash, case.task, evaluation.attempt)
         known = self._decisions.find_cached_response(evaluation)
         if known is not None:
             return known
@@ -132,7 +136,7 @@ class Validator:
             return [answer.give(await say(case, decision))]
 
     async def on_attestation(self, delivery: Delivery) -> Sequence[Record]:
-        """Handle another operator's vote by checking its proof that the operator ran the evaluation itself.
+        """Check that another operator's vote proves its own evaluation, or that we signed a vote with our key.
 
         An invalid Kafka record is ignored, not retried or dead-lettered. The aggregator already reports such records,
         and skipping this check does no harm.
@@ -140,8 +144,11 @@ class Validator:
         with suppress(Invalid, Retry):
             await self._check_claimed_sender(delivery)
             sender, message = read_message(delivery, self._ports.domain)
-            if isinstance(message, AttestationSigned) and message.operator == sender != self._ports.signer.operator_id:
-                self._proofs.add_attestation(message)
+            if isinstance(message, AttestationSigned) and message.operator == sender:
+                if sender == self._ports.signer.operator_id:
+                    await self.foreign_votes.on_own_vote(message)
+                else:
+                    self._proofs.add_attestation(message)
         return ()
 
     async def judge(self, evaluation: Evaluation, proof_of_task: Cid) -> Decision:
@@ -316,6 +323,8 @@ class Validator:
         evaluation, signer = case.evaluation, self._ports.signer
         answer, reason = decision.answer, decision.reason_code
         vote = Vote(evaluation.task_id, evaluation.attempt, case.evaluation_hash, answer is Answer.APPROVE)
+        if objection := await self.foreign_votes.find_objection(vote, evaluation.input_hash):
+            return await self._abstain(case, Decision(Answer.ABSTAIN, objection))
         message = AttestationSigned(
             task_id=vote.task_id,
             attempt=vote.attempt,

@@ -24,6 +24,7 @@ from zarathustra.runtime.consumer_loop.routes import Route, Routes, no_lane
 from zarathustra.runtime.consumer_loop.service import RunLoop
 from zarathustra.runtime.lifecycle import Job, Runtime
 from zarathustra.runtime.probes import Probe
+from zarathustra.runtime.stopping import cancel_on_stop
 from zarathustra.runtime.web.web_api import serve_web_api
 from zarathustra.signing.remote import RemoteSigner
 from zarathustra.signing.signer import EcdsaSigner, LocalSigner, Signer
@@ -102,6 +103,7 @@ def build_jobs_with(
     run_loop = build_task_loop(settings, runtime, parts, routes, drain_seconds=DRAIN_SECONDS)
     jobs = build_task_jobs(runtime, parts)
     jobs["map-loop"] = lambda: run_loop(runtime.stop) if hold is None else hold(run_loop)
+    jobs["foreign-votes"] = partial(cancel_on_stop, partial(validator.foreign_votes.watch, runtime), runtime.stop)
     jobs["stake"] = partial(watch_stake, chain, signer.operator_id, runtime)
     if settings.web_api_listen is not None:
         jobs["web-api"] = partial(serve_web_api, build_routes(validator.judge), runtime, settings.web_api_listen)

@@ -10,7 +10,7 @@ from services.gateway.records.peers import Peers
 from services.gateway.records.routes import RecordRoutes
 from services.gateway.records.site import Site
 from services.gateway.records.tasks import ActiveTasks
-from services.gateway.records.wiring import Ports, build_record_jobs, run_until_stopped
+from services.gateway.records.wiring import Ports, build_record_jobs
 from tests.kit.chain.gateways import FakeGateways
 from zarathustra.core.digests import Domain
 from zarathustra.core.errors import Retry
@@ -20,6 +20,7 @@ from zarathustra.gateways.client import GatewayClient, Response
 from zarathustra.gateways.directory import Peer, fetch_directory
 from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.runtime.lifecycle import Runtime
+from zarathustra.runtime.stopping import cancel_on_stop
 
 Respond = Callable[[str, Mapping[str, str]], Awaitable[Response]]
 """A server's response to a poll, given the client's address and the query."""
@@ -53,7 +54,7 @@ class Internet:
 
         jobs = {
             "clock": partial(clock.run, runtime.stop),
-            "peers": partial(run_until_stopped, partial(peers.run, clock), runtime),
+            "peers": partial(cancel_on_stop, partial(peers.run, clock), runtime.stop),
             **build_record_jobs(site, peers, clock, ports),
         }
         self.servers[url] = respond

@@ -1,7 +1,7 @@
 """Helpers for sleeps and tasks that end early when a service's stop event is set."""
 
 import asyncio
-from collections.abc import AsyncIterator, Coroutine
+from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager, suppress
 from typing import Any
 
@@ -36,3 +36,9 @@ async def finishes_before(stopping: "asyncio.Task[bool]", work: Coroutine[Any, A
     finally:
         working.cancel()
         await asyncio.wait({working})
+
+
+async def cancel_on_stop(work: Callable[[], Coroutine[Any, Any, Any]], stop: asyncio.Event) -> None:
+    """Run a job that has nothing to drain, and cancel it when `stop` is set. Its errors propagate."""
+    async with watch(stop) as stopping:
+        await finishes_before(stopping, work())

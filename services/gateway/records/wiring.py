@@ -31,7 +31,7 @@ from zarathustra.gateways.handshake import Handshake
 from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.runtime.lifecycle import Job, Runtime
 from zarathustra.runtime.probes import probe_bus, run_probe_loop
-from zarathustra.runtime.stopping import finishes_before, watch
+from zarathustra.runtime.stopping import cancel_on_stop
 from zarathustra.store.port import ArtefactReader, ArtefactWriter
 
 Endless = Callable[[], Coroutine[Any, Any, None]]
@@ -76,7 +76,7 @@ async def open_exchange(
         peers = Peers(fetch, client, own, runtime)
         exchange = Exchange(peers, [build_handshake_route(Handshake(domain, own))])
         exchange.jobs["peer-clock"] = partial(clock.run, runtime.stop)
-        exchange.jobs["peers"] = partial(run_until_stopped, partial(peers.run, clock), runtime)
+        exchange.jobs["peers"] = partial(cancel_on_stop, partial(peers.run, clock), runtime.stop)
         if settings.kafka_bootstrap_servers:
             access, site = settings.bus_access, Site(domain, ActiveTasks(reader), runtime)
             consumer = KafkaConsumer(access, group=None, topics={*TOPICS.values()})
@@ -108,11 +108,5 @@ def build_record_jobs(site: Site, peers: Peers, clock: BlockClock, ports: Ports)
         "imported-reports": importer.store_reports,
         "imported-records": importer.write_records,
     }
-    jobs: dict[str, Job] = {name: partial(run_until_stopped, work, runtime) for name, work in endless.items()}
+    jobs: dict[str, Job] = {name: partial(cancel_on_stop, work, runtime.stop) for name, work in endless.items()}
     return jobs | {"bus-probe": partial(run_probe_loop, {"bus": probe_bus(ports.consumer)}, runtime)}
-
-
-async def run_until_stopped(work: Endless, runtime: Runtime) -> None:
-    """Run an endless job, and cancel it when the service stops. The next start repeats whatever it had not done."""
-    async with watch(runtime.stop) as stopping:
-        await finishes_before(stopping, work())

@@ -18,7 +18,6 @@ from services.notifier.rules import Channel, load_rules
 from services.notifier.settings import Settings
 from services.notifier.subjects import Subjects
 from services.notifier.tokens import FetchToken
-from services.notifier.webhook import Webhook
 from zarathustra.bus.kafka.reading import iter_topic
 from zarathustra.chain.deployments.deployment import load_deployment
 from zarathustra.chain.nodes.rpc import HttpRpc

@@ -10,8 +10,8 @@ from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.decision import compute_proof
 from zarathustra.core.messages import AttestationSigned
 from zarathustra.core.types import MAX_OPERATORS, OperatorId
+from zarathustra.gateways.directory import LISTED_SETS
 from zarathustra.operator.assessment import Assessment
-from zarathustra.operator.chain_state.view import LISTED_SETS
 from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
 

@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping
 
-from services.gateway.pinning import KEPT_BLOCKS
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.holdout import HoldoutReader
 from zarathustra.chain.nodes.rpc import Rpc
@@ -13,6 +12,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.keccak import keccak
 from zarathustra.core.project import Project, ProjectStatus
+from zarathustra.core.project_history import KEPT_BLOCKS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO32, Cid, ProjectId
 from zarathustra.formats.evaluators.holdout import find_test_set_cid
@@ -30,6 +30,9 @@ class Competitions:
         self._holdout = HoldoutReader(rpc, deployment)
         self._deployment = deployment
         self._artefacts = artefacts
+
+    async def fetch_is_competition(self, project_id: ProjectId) -> bool:
+        return (await self._holdout.fetch_competition(project_id)).phase is not Phase.NONE
 
     async def fetch_releasable(self, project_id: ProjectId, project: Project) -> Competition:
         """Return a competition whose test set is released, or could be released now.

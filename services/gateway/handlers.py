@@ -14,7 +14,7 @@ same way as operators do. Rejected files are not kept.
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection
-from contextlib import asynccontextmanager, suppress
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
 from dataclasses import asdict, dataclass
 from functools import partial
 from tempfile import TemporaryFile
@@ -45,6 +45,7 @@ from zarathustra.runtime.web.problems import (
     list_allowed,
 )
 from zarathustra.store.blocks import translate_disk_full_errors
+from zarathustra.store.cid import BlockId, parse_cid
 from zarathustra.store.pin_names import PinEnd
 from zarathustra.store.port import ArtefactReader, ArtefactWriter
 from zarathustra.store.unixfs import compute_cid
@@ -86,6 +87,33 @@ class Caller:
     model_in_turn: Cid | None
 
 
+class Receiver:
+    """Receives the bodies of all uploads, within shared limits on connections, temporary files and memory."""
+
+    def __init__(self, quotas: Quotas) -> None:
+        self.quotas = quotas
+        self._arriving = asyncio.Semaphore(MAX_ARRIVING)
+        self._reserved = asyncio.Semaphore(MAX_RESERVED)
+        self._client_slots = ConcurrencyLimiter(MAX_OF_CLIENT)
+        self._checking = asyncio.Lock()  # a file can be 288 MiB, so only one is in memory at a time
+
+    @asynccontextmanager
+    async def receive(
+        self, request: web.Request, client: str, length: int, *, is_claimant: bool = False
+    ) -> AsyncIterator[bytes]:
+        """Buffer a request body on disk, then yield its bytes. Only one body is in memory at a time."""
+        slots = self._reserved if is_claimant and self._arriving.locked() else self._arriving
+        with self._client_slots.hold(client), translate_disk_full_errors(), TemporaryFile() as file:
+            self.quotas.address_bytes.validate(client, length)
+            if slots.locked():
+                raise Retry(Reason.TOO_MANY_REQUESTS, "too many uploads are in progress")
+            async with slots:
+                await receive(request, file, length, partial(self.quotas.address_bytes.take, client))
+                async with self._checking:
+                    file.seek(0)
+                    yield await asyncio.to_thread(file.read)
+
+
 class UploadService:
     """The upload service's request handlers. It serves the projects of `owners`, or all projects if that is empty."""
 
@@ -98,17 +126,17 @@ class UploadService:
         *,
         owners: Collection[Address] = (),
         competitions: Competitions | None = None,
+        on_stored: Callable[[BlockId], Awaitable[None]] | None = None,
     ) -> None:
+        """An operator's gateway passes `on_stored`, and then takes a competition's model only in its turn."""
         self._fetch_project = fetch_project
         self._artefacts = artefacts
         self._writer = writer
         self._quotas = quotas
         self._competitions = competitions
         self._owners = owners
-        self._arriving = asyncio.Semaphore(MAX_ARRIVING)
-        self._reserved = asyncio.Semaphore(MAX_RESERVED)
-        self._client_slots = ConcurrencyLimiter(MAX_OF_CLIENT)
-        self._checking = asyncio.Lock()  # a file can be 288 MiB, so only one is in memory at a time
+        self._on_stored = on_stored
+        self.receiver = Receiver(quotas)
 
     def build_routes(self) -> list[web.RouteDef]:
         """Return the aiohttp routes of the upload API."""
@@ -138,18 +166,23 @@ class UploadService:
         competition's best claim is pinned at once, because its author's bond depends on it.
         """
         caller = await self._admit(request)
+        is_secret = await self._is_secret_until_its_turn(caller)
+        if is_secret and caller.model_in_turn is None:
+            raise Invalid(Reason.WRONG_PHASE, "a competition's model is accepted only in its turn, with cid and salt")
         architecture = await self._fetch_architecture(caller.project)
         length = validate_length(request.content_length, compute_max_parameters_bytes(architecture))
         async with self._receive(request, caller, length) as content:
             await asyncio.to_thread(validate_submission, architecture, content)
             claimed = caller.model_in_turn
             if claimed is None or claimed != await asyncio.to_thread(compute_cid, content):
+                if is_secret:
+                    raise Invalid(Reason.CID_MISMATCH, "the body is not the model whose turn it is")
                 self._quotas.project_bytes.take(str(caller.project_id), len(content))
             cid = await self._writer.add(content, is_pinned=False)
         if cid == claimed and self._competitions is not None:
             with suppress(Retry):  # the file is stored, and `pinning` tries again after the reveal
                 await self._writer.pin(cid, end=self._competitions.fetch_pin_expiry(caller.project))
-        return web.json_response({"cid": cid}, status=201)
+        return await self._respond(cid)
 
     async def on_test_set(self, request: web.Request) -> web.Response:
         """Store and pin a competition's test set, after checking it against the hash that the owner published.
@@ -165,7 +198,7 @@ class UploadService:
             cid = await asyncio.to_thread(compute_cid, content)
             await self._competitions.validate_test_set(caller.project, competition, cid)
             await self._pin_test_set(cid, content, self._competitions.fetch_pin_expiry(caller.project))
-        return web.json_response({"cid": cid}, status=201)
+        return await self._respond(cid)
 
     async def on_metadata(self, request: web.Request) -> web.Response:
         """Validate and store a project's new metadata file. It is pinned once its CID is set on chain."""
@@ -174,7 +207,7 @@ class UploadService:
         async with self._receive(request, caller, length) as content:
             parse_metadata(content)
             cid = await self._writer.add(content, is_pinned=False)
-        return web.json_response({"cid": cid}, status=201)
+        return await self._respond(cid)
 
     async def _admit(self, request: web.Request) -> Caller:
         """Rate-limit a request and look up its project. Raises Invalid(NOT_FOUND) unless the project is served here."""
@@ -194,20 +227,19 @@ class UploadService:
         raw = await self._artefacts.fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
         return parse_any_architecture(raw)
 
-    @asynccontextmanager
-    async def _receive(self, request: web.Request, caller: Caller, length: int) -> AsyncIterator[bytes]:
-        """Buffer a request body on disk, then yield its bytes. Only one body is in memory at a time."""
-        is_reserved = caller.model_in_turn is not None and self._arriving.locked()
-        slots = self._reserved if is_reserved else self._arriving
-        with self._client_slots.hold(caller.client), translate_disk_full_errors(), TemporaryFile() as file:
-            self._quotas.address_bytes.validate(caller.client, length)
-            if slots.locked():
-                raise Retry(Reason.TOO_MANY_REQUESTS, "too many uploads are in progress")
-            async with slots:
-                await receive(request, file, length, partial(self._quotas.address_bytes.take, caller.client))
-                async with self._checking:
-                    file.seek(0)
-                    yield await asyncio.to_thread(file.read)
+    def _receive(self, request: web.Request, caller: Caller, length: int) -> AbstractAsyncContextManager[bytes]:
+        return self.receiver.receive(request, caller.client, length, is_claimant=caller.model_in_turn is not None)
+
+    async def _is_secret_until_its_turn(self, caller: Caller) -> bool:
+        """Return whether the project is a competition, and this is the gateway of an operator, who may be a rival."""
+        if self._on_stored is None or self._competitions is None:
+            return False
+        return caller.model_in_turn is not None or await self._competitions.fetch_is_competition(caller.project_id)
+
+    async def _respond(self, cid: Cid) -> web.Response:
+        if self._on_stored is not None:
+            await self._on_stored(parse_cid(cid))
+        return web.json_response({"cid": cid}, status=201)
 
     async def _pin_test_set(self, cid: Cid, content: bytes, end: PinEnd) -> None:
         try:
@@ -278,7 +310,7 @@ def build_middleware(metrics: Metrics) -> Middleware:
         except web.HTTPException as error:
             response = _problem_response(describe_routing_error(error, request.method))
             response.headers.update(list_allowed(error))
-        if request.path.startswith(API):
+        if request.path.startswith((API, "/ipfs/")) and not response.prepared:
             response.headers["Access-Control-Allow-Origin"] = "*"  # portal pages upload here; there are no logins
         return response
 

@@ -9,6 +9,7 @@ from typing import Final
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import MetadataChanged, SubmissionRevealed
+from zarathustra.core.project_history import KEPT_BLOCKS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.timeline import Seen
 from zarathustra.core.types import BlockNumber, ProjectId
@@ -24,7 +25,6 @@ LATE_BLOCKS: Final = 128  # rescanned, as a reorg can move a reveal and an uploa
 # A briefly unavailable store looks like one that lacks the file. Missing files are therefore retried after 1, 2, 4, …
 # passes, for longer than a store keeps unpinned files.
 LAST_PASSES: Final = 1_024
-KEPT_BLOCKS: Final = 201_600  # four weeks of 12 s blocks: time to evaluate the last entries and download the winner
 
 FindReveals = Callable[[BlockNumber], Awaitable[Sequence[Seen]]]
 """Return the reveals and metadata changes from a block on. Raises Retry when no node answers."""

@@ -1,18 +1,29 @@
-"""Builds and starts the upload service: its RPC and IPFS clients, HTTP routes and pinning job."""
+"""Builds and starts the gateway. Without `OPERATORS` it is a plain upload service, which has no peers."""
 
-from contextlib import AsyncExitStack
+from collections.abc import Mapping
+from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
+from aiohttp import web
+
 from services.gateway.competitions import Competitions
+from services.gateway.files.catalog import ChainCatalog
+from services.gateway.files.private import OwnFiles
+from services.gateway.files.public import PublicFiles
+from services.gateway.files.wiring import open_replicator
 from services.gateway.handlers import Quotas, UploadService, build_middleware
 from services.gateway.pinning import NoSource, Pinner
-from services.gateway.records.wiring import open_exchange
+from services.gateway.records.wiring import open_exchange, run_until_stopped
 from services.gateway.settings import Settings
 from zarathustra.chain.deployments.deployment import load_record
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.market import MarketReader
+from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.port import Deployment
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.core.reasons import Reason
+from zarathustra.runtime.http import MAX_BODY_BYTES, serve_http
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
 from zarathustra.runtime.probes import Probe, run_probe_loop
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
@@ -24,47 +35,85 @@ from zarathustra.store.writer import Writer
 HOUR: Final = 3_600.0
 
 
+@dataclass(frozen=True)
+class Clients:
+    """The open clients of the operator's RPC nodes and store."""
+
+    rpc: Rpc
+    deployment: Deployment
+    artefacts: Fetcher
+    writer: Writer
+
+
 async def start(settings: Settings, runtime: Runtime) -> None:
-    """Run the upload service until it is stopped."""
+    """Run the gateway until it is stopped."""
     record = load_record(settings.deployment_file)
     async with (
         open_nodes(settings.eth_rpc_urls, record, runtime.metrics) as rpc,
         Fetcher(list_endpoints(settings.ipfs_api_url)) as artefacts,
-        AsyncExitStack() as stack,
     ):
-        deployment = record.deployment
-        writer = Writer(settings.ipfs_api_url, source=NoSource())
-        market = MarketReader(rpc, deployment)
-        quotas, competitions = build_quotas(settings), Competitions(rpc, deployment, artefacts)
-        box = UploadService(
-            market.fetch_project, artefacts, writer, quotas, competitions=competitions, owners=settings.owners
-        )
-        tasks = ChainTaskReader(rpc, deployment)
-        pinner = Pinner(
-            EventSearch(rpc, deployment).find_named_files,
-            writer,
-            runtime,
-            fetch_head=tasks.fetch_block_number,
-            fetch_project=market.fetch_stored_project,
-            chain_id=deployment.chain_id,
-            probe_store=artefacts.probe,
-            first=deployment.deployed_at,
-        )
+        clients = Clients(rpc, record.deployment, artefacts, Writer(settings.ipfs_api_url, source=NoSource()))
         probes = {
-            "chain": Probe(tasks.fetch_block_number, Reason.RPC_UNREACHABLE),
+            "chain": Probe(ChainTaskReader(rpc, record.deployment).fetch_block_number, Reason.RPC_UNREACHABLE),
             "store": Probe(artefacts.probe, Reason.UNAVAILABLE),
         }
-        jobs: dict[str, Job] = {"pins": pinner.run, "probes": lambda: run_probe_loop(probes, runtime)}
-        routes = box.build_routes()
-        if settings.operators:
-            header = settings.client_address_header
-            exchange = await stack.enter_async_context(
-                open_exchange(
-                    settings, runtime, rpc, deployment, artefacts=artefacts, writer=writer, address_header=header
-                )
-            )
-            jobs, routes = jobs | exchange.jobs, routes + exchange.routes
-        await serve(runtime, settings.http_listen, jobs, routes, middlewares=[build_middleware(runtime.metrics)])
+        run = run_gateway if settings.operators else run_upload_service
+        await run(settings, runtime, clients, {"probes": partial(run_probe_loop, probes, runtime)})
+
+
+async def run_gateway(settings: Settings, runtime: Runtime, clients: Clients, jobs: Mapping[str, Job]) -> None:
+    """Serve peers and users on the public port, and the operator's own services on the private one."""
+    rpc, deployment, writer, header = clients.rpc, clients.deployment, clients.writer, settings.client_address_header
+    async with (
+        open_exchange(
+            settings, runtime, rpc, deployment, artefacts=clients.artefacts, writer=writer, address_header=header
+        ) as exchange,
+        open_replicator(
+            settings, runtime, ChainCatalog(rpc, deployment), exchange.peers, writer, chain_id=deployment.chain_id
+        ) as replicator,
+    ):
+        own = OwnFiles(replicator)
+        uploads = UploadService(
+            MarketReader(rpc, deployment).fetch_project,
+            own,
+            writer,
+            build_quotas(settings),
+            competitions=Competitions(rpc, deployment, own),
+            owners=settings.owners,
+            on_stored=replicator.note_stored,
+        )
+        limits = {"download_bytes": settings.download_bytes, "traffic_bytes": settings.traffic_bytes}
+        files = PublicFiles(replicator, uploads.receiver, writer, **limits)
+        middlewares = [build_middleware(runtime.metrics)]
+        public = web.Application(middlewares=middlewares, client_max_size=MAX_BODY_BYTES)
+        public.add_routes([*uploads.build_routes(), *files.build_routes(), *exchange.routes])
+        replicate = partial(run_until_stopped, partial(replicator.run, settings.poll_seconds), runtime)
+        jobs = {**jobs, **exchange.jobs, "files": replicate}
+        async with serve_http(public, settings.public_listen) as port:
+            runtime.log.info("Public port opened", public_port=port)
+            await serve(runtime, settings.http_listen, jobs, own.build_routes(), middlewares=middlewares)
+
+
+async def run_upload_service(settings: Settings, runtime: Runtime, clients: Clients, jobs: Mapping[str, Job]) -> None:
+    """Accept uploads into the store, and pin those that the chain names."""
+    rpc, deployment, artefacts, writer = clients.rpc, clients.deployment, clients.artefacts, clients.writer
+    market, competitions = MarketReader(rpc, deployment), Competitions(rpc, deployment, artefacts)
+    quotas = build_quotas(settings)
+    uploads = UploadService(
+        market.fetch_project, artefacts, writer, quotas, competitions=competitions, owners=settings.owners
+    )
+    pinner = Pinner(
+        EventSearch(rpc, deployment).find_named_files,
+        writer,
+        runtime,
+        fetch_head=ChainTaskReader(rpc, deployment).fetch_block_number,
+        fetch_project=market.fetch_stored_project,
+        chain_id=deployment.chain_id,
+        probe_store=artefacts.probe,
+        first=deployment.deployed_at,
+    )
+    jobs, middlewares = {**jobs, "pins": pinner.run}, [build_middleware(runtime.metrics)]
+    await serve(runtime, settings.http_listen, jobs, uploads.build_routes(), middlewares=middlewares)
 
 
 def build_quotas(settings: Settings) -> Quotas:

@@ -82,6 +82,7 @@ class Ports:
     owns: Callable[[ProjectId], bool]  # whether the project's Kafka partition is assigned to this replica
     tracer: Tracer = SILENT
     takes_unfinished: bool = True  # whether the contracts accept the result code UNFINISHED
+    has_gateway: bool = False  # whether the operator's gateway decides which files are kept
 
 
 @dataclass(frozen=True)
@@ -107,7 +108,7 @@ class Performer:
         self._places = Places() if places is None else places
         # An owner could otherwise keep its winner from being verified, by filling the slots with idle projects.
         self._competition_places = Places(share=MAX_FOLLOWED_TASKS)
-        self._inputs = InputStore(ports.writer, ports.market, ports.chain_id)
+        self._inputs = InputStore(ports.writer, ports.market, ports.chain_id, has_gateway=ports.has_gateway)
         self._origins = BoundedDict[TaskId, Origin](MAX_REMEMBERED_TASKS)
         self._running: set[asyncio.Task[None]] = set()  # one background asyncio task per tracked task
         self._deprioritized = Deprioritized(metrics)

@@ -65,6 +65,7 @@ def build_jobs(settings: Settings, runtime: Runtime, parts: Parts, signer: Ecdsa
             owns=lambda project_id: parts.bus.consumer.is_owner_of(Topic.CHAIN_EVENTS, project_key(project_id)),
             tracer=runtime.tracer,
             takes_unfinished=parts.chain.deployment.release.takes_unfinished,
+            has_gateway=settings.gateway_url is not None,
         ),
         runtime.metrics,
     )

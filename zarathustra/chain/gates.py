@@ -4,7 +4,6 @@ The market stores the gate's first response for each submission. No view functio
 we read them from events.
 """
 
-from dataclasses import dataclass
 from typing import Final, TypeVar
 
 from zarathustra.chain.abi import decode_fact_of
@@ -16,6 +15,7 @@ from zarathustra.chain.stored import StoredProject
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.events import GateNamed
 from zarathustra.core.project import ProjectStatus
+from zarathustra.core.project_history import DataNamed
 from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
 
 __all__ = ["DataNamed", "GateNamed", "GateReader"]
@@ -24,15 +24,6 @@ MAX_REMEMBERED_GATES: Final = 1_000  # the oldest are evicted; flooding the cach
 WORD: Final = 32
 
 T = TypeVar("T")
-
-
-@dataclass(frozen=True)
-class DataNamed:
-    """The event that records which test data the project owner's gate contract chose for a submission."""
-
-    project_id: ProjectId
-    index: SubmissionIndex
-    data: bytes
 
 
 class GateReader:

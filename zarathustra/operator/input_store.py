@@ -39,7 +39,9 @@ class Market(Protocol):
 class InputStore:
     """Stores the input files of evaluated tasks on our IPFS node. Methods raise Retry if a node fails."""
 
-    def __init__(self, writer: ArtefactWriter, market: Market, chain_id: int) -> None:
+    def __init__(self, writer: ArtefactWriter, market: Market, chain_id: int, *, has_gateway: bool = False) -> None:
+        """With a gateway, which pins within its budgets, only the files of a passed check are pinned here."""
+        self._has_gateway = has_gateway
         self._writer = writer
         self._market = market
         self._chain_id = chain_id
@@ -54,8 +56,9 @@ class InputStore:
         The submitted model is pinned only if it may become the champion, or losing models would fill the store. Raises
         Retry if a file that the result depends on cannot be stored, or if a test set that passed cannot be pinned.
         """
-        has_room = await self._has_room(task, assessment)
-        pin = partial(self._writer.pin, end=end) if has_room else self._writer.copy
+        is_left_to_gateway = self._has_gateway and not _is_passed_check(task, assessment)
+        has_room = is_left_to_gateway or await self._has_room(task, assessment)
+        pin = partial(self._writer.pin, end=end) if has_room and not is_left_to_gateway else self._writer.copy
         given, scores = task.input, assessment.scores
         owners = (given.architecture_cid, given.evaluator_cid, given.champion_cid, *assessment.named_cids)
         files = [(pin, cid) for cid in owners]

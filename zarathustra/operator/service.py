@@ -18,6 +18,7 @@ from zarathustra.core.types import OperatorId, Topic
 from zarathustra.operator.assessment import Assess, Assessor
 from zarathustra.operator.chain_state.seeds import SeedDeriver
 from zarathustra.operator.evaluator_client import EvaluatorClient
+from zarathustra.operator.own_gateway import OwnGateway
 from zarathustra.operator.status.membership import log_membership
 from zarathustra.operator.wiring import OperatorChain, OperatorSettings, follow_chain, open_chain
 from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings
@@ -30,6 +31,7 @@ from zarathustra.runtime.web.node_api import serve_node_api
 from zarathustra.signing.signer import LocalSigner
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
+from zarathustra.store.node import Node
 from zarathustra.store.port import ArtefactSource, ArtefactWriter
 from zarathustra.store.writer import Writer
 
@@ -41,6 +43,10 @@ class TaskServiceSettings(OperatorSettings):
     confirmations: int = setting("confirmations that the seed block needs before it is used; at least 1", default=2)
     ipfs_api_url: str = setting("the operator's own IPFS node or content store, `http://host:port`")
     ipfs_gateway_urls: tuple[str, ...] = setting("trustless IPFS gateways to use as fallbacks", default=())
+    gateway_url: str | None = setting(
+        "private port of the operator's own gateway, which fetches files from its peers, `http://host:port`",
+        default=None,
+    )
     evaluator_url: str = setting("evaluator service: `tcp:host:port` or `unix:/path`", default="tcp:127.0.0.1:9500")
     http_listen: str = setting("address of `/livez`, `/readyz` and `/metrics`")
     node_api_listen: str = setting("address of EigenLayer's AVS Node API")
@@ -91,6 +97,7 @@ async def run_role(
     async with AsyncExitStack() as stack:
         endpoints = list_endpoints(settings.ipfs_api_url, settings.ipfs_gateway_urls)
         fetcher = await stack.enter_async_context(Fetcher(endpoints))
+        artefacts, probes = await _open_artefacts(settings, fetcher, stack)
         evaluator = await stack.enter_async_context(EvaluatorClient(settings.evaluator_url))
         chain = await stack.enter_async_context(open_chain(settings, runtime))
         signer = stack.enter_context(role.open_signer(settings, chain.domain))
@@ -99,19 +106,32 @@ async def run_role(
         group = group_name(role.name, signer.operator_id)
         bus = await stack.enter_async_context(open_kafka(settings, runtime, group=group, topics=role.topics))
         assessor = Assessor(
-            fetcher, evaluator.evaluate, count_workers=lambda: evaluator.workers, draw=runtime.random.random
+            artefacts, evaluator.evaluate, count_workers=lambda: evaluator.workers, draw=runtime.random.random
         )
         assess = distort(assessor.assess)
         parts = replace(
-            assemble(settings, chain, bus, assess=assess, artefacts=fetcher),
+            assemble(settings, chain, bus, assess=assess, artefacts=artefacts),
             probes={
                 "bus": probe_bus(bus.consumer),
-                "store": Probe(fetcher.probe, Reason.UNAVAILABLE),
+                **probes,
                 "evaluator": Probe(evaluator.probe, Reason.EVALUATOR_UNREACHABLE),
             },
         )
         await stack.enter_async_context(serve_node_api(runtime, settings.node_api_listen))
         await serve(runtime, settings.http_listen, role.build_jobs(settings, runtime, parts, signer))
+
+
+async def _open_artefacts(
+    settings: TaskServiceSettings, fetcher: Fetcher, stack: AsyncExitStack
+) -> tuple[ArtefactSource, Mapping[str, Probe]]:
+    """Return the source of files, which is the operator's gateway if it has one, and the source's health checks."""
+    probes = {"store": Probe(fetcher.probe, Reason.UNAVAILABLE)}
+    if settings.gateway_url is None:
+        return fetcher, probes
+    store = await stack.enter_async_context(Node(settings.ipfs_api_url))
+    fallback = fetcher if settings.ipfs_gateway_urls else None
+    gateway = await stack.enter_async_context(OwnGateway(settings.gateway_url, store, fallback=fallback))
+    return gateway, probes | {"gateway": Probe(gateway.probe, Reason.GATEWAY_FAILED)}
 
 
 def assemble(

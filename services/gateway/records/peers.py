@@ -35,6 +35,11 @@ class Peers:
             lambda: self._is_published
         )
 
+    @property
+    def own_stake(self) -> int:
+        """The stake of this gateway's operators, as far as they have published a URL."""
+        return sum(peer.narrow(self.own).stake for peer in self.listed.peers)
+
     async def run(self, clock: BlockClock) -> None:
         """Reread the directory every few blocks. During an RPC outage, the last one stays in use."""
         head = await clock.wait_for(0)

@@ -1,0 +1,159 @@
+"""Downloads files into the operator's store, one transfer per file, and decides when a file is absent.
+
+A file is absent if nobody delivers it and two thirds of the stake say that they lack it. A transfer that makes progress
+is not absence until the second half of the task that needs the file. From then on it is, or an owner could drip its
+test set until the task expires, and so cancel its competition for free.
+"""
+
+import asyncio
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from typing import Final
+
+from services.gateway.files.inventory import Inventory
+from services.gateway.files.sources import Search, Sources
+from zarathustra.core.bounded_dict import BoundedDict
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.store.cid import BlockId
+from zarathustra.store.node import read_blocks
+from zarathustra.store.pulls import PullState
+from zarathustra.store.unixfs import FileReader
+from zarathustra.telemetry.metrics import Metrics
+
+MAX_TRANSFERS: Final = 256  # each holds a few blocks; more than a performer and a validator start
+LINGER_SECONDS: Final = 30.0  # a transfer goes on for this long after its last caller, who usually asks again
+ROUND_SECONDS: Final = 30.0  # the peers are asked again, because a faster one may have the file by now
+STALL_SECONDS: Final = 60.0  # a file is making progress if a block arrived within this time
+MIN_DRIP_SECONDS: Final = 60.0  # a transfer that began in a task's second half gets this much time
+MAX_REMEMBERED: Final = 4_096
+
+
+@dataclass
+class _Progress:
+    """When the first and the latest block of a file arrived. It outlives a transfer, which a source can break off."""
+
+    first_at: float
+    last_at: float
+
+
+class _Transfer:
+    def __init__(self, max_bytes: int) -> None:
+        self.max_bytes = max_bytes
+        self.wanted_until = 0.0
+        self.search: Search | None = None
+        self.searched_at = 0.0
+        self.was_denied = False  # in the previous round
+        self.task: asyncio.Task[PullState]
+
+    @property
+    def is_denied(self) -> bool:
+        return self.search.is_denied if self.search and self.search.is_done else self.was_denied
+
+
+class Downloads:
+    """Runs the gateway's transfers. `is_late` says whether a file's open tasks are all in their second half."""
+
+    def __init__(
+        self, inventory: Inventory, sources: Sources, metrics: Metrics, *, is_late: Callable[[BlockId], bool]
+    ) -> None:
+        self._inventory = inventory
+        self._sources = sources
+        self._is_late = is_late
+        self._transfers: dict[BlockId, _Transfer] = {}
+        self._progress = BoundedDict[BlockId, _Progress](MAX_REMEMBERED)
+        self._pulls = metrics.counter("file_pulls", "Finished transfers of files, by result.", ["result"])
+        self.traffic = metrics.counter("file_bytes", "Bytes of files sent to or received from others.", ["direction"])
+
+    async def pull(self, root: BlockId, *, max_bytes: int, seconds: float) -> PullState:
+        """Start or join the transfer of a file, and return its state when it ends or `seconds` have passed."""
+        until = _now() + seconds
+        while True:
+            transfer = self._transfers.get(root) or self._start(root, max_bytes)
+            if transfer is None:
+                return PullState.UNAVAILABLE
+            transfer.wanted_until = max(transfer.wanted_until, until + LINGER_SECONDS)
+            await asyncio.wait([transfer.task], timeout=max(0, until - _now()))
+            if not transfer.task.done():
+                return PullState.ABSENT if transfer.is_denied and self._is_dripping(root) else PullState.PENDING
+            state = PullState.UNAVAILABLE if transfer.task.cancelled() else transfer.task.result()
+            if state is not PullState.INVALID or transfer.max_bytes >= max_bytes:
+                return state
+
+    async def close(self) -> None:
+        """Cancel all transfers."""
+        tasks = [transfer.task for transfer in self._transfers.values()]
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+
+    def _start(self, root: BlockId, max_bytes: int) -> _Transfer | None:
+        if len(self._transfers) >= MAX_TRANSFERS:
+            return None
+        transfer = self._transfers[root] = _Transfer(max_bytes)
+        transfer.task = asyncio.create_task(self._run(root, transfer))
+        return transfer
+
+    async def _run(self, root: BlockId, transfer: _Transfer) -> PullState:
+        try:
+            state = await self._transfer(root, transfer)
+        finally:
+            if transfer.search is not None:
+                await transfer.search.close()
+            del self._transfers[root]
+        self._pulls.labels(result=state.value).inc()
+        return state
+
+    async def _transfer(self, root: BlockId, transfer: _Transfer) -> PullState:
+        reader = FileReader(root, max_bytes=transfer.max_bytes, keeps_content=False)
+        try:
+            if await read_blocks(reader, partial(self._find_block, root, transfer)):
+                self._progress.pop(root, None)
+                await self._inventory.add(root)
+                return PullState.STORED
+        except Invalid:
+            return PullState.INVALID
+        except Retry:  # our store is down or full
+            return PullState.UNAVAILABLE
+        self._inventory.forget(root)
+        progress = self._progress.get(root)
+        is_stalled = progress is None or _now() - progress.last_at >= STALL_SECONDS
+        is_abandoned = _now() > transfer.wanted_until
+        is_absent = transfer.is_denied and not is_abandoned and (is_stalled or self._is_dripping(root))
+        return PullState.ABSENT if is_absent else PullState.UNAVAILABLE
+
+    async def _find_block(self, root: BlockId, transfer: _Transfer, block_id: BlockId) -> bytes | None:
+        store = self._inventory.store
+        block = await store.find_block(block_id)
+        if block is not None or _now() > transfer.wanted_until:
+            return block
+        block = await self._get_search(root, transfer).find_block(block_id)
+        if block is not None:
+            await store.put_block(block_id, block)
+            self.traffic.labels(direction="received").inc(len(block))
+            self._note_progress(root)
+        return block
+
+    def _get_search(self, root: BlockId, transfer: _Transfer) -> Search:
+        """Return the current round of lookups. A finished one holds no tasks, so it can simply be replaced."""
+        old = transfer.search
+        if old is not None and not (old.is_done and _now() - transfer.searched_at >= ROUND_SECONDS):
+            return old
+        transfer.was_denied, transfer.searched_at = transfer.is_denied, _now()
+        transfer.search = Search(self._sources, root, leader=old.leader if old else None)
+        return transfer.search
+
+    def _note_progress(self, root: BlockId) -> None:
+        progress = self._progress.get(root)
+        is_new = progress is None or _now() - progress.last_at >= 2 * STALL_SECONDS
+        self._progress[root] = _Progress(_now() if progress is None or is_new else progress.first_at, _now())
+
+    def _is_dripping(self, root: BlockId) -> bool:
+        progress = self._progress.get(root)
+        if progress is None or _now() - progress.last_at >= STALL_SECONDS:
+            return False
+        return _now() - progress.first_at >= MIN_DRIP_SECONDS and self._is_late(root)
+
+
+def _now() -> float:
+    return asyncio.get_running_loop().time()

@@ -1,0 +1,175 @@
+"""Works out a project's files from its history and from the CIDs inside its files, using only the local store."""
+
+import asyncio
+from collections import deque
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from itertools import islice
+from typing import Final
+
+from services.gateway.files.inventory import MIN_FILE_BYTES, Inventory
+from zarathustra.core.bounded_dict import BoundedDict
+from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_ARTEFACT_BYTES
+from zarathustra.core.project_history import BASELINE, History, Model
+from zarathustra.core.types import ZERO32, SubmissionIndex
+from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
+from zarathustra.formats.named_file import find_named_cid, is_json_object, iter_linked_cids
+from zarathustra.store.cid import BlockId, Codec
+from zarathustra.store.node import find_block_id, read_blocks
+from zarathustra.store.unixfs import FileReader, Walk
+
+# These limit the work and the space that one project can demand for the price of its creation.
+MAX_OWNER_FILES: Final = 256
+MAX_OWNER_BYTES: Final = 1 << 30
+MAX_DEPTH: Final = 3
+MAX_DOCUMENT_BYTES: Final = 16 << 20  # the largest preprocessing file
+MAX_CACHED_DOCUMENTS: Final = 1_024
+
+
+@dataclass(frozen=True)
+class Manifest:
+    """The files of one project.
+
+    Attributes:
+        owners: The baseline, the architecture, the evaluator, the metadata, and the files that those link to.
+        test_set: A competition's released test set, if there is one.
+        models: The model, the report and any data from a gate, for each submission.
+        sizes: The bytes that each file takes from a budget. A file is missing here until its first block has arrived.
+        invalid: The files that are too large or malformed, and are never kept.
+    """
+
+    history: History
+    owners: tuple[BlockId, ...]
+    test_set: tuple[BlockId, ...]
+    models: Mapping[SubmissionIndex, tuple[BlockId, ...]]
+    sizes: Mapping[BlockId, int]
+    invalid: frozenset[BlockId]
+
+    @property
+    def roots(self) -> set[BlockId]:
+        return {*self.owners, *self.test_set, *self.list_files(self.models)}
+
+    def list_files(self, indices: Iterable[SubmissionIndex]) -> list[BlockId]:
+        """Return the files of some of the project's submissions."""
+        return [root for index in indices for root in self.models[index]]
+
+    def get_sizes(self, roots: Iterable[BlockId]) -> dict[BlockId, int]:
+        """Return the sizes of the valid ones of these files. An unknown size is 0."""
+        return {root: self.sizes.get(root, 0) for root in roots if root not in self.invalid}
+
+
+@dataclass(frozen=True)
+class _Document:
+    """The CIDs inside a file. If it is an evaluator, `data_codec` completes the digests of its test data to CIDs."""
+
+    links: tuple[BlockId, ...] = ()
+    data_codec: Codec | None = None
+
+
+class Surveyor:
+    """Builds manifests. It never uses the network, so a manifest grows as the project's files arrive."""
+
+    def __init__(self, inventory: Inventory) -> None:
+        self._inventory = inventory
+        self._documents = BoundedDict[BlockId, _Document](MAX_CACHED_DOCUMENTS)
+
+    async def survey(self, history: History, previous: Manifest | None) -> Manifest:
+        """Return a project's manifest. Sizes of evicted files come from the `previous` one. Raises Retry."""
+        known: dict[BlockId, int | None] = {**previous.sizes, **dict.fromkeys(previous.invalid)} if previous else {}
+        owners = await self._follow_links(history, known)
+        evaluator = find_block_id(history.params.evaluator_cid)
+        codec = (await self._read_document(evaluator)).data_codec if evaluator else None
+        test_set = _name_data(codec, history.test_set)
+        models = {index: _list_model_files(model, codec) for index, model in history.models.items()}
+        roots = {*owners, *test_set, *(root for files in models.values() for root in files)}
+        for root in roots.difference(owners):
+            await self._measure(root, known)
+        sizes = {root: size for root in roots if (size := known.get(root)) is not None}
+        invalid = frozenset(root for root in roots if root in known and root not in sizes)
+        return Manifest(history, owners, test_set, models, sizes, invalid)
+
+    async def _follow_links(self, history: History, sizes: dict[BlockId, int | None]) -> tuple[BlockId, ...]:
+        """List the owner's files breadth first, so that a base model and a data set come before any attachment.
+
+        The first metadata stays, because it commits to a competition's leaderboard.
+        """
+        params = history.params
+        documents = _parse(params.architecture_cid, params.evaluator_cid, history.metadata_cid, params.metadata_cid)
+        queue = deque([*((root, MAX_DEPTH) for root in _parse(history.models[BASELINE].cid))])
+        queue += [(root, 0) for root in documents]
+        seen, files, total = {root for root, _ in queue}, [], 0
+        while queue:
+            root, depth = queue.popleft()
+            size = await self._measure(root, sizes) or 0
+            if total + size > MAX_OWNER_BYTES:
+                continue
+            files.append(root)
+            total += size
+            if depth < MAX_DEPTH and len(seen) < MAX_OWNER_FILES:
+                links = [link for link in (await self._read_document(root)).links if link not in seen]
+                for link in links[: MAX_OWNER_FILES - len(seen)]:
+                    seen.add(link)
+                    queue.append((link, depth + 1))
+        return tuple(dict.fromkeys(files))
+
+    async def _measure(self, root: BlockId, sizes: dict[BlockId, int | None]) -> int | None:
+        """Record a file's size in `sizes` if the store has its first block, or None if that block is invalid."""
+        inventory = self._inventory
+        if root not in inventory.files and (block := await inventory.store.find_block(root)) is not None:
+            walk = Walk(root, max_bytes=MAX_ARTEFACT_BYTES)
+            try:
+                opened = walk.open(walk.root, block)
+            except Invalid:
+                sizes[root] = None
+                return None
+            sizes.setdefault(root, max(opened.size, MIN_FILE_BYTES))
+            if not opened.children or inventory.is_pinned(root):
+                await inventory.add(root)
+        if root in inventory.files:
+            sizes[root] = inventory.files[root].footprint
+        return sizes.get(root)
+
+    async def _read_document(self, root: BlockId) -> _Document:
+        file = self._inventory.files.get(root)
+        if root not in self._documents and file is not None and file.size <= MAX_DOCUMENT_BYTES:
+            reader = FileReader(root, max_bytes=MAX_DOCUMENT_BYTES)
+            with suppress(Invalid):
+                if file.size > MAX_ARCHITECTURE_BYTES and not is_json_object(await self._read_start(root)):
+                    self._documents[root] = _Document()
+                elif await read_blocks(reader, self._inventory.store.find_block):
+                    self._documents[root] = await asyncio.to_thread(_parse_document, reader.content())
+        return self._documents.get(root, _Document())
+
+    async def _read_start(self, root: BlockId) -> bytes:
+        walk = Walk(root, max_bytes=MAX_DOCUMENT_BYTES)
+        position = walk.root
+        while (block := await self._inventory.store.find_block(position.block_id)) is not None:
+            opened = walk.open(position, block)
+            if opened.data or not opened.children:
+                return opened.data
+            position = opened.children[0]
+        return b"{"  # unknown, so the caller must not remember that the file has no links
+
+
+def _parse_document(content: bytes) -> _Document:
+    links = tuple(dict.fromkeys(_parse(*islice(iter_linked_cids(content), MAX_OWNER_FILES))))
+    if len(content) > MAX_ARCHITECTURE_BYTES:
+        return _Document(links)
+    data = _parse(find_test_set_cid(content, ZERO32) if find_holdout(content) else find_named_cid(content) or "")
+    return _Document(links, data[0].codec if data else None)
+
+
+def _list_model_files(model: Model, data_codec: Codec | None) -> tuple[BlockId, ...]:
+    # A gate may choose its data before the reveal, and must be able to keep it secret until then.
+    return (*_parse(model.cid, model.report), *_name_data(data_codec, model.data)) if model.cid else ()
+
+
+def _name_data(codec: Codec | None, digest: bytes) -> tuple[BlockId, ...]:
+    return (BlockId(codec, digest),) if codec is not None and digest else ()
+
+
+def _parse(*cids: str) -> tuple[BlockId, ...]:
+    return tuple(filter(None, map(find_block_id, cids)))

@@ -1,0 +1,108 @@
+"""Turns the manifests of all projects into the set of files to keep. Pure, so that it can run in a thread."""
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Final
+
+from services.gateway.files.manifests import Manifest
+from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.retention import Bundle, Tier, plan_storage
+from zarathustra.core.types import BlockNumber, ProjectId
+from zarathustra.store.cid import BlockId
+
+RESERVED_BYTES: Final = MAX_DATA_BYTES  # for the test set of each competition that has not released it
+
+
+@dataclass(frozen=True)
+class Applicant:
+    """A project that competes for space.
+
+    Attributes:
+        fee: Its evaluation fee, as a multiple of the minimum fee.
+        admitted: Its files that the competitions' budget already holds. They are never evicted before its end.
+        overdraft: The bytes by which it may exceed that budget, because this gateway accepted its upload.
+    """
+
+    project_id: ProjectId
+    manifest: Manifest
+    fee: float
+    admitted: Collection[BlockId] = ()
+    overdraft: int = 0
+
+
+@dataclass(frozen=True)
+class Layout:
+    """What the store should hold and serve.
+
+    Attributes:
+        kept: The files to keep, most important first, each with one project that needs it.
+        admitted: For each competition, its files in the competitions' budget.
+        named: All files that the chain names, directly or not, with the projects that name them.
+        urgent: The files that open tasks need, with the projects of those tasks.
+    """
+
+    kept: Mapping[BlockId, ProjectId] = field(default_factory=dict)
+    admitted: Mapping[ProjectId, Collection[BlockId]] = field(default_factory=dict)
+    named: Mapping[BlockId, Sequence[ProjectId]] = field(default_factory=dict)
+    urgent: Mapping[BlockId, Sequence[ProjectId]] = field(default_factory=dict)
+    used: Mapping[Tier, int] = field(default_factory=lambda: dict.fromkeys(Tier, 0))
+    projects: Mapping[Tier, int] = field(default_factory=lambda: dict.fromkeys(Tier, 0))
+
+
+def plan_layout(applicants: Sequence[Applicant], head: BlockNumber, budgets: Mapping[Tier, int]) -> Layout:
+    """Decide which files to keep and to serve at block `head`."""
+    plan = plan_storage((bundle for applicant in applicants for bundle in _list_bundles(applicant, head)), budgets)
+    kept, admitted = dict[BlockId, ProjectId](), defaultdict[ProjectId, set[BlockId]](set)
+    projects: dict[Tier, set[ProjectId]] = {tier: set() for tier in Tier}
+    for bundle, tier in plan.kept.items():
+        for root, size in bundle.sizes.items():
+            kept.setdefault(root, bundle.project_id)
+            if size and tier is Tier.COMPETITION:
+                admitted[bundle.project_id].add(root)
+        if not bundle.is_optional:
+            projects[tier].add(bundle.project_id)
+    named = _index((one.project_id, one.manifest.roots) for one in applicants)
+    urgent = _index((one.project_id, _list_task_files(one.manifest, head)) for one in applicants)
+    return Layout(kept, dict(admitted), named, urgent, plan.used, {tier: len(ids) for tier, ids in projects.items()})
+
+
+def _list_bundles(applicant: Applicant, head: BlockNumber) -> Iterator[Bundle[BlockId]]:
+    """Split a project into bundles. Submitted models are separate, or a huge one could get its project evicted."""
+    manifest, history = applicant.manifest, applicant.manifest.history
+    tiers, pending = history.list_tiers(head), history.list_pending(head)
+    results = {*manifest.test_set, *manifest.list_files(history.archived)}.difference(manifest.owners)
+    is_competing = tiers[0] is Tier.COMPETITION
+    reserved = RESERVED_BYTES if is_competing and not history.test_set else 0
+    main = partial(Bundle, applicant.project_id, tiers=tiers, fees=applicant.fee * max(history.verdicts, bool(pending)))
+    single = partial(Bundle, applicant.project_id, fees=applicant.fee)
+    if is_competing and applicant.admitted:
+        admitted = [root for root in manifest.owners if root in applicant.admitted]
+        entered = manifest.list_files(index for index in pending if index)
+        yield main(manifest.get_sizes([*admitted, *results, *entered]), reserved=reserved, is_guaranteed=True)
+        if added := [root for root in manifest.owners if root not in applicant.admitted]:
+            yield main(manifest.get_sizes(added), overdraft=applicant.overdraft)
+    else:
+        overdraft = applicant.overdraft if is_competing else 0
+        yield main(manifest.get_sizes([*manifest.owners, *results]), reserved=reserved, overdraft=overdraft)
+        for index in filter(None, pending):
+            yield single(manifest.get_sizes(manifest.models[index]), tiers=(Tier.TASK, Tier.OPEN))
+    for index in history.list_recent(head):
+        yield single(manifest.get_sizes(manifest.models[index]), tiers=(Tier.OPEN,), is_optional=True)
+
+
+def _list_task_files(manifest: Manifest, head: BlockNumber) -> Collection[BlockId]:
+    history = manifest.history
+    pending = history.list_pending(head)
+    if not pending:
+        return ()
+    return {*manifest.owners, *manifest.test_set, *manifest.list_files([*pending, *history.archived])}
+
+
+def _index(files: Iterable[tuple[ProjectId, Collection[BlockId]]]) -> dict[BlockId, list[ProjectId]]:
+    projects: dict[BlockId, list[ProjectId]] = {}
+    for project_id, roots in files:
+        for root in roots:
+            projects.setdefault(root, []).append(project_id)
+    return projects

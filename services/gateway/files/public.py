@@ -1,0 +1,196 @@
+"""The routes for files on the gateway's public port.
+
+GET  /v1/files?bytes={n}[&competition=1]   200 if a project of that size would be accepted now
+POST /v1/files[?competition=1][?cid=…]     201 {"cid": …}; the body is one file of a project
+GET  /v1/files/{cid}                       200 {"bytes": …, "public": …} if the gateway holds the whole file
+GET  /ipfs/{cid}?format=raw                one block of a file that the chain names
+"""
+
+import asyncio
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from typing import Final
+
+from aiohttp import web
+
+from services.gateway.files.manifests import MAX_OWNER_BYTES
+from services.gateway.files.replication import Replicator
+from services.gateway.files.unpaid import KEEP_SECONDS
+from services.gateway.handlers import Receiver, parse_length, validate_length
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.limits import MAX_ARTEFACT_BYTES
+from zarathustra.core.reasons import Reason
+from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
+from zarathustra.store.cid import BlockId, parse_cid
+from zarathustra.store.fetch import PROBE_CID, RAW_BLOCK
+from zarathustra.store.node import find_block_id
+from zarathustra.store.port import ArtefactWriter
+from zarathustra.store.unixfs import compute_cid
+
+HOUR: Final = 3_600.0
+REQUESTS_PER_MINUTE: Final = 6_000  # per address; a peer that refills its store asks for many files
+MAX_SENDING: Final = 128  # blocks of at most 2 MiB; stops slow readers from filling the memory
+MAX_SENDING_TO_CLIENT: Final = 32
+MIN_CHARGE_BYTES: Final = 16 << 10  # so that the byte limits also limit the number of tiny responses
+SEND_SECONDS: Final = 20.0
+EVERYBODY: Final = "all"
+
+
+class Lane:
+    """The limits of one class of downloads. Open tasks have their own, so that other downloads cannot delay them."""
+
+    def __init__(self, address_bytes: int, total_bytes: int | None) -> None:
+        self.requests = RateLimiter(REQUESTS_PER_MINUTE)
+        self._address_bytes = RateLimiter(address_bytes, window_seconds=HOUR)
+        self._total_bytes = None if total_bytes is None else RateLimiter(total_bytes, window_seconds=HOUR)
+        self._client_slots = ConcurrencyLimiter(MAX_SENDING_TO_CLIENT)
+        self._sending = 0
+
+    @contextmanager
+    def admit(self, client: str) -> Iterator[None]:
+        """Hold a slot while a block is read and sent. Raises at once if a limit is reached."""
+        self._address_bytes.validate(client, MIN_CHARGE_BYTES)
+        if self._total_bytes is not None:
+            self._total_bytes.validate(EVERYBODY, MIN_CHARGE_BYTES)
+        if self._sending >= MAX_SENDING:
+            raise Retry(Reason.TOO_MANY_REQUESTS, "too many downloads are in progress")
+        with self._client_slots.hold(client):
+            self._sending += 1
+            try:
+                yield
+            finally:
+                self._sending -= 1
+
+    def charge(self, client: str, size: int) -> None:
+        self._address_bytes.take(client, max(size, MIN_CHARGE_BYTES))
+        if self._total_bytes is not None:
+            self._total_bytes.take(EVERYBODY, max(size, MIN_CHARGE_BYTES))
+
+
+class PublicFiles:
+    """Handlers of the public file routes. They never make the gateway ask its peers."""
+
+    def __init__(
+        self,
+        replicator: Replicator,
+        receiver: Receiver,
+        writer: ArtefactWriter,
+        *,
+        download_bytes: int,
+        traffic_bytes: int,
+    ) -> None:
+        self._replicator = replicator
+        self._inventory = replicator.site.inventory
+        self._receiver = receiver
+        self._writer = writer
+        self._urgent, self._ordinary = Lane(download_bytes, None), Lane(download_bytes, traffic_bytes)
+
+    def build_routes(self) -> list[web.RouteDef]:
+        return [
+            web.get("/v1/files", self.on_room),
+            web.post("/v1/files", self.on_upload),
+            web.get("/v1/files/{cid}", self.on_lookup),
+            web.get("/ipfs/{cid}", self.on_block, allow_head=False),
+        ]
+
+    async def on_room(self, request: web.Request) -> web.Response:
+        """Tell an owner, before it uploads and pays, whether the gateway has room for its project."""
+        client = self._admit(request, self._ordinary)
+        length = validate_length(parse_length(request), MAX_OWNER_BYTES, name="a project's files")
+        self._receiver.quotas.address_bytes.validate(client, length)
+        await self._validate_room(request, client, length)
+        return web.json_response({"max_bytes": MAX_ARTEFACT_BYTES, "keep_seconds": KEEP_SECONDS})
+
+    async def on_upload(self, request: web.Request) -> web.Response:
+        """Store a file of a project that is not paid yet or, with `?cid=`, a file that the chain names."""
+        client = self._admit(request, self._ordinary)
+        length = validate_length(request.content_length, MAX_ARTEFACT_BYTES, name="files")
+        announced = find_block_id(request.query.get("cid", ""))
+        is_named = announced is not None and self._inventory.is_public(announced)
+        if not is_named:
+            await self._validate_room(request, client, length)
+        async with self._receiver.receive(request, client, length) as content:
+            if is_named and parse_cid(await asyncio.to_thread(compute_cid, content)) != announced:
+                raise Invalid(Reason.CID_MISMATCH, "the body is not the file that `cid` names")
+            root = parse_cid(await self._writer.add(content, is_pinned=False))
+        if not is_named:
+            await self._replicator.site.unpaid.add(root, client, length, is_for_competition=_is_competition(request))
+        await self._replicator.note_stored(root)
+        return web.json_response({"cid": root.cid}, status=201)
+
+    async def on_lookup(self, request: web.Request) -> web.Response:
+        """Say whether the gateway holds a file. Peers count a 404 towards the file's absence."""
+        root = parse_cid(request.match_info["cid"])
+        self._admit(request, self._urgent if root in self._replicator.layout.urgent else self._ordinary)
+        inventory = self._inventory
+        file = await inventory.add(root) if inventory.is_pinned(root) else inventory.files.get(root)
+        if file is not None and await inventory.store.find_block(root) is None:
+            self._replicator.note_lost(root)
+            file = None
+        if file is None:
+            raise Invalid(Reason.NOT_FOUND, "the gateway does not hold this file")
+        return web.json_response({"bytes": file.size, "public": inventory.is_public(root)})
+
+    async def on_block(self, request: web.Request) -> web.StreamResponse:
+        """Serve one block of a public file, as a trustless IPFS gateway does."""
+        if request.match_info["cid"] == PROBE_CID:
+            return web.Response(content_type=RAW_BLOCK)
+        block_id = parse_cid(request.match_info["cid"])
+        if request.query.get("format") != "raw" and RAW_BLOCK not in request.headers.get("Accept", ""):
+            raise Invalid(Reason.BAD_ARGUMENT, "only blocks are served: add ?format=raw")
+        roots = self._inventory.list_public_roots(block_id)
+        if not roots:
+            self._admit(request, self._ordinary)
+            raise Invalid(Reason.NOT_FOUND, "the gateway does not serve this block")
+        lane = self._urgent if any(root in self._replicator.layout.urgent for root in roots) else self._ordinary
+        client = name_client(request, self._receiver.quotas.address_header)
+        with lane.admit(client):
+            block = await self._read_block(block_id, roots)
+            lane.charge(client, len(block))
+            self._replicator.downloads.traffic.labels(direction="sent").inc(len(block))
+            return await _send(request, block)
+
+    async def _read_block(self, block_id: BlockId, roots: list[BlockId]) -> bytes:
+        block = await self._inventory.store.find_block(block_id)
+        if block is None:
+            for root in roots:
+                self._replicator.note_lost(root)
+            raise Invalid(Reason.NOT_FOUND, "the gateway no longer holds this block")
+        return block
+
+    def _admit(self, request: web.Request, lane: Lane) -> str:
+        """Rate-limit a request, and return its client. Raises Retry while the gateway does not know what it holds."""
+        client = name_client(request, self._receiver.quotas.address_header)
+        lane.requests.take(client)
+        if not self._replicator.is_ready:
+            raise Retry(Reason.UNAVAILABLE, "the gateway is starting")
+        return client
+
+    async def _validate_room(self, request: web.Request, client: str, length: int) -> None:
+        if _is_competition(request):
+            self._replicator.validate_competition(length)
+        self._replicator.site.unpaid.validate_room(client, length)
+        await self._replicator.site.validate_room(length)
+
+
+def _is_competition(request: web.Request) -> bool:
+    flag = request.query.get("competition", "0")
+    if flag not in ("0", "1"):
+        raise Invalid(Reason.BAD_ARGUMENT, "competition must be 0 or 1")
+    return flag == "1"
+
+
+async def _send(request: web.Request, block: bytes) -> web.StreamResponse:
+    """Write a block within the caller's slot. A client that does not read it in time is disconnected."""
+    headers = {"Content-Type": RAW_BLOCK, "X-Content-Type-Options": "nosniff", "Access-Control-Allow-Origin": "*"}
+    response = web.StreamResponse(headers=headers)
+    response.content_length = len(block)
+    try:
+        with suppress(ConnectionError):
+            async with asyncio.timeout(SEND_SECONDS):
+                await response.prepare(request)
+                await response.write_eof(block)
+    except TimeoutError:
+        if request.transport is not None:
+            request.transport.abort()
+    return response

@@ -1,0 +1,287 @@
+"""Keeps the store in line with the chain: pulls and pins the files that fit the budgets, and unpins the others."""
+
+import asyncio
+import heapq
+from collections import Counter
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import Final
+
+from services.gateway.files.catalog import Catalog
+from services.gateway.files.downloads import Downloads
+from services.gateway.files.inventory import Inventory
+from services.gateway.files.manifests import Manifest, Surveyor
+from services.gateway.files.planning import RESERVED_BYTES, Applicant, Layout, plan_layout
+from services.gateway.files.sources import Sources
+from services.gateway.files.unpaid import UnpaidUploads
+from zarathustra.core.errors import Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.core.retention import Tier
+from zarathustra.core.types import BlockNumber, ProjectId
+from zarathustra.runtime.lifecycle import Runtime
+from zarathustra.store.cid import BlockId
+from zarathustra.store.pulls import PullState
+from zarathustra.store.unixfs import MAX_BLOCK_BYTES
+
+CONDITION: Final = "files"  # the name in /readyz
+COMPETITION, KEPT = "competition", "kept"  # the labels of pins
+MAX_PULLS: Final = 8
+TURN_SECONDS: Final = 60.0  # a slow file then gives way to others, and resumes later
+FAILURE_SECONDS: Final = 0.5  # limits the rate at which we ask all peers for files that nobody has
+MAX_BACKOFF_SECONDS: Final = 6 * 3_600.0
+PASS_SECONDS: Final = 0.05  # between passes, so that one pass handles a burst of changes
+REPLAN_BLOCKS: Final = 50  # projects also end without an event
+RELOAD_SECONDS: Final = 600.0  # between listings of all pins, which notice a store that has lost its data
+
+
+@dataclass(frozen=True)
+class Site:
+    """The parts of a gateway that replication works with.
+
+    `validate_room` raises Retry(STORE_FULL) if pinning that many more bytes would leave open tasks too little space.
+    """
+
+    catalog: Catalog
+    inventory: Inventory
+    unpaid: UnpaidUploads
+    sources: Sources
+    budgets: Mapping[Tier, int]
+    validate_room: Callable[[int], Awaitable[None]]
+
+
+class Replicator:
+    """The gateway's background job for files. `layout` is its latest decision on what to keep and serve."""
+
+    def __init__(self, site: Site, runtime: Runtime) -> None:
+        self.site = site
+        self.layout = Layout()
+        self.is_ready = False  # until then, the gateway must not say that it lacks a file
+        self.downloads = Downloads(site.inventory, site.sources, runtime.metrics, is_late=self._is_late)
+        self._runtime = runtime
+        self._surveyor = Surveyor(site.inventory)
+        self._manifests: dict[ProjectId, Manifest] = {}
+        self._stale: set[ProjectId] = set()  # projects of which a file has arrived
+        self._has_read_chain = False
+        self._planned_at: BlockNumber | None = None
+        self._pins_loaded_at: float | None = None
+        self._missing: dict[BlockId, ProjectId] = {}
+        self._pulls: dict[BlockId, asyncio.Task[None]] = {}
+        self._retries: dict[BlockId, tuple[float, float]] = {}  # a missing file's last delay, and its next attempt
+        self._failures = Counter[ProjectId]()
+        self._woken = asyncio.Event()
+        self._declare_metrics()
+        runtime.health.wait_for(CONDITION, "starting")
+
+    async def run(self, poll_seconds: float) -> None:
+        """Replicate files until cancelled. Outages of the RPC node and the store are waited out."""
+        next_poll = 0.0
+        try:
+            while True:
+                self._woken.clear()
+                self._runtime.note_turn(CONDITION)
+                if _now() >= next_poll:
+                    next_poll = _now() + poll_seconds
+                    await self._try("Chain not read", self._read_chain)
+                if self._has_read_chain:  # otherwise every pin would look unneeded
+                    await self._try("Files not replicated", self._run_pass)
+                await asyncio.sleep(PASS_SECONDS)
+                with suppress(TimeoutError):
+                    await asyncio.wait_for(self._woken.wait(), max(0.0, next_poll - _now()))
+        finally:
+            for pull in self._pulls.values():
+                pull.cancel()
+            await asyncio.gather(*self._pulls.values(), return_exceptions=True)
+            await self.downloads.close()
+
+    async def note_stored(self, root: BlockId) -> None:
+        """Take note of a file that has arrived in the store, so that it is served and pinned if the chain names it."""
+        await self.site.inventory.add(root)
+        self._note_change(root)
+
+    def note_lost(self, root: BlockId) -> None:
+        """Take note that the store has lost a file, and probably others."""
+        if self.site.inventory.is_pinned(root):
+            self._pins_loaded_at = None
+        self.site.inventory.forget(root)
+        self._note_change(root)
+
+    def validate_competition(self, size: int) -> None:
+        """Raise Retry(STORE_FULL) unless a new competition of this size could be kept until its end."""
+        if self.layout.used[Tier.COMPETITION] + RESERVED_BYTES + size > self.site.budgets[Tier.COMPETITION]:
+            raise Retry(Reason.STORE_FULL, "the gateway has no room for another competition of this size")
+
+    def _note_change(self, root: BlockId) -> None:
+        self._stale.update(self.layout.named.get(root, ()))
+        self._woken.set()
+
+    def _is_late(self, root: BlockId) -> bool:
+        """Return whether all tasks that need a file are in their second half. Anybody can name it in another task."""
+        catalog = self.site.catalog
+        histories = [catalog.projects.get(project_id) for project_id in self.layout.urgent.get(root, ())]
+        return bool(histories) and all(history and history.is_task_half_over(catalog.head) for history in histories)
+
+    async def _try(self, failure: str, work: Callable[[], Awaitable[None]]) -> None:
+        try:
+            await work()
+        except Retry as error:
+            self._runtime.log.warning(failure, reason=error.reason.code, error=str(error))
+
+    async def _read_chain(self) -> None:
+        while not await self.site.catalog.refresh():
+            self._runtime.note_turn(CONDITION)
+        self._has_read_chain = True
+
+    async def _run_pass(self) -> None:
+        if self._pins_loaded_at is None or _now() - self._pins_loaded_at >= RELOAD_SECONDS:
+            await self.site.inventory.load_pins()
+            if not self.is_ready:
+                await self.site.unpaid.restore()
+            self._pins_loaded_at, self._planned_at = _now(), None
+        await self._survey()
+        head = self.site.catalog.head
+        if self._planned_at is None or abs(head - self._planned_at) >= REPLAN_BLOCKS:
+            await self._plan(head)
+            await self._unpin_evicted()
+            await self._pin_kept()
+            self._planned_at = head
+        await self.site.unpaid.remove_expired()
+        self._start_pulls()
+
+    async def _survey(self) -> None:
+        """Update the manifests of the projects that have a new event or a new file."""
+        projects = self.site.catalog.projects
+        for project_id in self._manifests.keys() - projects.keys():  # a reorg
+            del self._manifests[project_id]
+            self._planned_at = None
+        for project_id, history in projects.items():
+            known = self._manifests.get(project_id)
+            has_event = known is None or (known.history is not history and known.history != history)
+            if has_event or project_id in self._stale:
+                self._runtime.note_turn(CONDITION)
+                await self._survey_project(project_id, known, has_event=has_event)
+
+    async def _survey_project(self, project_id: ProjectId, known: Manifest | None, *, has_event: bool) -> None:
+        self._stale.discard(project_id)  # first, because another file may arrive meanwhile
+        try:
+            manifest = await self._surveyor.survey(self.site.catalog.projects[project_id], known)
+        except Retry:
+            self._stale.add(project_id)
+            raise
+        self._manifests[project_id], self._planned_at = manifest, None
+        if has_event:  # which may be why a missing file now exists
+            self._failures.pop(project_id, None)
+            for root in manifest.roots:
+                self._retries.pop(root, None)
+
+    async def _plan(self, head: BlockNumber) -> None:
+        site = self.site
+        admitted = self.layout.admitted if self.is_ready else self._restore_admitted()
+        promised = {root for root, upload in site.unpaid.uploads.items() if upload.is_for_competition}
+        applicants = [
+            Applicant(
+                project_id,
+                manifest,
+                site.catalog.weigh_fee(manifest.history),
+                admitted.get(project_id, ()),
+                overdraft=0 if promised.isdisjoint(manifest.owners) else site.unpaid.budget,
+            )
+            for project_id, manifest in self._manifests.items()
+        ]
+        self.layout = await asyncio.to_thread(plan_layout, applicants, head, site.budgets)
+        site.inventory.publish(self.layout.named)
+        self.is_ready = True
+        self._runtime.health.fulfil(CONDITION)
+
+    def _restore_admitted(self) -> Mapping[ProjectId, set[BlockId]]:
+        """Read from the pins which competitions were admitted before a restart. Sharing one file is not enough."""
+        inventory, admitted = self.site.inventory, {}
+        for project_id, manifest in self._manifests.items():
+            essential = [root for root in manifest.owners[:3] if root in manifest.sizes]  # a task's own inputs
+            if all(inventory.get_label(root) == COMPETITION or inventory.is_foreign(root) for root in essential):
+                admitted[project_id] = {root for root in manifest.owners if inventory.get_label(root) == COMPETITION}
+        return admitted
+
+    async def _unpin_evicted(self) -> None:
+        inventory, unpaid = self.site.inventory, self.site.unpaid
+        for root in inventory.labels.keys() - self.layout.kept.keys():
+            async with unpaid.changing:
+                if root in unpaid.uploads:
+                    await unpaid.pin(root)
+                else:
+                    await inventory.unpin(root)
+
+    async def _pin_kept(self) -> None:
+        """Pin the files that are here, and list the missing ones."""
+        inventory, layout = self.site.inventory, self.layout
+        competing = set[BlockId]().union(*layout.admitted.values())
+        for root, size in [(root, inventory.files[root].size) for root in layout.kept if root in inventory.files]:
+            self._runtime.note_turn(CONDITION)
+            may_pin = root in competing or inventory.is_pinned(root) or await self._has_room(size)
+            if may_pin and await inventory.pin(root, COMPETITION if root in competing else KEPT):
+                self.site.unpaid.note_paid(root, is_in_competition=root in competing)
+        self._missing = {root: project_id for root, project_id in layout.kept.items() if root not in inventory.files}
+        self._retries = {root: retry for root, retry in self._retries.items() if root in self._missing}
+
+    async def _has_room(self, size: int) -> bool:
+        try:
+            await self.site.validate_room(size)
+        except Retry as error:
+            if error.reason is not Reason.STORE_FULL:
+                raise
+            self._unkept.inc()
+            return False
+        return True
+
+    def _start_pulls(self) -> None:
+        """Pull the most important missing files. Projects whose files nobody has go last, so they delay no others."""
+        for root in [root for root, pull in self._pulls.items() if pull.done()]:
+            self._pulls.pop(root).result()  # raises a bug
+        if not self.site.sources.peers.is_loaded:
+            return
+        now = _now()
+        due = [root for root in self._missing if root not in self._pulls and self._retries.get(root, (0, 0))[1] <= now]
+        for root in heapq.nsmallest(
+            MAX_PULLS - len(self._pulls), due, lambda root: self._failures[self._missing[root]]
+        ):
+            self._pulls[root] = asyncio.create_task(self._pull(root, self._missing[root]))
+            self._pulls[root].add_done_callback(lambda _: self._woken.set())
+
+    async def _pull(self, root: BlockId, project_id: ProjectId) -> None:
+        """Download a file. If its size is unknown and turns out to be large, the next plan decides on the rest."""
+        manifests = [self._manifests[one] for one in self.layout.named.get(root, ()) if one in self._manifests]
+        size = max((manifest.sizes.get(root, 0) for manifest in manifests), default=0)
+        state = PullState.UNAVAILABLE
+        with suppress(Retry):
+            if not size or await self._has_room(size):
+                state = await self.downloads.pull(root, max_bytes=size or MAX_BLOCK_BYTES, seconds=TURN_SECONDS)
+        # Also after a success, so that no mistake can make us download a file in a tight loop.
+        delay = min(2 * self._retries.get(root, (0.5, 0.0))[0], MAX_BACKOFF_SECONDS)
+        if state is PullState.STORED or (state is PullState.INVALID and not size):
+            self._retries[root] = delay, _now() + delay - 1
+            self._missing.pop(root, None)
+            self._note_change(root)
+        else:
+            self._retries[root] = delay, _now() + delay
+            self._failures[project_id] += 1
+            await asyncio.sleep(FAILURE_SECONDS)
+
+    def _declare_metrics(self) -> None:
+        metrics, site = self._runtime.metrics, self.site
+        used = metrics.gauge("kept_bytes", "Bytes that each storage budget pays for.", ["tier"])
+        budget = metrics.gauge("budget_bytes", "Size of each storage budget.", ["tier"])
+        projects = metrics.gauge("kept_projects", "Projects with files in each storage budget.", ["tier"])
+        for tier in Tier:
+            used.labels(tier=tier.value).set_function(partial(lambda tier: self.layout.used[tier], tier))
+            projects.labels(tier=tier.value).set_function(partial(lambda tier: self.layout.projects[tier], tier))
+            budget.labels(tier=tier.value).set(site.budgets[tier])
+        used.labels(tier="unpaid").set_function(lambda: site.unpaid.used)
+        budget.labels(tier="unpaid").set(site.unpaid.budget)
+        missing = metrics.gauge("missing_files", "Files that fit the budgets, but have not arrived yet.")
+        missing.set_function(lambda: len(self._missing))
+        self._unkept = metrics.counter("full_store_skips", "Times that a file fit the budgets, but not the store.")
+
+
+def _now() -> float:
+    return asyncio.get_running_loop().time()

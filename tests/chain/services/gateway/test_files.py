@@ -1,0 +1,157 @@
+"""Tests of complete gateways that exchange a competition's files, with the real contracts and stores."""
+
+import json
+from collections.abc import Collection
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from devnet.parts.anvil import Anvil
+from services.gateway.files import catalog
+from services.gateway.files.catalog import ChainCatalog
+from tests.kit.chain.anvil import mine, reorganise
+from tests.kit.chain.holdout import GUARANTEED, make_prize_params, open_competition
+from tests.kit.chain.market import IMPROVED, SALT, TestMarket, Verdict, make_params
+from tests.kit.gateway_sites import GatewaySite, open_sites
+from tests.kit.scoring.artefacts import SQUARE, square_parameters
+from tests.kit.waiting import until
+from zarathustra.chain.holdout import HoldoutContract
+from zarathustra.core.errors import Retry
+from zarathustra.core.types import ProjectId
+from zarathustra.formats.evaluators.holdout import FORMAT, MIN_ROWS
+from zarathustra.operator.own_gateway import OwnGateway
+from zarathustra.store.cid import parse_cid
+from zarathustra.store.endpoints import gateway_endpoint
+from zarathustra.store.fetch import Fetcher
+from zarathustra.store.node import Node
+from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
+from zarathustra.store.writer import Writer
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+TEST_SET, TRAINING, TOKENIZER = b"test" * CHUNK_BYTES, b"train" * CHUNK_BYTES, b"a tokenizer"
+BASELINE, MODEL, REPORT = square_parameters(noise=0.5), square_parameters(), b"a report"
+PREPROCESSING = json.dumps({"words": "w" * CHUNK_BYTES, "later": [{"tokenizer": compute_cid(TOKENIZER)}]}).encode()
+METADATA = json.dumps({"links": {"preprocessing": f"ipfs://{compute_cid(PREPROCESSING)}"}}).encode()
+EVALUATOR = json.dumps(
+    {"format": FORMAT, "holdout": {"rows": MIN_ROWS, "codec": "dag-pb"}, "data": {"cid": compute_cid(TRAINING)}}
+).encode()
+PUBLISHED = (SQUARE, EVALUATOR, BASELINE, METADATA, PREPROCESSING, TOKENIZER, TRAINING)
+SUBMISSIONS = f"/v1/projects/1/submissions?cid={compute_cid(MODEL)}&salt=0x{SALT.hex()}"
+
+
+async def wait_until_kept(site: GatewaySite, files: Collection[bytes]) -> None:
+    async def is_kept() -> bool:
+        pins = await site.list_pins()
+        return all(pins.get(cid, "").endswith("/competition") for cid in cids)
+
+    cids = list(map(compute_cid, files))
+    await until(is_kept)
+
+
+async def assert_held_in_secret(site: GatewaySite, content: bytes) -> None:
+    cid = compute_cid(content)
+    assert await site.call(f"/v1/files/{cid}") == (200, {"bytes": len(content), "public": False})
+    assert (await site.call(f"/ipfs/{cid}?format=raw"))[0] == 404
+
+
+async def test_competition_needs_no_ipfs_node_and_its_winner_outlives_a_destroyed_site(
+    market: TestMarket, anvil: Anvil, tmp_path: Path
+) -> None:
+    async with open_sites(market, anvil.url, tmp_path) as sites:
+        first, second, third = sites[:3]
+        for content in PUBLISHED:
+            assert await first.call("/v1/files?competition=1", content) == (201, {"cid": compute_cid(content)})
+        await first.collect_garbage()
+        await assert_held_in_secret(first, TRAINING)
+
+        cids = {"architecture_cid": SQUARE, "evaluator_cid": EVALUATOR, "parameters_cid": BASELINE}
+        params = make_prize_params(metadata_cid=compute_cid(METADATA), **{k: compute_cid(v) for k, v in cids.items()})
+        digest = parse_cid(compute_cid(TEST_SET)).digest
+        competition = await open_competition(market, params, digest=digest, guaranteed=GUARANTEED)
+        await competition.register(market.contributor, compute_cid(MODEL))
+        for site in sites:
+            await wait_until_kept(site, PUBLISHED)
+
+        for path, content in (("/v1/projects/1/test-set", TEST_SET), (SUBMISSIONS, MODEL)):
+            assert (await second.call(path, content))[1]["reason"] == "wrong_phase"
+        await competition.skip_to((await competition.fetch()).release_from)
+        assert (await second.call("/v1/projects/1/test-set", TEST_SET))[0] == 201
+        await assert_held_in_secret(second, TEST_SET)
+        await competition.release()
+        await competition.claim(market.contributor, compute_cid(MODEL), 40_000)
+        await competition.end_claim_period()
+        assert (await second.call("/v1/projects/1/submissions", MODEL))[1]["reason"] == "wrong_phase"
+        assert (await second.call(SUBMISSIONS, BASELINE))[1]["reason"] == "cid_mismatch"
+        assert (await second.call(SUBMISSIONS, MODEL))[0] == 201
+        await assert_held_in_secret(second, MODEL)
+
+        await competition.enter(market.contributor, compute_cid(MODEL))
+        await Writer(second.store_url, source=market.artefacts).add(REPORT, is_pinned=False)  # as a performer does
+        await market.certify(replace(IMPROVED, report_cid=compute_cid(REPORT)))
+        await HoldoutContract(market.owner, market.deployment).send_if_due("settle", ProjectId(1))
+        everything = (*PUBLISHED, TEST_SET, MODEL, REPORT)
+        await wait_until_kept(third, everything)
+
+        await first.stop()
+        await second.stop()
+        await first.start("empty")
+        await wait_until_kept(first, everything)
+        await first.stop()
+        await third.stop()
+        await first.start("empty")  # a restart without peers
+        await first.collect_garbage()
+        async with Fetcher([gateway_endpoint(first.url)]) as user:
+            assert [await user.fetch(compute_cid(one), max_bytes=len(one)) for one in everything] == list(everything)
+        assert (await first.call("/metrics"))[0] == 404
+
+
+async def test_services_get_a_file_through_their_gateway_and_learn_of_absence_only_from_enough_stake(
+    market: TestMarket, anvil: Anvil, tmp_path: Path
+) -> None:
+    async def is_absent() -> object:
+        with pytest.raises(Retry) as raised:
+            await source.prepare(compute_cid(MODEL), max_bytes=len(MODEL))
+        return raised.value.details["is_absent"]
+
+    async def is_public() -> bool:
+        return bool((await sites[1].call(f"/v1/files/{compute_cid(TRAINING)}"))[1]["public"])
+
+    no_room = dict.fromkeys(("open_bytes", "task_bytes", "competition_bytes"), 0)  # so nothing is replicated
+    async with (
+        open_sites(market, anvil.url, tmp_path, **no_room) as sites,
+        Node(sites[0].store_url) as store,
+        OwnGateway(sites[0].private_url, store) as source,
+    ):
+        status, problem = await sites[1].call("/v1/files?bytes=1&competition=1")
+        assert (status, problem["reason"]) == (503, "store_full")
+        await sites[1].call("/v1/files", TRAINING)
+        await market.owner_market.create_project(replace(make_params(), parameters_cid=compute_cid(TRAINING)))
+        await until(is_public)
+        await source.probe()
+        assert await source.fetch(compute_cid(TRAINING), max_bytes=len(TRAINING)) == TRAINING
+
+        assert await is_absent() is True
+        for site in sites[1:]:
+            await site.stop()
+        assert await is_absent() is False
+
+
+async def test_catalog_forgets_a_reorged_reveal_and_reads_old_blocks_once(
+    market: TestMarket, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(catalog, "REORG_BLOCKS", 4)
+    projects = ChainCatalog(market.rpc, market.deployment)
+    project_id = await market.owner_market.create_project(make_params())
+    await market.certify(Verdict())
+    await mine(market.rpc, 8)
+    await market.commit_and_reveal(project_id, "bafkmodel")
+    while not await projects.refresh():
+        pass
+    assert projects.projects[project_id].list_pending(projects.head) == [1]
+
+    await reorganise(market.rpc, 1)
+    assert await projects.refresh()
+    history = projects.projects[project_id]
+    assert (history.list_pending(projects.head), history.verdicts) == ([], 1)

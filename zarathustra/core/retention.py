@@ -1,0 +1,112 @@
+"""Storage policy of a gateway: which projects' files fit its budgets, and which unpaid uploads make room for others."""
+
+from collections import Counter
+from collections.abc import Collection, Hashable, Iterable, Mapping
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Generic, TypeVar
+
+from zarathustra.core.types import ProjectId
+
+F = TypeVar("F", bound=Hashable)  # a file's identifier
+
+
+class Tier(StrEnum):
+    """A part of the store with its own budget, so that one kind of project cannot displace another."""
+
+    COMPETITION = "competition"
+    TASK = "task"
+    OPEN = "open"
+    ARCHIVE = "archive"
+
+
+@dataclass(frozen=True, eq=False)
+class Bundle(Generic[F]):
+    """Files of one project that are kept or evicted together.
+
+    Attributes:
+        sizes: The size of each file.
+        tiers: The budgets that may pay for the files, in order of preference.
+        fees: The evaluation fees that were paid for them, as a multiple of the minimum fee.
+        reserved: Bytes to set aside for files that will follow.
+        overdraft: Bytes by which the bundle may exceed its first budget, because its owner was promised room.
+        is_guaranteed: The bundle was admitted earlier, and stays whatever the budget.
+        is_optional: The bundle only gets room that no other bundle needs.
+    """
+
+    project_id: ProjectId
+    sizes: Mapping[F, int]
+    tiers: tuple[Tier, ...]
+    fees: float
+    reserved: int = 0
+    overdraft: int = 0
+    is_guaranteed: bool = False
+    is_optional: bool = False
+
+    @property
+    def rank(self) -> tuple[bool, bool, float, ProjectId]:
+        """The sort key that puts the bundle with the best claim to space first. An older project wins a tie."""
+        fees_per_byte = self.fees / max(1, sum(self.sizes.values()))
+        return not self.is_guaranteed, self.is_optional, -fees_per_byte, self.project_id
+
+
+@dataclass(frozen=True)
+class Plan(Generic[F]):
+    """The bundles to keep, best first, with the budget that pays for each, and the bytes used of each budget."""
+
+    kept: Mapping[Bundle[F], Tier]
+    used: Mapping[Tier, int]
+
+
+def plan_storage(bundles: Iterable[Bundle[F]], budgets: Mapping[Tier, int]) -> Plan[F]:
+    """Fill the budgets with the bundles that paid the highest fees per byte. All others are to be evicted.
+
+    A file that several bundles share is counted once.
+    """
+    kept: dict[Bundle[F], Tier] = {}
+    used, counted = dict.fromkeys(Tier, 0), set[F]()
+    for bundle in sorted(bundles, key=lambda bundle: bundle.rank):
+        needed = sum(size for file, size in bundle.sizes.items() if file not in counted)
+        for tier in bundle.tiers:
+            reserved, overdraft = (bundle.reserved, bundle.overdraft) if tier is bundle.tiers[0] else (0, 0)
+            if bundle.is_guaranteed or used[tier] + needed + reserved <= budgets[tier] + overdraft:
+                kept[bundle] = tier
+                used[tier] += needed + reserved
+                counted.update(bundle.sizes)
+                break
+    return Plan(kept, used)
+
+
+@dataclass(frozen=True)
+class Upload:
+    """A file that a client uploaded before paying for its project. `expires_at` is a Unix time."""
+
+    client: str
+    size: int
+    expires_at: int
+    is_for_competition: bool = False
+
+
+def make_room(uploads: Mapping[F, Upload], client: str, size: int, *, budget: int) -> Collection[F] | None:
+    """Return the unpaid uploads to drop so that a client can add `size` bytes, or None if it must be refused.
+
+    Uploads are free, so anybody could fill the budget. The client that holds the most therefore loses its oldest files,
+    as long as it holds more than the newcomer would.
+    """
+    held = Counter[str]()
+    for upload in uploads.values():
+        held[upload.client] += upload.size
+    excess, dropped = held.total() + size - budget, []
+    if excess <= 0:
+        return ()
+    queues: dict[str, list[F]] = {name: [] for name in held}
+    for file in sorted(uploads, key=lambda file: -uploads[file].expires_at):
+        queues[uploads[file].client].append(file)
+    while excess > 0:
+        largest = max(held, key=held.__getitem__, default=client)
+        if held[largest] <= held[client] + size:
+            return None
+        dropped.append(queues[largest].pop())
+        held[largest] -= uploads[dropped[-1]].size
+        excess -= uploads[dropped[-1]].size
+    return dropped

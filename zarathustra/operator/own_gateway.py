@@ -1,0 +1,111 @@
+"""Reads artefacts from the operator's own store, and has the operator's own gateway fetch the missing ones.
+
+The peers are not in a `Fetcher`'s list: there, one dead peer would mean that no file is ever absent, and a dozen
+stalling peers would make an existing file absent. The gateway asks them all at once, and decides on absence by stake.
+"""
+
+import asyncio
+from contextlib import suppress
+from typing import Final, Self
+
+import aiohttp
+
+from zarathustra.core.errors import Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Cid
+from zarathustra.store.cid import BlockId, parse_cid
+from zarathustra.store.endpoints import parse_base_url
+from zarathustra.store.node import BlockStore, read_blocks
+from zarathustra.store.port import ArtefactSource
+from zarathustra.store.pulls import PULLS_PATH, PullState
+from zarathustra.store.unixfs import FileReader
+
+ANSWER_SECONDS: Final = 30.0
+TOTAL_SECONDS: Final = 120.0  # per call; the gateway's transfer goes on if the caller asks again
+
+
+class OwnGateway:
+    """Implements `ArtefactSource` for an operator with a gateway. Open it with `async with`.
+
+    `fallback` reads the IPFS gateways in the service's own settings. A file is absent only if they lack it too.
+    """
+
+    def __init__(self, url: str, store: BlockStore, *, fallback: ArtefactSource | None = None) -> None:
+        parse_base_url(url)
+        self._url = url.rstrip("/")
+        self._store = store
+        self._fallback = fallback
+
+    async def __aenter__(self) -> Self:
+        self._session = aiohttp.ClientSession(
+            connector=aiohttp.TCPConnector(limit=0, use_dns_cache=False),  # a replaced gateway has a new IP
+            timeout=aiohttp.ClientTimeout(total=ANSWER_SECONDS),
+        )
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self._session.close()
+
+    async def fetch(self, cid: Cid | str, *, max_bytes: int) -> bytes:
+        """Return a file. Raises Invalid if it is invalid or too large, and Retry(UNAVAILABLE) if it does not arrive."""
+        return (await self._read(parse_cid(cid), max_bytes, keeps_content=True)).content()
+
+    async def prepare(self, cid: Cid | str, *, max_bytes: int) -> int:
+        """Get a file into our store without keeping it in memory, and return its size."""
+        return (await self._read(parse_cid(cid), max_bytes, keeps_content=False)).size
+
+    async def fetch_block(self, block_id: BlockId) -> bytes:
+        """Return a block of a file that is in our store. Raises Retry(UNAVAILABLE) if it is not."""
+        block = await self._store.find_block(block_id)
+        if block is None:
+            raise Retry(Reason.UNAVAILABLE, "block is not in the store", cid=block_id.cid)
+        return block
+
+    async def probe(self) -> None:
+        """Raise Retry(GATEWAY_FAILED) unless the gateway's private port responds."""
+        with suppress(TimeoutError, aiohttp.ClientError):
+            async with self._session.get(f"{self._url}/livez", allow_redirects=False) as response:
+                if response.ok:
+                    return
+        raise Retry(Reason.GATEWAY_FAILED, "our gateway does not respond: GATEWAY_URL must be its private port")
+
+    async def _read(self, root: BlockId, max_bytes: int, *, keeps_content: bool) -> FileReader:
+        reader = FileReader(root, max_bytes=max_bytes, keeps_content=keeps_content)
+        if await read_blocks(reader, self._store.find_block):
+            return reader
+        state = await self._pull(root, max_bytes)
+        # Also after a failure: the blocks that have arrived may prove that the file is invalid.
+        if await read_blocks(reader, self._store.find_block):
+            return reader
+        is_absent = state is PullState.ABSENT
+        if self._fallback is not None:
+            try:
+                await self._fallback.prepare(root.cid, max_bytes=max_bytes)
+            except Retry as error:
+                is_absent = is_absent and error.details.get("is_absent") is True
+            else:
+                is_absent = False
+                if await read_blocks(reader, self._store.find_block):
+                    return reader
+        message = _MESSAGES.get(state, "our gateway cannot get the file now")
+        raise Retry(Reason.UNAVAILABLE, message, cid=root.cid, is_absent=is_absent)
+
+    async def _pull(self, root: BlockId, max_bytes: int) -> PullState | None:
+        """Wait for the gateway's transfer of a file. Return None if the gateway does not respond."""
+        url, loop = f"{self._url}{PULLS_PATH}/{root.cid}", asyncio.get_running_loop()
+        state, until = PullState.PENDING, loop.time() + TOTAL_SECONDS
+        try:
+            while state is PullState.PENDING and loop.time() < until:
+                async with self._session.post(url, params={"max_bytes": max_bytes}, raise_for_status=True) as response:
+                    state = PullState((await response.json())["state"])
+        except (TimeoutError, aiohttp.ClientError, ValueError, KeyError, TypeError):
+            return None
+        return state
+
+
+_MESSAGES: Final = {
+    None: "our gateway does not respond",
+    PullState.ABSENT: "no gateway delivers the file",
+    PullState.PENDING: "the file is still arriving",
+    PullState.STORED: "our gateway has stored the file elsewhere: it must have the same IPFS_API_URL as this service",
+}

@@ -1,0 +1,144 @@
+"""Asynchronous client for the blocks and pins of our own IPFS node (Kubo or the built-in content store).
+
+`Fetcher` lets Kubo search the network for a missing block, which never ends. This client reads only what the node
+holds, so it learns at once that a block is missing.
+"""
+
+import asyncio
+import json
+from collections.abc import Awaitable, Callable, Mapping
+from http import HTTPStatus
+from typing import Final, Protocol, Self
+
+import aiohttp
+
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.store.cid import BlockId, parse_cid, validate_block
+from zarathustra.store.endpoints import rpc_endpoint
+from zarathustra.store.unixfs import FileReader
+
+ANSWER_SECONDS: Final = 60.0  # long enough for the node to verify 288 MiB when it pins a file
+PARALLEL_BLOCKS: Final = 4
+_MISSING_PHRASES: Final = (b"could not find", b"not found", b"not pinned", Reason.CID_MISMATCH.code.encode())
+
+
+class BlockStore(Protocol):
+    """The blocks and pins of our own IPFS node. All methods raise Retry if it is down or full."""
+
+    async def find_block(self, block_id: BlockId) -> bytes | None:
+        """Return a block, or None if the node has no intact copy."""
+        ...
+
+    async def put_block(self, block_id: BlockId, block: bytes) -> None:
+        """Store a block until the next garbage collection."""
+        ...
+
+    async def fetch_pins(self, root: BlockId | None = None) -> dict[BlockId, str]:
+        """Return the name of every pin, or only of the pin of `root` if it has one."""
+        ...
+
+    async def pin(self, root: BlockId, name: str) -> bool:
+        """Pin a file, or rename its pin. Return False if the node lacks some of its blocks."""
+        ...
+
+    async def unpin(self, root: BlockId) -> None:
+        """Remove a file's pin, if it has one."""
+        ...
+
+
+class Node:
+    """Implements `BlockStore` with the node's RPC API. Open it with `async with`. Safe for concurrent use."""
+
+    def __init__(self, api_url: str) -> None:
+        self._endpoint = rpc_endpoint(api_url)
+
+    async def __aenter__(self) -> Self:
+        self._session = aiohttp.ClientSession(
+            connector=aiohttp.TCPConnector(use_dns_cache=False),  # a replaced node has a new IP
+            timeout=aiohttp.ClientTimeout(total=ANSWER_SECONDS),
+        )
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self._session.close()
+
+    async def find_block(self, block_id: BlockId) -> bytes | None:
+        return _keep_if_intact(block_id, await self._call("block/get", {"arg": block_id.cid, "offline": "true"}))
+
+    async def search_block(self, block_id: BlockId, *, seconds: float) -> bytes | None:
+        """Return a block that the node finds on the IPFS network within `seconds`, or None."""
+        try:
+            async with asyncio.timeout(seconds):
+                return _keep_if_intact(block_id, await self._call("block/get", {"arg": block_id.cid}))
+        except TimeoutError:
+            return None
+
+    async def put_block(self, block_id: BlockId, block: bytes) -> None:
+        form = aiohttp.FormData()
+        form.add_field("file", block, filename="block")
+        await self._call("block/put", {"cid-codec": block_id.codec.label, "mhtype": "sha2-256"}, form)
+
+    async def fetch_pins(self, root: BlockId | None = None) -> dict[BlockId, str]:
+        query = {"type": "recursive", "names": "true"} | ({"arg": root.cid} if root else {})
+        answer = await self._call("pin/ls", query)
+        try:
+            pins = json.loads(answer or b"{}").get("Keys") or {}
+            return {block_id: pin.get("Name", "") for cid, pin in pins.items() if (block_id := find_block_id(cid))}
+        except (ValueError, AttributeError) as error:
+            raise Retry(Reason.UNAVAILABLE, "IPFS node's answer is malformed", node=self._endpoint.label) from error
+
+    async def pin(self, root: BlockId, name: str) -> bool:
+        return await self._call("pin/add", {"arg": root.cid, "name": name, "offline": "true"}) is not None
+
+    async def unpin(self, root: BlockId) -> None:
+        await self._call("pin/rm", {"arg": root.cid})
+
+    async def _call(self, command: str, query: Mapping[str, str], form: aiohttp.FormData | None = None) -> bytes | None:
+        """Return the response to a command, or None if its block or pin does not exist."""
+        url, node = f"{self._endpoint.base}/api/v0/{command}", self._endpoint.label
+        try:
+            async with self._session.post(url, params=query, data=form, allow_redirects=False) as response:
+                body = await response.read()
+        except (TimeoutError, aiohttp.ClientError) as error:
+            raise Retry(Reason.UNAVAILABLE, "IPFS request failed", node=node, error=type(error).__name__) from error
+        if response.status == HTTPStatus.OK:
+            return body
+        if response.status == HTTPStatus.INSUFFICIENT_STORAGE:
+            raise Retry(Reason.STORE_FULL, "node has no room", node=node)
+        if response.status == HTTPStatus.INTERNAL_SERVER_ERROR and any(phrase in body for phrase in _MISSING_PHRASES):
+            return None
+        raise Retry(Reason.UNAVAILABLE, "IPFS request failed", node=node, command=command, status=response.status)
+
+
+def find_block_id(text: str) -> BlockId | None:
+    """Parse an untrusted CID, or return None if it is malformed or of a kind that we do not read."""
+    try:
+        return parse_cid(text)
+    except Invalid:
+        return None
+
+
+async def read_blocks(reader: FileReader, find_block: Callable[[BlockId], Awaitable[bytes | None]]) -> bool:
+    """Supply a reader with its file's blocks, and return False at the first one that is missing.
+
+    Raises Invalid if the file itself is invalid or too large, and the errors of `find_block`.
+    """
+    while batch := reader.wanted()[:PARALLEL_BLOCKS]:
+        # return_exceptions makes gather wait for the whole batch, so a failure leaves no request running.
+        blocks = await asyncio.gather(*map(find_block, batch), return_exceptions=True)
+        for block_id, block in zip(batch, blocks, strict=True):
+            if isinstance(block, BaseException):
+                raise block
+            if block is None:
+                return False
+            reader.supply(block_id, block)
+    return True
+
+
+def _keep_if_intact(block_id: BlockId, block: bytes | None) -> bytes | None:
+    try:
+        validate_block(block_id, block or b"")
+    except Invalid:
+        return None
+    return block

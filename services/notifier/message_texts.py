@@ -105,7 +105,7 @@ REMINDERS: Final[Mapping[type[Reminder], str]] = MappingProxyType(
 # In a competition the baseline's first score is not the one to beat, and `ClaimEnded` says what becomes of the bond.
 IN_COMPETITION: Final[Mapping[type, str]] = MappingProxyType(
     {
-        events.ProjectOpened: "{place} is open. Its baseline scores {champion_score} on the training data.",
+        events.ProjectOpened: "{place} is open for entries.",
         events.SubmissionSettled: "{place} is settled: {outcome}.",
         events.RewardWithheld: "{place}: the prize of {amount} is held until block {until}, for disputes.",
         events.RewardPaid: "{place}: the prize of {amount} was paid.",

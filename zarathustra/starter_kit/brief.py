@@ -10,6 +10,7 @@ from zarathustra.core.formatting.dates import format_date, format_duration
 from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats.measures import ONE, Ceilings, Measure, describe_test_data
 from zarathustra.starter_kit.install_source import DISTRIBUTION, find_install_source
+from zarathustra.starter_kit.predictions import PREDICTIONS
 from zarathustra.starter_kit.prize import ANY_GAIN, OWN_ENTRY, Prize
 from zarathustra.starter_kit.scripts import MODEL, SCRIPT
 
@@ -60,8 +61,7 @@ This generates a new key. To use your own keystore, pass `--key-file key.json` a
 ## 3. Train
 
 ```sh
-zarathustra project pull {project_id} project-{project_id}
-python project-{project_id}/{script}
+zarathustra project pull {project_id} project-{project_id}{train}
 ```
 
 {steps}
@@ -232,6 +232,7 @@ class Brief:
     licence: str = ""
     token_address: str = ""  # empty for ETH
     software_url: str = ""  # of a Git repository
+    predictions: str = ""  # how to make an entry, if that is a file of predictions
 
     @property
     def is_competition(self) -> bool:
@@ -254,7 +255,7 @@ def write_brief(brief: Brief) -> bytes:
         words="\n\n".join(filter(None, (brief.title, brief.description))).replace(FENCE, ""),
         facts="\n".join(f"| {name} | {value} |" for name, value in _list_facts(brief).items()),
         network=(WITH_PORTAL if brief.portal_url else WITHOUT_PORTAL).format(portal_url=brief.portal_url),
-        script=SCRIPT,
+        train="" if brief.predictions else f"\npython project-{brief.project_id}/{SCRIPT}",
         token=f" --token {brief.token_address}" if brief.token_address else "",
         **_write_install(extra, brief.software_url),
         after=paid if brief.dispute_blocks else f"The {won} is credited with the verdict.",
@@ -277,7 +278,7 @@ def _list_facts(brief: Brief) -> dict[str, str]:
     facts = {
         "metric": _describe_metric(measure) if measure else "see the evaluator",
         "test data": describe_test_data(measure, is_gated=brief.is_gated) if measure else "see the evaluator",
-        **({"model": brief.ceilings.describe()} if brief.ceilings else {}),
+        **({"model": brief.ceilings.describe()} if brief.ceilings and not brief.predictions else {}),
     }
     licence = re.sub("[`|]", "", brief.licence).strip()  # the owner's text must not end its code span or its cell
     if not brief.is_competition:
@@ -336,9 +337,9 @@ def _write_submission(brief: Brief) -> dict[str, str]:
 def _write_competition(brief: Brief) -> dict[str, str]:
     periods, start = brief.periods, "the opening of claims" if brief.has_check else "the release"
     steps = COMPETITION_STEPS.format(
-        folder=(OPEN_FOLDER if brief.ceilings else FIXED_COMPETITION_FOLDER).format(model=MODEL),
+        folder=brief.predictions or (OPEN_FOLDER if brief.ceilings else FIXED_COMPETITION_FOLDER).format(model=MODEL),
         project_id=brief.project_id,
-        model=MODEL,
+        model=PREDICTIONS if brief.predictions else MODEL,
         bond=brief.bond,
         deadline=_write_deadline(brief),
         claim_period=f"within {format_duration(periods.claim_time)} of {start}" if periods else f"soon after {start}",

@@ -48,7 +48,7 @@ def dry_run(network: Network, project_id: int, parameters: ModelFile, save: Path
     else:
         rows = describe_trial(trial)
     rows |= {"score": model.check.describe()} if model.check else {}
-    rows |= {"size": trial.usage.describe()} if trial.usage else {}
+    rows |= {"size": trial.usage.describe()} if trial.usage and model.usage else {}
     indent = max(map(len, rows)) + 2
     echo_command_result(document, {name: wrap(text, indent=indent) for name, text in rows.items()}, as_json=as_json)
 
@@ -76,6 +76,8 @@ def describe_trial(trial: Trial, token: Token = ETH) -> dict[str, str]:
 
 
 def _describe_training_rows(trial: Trial, measure: Measure) -> dict[str, str]:
+    if measure.is_predictions:
+        return {"predictions": "valid: operators can score them", "verdict": "unknown until the labels are released"}
     return {
         "model": "valid: operators can score it",
         "scored on": "training rows, because the test set is still hidden",

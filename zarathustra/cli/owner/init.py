@@ -30,6 +30,7 @@ from zarathustra.core.types import ProjectId
 from zarathustra.formats.architecture import OPEN_FORMAT
 from zarathustra.formats.measures import Ceilings, format_number
 from zarathustra.formats.open_architecture import OpenArchitecture, is_open_architecture, parse_any_architecture
+from zarathustra.formats.preprocessing import DataLink
 from zarathustra.sdk.competitions.deadlines import parse_deadline
 from zarathustra.sdk.competitions.drafts import BASELINES, METRICS, Draft, Options
 from zarathustra.sdk.competitions.network_defaults import (
@@ -63,6 +64,8 @@ INHERITED_OPTIONS: Final = (
     "model",
     "is_fixed",
 )
+PREDICTION_OPTIONS: Final = ("solution", "id_column", "links")
+MODEL_OPTIONS: Final = ("holdout", "after", "group", "time", "dropped", "tokenizer", "baseline", "is_fixed")
 PUBLIC_ROWS: Final = (
     "Without --holdout, the test rows and their labels are public. Models can overfit them, and the noise that is "
     "added against this can make a worse model win. To pay for predictions on unseen data, add --holdout 0.3 and "
@@ -89,6 +92,27 @@ class DeadlineType(click.ParamType):
     type=click.Path(exists=True, path_type=Path),
     help="Your data: a table (CSV, Parquet, Feather, Excel, JSON or npz, also compressed), a folder with a "
     "subfolder of images for each class, or a .txt file.",
+)
+@click.option(
+    "--predictions",
+    is_flag=True,
+    help="Let entrants submit a CSV file of predictions, for any kind of problem. --data is then any folder of files, "
+    "which is published as it is.",
+)
+@click.option(
+    "--solution",
+    type=FILE,
+    help="With --predictions: a table of the test rows' ids and labels, which stays hidden. An optional column Usage "
+    "marks rows as Public (for the leaderboard), Private or Ignored.",
+)
+@click.option("--id", "id_column", metavar="COLUMN", help="With --predictions: the column of ids. By default id.")
+@click.option(
+    "--link",
+    "links",
+    nargs=2,
+    multiple=True,
+    metavar="URL SHA256",
+    help="With --predictions: a large data file that you host elsewhere. Can be repeated.",
 )
 @click.option("--target", metavar="COLUMN", help="The column to predict.")
 @click.option(
@@ -145,7 +169,7 @@ class DeadlineType(click.ParamType):
     "--model",
     type=FILE,
     help="Your own model as the baseline: an ONNX, LightGBM, XGBoost or CatBoost file. Entrants then choose their "
-    "own architecture.",
+    "own architecture. With --predictions, a table of your own predictions.",
 )
 @click.option(
     "--fixed-architecture",
@@ -175,6 +199,8 @@ def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bo
     With --data, --holdout and --deadline, the project is a competition on a hidden test set. The command splits your
     data, trains a baseline, and derives all amounts from --prize. The test set is saved next to FOLDER.
 
+    With --predictions, you split the data yourself, and an entry is a file of predictions instead of a model.
+
     Without --data, it is a small example that you can publish as it is, or adapt.
     """
     given = {name: value for name, value in options.items() if _is_given(name, value)}
@@ -182,7 +208,7 @@ def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bo
     path = load_context_profile(context).network
     network = load_network(path) if path else None
     require_empty(folder)  # before a large file is read
-    if data is not None and given.keys() & {"holdout", "after"}:
+    if data is not None and given.keys() & {"holdout", "after", "predictions"}:
         _init_competition(folder, data, given, network=network, as_json=as_json)
         return
     formats = network.formats if network else ()
@@ -215,15 +241,19 @@ def _is_given(name: str, value: object) -> bool:
 def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_data: bool) -> None:
     """Raise a usage error for an option that would have no effect."""
     flags = {parameter.name: parameter.opts[0] for parameter in context.command.params}
-    is_competition = "holdout" in given or "after" in given
+    is_competition = bool(given.keys() & {"holdout", "after", "predictions"})
     rules = (
+        ("predictions" not in given, PREDICTION_OPTIONS, "needs --predictions"),
+        (not has_data, ("predictions",), "needs --data, the folder of files to publish"),
+        ("solution" not in given, ("predictions",), "needs a --solution, the table of ids and hidden labels"),
+        ("predictions" in given, MODEL_OPTIONS, "cannot be combined with --predictions, where you split the data"),
         (not has_data, (*COLUMN_OPTIONS, *COMPETITION_OPTIONS, "tokenizer", "holdout", "after"), "needs --data"),
         (has_data, ("architecture", "has_code"), "cannot be combined with --data, which generates both"),
         (not is_competition, COMPETITION_OPTIONS, "needs a hidden test set: add --holdout 0.3"),
         (has_data and not is_competition, ("model",), "needs a hidden test set, or models could memorize the rows"),
         ("after" in given, INHERITED_OPTIONS, "cannot be combined with --after, which keeps the last round's setup"),
         ("prize" not in given, SHARE_OPTIONS, "needs a --prize, such as '2 ETH'"),
-        ("deadline" not in given, ("holdout", "after"), "needs a --deadline, such as 2027-02-01"),
+        ("deadline" not in given, ("holdout", "after", "predictions"), "needs a --deadline, such as 2027-02-01"),
     )
     for applies, names, problem in rules:
         if applies and (name := next((name for name in names if name in given), None)):
@@ -261,7 +291,8 @@ def _init_competition(
     from zarathustra.sdk.competitions.next_round import fetch_finished_round, init_next_round
 
     settings = {"holdout": 1.0, **given}
-    after = settings.pop("after", None)
+    after, _ = settings.pop("after", None), settings.pop("predictions", None)
+    settings["links"] = [DataLink(url, digest.lower()) for url, digest in given.get("links", ())]
     options = asyncio.run(adapt_options(Options(**settings, progress=show_progress), network))
     with showing_progress(""):
         if after is None:
@@ -277,7 +308,8 @@ def _init_competition(
     if as_json:
         echo_json({**_describe_draft(draft, folder), "deadline": options.deadline, "warnings": warnings})
     else:
-        setup = {"models": _describe_models(draft, network), "metric": draft.measure.name}
+        setup = {} if draft.measure.is_predictions else {"models": _describe_models(draft, network)}
+        setup["metric"] = draft.measure.name
         _echo_notes({**draft.notes, **setup, "deadline": format_date(options.deadline)})
         _echo_estimates(draft)
         echo_plain(f"\nproject   {folder}\ntest set  {locate_test_set(folder)}")
@@ -320,6 +352,7 @@ def _describe_draft(draft: Draft, folder: Path) -> dict[str, object]:
 
 def _echo_estimates(draft: Draft) -> None:
     measure, validation = draft.measure, draft.validation
+    title, kind = ("Scores", "hidden") if measure.is_predictions else ("Validation", "public")
     rows = [
         (
             one.model,
@@ -328,7 +361,7 @@ def _echo_estimates(draft: Draft) -> None:
         )
         for one in draft.estimates
     ]
-    echo_plain(f"Validation on {validation.rows:,} public rows:")
+    echo_plain(f"{title} on {validation.rows:,} {kind} rows:")
     echo_table(("model", measure.name, "prize for this score"), rows)
     click.echo()
     echo_rows({"prize": wrap(draft.describe_gains(), indent=len("prize  "))})

@@ -16,7 +16,12 @@ from zarathustra.formats.preprocessing.encoding import (
     match_categories,
     normalize_category,
 )
-from zarathustra.formats.preprocessing.file import MAX_BYTES, encode_preprocessing, parse_preprocessing
+from zarathustra.formats.preprocessing.file import (
+    MAX_BYTES,
+    encode_preprocessing,
+    find_prediction_files,
+    parse_preprocessing,
+)
 from zarathustra.formats.preprocessing.schema import (
     DATE_ORIGIN,
     TEXT,
@@ -66,6 +71,7 @@ __all__ = [
     "encode_preprocessing",
     "encode_target",
     "find_attachments",
+    "find_prediction_files",
     "fold_text",
     "is_present",
     "join_dates",

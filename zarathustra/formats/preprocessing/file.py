@@ -46,6 +46,7 @@ No evaluation reads this file. A project's metadata links to it.
 import json
 import re
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import asdict, replace
 from typing import Any, Final
 
@@ -177,6 +178,14 @@ def parse_preprocessing(raw: bytes) -> Preprocessing:
     if name != FORMAT_3 and _choose_format(parsed) == FORMAT_3:
         raise Invalid(Reason.BAD_JSON, f"the file uses a feature of {FORMAT_3}, such as names that differ only in case")
     return parsed
+
+
+def find_prediction_files(raw: bytes) -> PredictionFiles | None:
+    """Return the setup of a competition on predictions, or None if the file is empty, invalid or of another kind."""
+    with suppress(Invalid):
+        parsed = parse_preprocessing(raw)
+        return parsed if isinstance(parsed, PredictionFiles) else None
+    return None
 
 
 def _parse_table(document: dict[str, object], *, is_raw: bool) -> Preprocessing:

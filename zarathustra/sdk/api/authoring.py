@@ -1,7 +1,7 @@
 """Creates and checks project folders from Python. Nothing here uploads or pays."""
 
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from importlib.util import find_spec
 from os import PathLike
@@ -10,6 +10,7 @@ from typing import Any
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.preprocessing import DataLink
 from zarathustra.sdk.accounts.profiles import load_profile
 from zarathustra.sdk.api.account import Zarathustra
 from zarathustra.sdk.api.connection import run_sync
@@ -53,6 +54,9 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
     decimal: str | None = None,
     tokenizer: str | PathLike[str] | None = None,
     network: Zarathustra | None = None,
+    solution: Any = None,
+    id_column: str = "id",
+    links: Mapping[str, str] | None = None,
 ) -> Draft:
     """Split your data, train a baseline, and write a competition into a folder, as `project init --holdout` does.
 
@@ -88,6 +92,10 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         decimal: The decimal mark, "." or ",", if a CSV file is ambiguous.
         tokenizer: The path of a `tokenizer.json` for a text. By default each byte is a token.
         network: The network that the project must suit. By default that of the profile in use, if there is one.
+        solution: A table of the test rows' ids and hidden labels, or its path. Entries are then files of predictions,
+            `data` is a folder that is published as it is, and `model` is a table of your own predictions.
+        id_column: The column of ids in `solution`.
+        links: With a `solution`, the SHA-256 hashes of large data files that you host elsewhere, by their URL.
 
     Returns:
         The validation scores, what the prize is likely to buy, and any warnings.
@@ -124,6 +132,9 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         has_classes=classes,
         dropped=(drop,) if isinstance(drop, str) else tuple(drop),
         decimal=decimal,
+        solution=Path(solution) if isinstance(solution, str | PathLike) else solution,
+        id_column=id_column,
+        links=[DataLink(url, digest.lower()) for url, digest in (links or {}).items()],
         tokenizer=None if tokenizer is None else Path(tokenizer),
     )
     settings, connect = _find_network(network)

@@ -40,14 +40,15 @@ def fit_constant(problem: Problem) -> Array:
     metric = get_metric(problem.metric)
     if not problem.preprocessing.target.classes:
         columns = problem.targets.reshape(len(problem.targets), -1).T
-        return np.array([_fit_constant_value(metric, column, problem.weights) for column in columns])
+        return np.array([fit_constant_value(metric, column, problem.weights) for column in columns])
     if metric.uses_top_class and problem.positive_class is not None:  # never predicting it would score an F1 of zero
         return np.asarray(np.eye(problem.outputs)[problem.positive_class])
     counts = np.bincount(*prepare_target(metric, problem.targets, problem.weights), problem.outputs)
     return np.asarray(np.log(counts.clip(0.5) / len(problem.targets)))
 
 
-def _fit_constant_value(metric: Metric, target: Array, weights: Array | None) -> float:
+def fit_constant_value(metric: Metric, target: Array, weights: Array | None) -> float:
+    """Return the number that predicts a numeric target best, by this metric."""
     values, weights = prepare_target(metric, target.astype(np.float64), weights)
     if metric.objective in MEDIAN_OBJECTIVES:
         return float(np.quantile(values, 0.5, weights=weights, method="inverted_cdf"))

@@ -21,6 +21,7 @@ from zarathustra.sdk.competitions.hidden_rows import (
 )
 from zarathustra.sdk.competitions.labels import Encoded, check_target_precision
 from zarathustra.sdk.competitions.layout import lay_out_within_limits
+from zarathustra.sdk.competitions.prediction_files import build_prediction_parts
 from zarathustra.sdk.competitions.splitting import load_table_and_split_keys
 from zarathustra.sdk.competitions.texts import build_text_parts
 from zarathustra.sdk.converters.label_check import check_labels
@@ -68,6 +69,10 @@ def build_competition(data: Path | Any, options: Options) -> Draft:
     `data` is a path or a table in memory, as `load_table` takes it. The result depends only on the data and the
     options. Raises Invalid(BAD_DATA | BAD_SETTING) with the cause.
     """
+    if options.solution is not None:
+        if not isinstance(data, Path):
+            raise Invalid(Reason.BAD_SETTING, "with a solution, the data is the path of a folder or file to publish")
+        return build_draft(build_prediction_parts(data, options), options)
     if options.holdout == 1:
         raise Invalid(Reason.BAD_SETTING, "--holdout must be less than 1, to leave rows for training")
     if isinstance(data, Path):

@@ -20,7 +20,7 @@ from zarathustra.formats import metrics
 from zarathustra.formats.evaluators.holdout import BLOCKS, FORMAT, MIN_ROWS
 from zarathustra.formats.measures import Measure, describe_evaluator
 from zarathustra.formats.metadata import MAX_TITLE, LeaderboardSplit, link_preprocessing, set_leaderboard
-from zarathustra.formats.preprocessing import Preprocessing, encode_preprocessing
+from zarathustra.formats.preprocessing import DataLink, Preprocessing, encode_preprocessing
 from zarathustra.formats.versions import EVALUATOR_4
 from zarathustra.formats.work import count_max_rows
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound
@@ -74,6 +74,9 @@ class Options:
     A competition on a table accepts models of any architecture, unless `is_fixed` is set. `model` is the owner's own
     baseline for a table or images, in any form that `import_model` accepts; with it, any architecture is accepted.
 
+    With a `solution`, a table of hidden labels by `id_column`, entries are files of predictions. The data is then
+    published as it is, `links` name more of it, and `model` is a table of the owner's predictions.
+
     `engines` lists the network's scoring engines. A fixed architecture uses the engine `float32` if that is listed.
 
     `prize` is an amount of `token`, such as "2 ETH". The winner gets its share `guaranteed` for any gain, and all of it
@@ -108,6 +111,9 @@ class Options:
     formats: Sequence[str] = ()
     engines: Sequence[str] = LEGACY_ENGINES
     block_seconds: float = ETHEREUM_BLOCK_SECONDS
+    solution: Any = None
+    id_column: str = "id"
+    links: Sequence[DataLink] = ()
     progress: Progress = lambda _step: None
 
     def __post_init__(self) -> None:
@@ -128,6 +134,11 @@ class Options:
             (
                 self.prize is not None or (self.guaranteed, self.full_gain) == (GUARANTEED, FULL_GAIN),
                 "--guaranteed and --full-gain need a --prize",
+            ),
+            (self.solution is not None or not self.links, "--link needs --predictions"),
+            (
+                self.solution is None or not (self.group or self.time or self.dropped or self.tokenizer),
+                "with a solution, you split the data yourself: leave out --group, --time, --drop and --tokenizer",
             ),
             (self.licence is None or _is_name(self.licence), f"--licence is a short name, such as {LICENCE} or MIT"),
         )
@@ -263,7 +274,8 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     measure = describe_evaluator(evaluator, preprocessing, parts.architecture)
     scores = {name: mean_score(run) for name, run in validation.runs.items()}
     baseline, margins = scores[validation.baseline], _estimate_margins(validation, hidden.rows)
-    rival = max((name for name in scores if name != validation.baseline), key=scores.__getitem__)
+    rivals = [name for name in scores if name != validation.baseline] or [validation.baseline]
+    rival = max(rivals, key=scores.__getitem__)
     build_offer = _offer_proven_gain if options.prize is None else _offer_prize
     prize, terms, warnings = build_offer(parts, options, measure, baseline, margins[rival])
     if choose_prize(measure, baseline).full_gain == MIN_FULL_GAIN:
@@ -274,6 +286,7 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     metadata = link_preprocessing(metadata, compute_cid(preprocessing))
     split, inputs, labels = _separate_labels(parts.leaderboard)
     files = parts.architecture, parts.baseline, evaluator, set_leaderboard(metadata, split), training.content
+    licensed = "code" if measure.is_predictions else "model"
     return Draft(
         Artefacts(*files, parts.base, preprocessing, inputs, parts.attachments),
         hidden.content,
@@ -286,7 +299,7 @@ def build_draft(parts: Parts, options: Options) -> Draft:
         {
             **parts.notes,
             **_describe_leaderboard(parts, options),
-            "licence": f"{json.loads(metadata)['licence']}, for the winning model",
+            "licence": f"{json.loads(metadata)['licence']}, for the winning {licensed}",
         },
         [*parts.warnings, *warnings],
         options.token,
@@ -336,9 +349,10 @@ def _offer_prize(parts: Parts, options: Options, measure: Measure, baseline: Mic
     terms = write_prize_terms(amount, token, measure, baseline=baseline, deadline=options.deadline, fee=fee, **shares)
     warnings = check_fees(amount, fee, token)
     if _has_few_rows(measure):
+        chance = f": a gain of up to about {measure.format_gain(margin)} in {measure.name} may be chance" * (margin > 0)
         warnings.append(
-            f"The test set has only {measure.test_rows:,} rows, so luck can decide: a gain of up to about "
-            f"{measure.format_gain(margin)} in {measure.name} may be chance. Hide {FEW_ROWS:,} rows or more if you can."
+            f"The test set has only {measure.test_rows:,} rows, so luck can decide{chance}. Hide {FEW_ROWS:,} rows or "
+            "more if you can."
         )
     return prize, terms, warnings
 

@@ -143,7 +143,7 @@ def _build_architecture_and_own_model(fitted: Supervised, training: Encoded, opt
     if options.model is None and not isinstance(fitted, RawPreprocessing):
         return upgrade_engine(describe_network(shape, classes, is_competition=True), options.engines), b""
     output = (
-        Output(OUTPUT, (classes,)) if classes else Output(OUTPUT, (targets[0].size,), _measure_target_scale(targets))
+        Output(OUTPUT, (classes,)) if classes else Output(OUTPUT, (targets[0].size,), measure_target_scale(targets))
     )
     architecture = describe_open_architecture([Input(INPUT, shape, is_integer=False)], [output])
     if options.model is None:
@@ -152,7 +152,7 @@ def _build_architecture_and_own_model(fitted: Supervised, training: Encoded, opt
     return import_own_model(options.model, architecture, rows=training.inputs, preprocessing=fitted, targets=targets)
 
 
-def _measure_target_scale(targets: Array) -> float:
+def measure_target_scale(targets: Array) -> float:
     """Return the scale by which regression errors are divided: normally the target's standard deviation.
 
     The scale is at least 1/100,000 of the largest absolute target, so that no scaled target is clipped.

@@ -1,5 +1,6 @@
 """Chooses a new competition's metric, checks that it fits the target, and writes it as the keys of an evaluator."""
 
+from dataclasses import replace
 from itertools import pairwise
 from typing import Any, Final
 
@@ -100,9 +101,20 @@ def _find_positive_class(metric: Metric, target: Target, name: str | None) -> in
         return None
     if name is None and tuple(one.casefold() for one in target.classes) in USUAL_POSITIVES:
         return 1
+    return _match_class(target, name, f"--metric {metric.option}")
+
+
+def put_positive_class_last(target: Target, name: str | None) -> Target:
+    """Order two classes so that the named one is the second, which a single probability refers to. Raises Invalid."""
+    if name is None or len(target.classes) != 2 or _match_class(target, name, "a probability"):
+        return target
+    return replace(target, classes=target.classes[::-1])
+
+
+def _match_class(target: Target, name: str | None, subject: str) -> int:
     spellings = [] if name is None else [name, BOOLEANS.get(name.casefold(), name)]
     number = next((int(one) for one in match_categories(target.classes, np.array(spellings, object)) if one >= 0), -1)
     if number < 0:
         choices = " or ".join(map(repr, target.classes))
-        raise Invalid(Reason.BAD_SETTING, f"--metric {metric.option} needs a --positive-class, which is {choices}")
+        raise Invalid(Reason.BAD_SETTING, f"{subject} needs a --positive-class, which is {choices}")
     return number

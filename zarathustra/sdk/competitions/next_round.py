@@ -28,6 +28,7 @@ from zarathustra.formats.preprocessing import (
     Array,
     Columns,
     ImagePreprocessing,
+    PredictionFiles,
     RawColumn,
     RawPreprocessing,
     Supervised,
@@ -127,6 +128,10 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
     architecture = upgrade_engine(last.artefacts.architecture, options.engines)
     last = replace(last, artefacts=replace(last.artefacts, architecture=architecture))
     fitted = parse_preprocessing(last.artefacts.preprocessing)
+    if isinstance(fitted, PredictionFiles):
+        raise Invalid(
+            Reason.BAD_SETTING, "the last round took predictions, so it has no model: use --predictions again"
+        )
     options.progress(f"reading {data.name}")
     if isinstance(fitted, TextPreprocessing):
         parts = _build_next_round_from_text(last, fitted, data, options)

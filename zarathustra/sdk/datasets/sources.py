@@ -21,7 +21,16 @@ from zarathustra.sdk.datasets.tables.table import Kind, RawTable, Request, Table
 from zarathustra.sdk.datasets.tables.workbooks import read_workbook
 from zarathustra.sdk.files.user_files import describe_content
 
-__all__ = ["Kind", "Table", "is_image_folder", "is_parquet", "load_fitted_rows", "load_rows", "load_table"]
+__all__ = [
+    "Kind",
+    "Table",
+    "is_image_folder",
+    "is_parquet",
+    "load_cells",
+    "load_fitted_rows",
+    "load_rows",
+    "load_table",
+]
 
 MAX_TABLE_BYTES: Final = 1 << 30  # unpacked; a CSV file needs about four times its size in memory. Parquet is streamed
 HEAD_BYTES: Final = 4_096  # from which the format is recognized
@@ -61,6 +70,12 @@ def load_table(
     with _translate_read_errors(path):
         raw = _read(path, Request([target, *texts, *kept], dropped))
         return build_table(raw, target, decimal=decimal, texts=texts, time=time)
+
+
+def load_cells(source: Any, needed: Sequence[str]) -> RawTable:
+    """Read all columns of a table without parsing its cells. It must have the `needed` ones. Raises Invalid."""
+    with _translate_read_errors(source):
+        return _read(source, Request(needed))
 
 
 def load_rows(

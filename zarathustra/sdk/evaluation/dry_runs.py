@@ -107,7 +107,7 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) ->
     Retry(SANDBOX_UNAVAILABLE) if this machine has no sandbox.
     """
     project = await reader.market.fetch_project(project_id)
-    files = await fetch_files(reader, project_id)
+    files = await fetch_files(reader, project_id, attachments=False)
     require_torch(files[ARCHITECTURE])
     architecture = parse_any_architecture(files[ARCHITECTURE])
     parameters = fit_submission(parameters, architecture)

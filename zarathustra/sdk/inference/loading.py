@@ -12,7 +12,7 @@ from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_PARAMETERS_BY
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
-from zarathustra.formats.preprocessing import parse_preprocessing
+from zarathustra.formats.preprocessing import PredictionFiles, Supervised, TextPreprocessing, parse_preprocessing
 from zarathustra.sdk.files.user_files import read_parameters, read_text
 from zarathustra.sdk.inference.predictor import Predictor
 from zarathustra.sdk.network.client import Reader
@@ -34,9 +34,19 @@ async def fetch_predictor(reader: Reader, project_id: ProjectId) -> Predictor:
     preprocessing = await fetch_preprocessing(reader, project_id)
     return Predictor(
         *read_model(parse_any_architecture(document), parameters, await fetch_referenced_file(reader, document)),
-        parse_preprocessing(preprocessing) if preprocessing else None,
+        _parse_model_preprocessing(preprocessing) if preprocessing else None,
         await _fetch_description(reader, project_id, project.champion_index),
     )
+
+
+def _parse_model_preprocessing(raw: bytes) -> Supervised | TextPreprocessing:
+    parsed = parse_preprocessing(raw)
+    if isinstance(parsed, PredictionFiles):
+        why = "this competition's entries are predictions for its test rows, so it has no model for new data"
+        raise Invalid(
+            Reason.BAD_SETTING, f"{why}: `project leaderboard` links to the winner's code once it is delivered"
+        )
+    return parsed
 
 
 async def _fetch_description(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> str:
@@ -72,7 +82,7 @@ def load_predictor(folder: str | PathLike[str]) -> Predictor:
     base = read_parameters(folder / BASE) if architecture.frozen else b""
     preprocessing = None
     if (folder / PREPROCESSING).exists():
-        preprocessing = parse_preprocessing(
+        preprocessing = _parse_model_preprocessing(
             read_text(folder / PREPROCESSING, max_bytes=MAX_PREPROCESSING_BYTES).encode()
         )
     return Predictor(

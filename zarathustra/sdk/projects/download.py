@@ -15,7 +15,7 @@ from zarathustra.sdk.projects.preprocessing import fetch_linked_preprocessing
 from zarathustra.store.cid import choose_data
 
 
-async def fetch_files(reader: Reader, project_id: ProjectId) -> Mapping[str, bytes]:
+async def fetch_files(reader: Reader, project_id: ProjectId, *, attachments: bool = True) -> Mapping[str, bytes]:
     """Download a project's artefacts by file name, with the current champion instead of the initial model."""
     project = await reader.market.fetch_project(project_id)
     metadata_cid = await fetch_metadata_cid(reader, project_id, project)
@@ -28,7 +28,7 @@ async def fetch_files(reader: Reader, project_id: ProjectId) -> Mapping[str, byt
         DATA: await fetch_referenced_file(reader, evaluator),
         PREPROCESSING: await fetch_linked_preprocessing(reader, metadata),
     }
-    for name, cid in find_attachments(named[PREPROCESSING]).items():
+    for name, cid in find_attachments(named[PREPROCESSING]).items() if attachments else ():
         named[name] = await fetch(cid, max_bytes=MAX_PARAMETERS_BYTES)
     return {
         ARCHITECTURE: architecture,

@@ -195,7 +195,8 @@ def _describe_scoring(
         return {"evaluator": f"accepted, not tried: {tried.long}"}
     if isinstance(tried, CompetitionPreflight):
         test, training = map(project.measure.format_score, (tried.test_score, tried.training_score))
-        rows = {"baseline": f"{test} on the hidden test set, and {training} on training rows"}
+        also = "" if project.measure.is_predictions else f", and {training} on training rows"
+        rows = {"baseline": f"{test} on the hidden test set{also}"}
     else:
         rows = _describe_preflight(tried)
     terms, time = project.terms, f"{tried.needed_blocks} blocks of {block_seconds:.3g} s"

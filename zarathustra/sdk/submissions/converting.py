@@ -9,13 +9,13 @@ from typing import Any, Final, Literal
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ProjectId
+from zarathustra.core.types import Cid, ProjectId
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.model_file import Usage, is_model_file, measure_usage
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture, parse_any_architecture
-from zarathustra.formats.preprocessing import parse_preprocessing
+from zarathustra.formats.preprocessing import PredictionFiles, find_prediction_files, parse_preprocessing
 from zarathustra.formats.python_evaluator import is_python
 from zarathustra.sdk.converters import import_model
 from zarathustra.sdk.converters.label_check import LabelCheck, check_labels
@@ -52,7 +52,7 @@ async def convert_model(reader: Reader, project_id: ProjectId, model: Any) -> tu
     If the project accepts any architecture, the model may be anything that `import_model` supports, and the conversion
     is verified on the project's own rows. The usage is then the model's size and compute cost relative to the project's
     limits. If the architecture is fixed, the model is a set of weights, as `encode_model` reads them, and the usage is
-    None.
+    None. A competition on predictions takes a table or its file.
 
     Raises Invalid if the model is unsupported or does not fit the project.
     """
@@ -69,7 +69,7 @@ async def convert_and_check(reader: Reader, project_id: ProjectId, model: Any, *
         with suppress(Retry) if force else nullcontext():
             artefacts = await _fetch_artefacts(reader, project_id)
     content, usage = await _convert(reader, project_id, model, artefacts)
-    if artefacts is None or not artefacts.data:
+    if artefacts is None or not artefacts.data or find_prediction_files(artefacts.preprocessing):
         return CheckedModel(content, usage, None)
     with suppress(Retry, Invalid):  # the model to beat is only shown for comparison
         artefacts = replace(artefacts, parameters=await _fetch_model_to_beat(reader, project_id, artefacts))
@@ -86,8 +86,22 @@ async def _convert(
         return await asyncio.to_thread(encode_model, model), None
     if not is_model_file(content):
         artefacts = artefacts or await _fetch_artefacts(reader, project_id)
+        if setup := find_prediction_files(artefacts.preprocessing):
+            return await _convert_predictions(reader, artefacts, architecture, setup, model), None
         content = await asyncio.to_thread(_import_for_project, artefacts, architecture, model)
     return content, measure_usage(architecture, content)
+
+
+async def _convert_predictions(
+    reader: Reader, artefacts: Artefacts, architecture: OpenArchitecture, setup: PredictionFiles, table: Any
+) -> bytes:
+    from zarathustra.sdk.predictions.entries import convert_predictions, load_template  # pyarrow is slow to import
+
+    sample = await reader.artefacts.fetch(Cid(setup.sample), max_bytes=MAX_PARAMETERS_BYTES)
+    metric = parse_evaluator(artefacts.evaluator, architecture.engine).goals[0].definition
+    return await asyncio.to_thread(
+        lambda: convert_predictions(table, load_template(setup, metric, architecture, sample))
+    )
 
 
 def _read_if_file(model: Any) -> bytes:

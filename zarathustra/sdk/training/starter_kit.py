@@ -13,12 +13,17 @@ from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.types import Micro, ProjectId
+from zarathustra.formats.archives import iter_members
 from zarathustra.formats.causality import describe_lookahead
 from zarathustra.formats.legacy import describe_leak
 from zarathustra.formats.measures import Ceilings, Measure, describe_evaluator
 from zarathustra.formats.metadata import Metadata, parse_metadata
+from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
+from zarathustra.formats.preprocessing import find_prediction_files
+from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE
 from zarathustra.formats.python_evaluator import is_python
+from zarathustra.sdk.files.user_files import write_file
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.download import fetch_files
 from zarathustra.sdk.projects.folder import (
@@ -41,6 +46,7 @@ from zarathustra.starter_kit.brief import (
     write_competition_invitation,
     write_invitation,
 )
+from zarathustra.starter_kit.predictions import DATA_FOLDER, describe_folder
 from zarathustra.starter_kit.prize import Prize, describe_guarantee, describe_weaker_rules
 from zarathustra.starter_kit.training import write_training
 
@@ -57,7 +63,20 @@ async def pull_project(reader: Reader, project_id: ProjectId, folder: Path) -> l
     kit = await build_kit(reader, project_id, **named, **optional)
     if is_python(contents[EVALUATOR]):
         contents[PYTHON_EVALUATOR] = contents.pop(EVALUATOR)
-    return write_folder(folder, {**contents, **kit})
+    if not find_prediction_files(optional["preprocessing"]):
+        return write_folder(folder, {**contents, **kit})
+    contents.pop(DATA, None)  # its targets are dummies
+    written = write_folder(folder, {**contents, **kit})
+    return [_unpack(path, contents[DATA_ARCHIVE]) if path.name == DATA_ARCHIVE else path for path in written]
+
+
+def _unpack(archive: Path, content: bytes) -> Path:
+    """Replace the archive of the owner's data with a folder. The archive stays until all its files are written."""
+    data = archive.with_name(DATA_FOLDER)
+    for name, file in iter_members(content):
+        write_file(data / name, file)
+    archive.unlink()
+    return data
 
 
 async def build_kit(
@@ -83,6 +102,8 @@ async def build_kit(
     if is_open_architecture(architecture):
         limits = parse_open_architecture(architecture)
         brief = replace(brief, ceilings=Ceilings(limits.max_bytes, limits.max_work))
+    if (setup := find_prediction_files(preprocessing)) and measure.metric in METRICS:
+        brief = replace(brief, predictions=describe_folder(project_id, setup, METRICS[measure.metric]))
     if measure.test_rows is None:
         brief = replace(brief, is_gated=await reader.market.find_gate(project_id) is not None)
     else:

@@ -1,0 +1,221 @@
+"""Tests of building a competition on prediction files: its scores, its split, and what its public files reveal."""
+
+import io
+from functools import partial
+
+import numpy as np
+import pandas as pd
+import pytest
+from sklearn import metrics
+
+from tests.kit.prediction_files import DEADLINE, build, get_template, make_solution, write_data
+from zarathustra.core.errors import Invalid
+from zarathustra.formats.archives import list_archive
+from zarathustra.formats.metadata import parse_metadata
+from zarathustra.formats.preprocessing import DataLink, find_prediction_files
+from zarathustra.sdk.competitions.creation import init_competition
+from zarathustra.sdk.competitions.drafts import Options
+from zarathustra.sdk.evaluation.holdout import score_as_operators
+from zarathustra.sdk.files.arrays import decode_arrays
+from zarathustra.sdk.inference.loading import load_predictor
+from zarathustra.sdk.predictions.entries import convert_predictions
+from zarathustra.sdk.publishing.folders import load_project
+from zarathustra.starter_kit.predictions import PROMISE
+
+ROWS = 800
+RANDOM = np.random.default_rng(1)
+NUMBERS = RANDOM.lognormal(10, 0.5, ROWS).round()
+GUESSES = NUMBERS * RANDOM.lognormal(0, 0.2, ROWS)
+CHANCES = RANDOM.random(ROWS)
+BINARY = (RANDOM.random(ROWS) < CHANCES).astype(int)
+GRADES = RANDOM.integers(1, 6, ROWS)
+NEAR_GRADES = (GRADES + RANDOM.integers(-1, 2, ROWS)).clip(1, 5)
+TINY = 1 - 1e-9 * (1 - CHANCES)  # all equal in float32
+
+CASES = {
+    "rmse": (NUMBERS, GUESSES, metrics.root_mean_squared_error),
+    "mae": (-NUMBERS, -GUESSES, metrics.mean_absolute_error),
+    "r2": (NUMBERS, GUESSES, metrics.r2_score),
+    "rmsle": (NUMBERS, GUESSES, metrics.root_mean_squared_log_error),
+    "mape": (NUMBERS, GUESSES, metrics.mean_absolute_percentage_error),
+    "auc": (BINARY, TINY, metrics.roc_auc_score),
+    "average-precision": (BINARY, CHANCES.round(1), metrics.average_precision_score),
+    "log-loss": (BINARY, CHANCES, metrics.log_loss),
+    "binary-f1": (BINARY, CHANCES.round().astype(int), metrics.f1_score),
+    "accuracy": (GRADES, NEAR_GRADES, metrics.accuracy_score),
+    "f1": (GRADES, NEAR_GRADES, partial(metrics.f1_score, average="macro")),
+    "quadratic-kappa": (GRADES, NEAR_GRADES, partial(metrics.cohen_kappa_score, weights="quadratic")),
+}
+
+
+async def score(draft, table):
+    """Return an entry's score in the metric's unit, as operators compute it on the test set."""
+    model = convert_predictions(table.sample(frac=1, random_state=0), get_template(draft))
+    (scores,) = await score_as_operators(draft.artefacts, draft.test_set, [model])
+    return draft.measure.to_value(scores.challenger_score)
+
+
+def list_warnings(draft):
+    return [one for one in draft.warnings if "label" in one]
+
+
+@pytest.mark.parametrize("metric", CASES)
+async def test_operators_score_predictions_as_scikit_learn_does(tmp_path, metric):
+    labels, predictions, expected = CASES[metric]
+    draft = build(tmp_path, make_solution(y=labels), metric=metric)
+    found = await score(draft, make_solution(y=predictions))
+    assert found == pytest.approx(expected(labels, predictions), rel=1e-5, abs=1e-6)
+    dummies = await score_as_operators(draft.artefacts, draft.artefacts.data, [draft.artefacts.parameters])
+    assert dummies[0].code.name == "VALID"
+
+
+async def test_class_probabilities_are_matched_by_column_name(tmp_path):
+    names = np.array(["cat", "dog", "owl"])
+    chances = RANDOM.dirichlet([1, 1, 1], ROWS)
+    labels = names[chances.argmax(axis=1)]
+    draft = build(tmp_path, make_solution(animal=labels), metric="log-loss")
+    entry = make_solution(OWL=chances[:, 2], cat=chances[:, 0], dog=chances[:, 1])
+    assert await score(draft, entry) == pytest.approx(metrics.log_loss(labels, chances), abs=1e-6)
+
+
+async def test_two_thousand_classes_are_looked_up_exactly(tmp_path):
+    labels = np.random.default_rng(0).permutation(2_048)
+    draft = build(tmp_path, make_solution(2_048, y=labels), metric="accuracy")
+    assert await score(draft, make_solution(2_048, y=labels)) == 1
+    assert await score(draft, make_solution(2_048, y=(labels + 1) % 2_048)) == 0
+
+
+async def test_probability_refers_to_the_named_positive_class(tmp_path):
+    solution = make_solution(y=np.where(BINARY, "churn", "stay"))
+    draft = build(tmp_path, solution, metric="auc", positive_class="churn")
+    assert "the class 'churn'" in draft.notes["entries"]
+    assert await score(draft, make_solution(y=CHANCES)) == pytest.approx(
+        metrics.roc_auc_score(BINARY, CHANCES), abs=1e-6
+    )
+
+
+async def test_several_binary_targets_with_weights_are_averaged(tmp_path):
+    weights, other = RANDOM.random(ROWS), np.roll(BINARY, 1)
+    draft = build(tmp_path, make_solution(a=BINARY, b=other, w=weights), metric="auc", weight="w")
+    expected = np.mean([metrics.roc_auc_score(one, CHANCES, sample_weight=weights) for one in (BINARY, other)])
+    assert await score(draft, make_solution(b=CHANCES, a=CHANCES)) == pytest.approx(expected, abs=1e-6)
+
+
+async def test_usage_column_decides_which_rows_count(tmp_path):
+    usage = np.repeat(["Private", "public", "Ignored"], [600, 250, 50])
+    labels = np.where(usage == "Ignored", np.nan, RANDOM.normal(size=900))
+    draft = build(tmp_path, make_solution(900, y=labels, Usage=usage), metric="mae", prize="2 ETH")
+    assert parse_metadata(draft.artefacts.metadata).leaderboard.rows == 250
+    entry = make_solution(900, y=np.where(usage == "Private", labels + 0.5, 7))
+    assert await score(draft, entry) == await score(draft, entry[:850]) == pytest.approx(0.5, abs=1e-5)
+    board = decode_arrays(draft.artefacts.leaderboard)["x"].ravel()
+    assert {get_template(draft).ids[row] for row in board} == set(map(str, entry["id"][600:850]))
+
+
+def test_prize_sets_a_tenth_of_the_rows_aside_for_the_leaderboard(tmp_path):
+    draft = build(tmp_path, make_solution(3_000), prize="2 ETH")
+    board, hidden = (set(decode_arrays(one)["x"].ravel()) for one in (draft.artefacts.leaderboard, draft.test_set))
+    assert (len(board), len(hidden), board & hidden) == (300, 2_700, set())
+
+
+@pytest.mark.parametrize("labels", [BINARY, NUMBERS, GRADES.astype(str)])
+def test_public_files_are_the_same_whichever_row_has_which_label(tmp_path, labels):
+    first = build(tmp_path, make_solution(y=labels)).artefacts
+    second = build(tmp_path, make_solution(y=labels[::-1]).sample(frac=1, random_state=1)).artefacts
+    assert first == second
+
+
+async def test_sample_submission_is_a_valid_entry_that_equals_the_constant_baseline(tmp_path):
+    draft = build(tmp_path, make_solution(y=GRADES), metric="log-loss")
+    sample = pd.read_csv(io.BytesIO(draft.artefacts.attachments["sample_submission.csv"]))
+    assert list(sample) == ["id", "1", "2", "3", "4", "5"]
+    assert await score(draft, sample) == pytest.approx(draft.measure.to_value(draft.estimates[0].score), abs=1e-5)
+    assert PROMISE in draft.warnings
+
+
+def test_owners_predictions_become_the_baseline(tmp_path):
+    draft = build(tmp_path, make_solution(y=BINARY), metric="auc", model=make_solution(y=CHANCES))
+    baseline = parse_metadata(draft.artefacts.metadata).baseline_score
+    assert baseline / 1e6 == pytest.approx(metrics.roc_auc_score(BINARY, CHANCES), abs=1e-6)
+
+
+@pytest.mark.parametrize(("own", "why"), [(BINARY, "almost perfect"), (1 - CHANCES, "no better than a constant")])
+def test_labels_and_reversed_predictions_are_rejected_as_the_baseline(tmp_path, own, why):
+    with pytest.raises(Invalid, match=why):
+        build(tmp_path, make_solution(y=BINARY), metric="auc", model=make_solution(y=own))
+
+
+def test_solution_inside_the_data_folder_is_rejected(tmp_path):
+    make_solution().to_csv(path := write_data(tmp_path) / "answers.dat", index=False)
+    with pytest.raises(Invalid, match="has the hidden labels"):
+        build(tmp_path, path)
+
+
+def test_dotfiles_are_not_published(tmp_path):
+    (write_data(tmp_path) / ".env").write_text("KEY=1")
+    archive = build(tmp_path, make_solution()).artefacts.attachments["data.zip"]
+    assert [name for name, _ in list_archive(archive)] == ["README.txt", "audio/1.wav"]
+
+
+@pytest.mark.parametrize(
+    ("table", "warning"),
+    [
+        (make_solution(x=CHANCES, outcome=np.where(BINARY, "left", "stayed")), "'outcome' of test.csv"),
+        (pd.DataFrame({"x": CHANCES, "y": 100 * BINARY}), "'y' of test.csv"),
+        (make_solution(x=CHANCES).iloc[np.argsort(BINARY, kind="stable")], "order of the rows in test.csv"),
+        (make_solution(x=CHANCES, name=[f"n{one}" for one in range(ROWS)]), None),
+        (make_solution(y=np.roll(BINARY, 1)), None),  # training rows whose ids overlap
+    ],
+)
+def test_published_table_that_reveals_labels_is_reported(tmp_path, table, warning):
+    table.to_csv(write_data(tmp_path) / "test.csv", index=False)
+    found = list_warnings(build(tmp_path, make_solution(y=BINARY)))
+    assert [warning in one for one in found] == ([] if warning is None else [True])
+
+
+@pytest.mark.parametrize("pattern", ["{label}{row:04}", "{row}_{label}", "class{label}-{row}"])
+def test_ids_that_predict_the_labels_are_reported(tmp_path, pattern):
+    ids = [pattern.format(label=label + 1, row=row) for row, label in enumerate(BINARY)]
+    (warning,) = list_warnings(build(tmp_path, pd.DataFrame({"id": ids, "y": BINARY})))
+    assert warning.startswith("The ids in 'id' predict")
+
+
+def test_test_files_sorted_into_class_folders_are_reported(tmp_path):
+    solution, data = make_solution(y=BINARY), write_data(tmp_path)
+    for row in solution[:80].itertuples():
+        (data / f"class {row.y}").mkdir(exist_ok=True)
+        (data / f"class {row.y}" / f"{row.id}.wav").write_bytes(b"RIFF")
+    (warning,) = list_warnings(build(tmp_path, solution))
+    assert "folder of each test file" in warning
+
+
+@pytest.mark.parametrize(
+    ("solution", "options", "why"),
+    [
+        (make_solution(499), {}, "499 hidden rows"),
+        (make_solution(y=np.append(NUMBERS[1:], np.nan)), {}, "line 800: 'y' is empty"),
+        (make_solution().assign(id=lambda rows: rows["id"].clip(upper=100_400)), {}, "line 702: .* on line 701"),
+        (make_solution(y=BINARY, Usage="Secret"), {}, "line 1: 'Usage' is 'secret'"),
+        (make_solution(y=BINARY, note="x"), {}, "name one with --target"),
+        (make_solution(), {"id_column": "key"}, "no column 'key'"),
+        (make_solution(), {"links": [DataLink("https://example.org/a", "12")]}, "--link needs"),
+        (make_solution(y=BINARY, w=-CHANCES), {"weight": "w"}, "must not be negative"),
+    ],
+)
+def test_unusable_solution_is_rejected_with_its_cause(tmp_path, solution, options, why):
+    with pytest.raises(Invalid, match=why):
+        build(tmp_path, solution, **options)
+
+
+def test_written_folder_loads_with_its_files_but_has_no_model_to_predict_with(tmp_path):
+    link = DataLink("https://example.org/audio.tar", "ab" * 32)
+    options = Options(deadline=DEADLINE, solution=make_solution(), links=[link], prize="2 ETH")
+    draft = init_competition(tmp_path / "churn", write_data(tmp_path), options)
+    artefacts = load_project(tmp_path / "churn").artefacts
+    assert artefacts.attachments == draft.artefacts.attachments
+    assert find_prediction_files(artefacts.preprocessing).links == (link,)
+    with pytest.raises(Invalid, match="no model for new data"):
+        load_predictor(tmp_path / "churn")
+    (tmp_path / "churn" / "sample_submission.csv").write_text("id,churn\n")
+    with pytest.raises(Invalid, match=r"sample_submission\.csv was changed"):
+        load_project(tmp_path / "churn")

@@ -1,0 +1,84 @@
+"""Reads an owner's solution file: the test rows' ids and labels, and which of them the leaderboard uses."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from hashlib import sha256
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.preprocessing import Array, Columns, is_present
+from zarathustra.sdk.datasets.sources import load_cells
+from zarathustra.sdk.datasets.tables.columns import parse_columns
+from zarathustra.sdk.datasets.tables.table import RawTable, find_column, fold_name, refuse
+from zarathustra.sdk.predictions.ids import read_ids, read_texts
+
+USAGE: Final = "usage"  # the column's name on Kaggle
+PRIVATE, PUBLIC, IGNORED = USAGES = ("private", "public", "ignored")
+
+
+@dataclass(frozen=True)
+class Solution:
+    """The rows of a solution file, ordered by a hash of their id, so that their order says nothing about their labels.
+
+    `positions` are the rows' places in the file. `usage` is None if the file has no such column.
+    """
+
+    id_column: str
+    ids: Sequence[str]
+    labels: Columns
+    weights: Array | None
+    usage: Array | None
+    positions: Array
+    notes: Mapping[str, str]
+
+
+def read_solution(
+    source: Path | Any, *, id_column: str, targets: Sequence[str], weight: str | None, decimal: str | None
+) -> Solution:
+    """Read a solution file. Without `targets`, every other column is one. Raises Invalid with the line of a problem."""
+    raw = load_cells(source, [id_column, *targets, *filter(None, [weight])])
+    names = raw.cells.column_names
+    id_column, weight = find_column(id_column, names), weight and find_column(weight, names)
+    usage_column = next((name for name in names if fold_name(name) == USAGE and name not in targets), None)
+    roles = [id_column, *filter(None, [weight, usage_column])]
+    targets = [find_column(name, names) for name in targets] or _list_targets(names, roles)
+    if len({*roles, *targets}) < len(roles) + len(targets):
+        raise Invalid(Reason.BAD_SETTING, "a column is named twice among --id, --target, --extra-target and --weight")
+    ids, usage = read_ids(raw, id_column), _read_usage(raw, usage_column) if usage_column else None
+    chosen = replace(raw, cells=raw.cells.select([*targets, *filter(None, [weight])]))
+    table = parse_columns(chosen, {weight: "number"} if weight else {}, decimal=decimal, default=raw.decimal)
+    for name in chosen.cells.column_names:
+        if name not in table.columns or table.columns[name].ndim > 1 or name in table.dates:
+            raise refuse(f"the column {name!r} must hold one number or class in each row")
+        is_gap = ~is_present(table.columns[name]) & (True if usage is None else usage != IGNORED)
+        if is_gap.any():
+            raise refuse(f"line {raw.lines[is_gap.argmax()]}: {name!r} is empty. Fill it in, or remove the row")
+    order = np.array(sorted(range(len(ids)), key=lambda row: sha256(ids[row].encode()).digest()))
+    return Solution(
+        id_column=id_column,
+        ids=[ids[row] for row in order],
+        labels={name: table.columns[name][order] for name in targets},
+        weights=table.columns[weight][order] if weight else None,
+        usage=None if usage is None else usage[order],
+        positions=order,
+        notes=table.notes,
+    )
+
+
+def _list_targets(names: Sequence[str], roles: Sequence[str]) -> list[str]:
+    targets = [name for name in names if name not in (*roles, "column 1", "Unnamed: 0")]
+    if not targets:
+        raise refuse("the solution has no column with labels")
+    return targets
+
+
+def _read_usage(raw: RawTable, name: str) -> Array:
+    usage = np.array([text.casefold() for text in read_texts(raw, name)])
+    if len(wrong := np.flatnonzero(~np.isin(usage, USAGES))):
+        found = f"line {raw.lines[wrong[0]]}: {name!r} is {str(usage[wrong[0]])[:40]!r}"
+        raise refuse(f"{found}, but must be Public, Private or Ignored")
+    return usage

@@ -1,0 +1,93 @@
+"""Says what an entry's file must hold in a competition on predictions, and what the owner gets for the prize."""
+
+from collections.abc import Sequence
+from enum import Enum, auto
+from typing import Final
+
+from zarathustra.core.types import ProjectId
+from zarathustra.formats.metrics import Metric
+from zarathustra.formats.preprocessing import PredictionFiles
+
+DATA_FOLDER: Final = "data"  # in a pulled project
+PREDICTIONS: Final = "predictions.csv"
+PROMISE: Final = (
+    "The prize buys predictions and a promise. The winner is asked to deliver its code, but no contract can enforce "
+    "that, or check that the code is any good."
+)
+MAX_NAMES: Final = 8
+
+FOLDER: Final = """\
+The owner's files are in `{data}/`. Use any method and any hardware, and write `{predictions}` beside
+`sample_submission.csv`, which lists the ids and has the right columns. The order of the rows does not matter. Wherever
+this page says "model", it means your file of predictions.
+
+~~~~text
+An entry is a table with {columns}.
+~~~~
+{links}
+If you win, publish the code that made your predictions, and run `zarathustra submission deliver {project_id} URL`."""
+
+LINKS: Final = """
+The owner hosts more data elsewhere. Download it, and compare its hash with the output of `sha256sum`:
+
+{links}
+"""
+
+
+class Form(Enum):
+    """The kind of value that an entry gives for each row."""
+
+    NUMBER = auto()
+    CLASS = auto()
+    SCORE = auto()  # for the second of two classes; only the order of the rows counts
+    PROBABILITY = auto()  # of the second of two classes
+    PROBABILITIES = auto()  # one for each class
+
+
+def choose_form(setup: PredictionFiles, metric: Metric) -> Form:
+    """Return the kind of value that a competition's metric scores."""
+    if not setup.target.classes:
+        return Form.NUMBER
+    if metric.uses_top_class:
+        return Form.CLASS
+    if len(setup.target.classes) > 2:
+        return Form.PROBABILITIES
+    return Form.SCORE if metric.is_binary else Form.PROBABILITY
+
+
+def list_columns(setup: PredictionFiles, metric: Metric) -> Sequence[str]:
+    """Return the columns of the sample submission that follow the id."""
+    return setup.target.classes if choose_form(setup, metric) is Form.PROBABILITIES else setup.target_names
+
+
+def describe_columns(setup: PredictionFiles, metric: Metric) -> str:
+    """Describe an entry's columns, as in "the columns 'id' and 'churn', the probability of the class 'yes'"."""
+    classes = setup.target.classes
+    last = repr(classes[-1]) if classes else ""
+    meaning = {
+        Form.NUMBER: "the predicted number",
+        Form.CLASS: f"the predicted class ({_join(classes, 'or')})",
+        Form.SCORE: f"the probability of the class {last}, or any score that rises with it",
+        Form.PROBABILITY: f"the probability of the class {last}",
+        Form.PROBABILITIES: "the probability of each class",
+    }[choose_form(setup, metric)]
+    return f"the columns {_join([setup.id_column, *list_columns(setup, metric)], 'and')}, for {meaning}"
+
+
+def describe_folder(project_id: ProjectId, setup: PredictionFiles, metric: Metric) -> str:
+    """Write the part of a project's brief that says how to make an entry."""
+    links = "\n".join(f"- <{link.url}>: `{link.sha256}`" for link in setup.links)
+    return FOLDER.format(
+        data=DATA_FOLDER,
+        predictions=PREDICTIONS,
+        columns=describe_columns(setup, metric),
+        links=LINKS.format(links=links) if links else "",
+        project_id=project_id,
+    )
+
+
+def _join(names: Sequence[str], word: str) -> str:
+    shown = list(map(repr, names))
+    if len(shown) > MAX_NAMES:
+        shown = [*shown[: MAX_NAMES - 1], f"{len(shown) - MAX_NAMES + 1:,} more"]
+    return f"{', '.join(shown[:-1])} {word} {shown[-1]}" if shown else ""

@@ -14,7 +14,7 @@ from services.gateway.files.public import PublicFiles
 from services.gateway.files.wiring import open_replicator
 from services.gateway.handlers import Quotas, UploadService, build_middleware
 from services.gateway.pinning import NoSource, Pinner
-from services.gateway.records.wiring import open_exchange, run_until_stopped
+from services.gateway.records.wiring import open_exchange
 from services.gateway.settings import Settings
 from zarathustra.chain.deployments.deployment import load_record
 from zarathustra.chain.events.search import EventSearch
@@ -28,6 +28,7 @@ from zarathustra.runtime.lifecycle import Job, Runtime, serve
 from zarathustra.runtime.probes import Probe, run_probe_loop
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.runtime.rpc_nodes import open_nodes
+from zarathustra.runtime.stopping import cancel_on_stop
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
 from zarathustra.store.writer import Writer
@@ -65,8 +66,10 @@ async def run_gateway(settings: Settings, runtime: Runtime, clients: Clients, jo
     """Serve peers and users on the public port, and the operator's own services on the private one."""
     rpc, deployment, writer, header = clients.rpc, clients.deployment, clients.writer, settings.client_address_header
     async with (
+        # An operator without a gateway keeps its reports in a store of its own.
+        Fetcher(list_endpoints(settings.ipfs_api_url, settings.ipfs_gateway_urls)) as reports,
         open_exchange(
-            settings, runtime, rpc, deployment, artefacts=clients.artefacts, writer=writer, address_header=header
+            settings, runtime, rpc, deployment, artefacts=reports, writer=writer, address_header=header
         ) as exchange,
         open_replicator(
             settings, runtime, ChainCatalog(rpc, deployment), exchange.peers, writer, chain_id=deployment.chain_id
@@ -87,7 +90,7 @@ async def run_gateway(settings: Settings, runtime: Runtime, clients: Clients, jo
         middlewares = [build_middleware(runtime.metrics)]
         public = web.Application(middlewares=middlewares, client_max_size=MAX_BODY_BYTES)
         public.add_routes([*uploads.build_routes(), *files.build_routes(), *exchange.routes])
-        replicate = partial(run_until_stopped, partial(replicator.run, settings.poll_seconds), runtime)
+        replicate = partial(cancel_on_stop, partial(replicator.run, settings.poll_seconds), runtime.stop)
         jobs = {**jobs, **exchange.jobs, "files": replicate}
         async with serve_http(public, settings.public_listen) as port:
             runtime.log.info("Public port opened", public_port=port)

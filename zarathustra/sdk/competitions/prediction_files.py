@@ -77,7 +77,7 @@ def build_prediction_parts(data: Path, options: Options) -> Parts:
     setup, labels = _encode_labels(solution, options)
     hidden, board = _split(solution, setup, options)
     scored = np.union1d(hidden, board)
-    ids = [solution.ids[row] for row in np.append(scored, np.setdiff1d(np.arange(len(labels)), scored))]
+    ids = [solution.ids[row] for row in np.append(scored, np.setdiff1d(np.arange(len(labels)), scored)).tolist()]
     test_set, leaderboard = (_encode_rows(solution, setup, labels, rows, scored) for rows in (hidden, board))
     known = leaderboard if len(board) else test_set  # what is published says nothing about hidden rows if it need not
     evaluator = _build_evaluator(setup, np.concatenate([test_set.targets, leaderboard.targets]), options)

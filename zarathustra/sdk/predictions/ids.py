@@ -52,7 +52,7 @@ def match_ids(known: Sequence[str], found: Sequence[str]) -> Rows:
         keys = list(map(_normalize, known))
         counts = Counter(keys)
         loose = {key: position for position, key in enumerate(keys) if counts[key] == 1}
-        positions[unmatched] = [loose.get(_normalize(found[row]), -1) for row in unmatched]
+        positions[unmatched] = [loose.get(_normalize(found[row]), -1) for row in unmatched.tolist()]
     return positions
 
 

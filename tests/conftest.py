@@ -20,6 +20,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         if find_tier(item) not in TIERS:
             raise pytest.UsageError(f"{item.nodeid} is in the folder of no tier, and would never run")
+        if item.get_closest_marker("slow") and os.environ.get("SLOW_TESTS") != "all":
+            item.add_marker(pytest.mark.skip(reason="slow: set SLOW_TESTS=all"))
 
 
 def find_tier(item: pytest.Item) -> str:

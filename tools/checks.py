@@ -91,6 +91,13 @@ def build_nightly_checks() -> list[Check]:
             (sys.executable, "-m", "tests.simnet", "--competitions", "--seed", str(choose_seed()), "--faults", "10000"),
             deadline_s=NIGHTLY_DEADLINE_S,
         ),
+        Check(
+            "tests that are marked as slow",
+            "slow",
+            (sys.executable, "-m", "pytest", "-q", "-m", "slow"),
+            deadline_s=NIGHTLY_DEADLINE_S,
+            environment={"SLOW_TESTS": "all"},
+        ),
         _pytest_whole("properties on new examples", "tests/property", {"PROPERTY_SEEDS": "random"}),
         _pytest_whole("every scripted competition", "tests/simnet/test_prizes.py", {"COMPETITIONS": "all"}),
         _pytest_whole("every crash point", "tests/simnet/test_crashes.py", {"SIMNET_CRASH_POINTS": "all"}),

@@ -108,7 +108,8 @@ async def fetch_finished_round(reader: Reader, project_id: ProjectId) -> Finishe
     test_set = await fetch_test_set(reader, project_id)
     found = await fetch_files(reader, project_id)
     names = (files.ARCHITECTURE, files.CHAMPION, files.EVALUATOR, files.METADATA, files.DATA, files.BASE)
-    artefacts = Artefacts(*(found.get(name, b"") for name in (*names, files.PREPROCESSING)))
+    architecture, champion, evaluator, metadata, data, base = (found.get(name, b"") for name in names)
+    artefacts = Artefacts(architecture, champion, evaluator, metadata, data, base, found.get(files.PREPROCESSING, b""))
     return FinishedRound(artefacts, test_set, competition.phase is Phase.WON)
 
 

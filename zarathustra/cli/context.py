@@ -261,9 +261,24 @@ def load_services_network() -> NetworkFile | None:
 
 def account_options(command: F) -> F:
     """Add --key-file and --password-file, which the command receives together as `account`."""
+    return _add_account_options(command, is_required=True)
 
-    def find_key(context: click.Context, parameter: click.Parameter, value: Path | None) -> Path:
-        return _require_path_option(context, parameter, value or load_context_profile(context).key_file)
+
+def optional_account_options(command: F) -> F:
+    """Add the options of `account_options`. The command's `account` is None if the user has no key."""
+    return _add_account_options(command, is_required=False)
+
+
+def build_missing_key_error() -> click.UsageError:
+    """Return the error of a command with `optional_account_options` that turns out to need a key."""
+    context = click.get_current_context()
+    return _build_missing_option_error(context, next(one for one in context.command.params if one.name == "key_file"))
+
+
+def _add_account_options(command: F, *, is_required: bool) -> F:
+    def find_key(context: click.Context, parameter: click.Parameter, value: Path | None) -> Path | None:
+        path = value or load_context_profile(context).key_file
+        return _require_path_option(context, parameter, path) if is_required else path
 
     key = click.option(
         "--key-file",
@@ -281,10 +296,10 @@ def account_options(command: F) -> F:
     )
 
     @wraps(command)
-    def call_with_account(*arguments: Any, key_file: Path, password_file: Path | None, **options: Any) -> Any:
+    def call_with_account(*arguments: Any, key_file: Path | None, password_file: Path | None, **options: Any) -> Any:
         stored = Profile() if password_file else load_context_profile(click.get_current_context())
         profile = stored.override(key_file=key_file, password_file=password_file)
-        account = Account(key_file, profile.password_file, profile.shared_password_file)
+        account = key_file and Account(key_file, profile.password_file, profile.shared_password_file)
         return command(*arguments, account=account, **options)
 
     return cast(F, key(password(call_with_account)))
@@ -307,6 +322,10 @@ def load_context_profile(context: click.Context) -> Profile:
 
 def _require_path_option(context: click.Context, parameter: click.Parameter, value: Path | None) -> Path:
     if value is None:
-        message = f"pass {parameter.opts[0]}, set {parameter.envvar}, or run `zarathustra config init`"
-        raise click.MissingParameter(message, context, parameter)
+        raise _build_missing_option_error(context, parameter)
     return value
+
+
+def _build_missing_option_error(context: click.Context, parameter: click.Parameter) -> click.UsageError:
+    message = f"pass {parameter.opts[0]}, set {parameter.envvar}, or run `zarathustra config init`"
+    return click.MissingParameter(message, context, parameter)

@@ -15,6 +15,7 @@ class Stage(StrEnum):
     REGISTERED = "registered"  # waiting for the test set, and for the operators' check of it
     CLAIMABLE = "claimable"  # the test set is released: score the models, and claim if one wins
     STANDING_BY = "standing_by"  # claims are open, but so many are better that one more is not worth a bond
+    RELAYED = "relayed"  # a relayer has the model, and its claim is not on chain yet
     CLAIMED = "claimed"  # the bond is staked; waiting for the turn
     YOUR_TURN = "your_turn"
     REVEALING = "revealing"  # the claim is in the market, and the model is still private
@@ -91,3 +92,11 @@ def is_worth_claiming(better_claims: int, *, prize: Wei, bond: Wei, are_false_cl
     prize, and never stops if a false claim can get its bond back.
     """
     return are_false_claims_free or better_claims == 0 or better_claims * bond < prize
+
+
+def is_relayer_late(now: int, *, until: int, period: int) -> bool:
+    """Return whether an entrant should stop counting on a relayer's claim or reveal, which is due by `until`.
+
+    A relayer that has bonded another model waits for half of the claim period before it bonds a better one.
+    """
+    return 16 * (until - now) < 7 * period

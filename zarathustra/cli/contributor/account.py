@@ -8,6 +8,7 @@ from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.cli.context import (
+    ADDRESS,
     Account,
     echo_command_result,
     echo_json,
@@ -23,9 +24,9 @@ from zarathustra.core.timeline import Seen
 from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
 from zarathustra.sdk.accounts.amounts import fetch_balances
 from zarathustra.sdk.accounts.credits import fetch_credits, find_credited_tokens
+from zarathustra.sdk.accounts.gasless import set_display_name, withdraw_to
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.submissions.contributor import withdraw
 
 token_option = click.option(
     "--token",
@@ -93,23 +94,36 @@ def _explain_withdrawal(network: Network, owed: Mapping[Token, Wei]) -> dict[str
 
 @account.command("withdraw")
 @token_option
+@click.option("--to", type=ADDRESS, help="The address that receives the money. By default, your account's.")
 @signing_options
-def withdraw_command(network: Network, account: Account, token: str, as_json: bool) -> None:
-    """Transfer all your credit in one token to your account: rewards, refunded bonds and leftover escrow."""
+def withdraw_command(network: Network, account: Account, token: str, as_json: bool, to: Address | None) -> None:
+    """Transfer all your credit in one token to your account: rewards, refunded bonds and leftover escrow.
+
+    If you have won a competition and have no ETH, a relayer pays the gas.
+    """
 
     async def withdraw_and_print(client: Client) -> None:
         chosen, owed = await client.reader.tokens.find(token), await fetch_credits(client.reader, client.address)
         others = _explain_withdrawal(network, {one: amount for one, amount in owed.items() if one != chosen})
         try:
-            amount = await withdraw(client, token=chosen.address)
+            amount = await withdraw_to(client, chosen.address, to)
         except Invalid as error:
             for hint in others.values():
                 error.add_note(f"{hint}.")
             raise
-        rows = {"withdrawn": chosen.format(amount)} | others
+        rows = {"withdrawn": chosen.format(amount)} | ({"to": format_address(to)} if to else {}) | others
         echo_command_result({"withdrawn": amount, "token": chosen.address}, rows, as_json=as_json)
 
     act(network, account.unlock(), withdraw_and_print)
+
+
+@account.command("set-name")
+@click.argument("name")
+@signing_options
+def set_name(network: Network, account: Account, name: str, as_json: bool) -> None:
+    """Set the name that leaderboards show for your account. This is free, and an empty NAME removes it."""
+    act(network, account.unlock(), lambda client: set_display_name(client, name))
+    echo_command_result({"name": name}, {"name": name or "none"}, as_json=as_json)
 
 
 @account.command()

@@ -2,8 +2,10 @@
 
 from functools import partial
 from math import inf
+from urllib.parse import urlsplit
 
 from zarathustra.cli.context import Steps, wrap
+from zarathustra.cli.contributor.free_entry import print_subscription
 from zarathustra.cli.contributor.notices import INDENT, print_notice
 from zarathustra.cli.contributor.session import GO_ON
 from zarathustra.core.errors import Retry
@@ -11,25 +13,42 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.competitions.entering import Entrant, Position, register
+from zarathustra.sdk.competitions.entering import Entrant, Position
+from zarathustra.sdk.competitions.leaderboards import describe_placement
 from zarathustra.sdk.competitions.prizes import PrizeTerms, fetch_prize_terms
+from zarathustra.sdk.competitions.registration import EntryOptions, enter_competition
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.submissions.retrying import Notice, retry
 from zarathustra.sdk.submissions.tickets import TicketFolder
 
 
 async def register_model(
-    client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, steps: Steps
+    client: Client,
+    tickets: TicketFolder,
+    project_id: ProjectId,
+    parameters: bytes,
+    steps: Steps,
+    options: EntryOptions | None = None,
 ) -> None:
-    """Register a model in a competition, and print its CID, its ticket file, the prize and the bond for claiming it."""
-    ticket = await register(client, tickets, project_id, parameters, notify=partial(print_notice, steps))
-    path = tickets.path / ticket.name
+    """Register a model in a competition, and print its CID, its ticket file, the prize, the bond and its place."""
+    options = options or EntryOptions()
+    entry = await enter_competition(client, tickets, project_id, parameters, options, partial(print_notice, steps))
+    ticket, path = entry.ticket, tickets.path / entry.ticket.name
     steps.add("model", ticket.parameters_cid, parameters_cid=ticket.parameters_cid)
     steps.add("ticket", path, ticket=str(path))
     terms = await fetch_prize_terms(client.reader, project_id)
     bond = terms.project.bond
     steps.add("prize", wrap(terms.describe(), indent=INDENT))
-    steps.add("bond", f"none now; {terms.token.format(bond)} if you claim a win later", bond=bond)
+    if entry.relayer:
+        text = f"none: {urlsplit(entry.relayer).hostname} pays the gas, and lends you the bond"
+        steps.add("cost", wrap(text, indent=INDENT), relayer=entry.relayer, bond=bond)
+    else:
+        steps.add("bond", f"none now; {terms.token.format(bond)} if you claim a win later", bond=bond)
+    if entry.placement is not None:
+        text = describe_placement(entry.placement, terms.measure)
+        steps.add("leaderboard", wrap(text, indent=INDENT), leaderboard=entry.placement)
+    if entry.subscribed is not None:
+        print_subscription(steps, options.contact or "", entry.subscribed)
 
 
 async def compete(

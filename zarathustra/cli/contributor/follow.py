@@ -45,6 +45,7 @@ from zarathustra.formats.measures import Measure
 from zarathustra.sdk.competitions.entrant_warnings import fetch_weak_rules, find_missing_tickets
 from zarathustra.sdk.competitions.positions import Position, fetch_position
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
+from zarathustra.sdk.competitions.registration import offers_free_entry
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.listing import Entry
@@ -104,7 +105,7 @@ async def _echo_competition_quote(reader: Reader, project_id: ProjectId, *, as_j
     project, competition = terms.project, terms.competition
     rows = {
         "competition": describe_phase(competition),
-        "registering": "gas only",
+        "registering": "free through a relayer" if await offers_free_entry(reader, project_id) else "gas only",
         "bond": f"{terms.token.format(project.bond)} per claim; lost if it is false or you miss your turn",
         "reward": terms.describe(),
     }

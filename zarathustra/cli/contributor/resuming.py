@@ -22,6 +22,7 @@ from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.competitions.entrant_warnings import find_missing_tickets
 from zarathustra.sdk.competitions.positions import fetch_registration
+from zarathustra.sdk.competitions.registration import choose_payer
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.projects.scoring import fetch_measure, is_in_competition
@@ -74,7 +75,16 @@ class Resumer:
     output of each task and of each failure, for --json.
     """
 
-    def __init__(self, tickets: TicketFolder, wait: float | None, max_extensions: int | None, *, as_json: bool) -> None:
+    def __init__(
+        self,
+        tickets: TicketFolder,
+        wait: float | None,
+        max_extensions: int | None,
+        *,
+        as_json: bool,
+        is_free: bool | None = None,
+    ) -> None:
+        self._is_free = is_free
         self.reports: list[Steps] = []
         self.failures = Failures()
         self._tickets = tickets
@@ -146,6 +156,7 @@ class Resumer:
 
     async def _finish_competition(self, client: Client, run: Run, wait: float | None) -> None:
         with self.failures.tell(run.steps):
+            choose_payer(client, self._tickets, run.ticket.project_id, is_free=self._is_free)
             await compete(client, self._tickets, run.ticket.project_id, run.steps, wait, self._max_extensions)
 
     async def _report_missing_tickets(self, client: Client, seconds: float) -> None:

@@ -6,6 +6,7 @@ from contextlib import contextmanager
 from dataclasses import asdict
 from functools import partial
 from math import inf
+from typing import Any
 
 import click
 
@@ -19,6 +20,7 @@ from zarathustra.cli.context import (
     echo_json,
     json_option,
     network_option,
+    optional_account_options,
     wrap,
 )
 from zarathustra.cli.contributor.checking import ModelFile, model_argument, prepare_model
@@ -28,6 +30,7 @@ from zarathustra.cli.contributor.dry_run import dry_run
 from zarathustra.cli.contributor.entries import consent, pay
 from zarathustra.cli.contributor.extend import extend_command
 from zarathustra.cli.contributor.follow import list_command, quote, show, watch
+from zarathustra.cli.contributor.free_entry import create_entrant, entry_options, notify_command, payer_option
 from zarathustra.cli.contributor.notices import INDENT, print_engine_warning, print_notice
 from zarathustra.cli.contributor.resuming import Resumer, follow_submission, print_commit_progress
 from zarathustra.cli.contributor.session import Session, is_interruption, tickets_option
@@ -35,6 +38,7 @@ from zarathustra.cli.contributor.signed import send, sign
 from zarathustra.cli.errors import find_status
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import ProjectId
+from zarathustra.sdk.competitions.registration import EntryOptions
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.scoring import is_in_competition
@@ -68,28 +72,42 @@ def submission() -> None:
     """Test and submit models, and track their results."""
 
 
-for command in (quote, dry_run, list_command, show, watch, extend_command, sign, send, consent, pay, dispute):
+for command in (
+    quote,
+    dry_run,
+    list_command,
+    show,
+    watch,
+    extend_command,
+    sign,
+    send,
+    consent,
+    pay,
+    dispute,
+    notify_command,
+):
     submission.add_command(command)
 
 
 @submission.command()
 @click.argument("project_id", type=ID)
 @model_argument
+@entry_options
 @wait_option
 @extensions_option
 @json_option
 @tickets_option
-@account_options
+@optional_account_options
 @network_option
 def submit(
     network: Network,
-    account: Account,
+    account: Account | None,
     tickets: TicketFolder,
     project_id: int,
     parameters: ModelFile,
-    wait: float | None,
-    max_extensions: int | None,
+    entry: EntryOptions,
     as_json: bool,
+    **waiting: Any,
 ) -> None:
     """Submit the model file PARAMETERS to a project.
 
@@ -97,8 +115,10 @@ def submit(
     against the original. Its score on the training rows is printed, and it must beat a constant there. A project with a
     fixed architecture accepts weights, as safetensors or a torch checkpoint.
 
-    In a competition, this registers the model's hash. That costs only gas, and the model stays on your machine. Run
-    `zarathustra submission resume --wait` once the test set is released.
+    In a competition, this registers the model's hash. The model stays on your machine. If you have no ETH, a relayer
+    pays the gas, and if you have no key, one is created. Your predictions for the public leaderboard's rows are sent
+    to the relayer, and your score and place are printed. Run `zarathustra submission resume --wait` once the test set
+    is released.
 
     In a continuous project, this pays the bond, waits for the submission's turn, and reveals the model. If the model
     cannot beat a new champion by then, it is forfeited for one fee and stays private. Once the bond is paid, the
@@ -107,8 +127,9 @@ def submit(
     A ticket file is saved first. Keep it: the model cannot be revealed without it. If the command is interrupted, run
     it again or run `submission resume`. Neither pays twice.
     """
-    steps = Steps(as_json=as_json)
+    steps, wait, max_extensions = Steps(as_json=as_json), waiting["wait"], waiting["max_extensions"]
     with _add_nothing_paid_note(steps):
+        account = account or create_entrant(network, ProjectId(project_id), entry, steps)
         session = Session(network, account.unlock(), tickets, as_json)
 
         async def convert_and_submit(client: Client) -> None:
@@ -118,10 +139,11 @@ def submit(
             if usage is not None:
                 steps.add("size", wrap(usage.describe(), indent=INDENT), usage=asdict(usage))
             if await is_in_competition(client.reader, ProjectId(project_id)):
-                await register_model(client, tickets, ProjectId(project_id), content, steps)
+                await register_model(client, tickets, ProjectId(project_id), content, steps, entry)
                 await compete(client, tickets, ProjectId(project_id), steps, wait, max_extensions)
                 steps.finish()
                 return
+            entry.require_defaults(ProjectId(project_id))
             tell, notify = partial(print_commit_progress, steps), partial(print_notice, steps)
             entered = await enter(client, tickets, ProjectId(project_id), content, tell, notify=notify)
             is_final = await follow_submission(client, entered, steps, wait, max_extensions)
@@ -132,6 +154,7 @@ def submit(
 
 
 @submission.command()
+@payer_option
 @wait_option
 @extensions_option
 @json_option
@@ -144,6 +167,7 @@ def resume(
     tickets: TicketFolder,
     wait: float | None,
     max_extensions: int | None,
+    is_free: bool | None,
     as_json: bool,
 ) -> None:
     """Continue all of this account's unfinished submissions. It is safe to run this more than once.
@@ -152,6 +176,9 @@ def resume(
     the bond and claims the prize. At your turn, it reveals the model. Use `--wait`, and leave the command running until
     the result is final; it also finds the models that you register later. Without `--wait`, it exits if claims are not
     open yet, and also after the reveal. `--wait 0` does only what is due now, for example from cron.
+
+    If you entered for free, it sends a model that beats the baseline to the relayer instead, which pays the bond and
+    does the rest. It tells you when you can go offline, and warns you if the relayer fails to claim.
 
     In a continuous project, this commits and reveals your submissions, the most urgent first. It never pays a bond that
     you asked another account to pay with `sign-entry`.
@@ -162,7 +189,7 @@ def resume(
     session = Session(network, account.unlock(), tickets, as_json)
     if not session.list_open().tickets:
         click.echo(f"this account has no open ticket for this network in {tickets.path}", err=True)
-    resumer = Resumer(tickets, wait, max_extensions, as_json=as_json)
+    resumer = Resumer(tickets, wait, max_extensions, as_json=as_json, is_free=is_free)
     session.run(resumer.run)
     if as_json:
         echo_json([steps.document for steps in resumer.reports if steps.document])

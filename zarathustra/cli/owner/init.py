@@ -42,7 +42,7 @@ from zarathustra.sdk.competitions.network_defaults import (
     measure_block_seconds,
 )
 from zarathustra.sdk.network.config import Network, load_network
-from zarathustra.sdk.projects.folder import ARCHITECTURE, locate_test_set, require_empty
+from zarathustra.sdk.projects.folder import ARCHITECTURE, locate_leaderboard_labels, locate_test_set, require_empty
 from zarathustra.sdk.projects.guarantees import GuaranteedPrize
 from zarathustra.sdk.projects.prizes import MAX_REWARD
 from zarathustra.sdk.templates.folders import create_from_data, create_project
@@ -313,6 +313,8 @@ def _init_competition(
         _echo_notes({**draft.notes, **setup, "deadline": format_date(options.deadline)})
         _echo_estimates(draft)
         echo_plain(f"\nproject   {folder}\ntest set  {locate_test_set(folder)}")
+        if draft.leaderboard_labels:
+            echo_plain(f"labels    {locate_leaderboard_labels(locate_test_set(folder))}")
         _echo_text("Keep the test set secret and back it up: you must release exactly this file after the deadline.")
         _echo_next_step(folder)
     for warning in warnings:

@@ -48,6 +48,8 @@ MIN_TITLE: Final = 16  # characters; longer titles are cut so that the table fit
             "check": "zarathustra.cli.owner.publish:check",
             "publish": "zarathustra.cli.owner.publish:publish",
             "release-test-set": "zarathustra.cli.owner.release:release",
+            "leaderboard": "zarathustra.cli.reader.leaderboard:leaderboard",
+            "start-leaderboard": "zarathustra.cli.owner.leaderboard:start",
             "predict": "zarathustra.cli.owner.predict:predict",
             "export": "zarathustra.cli.owner.predict:export",
             "gate": "zarathustra.cli.owner.entries:gate",

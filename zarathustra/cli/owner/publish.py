@@ -27,9 +27,11 @@ from zarathustra.sdk.publishing.folders import (
     load_project,
     open_project_payment,
     pay_for_project,
+    share_labels,
     validate_unpaid,
 )
 from zarathustra.sdk.publishing.owner import check_engine_rounding
+from zarathustra.sdk.submissions.retrying import Notice
 
 __all__ = ["check", "publish", "with_scoring_progress"]
 
@@ -78,7 +80,13 @@ def publish(network: Network, account: Account, folder: Path, test_set: Path | N
         with showing_progress("uploading the public files and paying"):
             project_id = act(network, key, lambda client: pay_for_project(client, project, payment))
         competition = read(network, lambda reader: reader.holdout.fetch_competition(project_id))
+        if relayer := read(network, lambda reader: share_labels(reader, project, project_id, _print_warning)):
+            steps.add("leaderboard", f"kept by {relayer}", relayer=relayer)
         _show_next_steps(steps, project, project_id, competition)
+
+
+def _print_warning(notice: Notice) -> None:
+    click.echo(wrap(f"warning: {notice.text}", indent=0), err=True)
 
 
 def _show_offer(steps: Steps, project: LocalProject) -> None:

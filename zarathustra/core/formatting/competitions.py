@@ -51,6 +51,11 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
             "Your model beats the baseline of project {project}, but the bonds of the better claims are worth the "
             "whole prize, so no claim is made for it. Your models are kept until claims close at {claims_until}."
         ),
+        Stage.RELAYED: (
+            "The relayer has your model and your signed claim for project {project}, and has not paid the bond yet. "
+            "Keep `zarathustra submission resume --wait` running, or run it again well before {claims_until}: it warns "
+            "you if the relayer fails to claim."
+        ),
         Stage.CLAIMED: (
             "Your bond is staked in project {project}. Claims are verified best first, from {claims_until}. Keep "
             "`zarathustra submission resume --wait` running, or run it with `--wait 0` at least twice a day: if you "
@@ -71,7 +76,7 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
         Stage.REFUNDABLE: "Your bond in project {project} can be refunded.",
         Stage.WON: (
             "You won project {project}, and your bond is back in your account. Collect the reward with "
-            "`zarathustra account withdraw`."
+            "`zarathustra account withdraw{token}`."
         ),
         Stage.OUTRANKED: "Other entrants claimed larger gains in project {project}. You keep your bond.",
         Stage.NO_GAIN: (
@@ -106,6 +111,48 @@ _CHECKED_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
         ),
     }
 )
+
+# These replace the texts above if a relayer pays the gas and the bond.
+_FREE_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
+    {
+        **_CHECKED_STAGES,
+        Stage.CLAIMED: (
+            "The relayer has claimed the prize of project {project} for you, with its own bond. You can go offline. "
+            "Claims are verified best first, from {claims_until}."
+        ),
+        Stage.YOUR_TURN: (
+            "Yours is the best claim in project {project}. The relayer must reveal your model by {turn_until}."
+        ),
+        Stage.VERIFYING: "Operators are verifying your model, which is submission {index} of project {project}.",
+        Stage.WON: (
+            "You won project {project}. Unless you have named an address for the prize already, collect it with "
+            "`zarathustra account withdraw{token} --to ADDRESS`."
+        ),
+        Stage.OUTRANKED: "Other entrants claimed larger gains in project {project}. You paid nothing.",
+        Stage.NO_GAIN: "Your model does not beat the baseline of project {project} by enough to win. You paid nothing.",
+        Stage.FAILED: (
+            "Your claim in project {project} has ended without a win: operators did not confirm it, or the relayer "
+            "missed its turn. `zarathustra project show {project}` has the details."
+        ),
+        Stage.MISSED: "The time to register or to claim in project {project} has passed. You paid nothing.",
+        Stage.CALLED_OFF: "The competition of project {project} ended without a winner{why}. You paid nothing.",
+    }
+)
+
+# These replace them in turn while the relayer has the model.
+_HELD_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
+    {
+        **_FREE_STAGES,
+        Stage.REGISTERED: (
+            "Your model is registered in project {project}, and the relayer has it. If it wins, the relayer claims the "
+            "prize and sends it to your address. You do not have to come back."
+        ),
+        Stage.STANDING_BY: (
+            "The relayer has your model, but there is a better claim in project {project}. It claims for you only if "
+            "yours is the best model that it has. You can go offline."
+        ),
+    }
+)
 _CHECKING: Final = (
     "Operators are checking the test set of project {project}, and claims open once it passes. Keep `zarathustra "
     "submission resume --wait` running."
@@ -119,12 +166,24 @@ def describe_phase(competition: Competition) -> str:
     return text.format_map(_build_template_fields(competition))
 
 
-def explain_stage(stage: Stage, competition: Competition, project_id: ProjectId) -> str:
-    """Return a message that gives an entrant's status in a competition, the next step and its deadline."""
-    text = (_CHECKED_STAGES if competition.has_check else _STAGES)[stage]
-    if stage is Stage.REGISTERED and competition.phase is Phase.CHECKING:
+def explain_stage(
+    stage: Stage,
+    competition: Competition,
+    project_id: ProjectId,
+    *,
+    token: str = "",
+    is_free: bool = False,
+    is_held: bool = False,
+) -> str:
+    """Return a message that gives an entrant's status in a competition, the next step and its deadline.
+
+    `token` names the prize's ERC-20 token. With `is_free` a relayer pays, and with `is_held` it also has the model.
+    """
+    paying = _CHECKED_STAGES if competition.has_check else _STAGES
+    text = (_HELD_STAGES if is_held else _FREE_STAGES if is_free else paying)[stage]
+    if stage is Stage.REGISTERED and competition.phase is Phase.CHECKING and not is_held:
         text = _CHECKING
-    return text.format(project=project_id, **_build_template_fields(competition))
+    return text.format(project=project_id, token=token and f" --token {token}", **_build_template_fields(competition))
 
 
 def describe_last_tasks(project_id: ProjectId, index: SubmissionIndex, left: int) -> str:

@@ -2,11 +2,12 @@
 
 from collections.abc import Iterable
 
+from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.tokens import fetch_token_balance
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import ETH, ETH_UNITS, Token, split_amount
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, Wei
+from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
 from zarathustra.sdk.network.client import OpenReader, Reader, open_reader
 from zarathustra.sdk.network.config import Network
 
@@ -40,3 +41,9 @@ async def resolve_amount(text: str, network: Network | None, connect: OpenReader
         why = f"{unit} is not a token with a usable symbol and decimals; if it is, list it in the network file"
         raise Invalid(Reason.BAD_SETTING, why)
     return token, token.parse(f"{number} {token.symbol}")
+
+
+def name_token(network: Network, address: Address) -> str:
+    """Return the value of --token for an ERC-20 token: its symbol in the network file, or its address. "" for ETH."""
+    symbols = {listed: symbol for symbol, listed in network.tokens.items()}
+    return "" if address == ZERO_ADDRESS else symbols.get(address, format_address(address))

@@ -95,7 +95,7 @@ def load_profile(name: str | None = None, *, folder: Path | None = None) -> Prof
     Raises Invalid(BAD_SETTING) if the profile does not exist or the file is malformed.
     """
     config = load_config(folder or find_folder())
-    wanted = name or _read_variable(PROFILE_VARIABLE) or config.use
+    wanted = select_profile(config, name)
     if wanted not in config.profiles and wanted != DEFAULT_NAME:
         known = " ".join(config.profiles) or "none"
         raise Invalid(Reason.BAD_SETTING, f"there is no profile {wanted!r}", known=known)
@@ -103,6 +103,11 @@ def load_profile(name: str | None = None, *, folder: Path | None = None) -> Prof
     paths = {one: Path(text) for one, variable in VARIABLES.items() if (text := _read_variable(variable))}
     network = paths.pop("network", stored.network)
     return replace(stored.override(**paths), network=network)
+
+
+def select_profile(config: Config, name: str | None) -> str:
+    """Return the name of the profile to use: `name`, or else the environment's, or else the active one."""
+    return name or _read_variable(PROFILE_VARIABLE) or config.use
 
 
 def _read_variable(name: str) -> str:

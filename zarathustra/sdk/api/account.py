@@ -11,10 +11,11 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, ProjectId, Wei
-from zarathustra.sdk.accounts.credits import fetch_credit, withdraw_credit
+from zarathustra.sdk.accounts.credits import fetch_credit
+from zarathustra.sdk.accounts.gasless import set_display_name, withdraw_to
 from zarathustra.sdk.accounts.profiles import Profile, find_folder, load_profile
 from zarathustra.sdk.api.connection import Connection
-from zarathustra.sdk.api.projects import ProjectHandle, parse_number
+from zarathustra.sdk.api.projects import ProjectHandle, parse_number, parse_recipient
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import load_network
 from zarathustra.sdk.submissions.tickets import TicketFolder
@@ -48,7 +49,9 @@ class Zarathustra(Connection):
         Raises:
             Invalid: The profile does not exist, or has no network.
         """
-        return cls._open(load_profile(name), ask)
+        account = cls._open(load_profile(name), ask)
+        account._profile_name = name
+        return account
 
     @classmethod
     def from_web3(
@@ -111,21 +114,32 @@ class Zarathustra(Connection):
         hidden = None if test_set is None else Path(test_set)
         return self.project(self.act(lambda client, _tickets: publish_folder(client, Path(folder), test_set=hidden)))
 
-    def withdraw(self, *, token: str | None = None) -> Wei:
+    def withdraw(self, *, token: str | None = None, to: str | None = None) -> Wei:
         """Transfer everything that the contracts owe you to your account: rewards, bonds and leftover escrow.
 
-        A reward can be withdrawn only after the project's dispute period.
+        A reward can be withdrawn only after the project's dispute period. If you have won a competition and have no
+        ETH, a relayer pays the gas.
 
         Args:
             token: The symbol or address of the ERC-20 token that a project pays in, such as "USDC". By default, ETH.
+            to: The address that receives the money. By default, your account's.
 
         Returns:
             The amount in wei, or in the token's smallest unit. It is 0 if you are owed nothing.
         """
+        recipient = None if to is None else parse_recipient(to)
 
         async def withdraw_if_owed(client: Client, _tickets: TicketFolder) -> Wei:
             currency = ZERO_ADDRESS if token is None else (await client.reader.tokens.find(token)).address
             credit = await fetch_credit(client.reader, client.address, currency)
-            return await withdraw_credit(client, currency, client.address) if credit else credit
+            return await withdraw_to(client, currency, recipient) if credit else credit
 
         return self.act(withdraw_if_owed)
+
+    def set_name(self, name: str) -> None:
+        """Set the name that leaderboards show for your account. This is free, and an empty name removes it.
+
+        Raises:
+            Invalid: The name is malformed or taken, or the network has no relayer.
+        """
+        self.act(lambda client, _tickets: set_display_name(client, name))

@@ -8,9 +8,11 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.sdk.accounts.profiles import Profile, read_password
+from zarathustra.sdk.accounts.new_account import create_account
+from zarathustra.sdk.accounts.profiles import Profile, find_folder, read_password
 from zarathustra.sdk.network.client import Client, Reader, open_client, open_reader
 from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.submissions.retrying import Notice, log_notice
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import load_ecdsa_keystore
@@ -43,6 +45,17 @@ class Connection:
         self._ask = ask
         self._door = door
         self._key: EcdsaSecretKey | None = None
+        self._profile_name: str | None = None
+
+    @property
+    def has_key(self) -> bool:
+        """Whether there is an account. If not, `submit` creates one in a competition that can be entered for free."""
+        return self._door is not None or self._profile.key_file is not None
+
+    def create_key(self) -> None:
+        """Generate a key, and save it in the profile."""
+        self._profile = create_account(self._profile_name)
+        log_notice(Notice("account", f"created; back up {find_folder()}: it has the key to your prize"))
 
     def open_reader(self, network: Network) -> AbstractAsyncContextManager[Reader]:
         """Open a network for reading, through the user's own web3.py if there is one."""

@@ -2,25 +2,29 @@
 
 import asyncio
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from math import inf
 from operator import index as to_integer
 from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.core.competition import Competition
 from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Micro, ProjectId, SubmissionIndex
+from zarathustra.core.types import Address, Micro, ProjectId, SubmissionIndex
 from zarathustra.sdk.api.connection import Connection
 from zarathustra.sdk.api.submissions import SubmissionHandle
 from zarathustra.sdk.competitions.closing import close_project
-from zarathustra.sdk.competitions.entering import Entrant, Position, register
+from zarathustra.sdk.competitions.entering import Entrant, Position
 from zarathustra.sdk.competitions.hosting import release_test_set
+from zarathustra.sdk.competitions.leaderboards import Leaderboards, fetch_leaderboards
 from zarathustra.sdk.competitions.luck import fetch_confidence_bound
+from zarathustra.sdk.competitions.registration import EntryOptions, choose_payer, enter_competition, offers_free_entry
+from zarathustra.sdk.competitions.relay import Relay
 from zarathustra.sdk.evaluation.dry_runs import Trial, try_model
 from zarathustra.sdk.files.user_files import read_file
 from zarathustra.sdk.network.client import Client
@@ -31,6 +35,7 @@ from zarathustra.sdk.projects.terms import MAX_COUNT
 from zarathustra.sdk.submissions.converting import convert_and_check, convert_model
 from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.flow import commit_model, enter
+from zarathustra.sdk.submissions.retrying import log_notice
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.sdk.training.starter_kit import pull_project
 
@@ -124,13 +129,23 @@ class ProjectHandle:
         return self.network.read(lambda reader: try_model(reader, self.project_id, content))
 
     def submit(
-        self, model: Any, *, wait: bool = False, max_extensions: int | None = None, force: bool = False
+        self,
+        model: Any,
+        *,
+        wait: bool = False,
+        max_extensions: int | None = None,
+        force: bool = False,
+        free: bool | None = None,
+        private: bool = False,
+        leave_with_relayer: str | None = None,
     ) -> SubmissionHandle | Position:
         """Submit a model to the project.
 
-        In a competition, this registers the model's hash for gas only, and continues as `resume` does. In a continuous
-        project, it pays the bond, blocks until it is the submission's turn, and reveals the model. If the model cannot
-        beat a new champion by then, it is forfeited for one fee. To return right after paying, use `commit`.
+        In a competition, this registers the model's hash, scores it on the public leaderboard, and continues as
+        `resume` does. If you have no ETH, a relayer pays the gas, and if you have no key, one is created. In a
+        continuous project, it pays the bond, blocks until it is the submission's turn, and reveals the model. If the
+        model cannot beat a new champion by then, it is forfeited for one fee. To return right after paying, use
+        `commit`.
 
         If the call is interrupted, repeat it with the same model, or run `zarathustra submission resume`. Neither pays
         twice.
@@ -141,6 +156,10 @@ class ProjectHandle:
             max_extensions: How many extra evaluations to pay for if operators give no verdict in time.
             force: Go on even if the model's score on the training rows, which is printed first, shows that it is no
                 better than a constant or was misread.
+            free: In a competition, whether a relayer pays the gas and lends the bond. By default, if you have no ETH.
+            private: Send no predictions or scores to the leaderboards.
+            leave_with_relayer: Your wallet's address. The relayer gets the model now and sends any prize there, so you
+                never have to come back. You must trust it: it could register a copy of the model and take the prize.
 
         Returns:
             Your `Position` in a competition, and otherwise a `SubmissionHandle`.
@@ -148,13 +167,19 @@ class ProjectHandle:
         Raises:
             Invalid: The model is unsupported or does not fit, submissions are closed, or your balance is too low.
         """
+        pay_to = None if leave_with_relayer is None else parse_recipient(leave_with_relayer)
+        options = EntryOptions(is_free=free, is_private=private, pay_to=pay_to)
         content = self._convert_and_check(model, force=force)
+        may_create = not self.network.has_key and free is not False
+        if may_create and self.network.read(lambda reader: offers_free_entry(reader, self.project_id)):
+            self.network.create_key()
 
         async def submit_model(client: Client, tickets: TicketFolder) -> SubmissionHandle | Position:
             if await is_in_competition(client.reader, self.project_id):
-                await register(client, tickets, self.project_id, content)
+                entry = await enter_competition(client, tickets, self.project_id, content, options, log_notice)
                 entrant = Entrant(client, tickets, self.project_id, max_extensions=max_extensions)
-                return await entrant.resume(until_final=wait)
+                return replace(await entrant.resume(until_final=wait), placement=entry.placement)
+            options.require_defaults(self.project_id)
             entered = await enter(client, tickets, self.project_id, content)
             if wait:
                 await Extender(client, self.project_id, entered.index, limit=max_extensions).wait_for_outcome()
@@ -188,17 +213,21 @@ class ProjectHandle:
         number = SubmissionIndex(parse_number(index, "a submission", MAX_COUNT))
         return SubmissionHandle(self.network, self.project_id, number)
 
-    def resume(self, *, wait: bool = False, seconds: float = inf, max_extensions: int | None = None) -> Position:
+    def resume(
+        self, *, wait: bool = False, seconds: float = inf, max_extensions: int | None = None, free: bool | None = None
+    ) -> Position:
         """Take your next steps in a competition. It is safe to call this more than once.
 
         Once claims are open, this scores your models on the test set. If the best one beats the baseline, it claims the
         prize with the bond, and blocks until it has revealed the model or got the bond back. Warnings, such as about a
-        balance that cannot cover the bond, are logged.
+        balance that cannot cover the bond, are logged. If you entered for free, it sends that model to the relayer
+        instead, which claims and reveals it.
 
         Args:
             wait: Block until the competition is over for you, even if the test set is not released yet.
             seconds: Return after this time at the latest. If you have claimed, call again before your turn ends.
             max_extensions: How many extra evaluations to pay for if operators give no verdict in time.
+            free: Whether a relayer pays for the next steps. By default, as when you entered.
 
         Raises:
             Invalid: This machine has no unfinished entry of yours in the competition, or lacks the ticket or the model
@@ -206,10 +235,32 @@ class ProjectHandle:
         """
 
         async def take_steps(client: Client, tickets: TicketFolder) -> Position:
+            choose_payer(client, tickets, self.project_id, is_free=free)
             entrant = Entrant(client, tickets, self.project_id, max_extensions=max_extensions)
             return await entrant.resume(until_final=wait, seconds=seconds)
 
         return self.network.act(take_steps)
+
+    def subscribe(self, address: str) -> str:
+        """Have the relayer of a competition that you have entered send you reminders and results.
+
+        Args:
+            address: An e-mail address, which gets a link to confirm it, or the URL of a webhook. "" stops the messages.
+
+        Returns:
+            The secret with which the relayer signs a webhook's calls.
+        """
+        return self.network.act(
+            lambda client, tickets: Relay(client, tickets, self.project_id, log_notice).subscribe(address)
+        ).webhook_secret
+
+    def fetch_leaderboards(self) -> Leaderboards:
+        """Download the competition's public leaderboard and, once the test set is released, its final ranking.
+
+        Raises:
+            Invalid: The project is no competition, or no relayer serves it.
+        """
+        return self.network.read(lambda reader: fetch_leaderboards(reader, self.project_id))
 
     def release_test_set(self, path: str | PathLike[str] | None = None, *, wait: bool = False) -> Competition:
         """Publish the hidden test set after the deadline. Claims open once operators have checked it.
@@ -260,6 +311,14 @@ class ProjectHandle:
             Invalid: The project is not closed, or submissions are still pending.
         """
         self.network.act(lambda client, _tickets: client.market.withdraw_escrow(self.project_id))
+
+
+def parse_recipient(text: str) -> Address:
+    """Return the address to which money is sent. Raises Invalid(BAD_ARGUMENT) if it is malformed."""
+    try:
+        return parse_address(text)
+    except ValueError as error:
+        raise Invalid(Reason.BAD_ARGUMENT, str(error)) from error
 
 
 def parse_number(value: int, name: str, highest: int) -> int:

@@ -3,49 +3,47 @@
     register ─ wait for the test set ─ score locally ─ claim with the bond ─ wait for the turn ─ upload ─ reveal
                    and its check             └─ no gain: done                       └─ a better claim wins: refund
 
+An account that enters for free leaves every transaction to a relayer. In place of a claim, it sends the relayer its
+model, and from then on only watches the chain.
+
 Every pass starts from the chain and the ticket folder as they are now, and the contract rejects a repeated step. So a
 process can be killed at any point and restarted, and several can run at once.
 """
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Final
 
-from zarathustra.chain.block_time import fetch_block_seconds
-from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.nodes.answers import Refused
 from zarathustra.core.competition import ClaimStatus, Phase
 from zarathustra.core.entrant import Stage, count_better_claims, is_worth_claiming
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
-from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.formats.evaluators.holdout import find_holdout
-from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.sdk.competitions.claimant import Claimant
 from zarathustra.sdk.competitions.entrant_warnings import (
     BEFORE_CLAIMS_CLOSE,
     fetch_balance_warning,
     fetch_registration_warning,
-    fetch_weak_rules,
     find_claim_without_ticket,
 )
-from zarathustra.sdk.competitions.local_models import LocalModels, build_missing_model_error, is_intact
-from zarathustra.sdk.competitions.positions import Entries, fetch_entries, fetch_registration
+from zarathustra.sdk.competitions.local_models import LocalModels, build_missing_model_error
+from zarathustra.sdk.competitions.positions import Entries, fetch_entries
 from zarathustra.sdk.competitions.positions import Position as Position  # noqa: PLC0414  (released here)
 from zarathustra.sdk.competitions.positions import fetch_position as fetch_position  # noqa: PLC0414
-from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.competitions.registration import register as register  # noqa: PLC0414
+from zarathustra.sdk.competitions.registration import send_registration
+from zarathustra.sdk.competitions.relay import Relay
+from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.projects.quotes import compute_reward
-from zarathustra.sdk.projects.upload_service import find_upload_service, validate_upload
-from zarathustra.sdk.submissions.contributor import create_ticket, find_open_tickets, fit_to_project
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning, log_notice, skip_repeats
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
-from zarathustra.store.unixfs import compute_cid
 
 GRACE_BLOCKS: Final = 10  # for the command that has just saved a ticket to register it
 WARNING_BLOCKS: Final = 300  # between searches for problems while nothing changes; about an hour
@@ -57,65 +55,6 @@ Tell = Callable[[Position | Retry], None]
 
 def tell_nobody(_news: Position | Retry) -> None:
     """Progress callback that does nothing."""
-
-
-async def register(
-    client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, *, notify: Notify = log_notice
-) -> Ticket:
-    """Register a model's hash in a competition, which costs only gas. The model stays in a private local file.
-
-    Registering the same model again sends nothing, and restores that file. `notify` is first warned of any rule that is
-    weaker than the current defaults. Raises Invalid if the model does not fit the project, the deadline has passed, or
-    the project's terms could keep a model that really is better from getting the prize.
-    """
-    parameters = await fit_to_project(client.reader, project_id, parameters)
-    cid = compute_cid(parameters)
-    known = find_open_tickets(client, tickets, project_id, cid)
-    for _path, ticket in known:
-        if (saved := tickets.find_parameters(ticket)) and not is_intact(ticket, saved):
-            tickets.forget_parameters(ticket)
-        tickets.keep_parameters(ticket, parameters)
-    if known and await _is_registered(client.reader, known[0][1]):
-        return known[0][1]
-    await _validate_registration(client.reader, project_id, len(parameters))
-    for rule in await fetch_weak_rules(client.reader, project_id):
-        notify(build_warning(rule))
-    if not known:
-        known = [tickets.create_once(await create_ticket(client, project_id, cid), parameters, known=())]
-    path, ticket = known[0]
-    try:
-        await _send_registration(client, ticket)
-    except Invalid:
-        tickets.finish(path)  # otherwise a later `resume` would register it and might pay a bond
-        raise
-    return ticket
-
-
-async def _validate_registration(reader: Reader, project_id: ProjectId, length: int) -> None:
-    competition = await reader.holdout.fetch_competition(project_id)
-    if competition.phase is not Phase.REGISTRATION:
-        is_late = (await fetch_head(reader.rpc)).timestamp_s >= competition.deadline
-        why = "the deadline has passed" if is_late else "the project is closed"
-        raise Invalid(Reason.WRONG_PHASE, f"too late to register: {why}", deadline=format_date(competition.deadline))
-    params = (await reader.market.fetch_project(project_id)).params
-    evaluator = await reader.artefacts.fetch(params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
-    if find_holdout(evaluator) is None or params.tolerance:
-        raise Invalid(Reason.BAD_TERMS, "this project's scores are not exact, so a true claim could lose its bond")
-    find_upload_service(reader, project_id)
-    if not competition.has_check:  # otherwise the whole turn is there for the upload
-        validate_upload(length, params.reveal_blocks, await fetch_block_seconds(reader.rpc))
-
-
-async def _send_registration(client: Client, ticket: Ticket) -> None:
-    try:
-        await client.holdout.register(ticket.project_id, ticket.contributor, ticket.commitment)
-    except ZarathustraError:
-        if not await _is_registered(client.reader, ticket):  # otherwise another process got there first
-            raise
-
-
-async def _is_registered(reader: Reader, ticket: Ticket) -> bool:
-    return (await fetch_registration(reader, ticket)).registered_at != 0
 
 
 class Entrant:
@@ -148,6 +87,8 @@ class Entrant:
         self._notify = skip_repeats(notify)
         self._models = LocalModels(client.reader, tickets, project_id)
         self._claimant = Claimant(client, project_id, self._models, self._notify, max_extensions)
+        self._relay = Relay(client, tickets, project_id, self._notify)
+        self._is_reported: bool | None = None  # the score for the final ranking; False if the relayer was down
         self._may_have_claimed = False
         self._warned_at: tuple[Stage, int] | None = None
         self._paths = self._list_tickets()
@@ -176,13 +117,18 @@ class Entrant:
                 entries = await self._fetch_entries()
                 is_staked = entries.is_bond_at_risk
                 is_waiting = until_final or is_staked
-                position = await self._choose_position(entries)
+                await self._relay.choose_by_balance(entries.competition)
+                position = self._relay.describe(entries, await self._choose_position(entries))
                 self._tell(position)
                 if position.stage is Stage.CLAIMABLE:  # a claim that fails would keep the warnings from being shown
                     await self._warn(entries, position)
                 if await self._take_due_step(entries, position):
                     continue
                 await self._warn(entries, position)
+                await self._report_score(entries)
+                if await self._relay.watch(entries, position):
+                    continue
+                is_waiting |= self._relay.expects_claim(position)
             except ZarathustraError as error:
                 may_wait = (is_waiting or self._may_have_claimed) and clock() < end
                 if not may_wait or not self._report(error, is_staked=is_staked):
@@ -210,9 +156,10 @@ class Entrant:
                 raise obstacle
             self._notify(build_warning(str(obstacle)))
         elif position.stage.is_final:
-            for ticket in entries.registered_at:
-                self._folder.finish(self._paths[ticket])
-            self._models.forget_test_set(entries.competition)
+            if self._is_reported is not False or entries.competition.phase.is_over:
+                for ticket in entries.registered_at:
+                    self._folder.finish(self._paths[ticket])
+                self._models.forget_test_set(entries.competition)
             if position.stage is Stage.MISSED and position.reward:
                 message = f"claims in project {self._project_id} closed before your model's gain could be claimed"
                 raise Invalid(Reason.WRONG_PHASE, message, project_id=self._project_id)
@@ -220,7 +167,7 @@ class Entrant:
 
     def _find_obstacle(self, entries: Entries) -> Invalid | None:
         """Return an error if a claim lacks its ticket or model, or a model that could be claimed is missing."""
-        needed = [one.ticket for one in entries.claimed if one.ticket and one.stage.is_bond_at_risk]
+        needed = [one.ticket for one in entries.claimed if one.ticket and one.is_bond_at_risk]
         if entries.competition.phase is Phase.CLAIMS:
             needed += [one for one in entries.unclaimed if not self._folder.is_archived(one)]
         errors = (build_missing_model_error(one) for one in needed if not self._models.has_model(one))
@@ -235,7 +182,7 @@ class Entrant:
         reader, listed = self._client.reader, self._list_tickets()
         self._paths |= listed
         entries = await fetch_entries(reader, self._project_id, self._client.address, list(self._paths))
-        self._may_have_claimed |= any(one.stage is Stage.VERIFYING for one in entries.claimed)
+        self._may_have_claimed |= any(one.stage is Stage.VERIFYING and not one.is_free for one in entries.claimed)
         if all(entries.registered_at.values()):
             return entries
         head = await reader.tasks.fetch_block_number()
@@ -246,7 +193,8 @@ class Entrant:
     async def _choose_position(self, entries: Entries) -> Position:
         """Return the position to act on: that of a claim, unless a better model should be claimed first."""
         position, competition = entries.position, entries.competition
-        if position.stage is Stage.MISSED and self._models.has_test_set(competition):
+        is_left = competition.is_released and self._relay.choice.is_free  # the relayer may have had the model
+        if position.stage is Stage.MISSED and (is_left or self._models.has_test_set(competition)):
             with suppress(Invalid):  # the test set is unusable
                 return await self._explain_missing_claim(entries)
         if position.ticket is not None:
@@ -267,6 +215,8 @@ class Entrant:
         if best is None:
             return entries.position
         stages = {Stage.CLAIMABLE: Stage.MISSED, Stage.STANDING_BY: Stage.OUTRANKED}
+        if self._relay.choice.is_free and entries.has_better_claim(best):  # relayers bond only their best model
+            stages[Stage.CLAIMABLE] = Stage.OUTRANKED
         return replace(best, stage=stages.get(best.stage, best.stage))
 
     async def _judge_best_model(self, entries: Entries) -> Position | None:
@@ -291,16 +241,19 @@ class Entrant:
         """Take the action for the current stage, such as claiming or revealing. Return whether the entry advanced."""
         if position.ticket is None and position.stage not in (Stage.UNREGISTERED, Stage.REFUNDABLE):
             return False
-        if position.stage is Stage.VERIFYING:
+        if position.claim and position.is_free and self._relay.choice.is_free:
+            if not await self._relay.must_reveal(position):
+                return False
+        elif position.stage is Stage.VERIFYING:
             await self._claimant.support_verification(position)
-        step = {
+        steps: dict[Stage, Callable[[Position], Awaitable[None]]] = {
             Stage.UNREGISTERED: lambda _position: self._register(entries),
-            Stage.CLAIMABLE: self._claim,
+            Stage.CLAIMABLE: partial(self._claim, entries),
             Stage.YOUR_TURN: self._claimant.enter,
             Stage.REVEALING: self._claimant.reveal,
             Stage.REFUNDABLE: self._claimant.refund,
-        }.get(position.stage)
-        if step is None:
+        }
+        if (step := steps.get(position.stage)) is None:
             return False
         try:
             await step(position)
@@ -324,11 +277,15 @@ class Entrant:
     async def _register(self, entries: Entries) -> None:
         for ticket, registered_at in entries.registered_at.items():
             if not registered_at:
-                await _send_registration(self._client, ticket)
+                await send_registration(self._client, self._relay, ticket)
 
-    async def _claim(self, position: Position) -> None:
-        if position.scores is None:
-            raise ValueError("a claimable model has scores")
+    async def _claim(self, entries: Entries, position: Position) -> None:
+        if position.scores is None or position.ticket is None:
+            raise ValueError("a claimable model has a ticket and scores")
+        if position.is_free:
+            model = self._models.read_model(position.ticket)
+            await self._relay.hand_over(entries, position.ticket, model, position.scores.gain_lower_bound)
+            return
         await self._claimant.prepare_claim(position)
         try:
             await self._claimant.claim(position, position.scores.gain_lower_bound)
@@ -337,21 +294,40 @@ class Entrant:
             raise
         self._may_have_claimed = True
 
+    async def _report_score(self, entries: Entries) -> None:
+        """Report the best model's score for the final ranking, once. An outage of the relayer is only a warning."""
+        competition, tickets = entries.competition, [one for one, time in entries.registered_at.items() if time]
+        if self._is_reported is not None or not (competition.is_released and self._relay.choice.is_ranked):
+            return
+        if entries.claimed and not any(self._models.get_scores(competition, one) for one in tickets):
+            return  # the claim is in the ranking, and scoring must not delay its reveal
+        self._is_reported = True
+        try:
+            best = await self._models.find_best(competition, tickets)
+            if best is not None and best[1].code is Code.VALID:
+                await self._relay.report_score(*best)
+        except ZarathustraError as error:
+            self._is_reported = isinstance(error, Invalid)
+            advice = "" if self._is_reported else " Run `zarathustra submission resume` again later."
+            self._notify(build_warning(f"Your score is not in the final ranking: {error.message}.{advice}"))
+
     async def _warn(self, entries: Entries, position: Position) -> None:
         """Warn about anything that will stop a later step, at each new stage and now and then while waiting."""
         with suppress(ZarathustraError):  # advice must not stop a step, and the next pass tries again
             moment = position.stage, await self._client.reader.tasks.fetch_block_number() // WARNING_BLOCKS
             if moment != self._warned_at:
-                for text in await self._find_warnings(entries, position.stage):
+                for text in await self._find_warnings(entries, position):
                     self._notify(build_warning(text))
                 self._warned_at = moment
 
-    async def _find_warnings(self, entries: Entries, stage: Stage) -> list[str]:
+    async def _find_warnings(self, entries: Entries, position: Position) -> list[str]:
         reader, account = self._client.reader, self._client.address
-        warnings = [
-            await fetch_balance_warning(reader, account, entries.project, stage),
-            await fetch_registration_warning(reader, self._folder, account, entries),
-        ]
+        funds = (
+            "" if position.is_free else await fetch_balance_warning(reader, account, entries.project, position.stage)
+        )
+        if funds and reader.network.relayers and entries.competition.has_check and not entries.claimed:
+            funds += " With `submission resume --free`, a relayer lends you the bond."
+        warnings = [funds, await fetch_registration_warning(reader, self._folder, account, entries)]
         if entries.competition.phase in BEFORE_CLAIMS_CLOSE - {Phase.CLAIMS}:  # later, it is an error
             missing = [one for one in entries.unclaimed if not self._models.has_model(one)]
             warnings += [str(build_missing_model_error(one)) for one in missing]

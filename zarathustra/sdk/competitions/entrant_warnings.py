@@ -124,7 +124,7 @@ async def fetch_registration_warning(reader: Reader, folder: TicketFolder, accou
 def find_claim_without_ticket(folder: TicketFolder, claimed: Sequence[Position]) -> Invalid | None:
     """Return an error if one of an account's claims still needs its author, and its ticket is not on this machine."""
     for one in claimed:
-        if one.ticket is None and (one.stage.is_bond_at_risk or one.stage is Stage.VERIFYING):
+        if one.ticket is None and not one.is_free and (one.stage.is_bond_at_risk or one.stage is Stage.VERIFYING):
             what = f"claim {one.number} in project {one.project_id}"
             return _build_error(folder, what, one.project_id, stage=one.stage.value)
     return None

@@ -11,6 +11,7 @@ from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
 from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout, has_plain_gain
 from zarathustra.formats.versions import find_opt_in_format
 from zarathustra.sdk.accounts.profiles import find_folder
+from zarathustra.sdk.competitions.leaderboard_rows import publish_labels
 from zarathustra.sdk.competitions.network_rules import count_open_blocks
 from zarathustra.sdk.competitions.releasing import Release
 from zarathustra.sdk.competitions.test_set_copies import LocalTestSetStore, compute_seal
@@ -128,7 +129,9 @@ async def release_test_set(
     release = Release(client, project_id, _require_committed_test_set(competition, test_set))
     if wait and not competition.phase.is_over:
         await wait_for_time(client.reader, competition.release_from)
-    return await release.run(until_checked=wait)
+    competition = await release.run(until_checked=wait)
+    await publish_labels(client, project_id)
+    return competition
 
 
 def _require_committed_test_set(competition: Competition, test_set: bytes | None) -> bytes:

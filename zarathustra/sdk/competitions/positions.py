@@ -4,14 +4,22 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from zarathustra.chain.stored import StoredProject
-from zarathustra.core.competition import Claim, Competition, Registration
-from zarathustra.core.entrant import Stage, find_stage_of_claim, find_stage_without_claim, rank_stage
+from zarathustra.core.competition import Claim, ClaimStatus, Competition, Registration
+from zarathustra.core.entrant import (
+    Stage,
+    count_better_claims,
+    find_stage_of_claim,
+    find_stage_without_claim,
+    rank_stage,
+)
 from zarathustra.core.errors import Retry
 from zarathustra.core.formatting.competitions import explain_stage
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, Wei
+from zarathustra.relaying.responses import Placement
+from zarathustra.sdk.accounts.amounts import name_token
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.submissions.tickets import Ticket
@@ -28,6 +36,10 @@ class Position:
         claim: Your claim on the prize, once you have made one.
         number: The number of that claim.
         reward: What that model's gain earns if it wins, once the gain is known.
+        is_free: Whether a relayer pays your gas and your bond.
+        is_held: Whether a relayer has your model, and has not claimed with it yet.
+        token: The symbol or address of the prize's token, once you have claimed. It is empty for ETH.
+        placement: The model's `score` on the public leaderboard and your `place` there, if this call submitted it.
     """
 
     project_id: ProjectId
@@ -38,11 +50,21 @@ class Position:
     claim: Claim | None = None
     number: int = 0
     reward: Wei | None = None
+    is_free: bool = False
+    is_held: bool = False
+    token: str = ""
+    placement: Placement | None = None
 
     @property
     def status(self) -> str:
         """Your stage in words, with what you have to do next and by when."""
-        return explain_stage(self.stage, self.competition, self.project_id)
+        flags = {"is_free": self.is_free, "is_held": self.is_held}
+        return explain_stage(self.stage, self.competition, self.project_id, token=self.token, **flags)
+
+    @property
+    def is_bond_at_risk(self) -> bool:
+        """Whether you lose a bond of your own unless your client acts in time."""
+        return self.stage.is_bond_at_risk and not self.is_free
 
 
 @dataclass(frozen=True)
@@ -78,7 +100,15 @@ class Entries:
 
     @property
     def is_bond_at_risk(self) -> bool:
-        return any(one.stage.is_bond_at_risk for one in self.claimed)
+        return any(one.is_bond_at_risk for one in self.claimed)
+
+    def has_better_claim(self, position: Position) -> bool:
+        """Return whether a claim that has not failed ranks above a scored model."""
+        if position.ticket is None or position.scores is None:
+            return False
+        won = ClaimStatus.WON
+        claims = [replace(one, status=ClaimStatus.STANDING) if one.status is won else one for one in self.claims]
+        return count_better_claims(claims, position.scores.gain_lower_bound, self.registered_at[position.ticket]) > 0
 
 
 async def fetch_position(reader: Reader, tickets: Sequence[Ticket]) -> Position:
@@ -104,6 +134,8 @@ async def fetch_entries(reader: Reader, project_id: ProjectId, author: Address, 
             claim=claim,
             number=number,
             reward=compute_reward(project, claim.gain, competition.details.guaranteed),
+            is_free=await reader.holdout.fetch_payer(project_id, number) != author,
+            token=name_token(reader.network, project.token),
         )
         for number, claim in enumerate(claims, start=1)
         if claim.author == author

@@ -2,8 +2,8 @@
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
-from dataclasses import dataclass
-from functools import cached_property
+from dataclasses import dataclass, replace
+from functools import cached_property, partial
 
 from zarathustra.chain.contracts import CenterContract, GovernanceContract, MarketContract
 from zarathustra.chain.holdout import HoldoutContract, HoldoutReader
@@ -14,9 +14,10 @@ from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.chain.sending.transactions import DEFAULT_POLL_S, Intent, Sender
 from zarathustra.chain.sending.wallet import UserAccountSender
 from zarathustra.chain.token_reader import TokenReader
-from zarathustra.core.types import Address
+from zarathustra.core.types import Address, Digest, EcdsaSignature
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.pinning import PinningService, find_pinning_service
+from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
@@ -55,7 +56,8 @@ class Client:
     """Connection to a network with an account that signs transactions.
 
     `writer` uploads files to the user's own IPFS node, and is None without such a node. `pinning` is an optional IPFS
-    pinning service, which keeps a copy of each model that the account makes public.
+    pinning service, which keeps a copy of each model that the account makes public. `sign` signs the digest of a
+    message for a relayer, and is None if the account's signer signs only transactions.
     """
 
     reader: Reader
@@ -65,6 +67,7 @@ class Client:
     center: CenterContract
     market: MarketContract
     pinning: PinningService | None = None
+    sign: Callable[[Digest], EcdsaSignature] | None = None
 
     @property
     def address(self) -> Address:
@@ -106,7 +109,7 @@ async def open_client(
         sender = UserAccountSender(
             reader.rpc, key.reveal(), chain_id=network.deployment.chain_id, on_intent=log_intent, poll_s=poll_seconds
         )
-        yield build_client(reader, sender)
+        yield replace(build_client(reader, sender), sign=partial(sign_digest, key))
 
 
 def build_client(reader: Reader, sender: Sender) -> Client:

@@ -2,7 +2,7 @@
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from inspect import iscoroutinefunction
 from typing import Any
 
@@ -13,6 +13,7 @@ from zarathustra.chain.sending.transactions import DEFAULT_POLL_S, Sender, Signe
 from zarathustra.chain.sending.wallet import UserAccountSender, WalletSender
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.core.types import EcdsaSignature
 from zarathustra.sdk.network.client import Client, Reader, build_client, log_intent, open_reader
 from zarathustra.sdk.network.config import Network
 
@@ -51,7 +52,10 @@ class Web3Connector:
         Raises Invalid if there is no signer or the chain differs.
         """
         async with self.open_reader(network) as reader:
-            yield build_client(reader, self._build_sender(reader))
+            client = build_client(reader, self._build_sender(reader))
+            if sign := getattr(self.signer, "unsafe_sign_hash", None):  # eth_account has it, hardware wallets do not
+                client = replace(client, sign=lambda digest: EcdsaSignature(bytes(sign(digest).signature)))
+            yield client
 
     def _build_sender(self, reader: Reader) -> Sender:
         chain_id = reader.deployment.chain_id

@@ -15,6 +15,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
 from zarathustra.formats.evaluators.holdout import find_holdout, has_plain_gain
 from zarathustra.formats.measures import Measure, describe_evaluator, describe_test_data
+from zarathustra.formats.metadata import parse_metadata
+from zarathustra.relaying.public_split import load_public_split
 from zarathustra.sdk.accounts.payment_journal import Payment, PaymentFolder
 from zarathustra.sdk.accounts.profiles import find_folder
 from zarathustra.sdk.competitions.hosting import (
@@ -23,6 +25,7 @@ from zarathustra.sdk.competitions.hosting import (
     validate_competition,
     validate_competition_terms,
 )
+from zarathustra.sdk.competitions.leaderboard_rows import save_labels_copy, start_leaderboard
 from zarathustra.sdk.competitions.network_rules import apply_rules, fetch_rules
 from zarathustra.sdk.evaluation.holdout import validate_test_set
 from zarathustra.sdk.evaluation.preflight import (
@@ -36,11 +39,12 @@ from zarathustra.sdk.evaluation.preflight import (
 from zarathustra.sdk.files.user_files import read_file
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.projects.definition import Artefacts, Terms
-from zarathustra.sdk.projects.folder import load_artefacts, load_terms, locate_test_set
+from zarathustra.sdk.projects.folder import load_artefacts, load_terms, locate_leaderboard_labels, locate_test_set
 from zarathustra.sdk.projects.quotes import quote_project, validate_funds
 from zarathustra.sdk.projects.significance import validate_level
 from zarathustra.sdk.projects.terms import MAX_COUNT, validate_reward_rate, validate_terms
 from zarathustra.sdk.publishing.owner import check_artefacts, publish_project, validate_engine
+from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice
 from zarathustra.store.unixfs import compute_cid
 
 LATER_TERMS: Final = ("deadline", "guaranteed")  # the fields that `Terms` has gained since release 0.2.0
@@ -71,6 +75,7 @@ class LocalProject:
     test_set: bytes = b""
     test_set_path: Path | None = None
     rules: Rules | None = None
+    leaderboard_labels: bytes = b""
 
     @property
     def measure(self) -> Measure:
@@ -99,7 +104,19 @@ async def publish_folder(client: Client, folder: Path, *, test_set: Path | None 
         await validate_unpaid(client.reader, client.address, project)
     project_id = await pay_for_project(client, project, payment)
     payment.finish()
+    await share_labels(client.reader, project, project_id, log_notice)
     return project_id
+
+
+async def share_labels(reader: Reader, project: LocalProject, project_id: ProjectId, notify: Notify) -> str:
+    """Give a relayer the labels of a published project's leaderboard, and return its URL. A failure is a warning."""
+    if project.leaderboard_labels:
+        try:
+            return await start_leaderboard(reader, project_id, project.leaderboard_labels)
+        except ZarathustraError as error:
+            retry = f"Try again with `zarathustra project start-leaderboard {project_id}`."
+            notify(build_warning(f"The public leaderboard has not started: {error.message}. {retry}"))
+    return ""
 
 
 def load_project(folder: Path, test_set: Path | None = None) -> LocalProject:
@@ -114,7 +131,8 @@ def load_project(folder: Path, test_set: Path | None = None) -> LocalProject:
         raise Invalid(Reason.BAD_TERMS, "prize: this evaluator scores a proven gain; run `project init` with --prize")
     if find_holdout(artefacts.evaluator):
         path = test_set or locate_test_set(folder)
-        return LocalProject(folder, artefacts, terms, _load_test_set(artefacts, path), path)
+        project = LocalProject(folder, artefacts, terms, _load_test_set(artefacts, path), path)
+        return replace(project, leaderboard_labels=_load_labels(artefacts, path, locate_test_set(folder)))
     if test_set is not None:
         raise Invalid(Reason.BAD_ARGUMENT, "a test set was given, but the evaluator declares no hidden test set")
     return LocalProject(folder, artefacts, terms)
@@ -139,6 +157,19 @@ def _load_test_set(artefacts: Artefacts, path: Path) -> bytes:
     except Invalid as error:
         raise Invalid(error.reason, error.message, **{"path": path, **error.details}) from error
     return content
+
+
+def _load_labels(artefacts: Artefacts, *test_sets: Path) -> bytes:
+    """Read the labels of the public leaderboard, which lie beside the test set or where `project init` put them."""
+    if (split := parse_metadata(artefacts.metadata).leaderboard) is None:
+        return b""
+    paths = [locate_leaderboard_labels(one) for one in test_sets]
+    for path in filter(Path.exists, paths):
+        if compute_cid(labels := read_file(path, max_bytes=MAX_DATA_BYTES)) == split.labels:
+            load_public_split(artefacts.architecture, artefacts.evaluator, labels, split.rows)
+            return labels
+    fix = 'put them beside the test set, or remove "leaderboard" from metadata.json'
+    raise Invalid(Reason.UNREADABLE, f"the leaderboard's labels are missing or were changed: {fix}", path=paths[0])
 
 
 async def fit_to_network(reader: Reader, project: LocalProject) -> LocalProject:
@@ -214,4 +245,6 @@ async def pay_for_project(client: Client, project: LocalProject, payment: Paymen
     """Save a private copy of the hidden test set, and publish. Call `payment.finish` once the user knows the result."""
     if project.test_set:
         save_test_set_copy(project.test_set)
+    if project.leaderboard_labels:
+        save_labels_copy(project.leaderboard_labels)
     return await publish_project(client, project.artefacts, project.terms, payment=payment, test_set=project.test_set)

@@ -1,0 +1,107 @@
+"""An account's requests that need no ETH, because a relayer sends them: withdrawing a prize, and setting a name."""
+
+import asyncio
+from typing import Final
+
+from zarathustra.chain.calls import fetch_head
+from zarathustra.chain.sending.pool import AccountView
+from zarathustra.core.competition import Phase
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
+from zarathustra.relaying.client import RelayerClient
+from zarathustra.relaying.messages import validate_name
+from zarathustra.relaying.responses import WithdrawalState
+from zarathustra.sdk.accounts.credits import withdraw_credit
+from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.polling import POLL_SECONDS
+from zarathustra.sdk.network.relayers import list_relayers, list_relayers_of, sign_in, try_relayers
+
+TRANSACTION_GAS: Final = 100_000  # a registration or a withdrawal, with a margin
+CONFIRMATION_SECONDS: Final = 300.0  # for a relayer's transaction to be mined
+
+
+async def needs_relayer(client: Client) -> bool:
+    """Return whether an account cannot pay for a transaction, and has a relayer to ask."""
+    if not client.reader.network.relayers or client.sign is None:
+        return False
+    view = AccountView(client.reader.rpc, client.address)
+    return await view.fetch_balance() < TRANSACTION_GAS * (await view.fetch_fees()).max_fee
+
+
+async def set_display_name(client: Client, name: str) -> None:
+    """Set the name that leaderboards show for an account at every relayer. An empty name removes it.
+
+    Raises the first relayer's error, for example if the name is taken there, after it has tried all of them.
+    """
+    validate_name(name)
+
+    async def set_name(relayer: RelayerClient) -> None:
+        await (await sign_in(client, relayer)).set_name(name)
+
+    requests = [[one] for one in list_relayers(client.reader.network)] or [[]]
+    for result in await asyncio.gather(*(try_relayers(one, set_name) for one in requests), return_exceptions=True):
+        if result is not None:
+            raise result
+
+
+def validate_recipient(reader: Reader, to: Address) -> None:
+    """Raise Invalid(BAD_ARGUMENT) if money sent to an address would be lost for certain."""
+    markets = [market.address for market in reader.deployment.markets.values()]
+    if to in (ZERO_ADDRESS, *markets, *reader.network.tokens.values()):
+        raise Invalid(Reason.BAD_ARGUMENT, "this is the zero address or a contract's, not a wallet's")
+
+
+async def withdraw_to(client: Client, token: Address, to: Address | None) -> Wei:
+    """Withdraw an account's credit in one token to `to`, by default to the account itself, and return the amount.
+
+    If the account has no ETH for gas, a relayer sends its prize. Raises Invalid if it is owed nothing.
+    """
+    if to is not None:
+        validate_recipient(client.reader, to)
+    if not await needs_relayer(client):
+        return await withdraw_credit(client, token, to or client.address)
+    if not (credit := await client.reader.market.fetch_credit(client.address, token)):
+        raise Invalid(
+            Reason.NOT_FOUND, "you have no credit in this token; a prize is credited after its dispute period"
+        )
+    if to is None and token != ZERO_ADDRESS:
+        why = "this account has no ETH, so it could not move the tokens on: name your wallet's address with --to"
+        raise Invalid(Reason.BAD_ARGUMENT, why)
+    try:
+        return await _withdraw_prize(client, token, to or client.address, credit)
+    except (Invalid, Retry) as error:
+        error.add_note(
+            "Your prize is safe in the contract. With a little ETH for gas, you need no relayer to withdraw."
+        )
+        raise
+
+
+async def _withdraw_prize(client: Client, token: Address, to: Address, credit: Wei) -> Wei:
+    reader = client.reader
+    project_id = await _find_won_competition(reader, client.address, token)
+
+    async def request(relayer: RelayerClient) -> RelayerClient:
+        await (await sign_in(client, relayer)).withdraw(project_id, to, now=(await fetch_head(reader.rpc)).timestamp_s)
+        return relayer
+
+    relayer = await try_relayers(await list_relayers_of(reader.network, project_id), request)
+    for _ in range(int(CONFIRMATION_SECONDS / POLL_SECONDS)):
+        if (left := await reader.market.fetch_credit(client.address, token)) < credit:
+            return Wei(credit - left)
+        status = await relayer.fetch_status(project_id, client.address)
+        if status.withdrawal is WithdrawalState.FAILED:
+            raise Invalid(Reason.RELAYER_DECLINED, f"the relayer did not send the prize: {status.withdrawal_detail}")
+        await asyncio.sleep(POLL_SECONDS)
+    raise Retry(Reason.RELAYER_FAILED, "the relayer has not sent the prize yet", relayer=relayer.url)
+
+
+async def _find_won_competition(reader: Reader, account: Address, token: Address) -> ProjectId:
+    """Return the latest competition in a token that an account has won. Relayers pay gas only for winners."""
+    for project_id in reversed(await reader.market.fetch_project_ids()):
+        competition = await reader.holdout.fetch_competition(project_id)
+        if competition.phase is Phase.WON and competition.has_check:
+            winner = (await reader.holdout.fetch_claim(project_id, competition.best)).author
+            if winner == account and (await reader.market.fetch_stored_project(project_id)).token == token:
+                return project_id
+    raise Invalid(Reason.LOW_BALANCE, "this account has no ETH for gas, and relayers send only competitions' prizes")

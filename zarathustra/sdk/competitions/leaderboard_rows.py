@@ -1,0 +1,127 @@
+"""The rows of a competition's public leaderboard: the owner's labels, and an entrant's predictions."""
+
+import asyncio
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.keccak import keccak
+from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ProjectId
+from zarathustra.formats.evaluators.data_set import load_data
+from zarathustra.formats.evaluators.evaluator import parse_evaluator
+from zarathustra.formats.evaluators.holdout import BLOCKS
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
+from zarathustra.formats.metadata import LeaderboardSplit
+from zarathustra.formats.model_file import read_model
+from zarathustra.formats.open_architecture import parse_any_architecture
+from zarathustra.relaying.client import RelayerClient
+from zarathustra.relaying.public_split import encode_predictions
+from zarathustra.relaying.responses import Placement
+from zarathustra.scoring.engines import build_graph
+from zarathustra.sdk.accounts.profiles import find_folder
+from zarathustra.sdk.competitions.test_set_copies import LocalTestSetStore
+from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.relayers import find_leaderboard_host, list_relayers_of, sign_in, try_relayers
+from zarathustra.sdk.projects.download import fetch_referenced_file
+from zarathustra.sdk.projects.listing import load_metadata
+from zarathustra.store.cid import parse_cid
+from zarathustra.store.unixfs import compute_cid
+
+
+async def fetch_split(reader: Reader, project_id: ProjectId) -> LeaderboardSplit | None:
+    """Return the leaderboard split that a project was published with, if any. Later metadata cannot change it."""
+    params = (await reader.market.fetch_project(project_id)).params
+    return (await load_metadata(reader, params.metadata_cid)).leaderboard
+
+
+async def fetch_scoring_files(reader: Reader, project_id: ProjectId) -> tuple[bytes, bytes]:
+    """Download a project's architecture and evaluator."""
+    params, fetch = (await reader.market.fetch_project(project_id)).params, reader.artefacts.fetch
+    architecture = await fetch(params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
+    return architecture, await fetch(params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
+
+
+def save_labels_copy(labels: bytes) -> Path:
+    """Save a private copy of the leaderboard's labels in the user's configuration folder, beside the test sets."""
+    return _open_copies().keep(labels)
+
+
+async def start_leaderboard(reader: Reader, project_id: ProjectId, labels: bytes | None = None) -> str:
+    """Give the leaderboard's labels to one relayer, and return its URL. It is safe to repeat.
+
+    By default, `labels` is the copy that publishing saved. Raises Invalid if they are missing or wrong or no relayer
+    takes them, and Retry if the relayers are down.
+    """
+    split = await fetch_split(reader, project_id)
+    if split is None:
+        raise Invalid(Reason.NOT_FOUND, f"project {project_id} has no rows for a public leaderboard")
+    if (content := labels or _find_copy(split)) is None:
+        why = "this machine has no copy of the labels: name the .leaderboard-labels.safetensors file"
+        raise Invalid(Reason.UNREADABLE, why)
+    if compute_cid(content) != split.labels:  # it may be the test set, which must not leave this machine
+        raise Invalid(Reason.BAD_DATA, "this is not the file of labels that the project was published with")
+
+    async def put_labels(relayer: RelayerClient) -> str:
+        await relayer.put_labels(project_id, content)
+        return relayer.url
+
+    return await try_relayers(await list_relayers_of(reader.network, project_id), put_labels)
+
+
+async def publish_labels(client: Client, project_id: ProjectId) -> None:
+    """Add the labels to the user's IPFS node after the release, so that they do not depend on the relayer alone."""
+    if client.writer is None or not (client.reader.network.relayers):
+        return
+    with suppress(ZarathustraError):  # the release has succeeded, and the relayer serves the labels too
+        split = await fetch_split(client.reader, project_id)
+        if split is not None and (labels := _find_copy(split)) is not None:
+            await client.writer.add(labels)
+
+
+def _find_copy(split: LeaderboardSplit) -> bytes | None:
+    return _open_copies().find(keccak(parse_cid(split.labels).digest))
+
+
+def _open_copies() -> LocalTestSetStore:
+    return LocalTestSetStore(find_folder() / "test-sets")
+
+
+async def post_predictions(client: Client, project_id: ProjectId, model: bytes) -> Placement | None:
+    """Predict the public rows on this machine, and send only these predictions to the leaderboard's relayer.
+
+    Returns the score and the place, or None if the competition has no public leaderboard.
+    """
+    reader = client.reader
+    if (split := await fetch_split(reader, project_id)) is None:
+        return None
+    relayer = await find_leaderboard_host(reader.network, project_id)
+    architecture, evaluator = await fetch_scoring_files(reader, project_id)
+    base = await fetch_referenced_file(reader, architecture)
+    inputs = await reader.artefacts.fetch(split.inputs, max_bytes=MAX_DATA_BYTES)
+    file = await asyncio.to_thread(predict_rows, architecture, evaluator, model, inputs, rows=split.rows, base=base)
+    return await (await sign_in(client, relayer)).put_predictions(project_id, file)
+
+
+def predict_rows(
+    architecture: bytes, evaluator: bytes, model: bytes, inputs: bytes, *, rows: int, base: bytes = b""
+) -> bytes:
+    """Run a model on the leaderboard's inputs with the operators' engine, and return the file of predictions.
+
+    Raises Invalid if the inputs, which come from the owner, do not fit the project.
+    """
+    declared = parse_any_architecture(architecture)
+    parsed = parse_evaluator(evaluator, declared.engine, rounds=BLOCKS)
+    if parsed.data is None or parsed.holdout is None or parsed.data.is_stream or not rows >= BLOCKS:
+        raise Invalid(Reason.BAD_DATA, "the project's leaderboard does not fit its evaluator")
+    if rows > parsed.holdout.rows:  # an owner could otherwise have entrants predict a whole data set for free
+        raise Invalid(Reason.BAD_DATA, "the project's leaderboard has more rows than its test set")
+    parsed = replace(parsed, data=load_data(replace(parsed.data, rows=rows, labels={}), declared, inputs))
+    network, tensors = read_model(declared, model, base)
+    graph, output = build_graph(network, tensors), network.outputs[0]
+    blocks = parsed.iter_blocks(network.inputs)
+    return encode_predictions(np.concatenate([one[output] for block in blocks for _, one in graph.iter_batches(block)]))

@@ -1,0 +1,163 @@
+"""Reads a competition's public leaderboard and final ranking, and recomputes the former after the release."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.core.competition import Phase
+from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address, Cid, Micro, ProjectId
+from zarathustra.formats.measures import Measure, format_number
+from zarathustra.relaying.client import RelayerClient
+from zarathustra.relaying.public_split import load_public_split
+from zarathustra.relaying.responses import Board, Evidence, Placement, Ranking, RankingRow
+from zarathustra.sdk.competitions.leaderboard_rows import fetch_scoring_files, fetch_split
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.network.relayers import find_leaderboard_host, list_relayers_of, try_relayers
+from zarathustra.sdk.projects.scoring import fetch_measure
+from zarathustra.store.unixfs import compute_cid
+
+SHOWN_ROWS: Final = 20
+FEW_UPLOADS: Final = 4
+NO_VALUE: Final = "-"
+VOUCHED_BY: Final = {
+    Evidence.VERIFIED: "operators",
+    Evidence.CHECKED: "relayer",
+    Evidence.SELF_REPORTED: "nobody",
+    Evidence.NONE: NO_VALUE,
+}
+
+
+@dataclass(frozen=True)
+class Leaderboards:
+    """A competition's two leaderboards. `print(leaderboards)` shows their first rows.
+
+    Attributes:
+        measure: The metric. Its `to_value` converts a score to the metric's own unit.
+        public: The scores on the public rows, on which no money depends. None if the competition has no such rows.
+        final: The ranking on the test set. None until that is released.
+    """
+
+    measure: Measure = field(repr=False)
+    public: Board | None
+    final: Ranking | None
+
+    def __str__(self) -> str:
+        return self.describe()
+
+    def describe(self, *, limit: int = SHOWN_ROWS, account: Address | None = None) -> str:
+        """Format the first `limit` rows of each leaderboard as a table, and the row of `account` wherever it is."""
+        parts = [] if self.final is None else [self._describe_final(self.final, limit, account)]
+        if self.public is None:
+            parts.append("This competition has no public leaderboard.")
+        else:
+            parts.append(self._describe_public(self.public, limit, account))
+        if self.final is None:
+            parts.append("The final ranking appears once the test set is released.")
+        return "\n\n".join(parts)
+
+    def _describe_final(self, ranking: Ranking, limit: int, account: Address | None) -> str:
+        state = "Final ranking" if ranking.is_over else "Ranking so far"
+        title = f"{state} on the test set. The baseline has {self.measure.format_score(ranking.baseline_score)}."
+        rows = [
+            (*_name(row.place, row.account, row.name, account), self._format(row.score), *_describe_result(row))
+            for index, row in enumerate(ranking.rows)
+            if index < limit or row.account == account
+        ]
+        names = "place", "entrant", self.measure.name, "verified by", "move", ""
+        return f"{title}\n{_format_table(names, rows, total=len(ranking.rows))}"
+
+    def _describe_public(self, board: Board, limit: int, account: Address | None) -> str:
+        title = f"Public leaderboard on {board.split_rows:,} rows, with rounded scores. No money depends on it."
+        rows = [
+            (*_name(row.place, row.account, row.name, account), self._format(row.score), str(row.uploads))
+            for index, row in enumerate(board.rows)
+            if index < limit or row.account == account
+        ]
+        names = "place", "entrant", self.measure.name, "entries"
+        return f"{title}\n{_format_table(names, rows, total=len(board.rows))}"
+
+    def _format(self, score: Micro | None) -> str:
+        return NO_VALUE if score is None else format_number(self.measure.to_value(score))
+
+
+def _name(place: int, account: Address, name: str, own: Address | None) -> tuple[str, str]:
+    address = format_address(account)
+    return str(place), (name or f"{address[:8]}…{address[-4:]}") + " (you)" * (account == own)
+
+
+def _describe_result(row: RankingRow) -> tuple[str, str, str]:
+    move = NO_VALUE if row.move is None else f"{row.move:+}" if row.move else "0"
+    return VOUCHED_BY[row.evidence], move, "winner" * row.is_winner
+
+
+def _format_table(names: Sequence[str], rows: Sequence[Sequence[str]], *, total: int) -> str:
+    if not total:
+        return "No entries yet."
+    widths = [max(map(len, column)) for column in zip(names, *rows, strict=True)]
+    lines = ["  ".join(map(str.ljust, row, widths)).rstrip() for row in (names, *rows)]
+    return "\n".join(lines + [f"and {total - len(rows):,} more"] * (total > len(rows)))
+
+
+def describe_placement(placement: Placement, measure: Measure) -> str:
+    """Return a model's score on the public rows and its author's place, such as "RMSE 24,310 …: place 4 of 31"."""
+    place = f"place {placement.place:,} of {placement.entrants:,}"
+    if placement.best_score > placement.score:
+        place = f"your best, {measure.format_score(placement.best_score)}, has {place}"
+    left = f" ({placement.uploads_left} more scores today)" if placement.uploads_left < FEW_UPLOADS else ""
+    return f"{measure.format_score(placement.score)} on the public rows: {place}{left}"
+
+
+async def fetch_leaderboards(reader: Reader, project_id: ProjectId) -> Leaderboards:
+    """Download a competition's leaderboards from a relayer. The winner is read from the chain.
+
+    Raises Invalid if the project is no competition or no relayer serves it, and Retry if the relayers are down.
+    """
+    await reader.market.fetch_project(project_id)
+    competition = await reader.holdout.fetch_competition(project_id)
+    if not competition.deadline:
+        raise Invalid(Reason.WRONG_PHASE, f"project {project_id} is no competition: `project show` lists its results")
+
+    async def fetch_both(relayer: RelayerClient) -> tuple[Board | None, Ranking | None]:
+        has_board = (await relayer.fetch_offer(project_id)).has_leaderboard
+        board = await relayer.fetch_board(project_id) if has_board else None
+        return board, await relayer.fetch_ranking(project_id) if competition.is_released else None
+
+    board, ranking = await try_relayers(await list_relayers_of(reader.network, project_id), fetch_both)
+    if board is None and ranking is None and await fetch_split(reader, project_id):
+        await find_leaderboard_host(reader.network, project_id)  # raises why the leaderboard is missing
+    if ranking is not None:
+        has_winner = competition.phase is Phase.WON
+        winner = (await reader.holdout.fetch_claim(project_id, competition.best)).author if has_winner else None
+        rows = tuple(replace(row, is_winner=row.account == winner) for row in ranking.rows)
+        ranking = replace(ranking, is_over=competition.phase.is_over, rows=rows)
+    return Leaderboards(await fetch_measure(reader, project_id), board, ranking)
+
+
+async def verify_leaderboard(reader: Reader, project_id: ProjectId, board: Board) -> None:
+    """Score every signed prediction file of a public leaderboard again, with the labels that the owner committed to.
+
+    Raises Invalid(WRONG_PHASE) before the release, and Invalid(BAD_SCORE) if a score or a place differs.
+    """
+    split = await fetch_split(reader, project_id)
+    if split is None or not (await reader.holdout.fetch_competition(project_id)).is_released:
+        raise Invalid(Reason.WRONG_PHASE, "the leaderboard's labels are secret until the test set is released")
+    relayer = await find_leaderboard_host(reader.network, project_id)
+    labels = await _fetch_labels(reader, relayer, project_id, split.labels)
+    public = load_public_split(*await fetch_scoring_files(reader, project_id), labels, split.rows)
+    recomputed = await relayer.recompute_board(project_id, board, public)
+    if recomputed != board:
+        wrong = [format_address(row.account) for row in board.rows if row not in recomputed.rows]
+        why = "the relayer's leaderboard differs from the scores of the signed predictions"
+        raise Invalid(Reason.BAD_SCORE, why, wrong_rows=len(wrong), accounts=" ".join(wrong[:3]), relayer=relayer.url)
+
+
+async def _fetch_labels(reader: Reader, relayer: RelayerClient, project_id: ProjectId, cid: Cid) -> bytes:
+    with suppress(ZarathustraError):
+        if compute_cid(labels := await relayer.fetch_labels(project_id)) == cid:
+            return labels
+    return await reader.artefacts.fetch(cid, max_bytes=MAX_DATA_BYTES)

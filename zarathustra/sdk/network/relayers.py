@@ -1,0 +1,64 @@
+"""The relayers that a network file lists. They let accounts without ETH take part in competitions."""
+
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
+from typing import TypeVar
+
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ProjectId
+from zarathustra.relaying.client import RelayedAccount, RelayerClient
+from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.network.config import Network
+
+T = TypeVar("T")
+
+
+def list_relayers(network: Network, *, first: str = "") -> list[RelayerClient]:
+    """Return a client for each of the network's relayers, starting with the one whose URL is `first`."""
+    urls = sorted(network.relayers, key=lambda url: url != first)
+    return [RelayerClient(url, network.deployment, may_be_local=network.is_local) for url in urls]
+
+
+async def sign_in(client: Client, relayer: RelayerClient) -> RelayedAccount:
+    """Return the client for an account's signed requests. Raises Invalid(BAD_SETTING) if it cannot sign messages."""
+    if client.sign is None:
+        raise Invalid(Reason.BAD_SETTING, "a relayer needs signed messages, and this signer signs only transactions")
+    return await relayer.sign_in(client.address, client.sign)
+
+
+async def try_relayers(relayers: Sequence[RelayerClient], request: Callable[[RelayerClient], Awaitable[T]]) -> T:
+    """Send a request to each relayer in turn, and return the first result.
+
+    If all fail, this raises a temporary error if there was one, because that relayer may still accept the request.
+    """
+    errors: list[ZarathustraError] = []
+    for relayer in relayers:
+        try:
+            return await request(relayer)
+        except ZarathustraError as error:
+            errors.append(error)
+    missing = Invalid(Reason.RELAYER_DECLINED, "the network file lists no relayer")
+    raise min(errors, key=lambda error: not isinstance(error, Retry), default=missing)
+
+
+async def find_leaderboard_host(network: Network, project_id: ProjectId) -> RelayerClient:
+    """Return the relayer that has the labels of a competition's public leaderboard.
+
+    Raises Invalid(NOT_FOUND) if none has them, and Retry if one that might is down.
+    """
+
+    async def require_labels(relayer: RelayerClient) -> RelayerClient:
+        if not (await relayer.fetch_offer(project_id)).has_leaderboard:
+            raise Invalid(Reason.NOT_FOUND, f"the owner has not given any relayer the labels of project {project_id}")
+        return relayer
+
+    return await try_relayers(list_relayers(network), require_labels)
+
+
+async def list_relayers_of(network: Network, project_id: ProjectId) -> list[RelayerClient]:
+    """Return the network's relayers with the leaderboard's host first, so that entrants meet in one ranking."""
+    if len(network.relayers) > 1:
+        with suppress(ZarathustraError):
+            return list_relayers(network, first=(await find_leaderboard_host(network, project_id)).url)
+    return list_relayers(network)

@@ -116,11 +116,11 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
     "not_found": "Check the address or number. Something new can take a few blocks to appear.",
     "too_many_requests": "This address sent too many requests or too much data. Wait and try again.",
     "webhook_failed": "The receiver rejected the webhook or message, or did not respond.",
-    "no_drop_box": "The network file has no IPFS node, and the project's metadata has no upload service. Add "
-    "`ipfs_api_url` to the network file.",
-    "drop_box_failed": "The project's upload service rejected the file or did not respond. If you paid the bond, run "
-    "`zarathustra submission resume` before the reveal deadline. Set `ipfs_api_url` in the network file to use your "
-    "own IPFS node instead.",
+    "no_drop_box": "Too few operators have published a gateway, and there is no upload service. Get a newer network "
+    "file, or add `ipfs_api_url` to yours. A competition needs gateways or an `upload_url`.",
+    "drop_box_failed": "The operators' gateways or the upload service rejected the file or did not respond. If you "
+    "paid the bond, run `zarathustra submission resume` before the reveal deadline. Otherwise, run the same "
+    "command later.",
     "pinning_failed": "The pinning service rejected the request, did not respond, or could not copy the model from "
     "your IPFS node. Run `zarathustra submission resume` before the reveal deadline. Unset ZARATHUSTRA_PINNING_URL to "
     "continue without a copy.",

@@ -53,8 +53,8 @@ class Outputs:
     engines: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
-        if (self.network is None) != (self.ipfs_api_url is None):
-            raise click.UsageError("--network-out and --ipfs-api-url must be used together")
+        if self.network is None and self.ipfs_api_url is not None:
+            raise click.UsageError("--ipfs-api-url goes into the network file: add --network-out")
         if self.network is None and (self.formats or self.upload_url or self.engines):
             raise click.UsageError("--engine, --format and --upload-url go into the network file: add --network-out")
         if self.network == self.deployment:
@@ -87,8 +87,8 @@ class Outputs:
     help="The expected chain id. A node on another chain is rejected.",
 )
 @click.option("--out", type=NEW_FILE, required=True, help="The deployment file to write.")
-@click.option("--network-out", type=NEW_FILE, help="Also write a network file, for --network. Needs --ipfs-api-url.")
-@click.option("--ipfs-api-url", help="The IPFS API URL, for the network file.")
+@click.option("--network-out", type=NEW_FILE, help="Also write a network file, for --network.")
+@click.option("--ipfs-api-url", help="An IPFS API URL, for the network file. Not needed with gateways.")
 @click.option(
     "--format",
     "formats",
@@ -104,7 +104,7 @@ class Outputs:
     help="An engine that all operators run, for the network file. Can be repeated. "
     f"Default: {', '.join(PROCESSOR_ENGINES)}. Only cpu and cuda need torch.",
 )
-@click.option("--upload-url", default="", help="The operators' upload service, for the network file.")
+@click.option("--upload-url", default="", help="A shared upload service, for the network file.")
 @click.option("--force", is_flag=True, help="Overwrite existing files.")
 @json_option
 @account_options

@@ -38,8 +38,8 @@ from zarathustra.system.atomic_files import PRIVATE
 @click.option(
     "--upload",
     is_flag=True,
-    help="Upload the model now instead of putting it into FILE. Whoever runs the upload service, usually the project's "
-    "owner, can then read it even if it is never evaluated.",
+    help="Upload the model now instead of putting it into FILE. Whoever runs the gateways or the upload service "
+    "can then read it even if it is never evaluated.",
 )
 @tickets_option
 @account_options

@@ -3,6 +3,7 @@
 The Kafka client is an optional dependency, so only the checks that use it import it.
 """
 
+import asyncio
 import shutil
 import time
 from collections.abc import Awaitable, Callable, Set
@@ -22,9 +23,11 @@ from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
 from zarathustra.formats.architecture import CPU, CUDA, ENGINES, FLOAT32_ENGINES, LARGE_ENGINES
+from zarathustra.gateways.directory import Peer
 from zarathustra.operator.evaluator_client import EvaluatorClient
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import NetworkFile
+from zarathustra.sdk.operators.gateway import fetch_gateway_url, probe_gateway
 from zarathustra.sdk.operators.key_folder import KeyFolder
 from zarathustra.sdk.operators.restaking import fetch_restaking
 from zarathustra.sdk.operators.transactions import fetch_operator_set_entry
@@ -47,6 +50,11 @@ class Setup:
     bus: BusAccess
     evaluator_url: str
     formats: tuple[str, ...] = ()
+    ipfs_api_url: str = ""
+
+    @property
+    def store_url(self) -> str:
+        return self.network.ipfs_api_url or self.ipfs_api_url
 
     async def fetch_standing(self) -> Standing:
         return await fetch_standing(self.reader.rpc, self.reader.deployment, self.keys.operator_id)
@@ -153,9 +161,43 @@ async def check_topics(setup: Setup) -> str:
 
 
 async def check_store(setup: Setup) -> str:
-    async with Fetcher(list_endpoints(setup.network.ipfs_api_url)) as fetcher:
+    if not setup.store_url:
+        raise Invalid(Reason.BAD_SETTING, "neither IPFS_API_URL nor the network file names your store")
+    async with Fetcher(list_endpoints(setup.store_url)) as fetcher:
         await fetcher.probe()
-    return setup.network.ipfs_api_url
+    return setup.store_url
+
+
+async def check_gateway(setup: Setup) -> str:
+    """Check the published gateway from outside. An operator on a shared cluster and upload service needs none."""
+    if url := await fetch_gateway_url(setup.reader, setup.keys.operator_id):
+        await probe_gateway(setup.reader, setup.keys.operator_id, url)
+        return url
+    if await setup.reader.find_gateways() and not setup.network.upload_url:
+        raise Invalid(Reason.BAD_SETTING, "you have published no gateway, so other operators cannot read your votes")
+    return "not used"
+
+
+async def check_peers(setup: Setup) -> str:
+    """Check that this machine reaches the gateways of a quorum. Operators without a URL may share our cluster."""
+    pool = await setup.reader.find_gateways()
+    if pool is None:
+        return "not used"
+    directory = await pool.fetch_directory()
+    peers = directory.without([setup.keys.operator_id]).peers
+
+    async def fetch_lost_stake(peer: Peer) -> int:
+        try:
+            return peer.stake - (await pool.client.verify(peer)).stake
+        except Retry:
+            return peer.stake
+
+    lost = await asyncio.gather(*map(fetch_lost_stake, peers))
+    failing = [peer.url for peer, stake in zip(peers, lost, strict=True) if stake]
+    if 3 * sum(lost) > directory.total_stake:
+        why = "gateways with more than a third of the stake do not answer"
+        raise Retry(Reason.GATEWAY_FAILED, why, count=len(failing), first=failing[0])
+    return f"{len(peers) - len(failing)} of {len(peers)} other gateways answer"
 
 
 async def check_evaluator(setup: Setup) -> str:
@@ -215,7 +257,9 @@ CHECKS: Final = (
     Check("gas", check_gas, "Run `zarathustra operator fund`, or send ETH to the account."),
     Check("kafka", check_kafka, "Correct KAFKA_BOOTSTRAP_SERVERS and the other KAFKA_… variables."),
     Check("topics", check_topics, "Run `zarathustra topics --operator` with the same folder."),
-    Check("store", check_store, "Start your IPFS node, or correct ipfs_api_url in the network file."),
+    Check("store", check_store, "Start your store, or correct IPFS_API_URL or ipfs_api_url in the network file."),
+    Check("gateway", check_gateway, "Start the gateway and its proxy, and run `zarathustra operator set-gateway`."),
+    Check("peers", check_peers, "Check your DNS and outbound firewall. If they work, tell those operators."),
     Check(
         "evaluator", check_evaluator, "Start or reconfigure the evaluator service, or pass its address in --evaluator."
     ),

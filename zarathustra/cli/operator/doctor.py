@@ -23,6 +23,7 @@ class DoctorSettings(BusSettings):
     """The services' settings that the checks read, parsed as the services parse them."""
 
     formats: tuple[str, ...] = setting("as for the performer", default=())
+    ipfs_api_url: str = setting("the operator's own store, if the network file names none", default="")
 
 
 @dataclass(frozen=True)
@@ -62,7 +63,8 @@ def doctor(network: NetworkFile, folder: Path, evaluator: str, skip: tuple[str, 
 
     async def run_checks() -> list[Finding]:
         async with open_reader(network.network) as reader:
-            setup = Setup(KeyFolder(folder), network, reader, settings.bus_access, evaluator, settings.formats)
+            keys, bus = KeyFolder(folder), settings.bus_access
+            setup = Setup(keys, network, reader, bus, evaluator, settings.formats, settings.ipfs_api_url)
             return [await _run_check(check, setup) for check in CHECKS if check.name not in skip]
 
     findings = asyncio.run(run_checks())

@@ -120,6 +120,8 @@ def export_env(network: NetworkFile, folder: Path, kafka: str, as_json: bool) ->
         "VOTE_LOG_FILE": str(keys.path / "votes.sqlite"),
         "DATA_DIR": str(keys.path / "aggregator"),
     }
+    if not network.ipfs_api_url:
+        del settings["IPFS_API_URL"]
     if formats := network.network.required_formats:
         settings["FORMATS"] = ",".join(formats)
     if keys.keeper_file.exists():

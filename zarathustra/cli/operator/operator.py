@@ -4,6 +4,7 @@ import click
 
 from zarathustra.cli.operator.backing import back, read, share, slash
 from zarathustra.cli.operator.doctor import doctor
+from zarathustra.cli.operator.gateway import set_gateway
 from zarathustra.cli.operator.init import init
 from zarathustra.cli.operator.keys import export_env, fund, keygen, rotate
 from zarathustra.cli.operator.stake import (
@@ -30,6 +31,7 @@ for command in (
     keygen,
     fund,
     register,
+    set_gateway,
     seal,
     status,
     doctor,

@@ -6,16 +6,18 @@ from typing import Any
 
 import click
 
+from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.port import Receipt
 from zarathustra.cli.context import ID, Account, F, echo_command_result, signing_options
 from zarathustra.cli.paying import open_payment, paying_once
 from zarathustra.cli.running import act, read
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.types import ProjectId, Wei
 from zarathustra.sdk.competitions.closing import close_project
-from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.inference.loading import fetch_predictor
+from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.listing import fetch_project_token
 from zarathustra.sdk.publishing import owner
@@ -66,6 +68,7 @@ def close(project_id: int, **options: Any) -> None:
     released. After that, close it once it is over. `project withdraw` then returns what was not spent.
     """
     send_call("closed", project_id, close_project, **options)
+    keep_champion(options["network"], ProjectId(project_id))
 
 
 @click.command()
@@ -73,6 +76,21 @@ def close(project_id: int, **options: Any) -> None:
 def withdraw(project_id: int, **options: Any) -> None:
     """Credit a closed project's remaining funds to its owner. `zarathustra account withdraw` then pays them out."""
     send_call("credited", project_id, lambda client, one: client.market.withdraw_escrow(one), **options)
+    keep_champion(options["network"], ProjectId(project_id))
+
+
+def keep_champion(network: Network, project_id: ProjectId) -> None:
+    """Keep a local copy of the model that the owner has paid for, if there is one. A failure is only a warning."""
+
+    async def load_winner(reader: Reader) -> None:
+        if (await reader.market.fetch_stored_project(project_id)).champion_index != BASELINE_INDEX:
+            await fetch_predictor(reader, project_id)
+
+    try:
+        read(network, load_winner)
+    except ZarathustraError as error:
+        advice = f"run `zarathustra project pull {project_id}` while operators still keep it"
+        click.echo(f"warning  cannot save a copy of the champion ({error.reason.code}): {advice}", err=True)
 
 
 def send_call(

@@ -14,11 +14,12 @@ from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.formatting.competitions import describe_last_tasks
 from zarathustra.core.turn import Action, choose_action
 from zarathustra.core.types import BlockNumber, Micro, ProjectId, SubmissionIndex
+from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.sdk.accounts.payments import prepare_payment
 from zarathustra.sdk.competitions.local_models import LocalModels
 from zarathustra.sdk.competitions.positions import Position
 from zarathustra.sdk.network.client import Client
-from zarathustra.sdk.projects.upload_service import find_upload_service
+from zarathustra.sdk.projects.upload_service import find_competition_uploads
 from zarathustra.sdk.submissions.contributor import upload_model, uploading_model
 from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.retrying import Notify, build_warning
@@ -27,6 +28,7 @@ from zarathustra.sdk.submissions.turns import fetch_turn
 
 LAST_TASKS: Final = 2  # with no more than these left, which is on the fifth day, the entrant is offered an extension
 MIN_UPLOAD_SECONDS: Final = 10
+CHECK_BLOCKS: Final = 5  # between checks that the gateways serve a revealed model
 
 
 class Claimant:
@@ -43,6 +45,7 @@ class Claimant:
         self._max_extensions = max_extensions
         self._extenders: dict[SubmissionIndex, Extender] = {}
         self._next_upload: dict[Ticket, BlockNumber] = {}
+        self._next_check = BlockNumber(0)
 
     async def prepare_claim(self, position: Position) -> None:
         """Give the test set to the operators, unless they have already proved that they hold it.
@@ -99,7 +102,11 @@ class Claimant:
         if action is Action.NOTHING:
             return
         await self._extend_if_due(position)
-        if action is Action.UPLOAD and self._models.has_model(ticket) and await self._upload_model_if_due(position):
+        if action is not Action.UPLOAD or not self._models.has_model(ticket):
+            return
+        if not await self._upload_model_if_due(position):
+            await self._restore_model_if_due(ticket)
+        else:
             with suppress(ZarathustraError):  # a missing test set delays the verdict, but is not the entrant's fault
                 await self._upload_test_set(position)
 
@@ -128,9 +135,9 @@ class Claimant:
             await self._upload_test_set(position)
 
     async def _probe_uploads(self, position: Position) -> None:
-        """Raise if the model is missing, or the upload service is down."""
+        """Raise if the model is missing, or the operators would not accept its upload."""
         self._models.read_model(_get_ticket(position))
-        await find_upload_service(self._reader, self._project_id).probe(0)
+        await (await self._find_uploads()).probe(0)
 
     async def _upload_model_if_due(self, position: Position) -> bool:
         """Upload the model once for each of the operators' attempts, in case it was lost. Return whether it was due."""
@@ -143,11 +150,28 @@ class Claimant:
 
     async def _schedule_upload(self, ticket: Ticket) -> None:
         project = await self._reader.market.fetch_stored_project(self._project_id)
-        self._next_upload[ticket] = BlockNumber(await self._reader.tasks.fetch_block_number() + project.attempt_blocks)
+        head = await self._reader.tasks.fetch_block_number()
+        self._next_upload[ticket] = BlockNumber(head + project.attempt_blocks)
+        self._next_check = BlockNumber(head + CHECK_BLOCKS)
+
+    async def _restore_model_if_due(self, ticket: Ticket) -> None:
+        """Upload the model to gateways that should have it by now, in case its holders withhold it or have lost it."""
+        head = await self._reader.tasks.fetch_block_number()
+        if head < self._next_check or await self._reader.find_gateways() is None:
+            return
+        self._next_check = BlockNumber(head + CHECK_BLOCKS)
+        try:
+            await (await self._find_uploads()).restore_model(self._models.read_model(ticket), salt=ticket.salt)
+        except Retry as error:
+            if not self._reader.network.upload_url:  # otherwise operators may well have it from there
+                self._notify(build_warning(f"Few gateways serve your model, so keep this command running: {error}"))
 
     async def _upload_test_set(self, position: Position) -> None:
         test_set = await self._models.load_test_set(position.competition)
-        await find_upload_service(self._reader, self._project_id).put_test_set(test_set)
+        await (await self._find_uploads()).put_test_set(test_set)
+
+    async def _find_uploads(self) -> ProjectUploads:
+        return await find_competition_uploads(self._reader, self._project_id)
 
     async def _extend_if_due(self, position: Position) -> None:
         place = self._project_id, position.competition.index

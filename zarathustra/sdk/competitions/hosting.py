@@ -20,6 +20,7 @@ from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.polling import wait_for_time
 from zarathustra.sdk.projects.definition import Artefacts, Terms
+from zarathustra.sdk.projects.upload_service import find_competition_uploads, require_operator_uploads
 
 
 def is_competition(artefacts: Artefacts, terms: Terms) -> bool:
@@ -55,8 +56,7 @@ async def validate_competition(reader: Reader, artefacts: Artefacts, terms: Term
     validate_contracts(reader.network, artefacts, terms)
     if (name := find_opt_in_format(artefacts.evaluator)) not in reader.network.formats:
         raise Invalid(Reason.BAD_TERMS, f"this network's operators have not enabled hidden test sets in {name}")
-    if not reader.network.upload_url:
-        raise Invalid(Reason.NO_DROP_BOX, "the network file has no upload_url, where the winner hands in its model")
+    await require_operator_uploads(reader)
     await count_open_blocks(reader, terms.deadline)
 
 
@@ -126,7 +126,8 @@ async def release_test_set(
     Raises Invalid(WRONG_PHASE | WRONG_TEST_SET), and Retry(DROP_BOX_FAILED) if the upload fails.
     """
     competition = await client.reader.holdout.fetch_competition(project_id)
-    release = Release(client, project_id, _require_committed_test_set(competition, test_set))
+    test_set = _require_committed_test_set(competition, test_set)
+    release = Release(client, project_id, test_set, await find_competition_uploads(client.reader, project_id))
     if wait and not competition.phase.is_over:
         await wait_for_time(client.reader, competition.release_from)
     competition = await release.run(until_checked=wait)

@@ -97,7 +97,7 @@ def check_competition_support(network: Network | None, evaluator: bytes = b"") -
         "a Holdout contract": deployment.find_holdout(newest),
         "contracts 0.4.0 for --prize": deployment.get_release(newest).has_guarantees or not has_plain_gain(evaluator),
         f"operators who have enabled {needed}": needed in network.formats,
-        "an upload_url": network.upload_url,
+        "gateways or an upload_url": deployment.gateways or network.upload_url,
     }
     missing = [name for name, found in needs.items() if not found]
     return [f"You cannot publish this on your network, which lacks {' and '.join(missing)}."] if missing else []

@@ -26,7 +26,7 @@ from zarathustra.sdk.competitions.positions import fetch_registration
 from zarathustra.sdk.competitions.relay import Relay
 from zarathustra.sdk.competitions.relayer_choice import ChoiceFile, RelayerChoice
 from zarathustra.sdk.network.client import Client, Reader
-from zarathustra.sdk.projects.upload_service import find_upload_service, validate_upload
+from zarathustra.sdk.projects.upload_service import require_operator_uploads, validate_upload
 from zarathustra.sdk.submissions.contributor import create_ticket, find_open_tickets, fit_to_project
 from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
@@ -183,7 +183,7 @@ async def _validate_registration(reader: Reader, project_id: ProjectId, length: 
     evaluator = await reader.artefacts.fetch(params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
     if find_holdout(evaluator) is None or params.tolerance:
         raise Invalid(Reason.BAD_TERMS, "this project's scores are not exact, so a true claim could lose its bond")
-    find_upload_service(reader, project_id)
+    await require_operator_uploads(reader)
     if not competition.has_check:  # otherwise the whole turn is there for the upload
         validate_upload(length, params.reveal_blocks, await fetch_block_seconds(reader.rpc))
 

@@ -10,10 +10,10 @@ from zarathustra.core.formatting.competitions import describe_phase
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
+from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import poll
 from zarathustra.sdk.projects.gates import compute_data_digest
-from zarathustra.sdk.projects.upload_service import find_upload_service
 from zarathustra.store.endpoints import Endpoint, list_endpoints
 from zarathustra.store.fetch import Fetcher
 from zarathustra.store.unixfs import compute_cid
@@ -23,12 +23,12 @@ from zarathustra.telemetry.log import get_logger
 class Release:
     """The release of one test set, which must be the file that the competition's seal commits to."""
 
-    def __init__(self, client: Client, project_id: ProjectId, test_set: bytes) -> None:
+    def __init__(self, client: Client, project_id: ProjectId, test_set: bytes, uploads: ProjectUploads) -> None:
         self._client = client
         self._project_id = project_id
         self._test_set = test_set
         self._digest = compute_data_digest(test_set)
-        self._uploads = find_upload_service(client.reader, project_id)
+        self._uploads = uploads
 
     async def run(self, *, until_checked: bool) -> Competition:
         """Release the test set if that is due, and otherwise upload it again.
@@ -104,10 +104,10 @@ class Release:
             await self._client.holdout.release(self._project_id, self._digest)
 
     async def _store(self, *, is_public: bool) -> None:
-        """Store the file with the operators' upload service, and on the user's own IPFS node if there is one.
+        """Store the file with the operators, and on the user's own IPFS node if there is one.
 
-        The own node alone is enough only if the network's gateways serve the file from it. Raises Retry otherwise. The
-        file stays off that node if that could not help.
+        The own node alone is enough only if the network's IPFS gateways serve the file from it. Raises Retry otherwise.
+        The file stays off that node if that could not help.
         """
         gateways = list_endpoints("", self._client.reader.network.ipfs_gateway_urls)
         try:

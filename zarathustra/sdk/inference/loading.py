@@ -1,7 +1,9 @@
 """Load a project's model as a `Predictor`, from the network or from a local folder."""
 
+from dataclasses import replace
 from os import PathLike
 from pathlib import Path
+from typing import cast
 
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.stored import RewardStatus
@@ -14,19 +16,36 @@ from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
 from zarathustra.formats.preprocessing import PredictionFiles, Supervised, TextPreprocessing, parse_preprocessing
 from zarathustra.sdk.files.user_files import read_parameters, read_text
+from zarathustra.sdk.inference.champion_copies import ChampionCopy, locate_champion_copy
 from zarathustra.sdk.inference.predictor import Predictor
 from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.network.files import NetworkFiles
 from zarathustra.sdk.projects.documents import read_document
 from zarathustra.sdk.projects.download import fetch_referenced_file
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, INITIAL, PREPROCESSING, read_model_file
 from zarathustra.sdk.projects.preprocessing import fetch_preprocessing
+from zarathustra.telemetry.log import get_logger
 
 
 async def fetch_predictor(reader: Reader, project_id: ProjectId) -> Predictor:
     """Return the project's current champion, which is the baseline until a submission has won.
 
-    Raises Retry(UNAVAILABLE) when no node serves a file, and Invalid when a file is malformed.
+    Its files are kept in the user's configuration folder, so a later call works even if the network has lost them.
+    Raises Retry(UNAVAILABLE) when nobody serves a file, and Invalid when a file is malformed.
     """
+    try:
+        copy = ChampionCopy(locate_champion_copy(reader.deployment, project_id), reader.artefacts)
+    except Invalid:  # there is no home folder, as in some containers
+        return await _fetch_champion(reader, project_id)
+    predictor = await _fetch_champion(replace(reader, artefacts=cast("NetworkFiles", copy)), project_id)
+    try:
+        copy.save()
+    except OSError as error:
+        get_logger(component="predict").warning("Cannot keep a local copy of the model", error=str(error))
+    return predictor
+
+
+async def _fetch_champion(reader: Reader, project_id: ProjectId) -> Predictor:
     project = await reader.market.fetch_project(project_id)
     parameters_cid = await reader.market.fetch_parameters_cid(project_id, project.champion_index)
     document = await reader.artefacts.fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)

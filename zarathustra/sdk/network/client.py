@@ -15,7 +15,9 @@ from zarathustra.chain.sending.transactions import DEFAULT_POLL_S, Intent, Sende
 from zarathustra.chain.sending.wallet import UserAccountSender
 from zarathustra.chain.token_reader import TokenReader
 from zarathustra.core.types import Address, Digest, EcdsaSignature
+from zarathustra.gateways.pool import GatewayPool, open_pool
 from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.network.files import NetworkFiles
 from zarathustra.sdk.network.pinning import PinningService, find_pinning_service
 from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.signing.keys import EcdsaSecretKey
@@ -28,13 +30,14 @@ from zarathustra.telemetry.log import get_logger
 
 @dataclass(frozen=True)
 class Reader:
-    """Read-only connection to a network's contracts and IPFS files. It needs no account."""
+    """Read-only connection to a network's contracts and files. It needs no account."""
 
     network: Network
     rpc: Rpc
     market: MarketReader
     tasks: ChainTaskReader
-    artefacts: Fetcher
+    artefacts: NetworkFiles
+    gateways: GatewayPool | None = None
 
     @property
     def deployment(self) -> Deployment:
@@ -49,6 +52,10 @@ class Reader:
     def tokens(self) -> TokenReader:
         """Reader for the symbols and decimals of the tokens that amounts are in."""
         return TokenReader(self.rpc, self.network.tokens)
+
+    async def find_gateways(self) -> GatewayPool | None:
+        """Return the connection to operators' gateways, or None if no operator has published one."""
+        return self.gateways if self.gateways and (await self.gateways.fetch_directory()).peers else None
 
 
 @dataclass(frozen=True)
@@ -90,13 +97,15 @@ async def open_reader(network: Network, rpc: Rpc | None = None) -> AsyncIterator
         if rpc is None:
             rpc = await stack.enter_async_context(HttpRpc(network.rpc_urls, chain_id=network.deployment.chain_id))
         endpoints = list_endpoints(network.ipfs_api_url, network.ipfs_gateway_urls)
-        fetcher = await stack.enter_async_context(Fetcher(endpoints))
+        ipfs = await stack.enter_async_context(Fetcher(endpoints)) if endpoints else None
+        gateways = await stack.enter_async_context(open_pool(rpc, network.deployment, may_be_local=network.is_local))
         yield Reader(
             network=network,
             rpc=rpc,
             market=MarketReader(rpc, network.deployment),
             tasks=ChainTaskReader(rpc, network.deployment),
-            artefacts=fetcher,
+            artefacts=NetworkFiles(ipfs, gateways),
+            gateways=gateways,
         )
 
 

@@ -1,8 +1,8 @@
 """Reads and writes the network file, which lists a network's RPC nodes, IPFS endpoints and contract addresses.
 
-The file comes from an operator, and contains no secret. `ipfs_api_url` is the user's own IPFS node, which stores what
-the user publishes. Contributors can do without one: they then read artefacts from `ipfs_gateway_urls`, and send models
-to an upload service.
+The file comes from an operator, and contains no secret. If its deployment has the contract Gateways, files go through
+the gateways that operators publish there, and no IPFS address is needed. `ipfs_api_url` is the user's own IPFS node,
+which also stores what the user publishes. `ipfs_gateway_urls` are further sources for downloads.
 
 `engines` are the scoring engines that the network's operators run. `formats` are the newer artefact formats that they
 have enabled, such as `evaluator/2`. `upload_url` is the operators' upload service, which accepts winning models and
@@ -37,7 +37,7 @@ from zarathustra.sdk.files.user_files import read_file, write_file
 from zarathustra.store.endpoints import is_loopback
 
 MAX_NETWORK_BYTES: Final = 256 * 1024
-IPFS_NAMES: Final = ("ipfs_api_url", "ipfs_gateway_urls")  # at least one is required
+IPFS_NAMES: Final = ("ipfs_api_url", "ipfs_gateway_urls")  # without Gateways, at least one is required
 DEFAULT_ENGINES: Final = (CPU,)  # for a file that lists none, as 0.1.0 wrote it
 PROCESSOR_ENGINES: Final = (FLOAT32, EXACT, CPU)  # for a new network: all CPU engines of this release
 LEGACY_ENGINES: Final = (EXACT, CPU)  # the default of SDK functions that are older than `float32`
@@ -126,8 +126,6 @@ def parse_network_file(text: str, folder: Path) -> NetworkFile:
     optional = (*IPFS_NAMES, "engines", "formats", "upload_url", "tokens", "relayers")
     validate_names("network file", document, ("rpc_urls", "deployment"), optional=optional)
     has_own, has_gateways = (name in document for name in IPFS_NAMES)
-    if not has_own and not has_gateways:
-        raise ValueError(f"network file lacks {' or '.join(IPFS_NAMES)}")
     file = NetworkFile(
         rpc_urls=_parse_urls("rpc_urls", document["rpc_urls"]),
         ipfs_api_url=_parse_url("ipfs_api_url", document["ipfs_api_url"]) if has_own else "",
@@ -139,6 +137,8 @@ def parse_network_file(text: str, folder: Path) -> NetworkFile:
         tokens=_parse_tokens(document.get("tokens", {})),
         relayers=_parse_urls("relayers", document["relayers"]) if document.get("relayers", []) != [] else (),
     )
+    if not has_own and not has_gateways and file.record.gateways is None:
+        raise ValueError(f"network file lacks {' or '.join(IPFS_NAMES)}, and its deployment has no Gateways")
     return replace(file, added=find_unknown_entries(document, _to_document(file)))
 
 

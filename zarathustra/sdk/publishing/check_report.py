@@ -110,7 +110,7 @@ def _describe(report: CheckReport) -> dict[str, str]:
         rows["rewards"] = describe_rewards(terms, project.measure) + _warn_of_split_improvements(project, tried)
         rows["level"] = _describe_level(project)
         rows["uploads"] = (
-            parse_metadata(project.artefacts.metadata).drop_box or "the network's upload service, if it has one"
+            parse_metadata(project.artefacts.metadata).drop_box or "the operators' gateways or upload service"
         )
     return rows | {
         "terms": "accepted",

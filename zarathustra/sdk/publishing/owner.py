@@ -1,5 +1,7 @@
 """Validates a project's files, publishes the project, and pays its reward into escrow."""
 
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from dataclasses import fields, replace
 from math import prod
 
@@ -42,7 +44,7 @@ from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.gates import set_project_gate, validate_gate
 from zarathustra.sdk.projects.preprocessing import copy_preprocessing_link
 from zarathustra.sdk.projects.significance import validate_level
-from zarathustra.store.port import ArtefactWriter
+from zarathustra.sdk.publishing.storing import store_named_files, storing_files
 from zarathustra.store.unixfs import compute_cid
 
 __all__ = [
@@ -157,8 +159,8 @@ async def publish_project(
     call paid for, and finishes setting it up.
 
     Raises Invalid if a check fails or the account cannot pay. In particular, it raises Invalid(REVERTED) if the market
-    does not accept the token, Invalid(BAD_SETTING) without an IPFS node, and Retry if a temporary failure interrupts a
-    transaction.
+    does not accept the token, Invalid(BAD_SETTING) if there is neither a gateway nor an IPFS node, and Retry if too few
+    gateways accept the files or a temporary failure interrupts a transaction.
     """
     if not terms.are_amounts_known:
         why = f"the decimals of {terms.currency.symbol} are not known yet: pass the project through `fit_to_network`"
@@ -172,9 +174,10 @@ async def publish_project(
         return await _publish_competition(client, artefacts, terms, payment, test_set)
     if terms.gate != ZERO_ADDRESS:
         await validate_gate(client.reader, terms.gate)
-    project_id = await _upload_and_create_project(client, artefacts, terms, payment)
-    if terms.gate != ZERO_ADDRESS and await client.reader.market.find_gate(project_id) is None:
-        await set_project_gate(client, project_id, terms.gate, blocks=terms.gate_blocks)
+    async with _storing_project(client, artefacts, payment):
+        project_id = await _create_project(client, artefacts, terms, payment)
+        if terms.gate != ZERO_ADDRESS and await client.reader.market.find_gate(project_id) is None:
+            await set_project_gate(client, project_id, terms.gate, blocks=terms.gate_blocks)
     return project_id
 
 
@@ -187,26 +190,43 @@ async def _publish_competition(
         await validate_competition(client.reader, artefacts, terms)
         terms = replace(terms, open_blocks=await count_open_blocks(client.reader, terms.deadline))
     await validate_baseline_on_test_set(artefacts, test_set)
-    project_id = await _upload_and_create_project(
-        client, artefacts, terms, payment, gate=get_newest_holdout(client.reader)
-    )
-    await open_competition(client, project_id, test_set, terms.deadline, guaranteed=terms.guaranteed if rules else None)
+    async with _storing_project(client, artefacts, payment, is_competition=True):
+        project_id = await _create_project(client, artefacts, terms, payment, gate=get_newest_holdout(client.reader))
+        guaranteed = terms.guaranteed if rules else None
+        await open_competition(client, project_id, test_set, terms.deadline, guaranteed=guaranteed)
     return project_id
 
 
-async def _upload_and_create_project(
+@asynccontextmanager
+async def _storing_project(
+    client: Client, artefacts: Artefacts, payment: Payment | None, *, is_competition: bool = False
+) -> AsyncIterator[None]:
+    """Store a project's files around its payment. A project that is paid for is first set up, whoever has room."""
+    files = _list_files(artefacts)
+    if await _is_paid(client, payment):
+        yield
+        await store_named_files(client, files)
+    else:
+        async with storing_files(client, files, is_competition=is_competition):
+            yield
+
+
+def _list_files(artefacts: Artefacts) -> list[bytes]:
+    """List a project's public files, each after the file that names it, which is how gateways learn of them."""
+    on_chain = artefacts.architecture, artefacts.parameters, artefacts.evaluator, artefacts.metadata
+    named = artefacts.base, artefacts.data, artefacts.preprocessing, artefacts.leaderboard
+    return [file for file in (*on_chain, *named, *artefacts.attachments.values()) if file]
+
+
+async def _create_project(
     client: Client, artefacts: Artefacts, terms: Terms, payment: Payment | None, *, gate: Address | None = None
 ) -> ProjectId:
-    add = _require_ipfs_writer(client).add
-    named = artefacts.base, artefacts.data, artefacts.preprocessing, artefacts.leaderboard
-    for file in filter(None, (*named, *artefacts.attachments.values())):
-        await add(file)
     params = build_params(
         terms,
-        architecture=await add(artefacts.architecture),
-        parameters=await add(artefacts.parameters),
-        evaluator=await add(artefacts.evaluator),
-        metadata=await add(artefacts.metadata),
+        architecture=compute_cid(artefacts.architecture),
+        parameters=compute_cid(artefacts.parameters),
+        evaluator=compute_cid(artefacts.evaluator),
+        metadata=compute_cid(artefacts.metadata),
         head=await client.reader.tasks.fetch_block_number(),
     )
     if not await _is_paid(client, payment):
@@ -237,17 +257,12 @@ def build_params(
 async def change_metadata(client: Client, project_id: ProjectId, metadata: bytes) -> Receipt:
     """Replace a project's metadata, such as its description or upload service. Only the owner can do this.
 
-    Raises Invalid if the metadata is invalid, and Invalid(BAD_SETTING) without an IPFS node.
+    Raises Invalid if the metadata is invalid, and Invalid(BAD_SETTING) if there is nowhere to upload it.
     """
     parse_metadata(metadata)
     metadata = await copy_preprocessing_link(client.reader, project_id, metadata)
-    return await client.market.set_metadata(project_id, await _require_ipfs_writer(client).add(metadata))
-
-
-def _require_ipfs_writer(client: Client) -> ArtefactWriter:
-    if client.writer is None:
-        raise Invalid(Reason.BAD_SETTING, "the network file has no ipfs_api_url, which is needed to upload a project")
-    return client.writer
+    async with storing_files(client, [metadata]):
+        return await client.market.set_metadata(project_id, compute_cid(metadata))
 
 
 async def top_up(

@@ -30,6 +30,7 @@ from zarathustra.core.types import (
     Wei,
 )
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
+from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.sdk.accounts.credits import withdraw_credit
 from zarathustra.sdk.accounts.payment_journal import Payment
 from zarathustra.sdk.accounts.payments import prepare_payment
@@ -40,12 +41,13 @@ from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.projects.download import fetch_referenced_file
 from zarathustra.sdk.projects.quotes import quote_submission, validate_funds
 from zarathustra.sdk.projects.scoring import is_in_competition
-from zarathustra.sdk.projects.upload_service import find_project_upload_service, find_upload_service, validate_upload
+from zarathustra.sdk.projects.upload_service import find_competition_uploads, find_project_uploads, validate_upload
 from zarathustra.sdk.submissions.converting import fetch_architecture
 from zarathustra.sdk.submissions.retrying import retry
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder, generate_salt
 from zarathustra.sdk.submissions.turns import fetch_turn, wait_for_action
 from zarathustra.store.unixfs import compute_cid
+from zarathustra.telemetry.log import get_logger
 
 REORGANISED_BLOCKS: Final = 128  # after a reorg, the commit may be in a block before the ticket's `drawn_at`
 
@@ -56,8 +58,8 @@ _PREPARED: Final[dict[Cid, bytes]] = {}
 async def check_parameters(client: Client, project_id: ProjectId, parameters: bytes) -> bytes:
     """Validate a model locally against the project's architecture, and return it with the architecture's tensor names.
 
-    Without an IPFS node, this also checks that the upload service would accept the file. Raises Invalid if operators
-    would reject the model, and Invalid(NO_DROP_BOX) if an upload service is needed and there is none.
+    Without an IPFS node, this also checks that its upload would be accepted. Raises Invalid if operators would reject
+    the model, and Invalid(NO_DROP_BOX) if there is nowhere to upload it.
     """
     if await is_in_competition(client.reader, project_id):
         message = "this project has a hidden test set: register the model with `submission submit` or `project.submit`"
@@ -67,7 +69,7 @@ async def check_parameters(client: Client, project_id: ProjectId, parameters: by
         raise Invalid(Reason.WRONG_PHASE, f"{why}. Wait with `zarathustra project watch {project_id} --until-open`")
     parameters = await fit_to_project(client.reader, project_id, parameters)
     if client.writer is None:
-        await (await find_project_upload_service(client.reader, project_id)).probe(len(parameters))
+        await (await find_project_uploads(client.reader, project_id)).probe(len(parameters))
     return parameters
 
 
@@ -329,27 +331,34 @@ async def _can_wait_for_upload(reader: Reader, ticket: Ticket, index: Submission
 
 
 async def upload_model(client: Client, ticket: Ticket, parameters: Path | bytes | None) -> None:
-    """Upload a model to the account's IPFS node, or else to the project's upload service, and pin it.
+    """Upload a model to operators' gateways or an upload service, and to the account's IPFS node, and pin it.
 
-    Uploading makes the model public, and this does not check that its evaluation is due; the function `show` does. In a
-    competition, the operators' upload service is used instead of the owner's, and always gets a copy. If `parameters`
-    is None, only a model that was passed to `prepare_parameters` is uploaded.
+    Uploading makes the model public, and this does not check that its evaluation is due; the function `show` does. A
+    competition never uses its owner's upload service. Elsewhere, the account's IPFS node alone is sufficient. If
+    `parameters` is None, only a model that was passed to `prepare_parameters` is uploaded.
     """
     content = read_saved_parameters(ticket, parameters) if isinstance(parameters, Path) else parameters
     content = content or _PREPARED.get(ticket.parameters_cid)
     if content is not None:
-        if client.writer is not None:
-            await client.writer.add(content)
-        if await is_in_competition(client.reader, ticket.project_id):
-            uploads = find_upload_service(client.reader, ticket.project_id)
-            await uploads.put(content, ticket.parameters_cid, salt=ticket.salt)
-        elif client.writer is None:
-            await (await find_project_upload_service(client.reader, ticket.project_id)).put(
-                content, ticket.parameters_cid
-            )
+        await _store_model(client, ticket, content)
     if client.pinning is not None:
         await client.pinning.pin(ticket.parameters_cid)
     _PREPARED.pop(ticket.parameters_cid, None)
+
+
+async def _store_model(client: Client, ticket: Ticket, content: bytes) -> None:
+    reader, project_id = client.reader, ticket.project_id
+    if client.writer is not None:
+        await client.writer.add(content)
+    if await is_in_competition(reader, project_id):
+        await (await find_competition_uploads(reader, project_id)).put_model(content, salt=ticket.salt)
+    elif client.writer is None:
+        await (await find_project_uploads(reader, project_id)).put_model(content)
+    elif gateways := await reader.find_gateways():
+        try:
+            await ProjectUploads(gateways, project_id).put_model(content)
+        except Retry as error:
+            get_logger(component="upload").warning("Keep your IPFS node online for the operators", error=str(error))
 
 
 def read_saved_parameters(ticket: Ticket, path: Path) -> bytes:

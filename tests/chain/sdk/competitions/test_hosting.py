@@ -21,10 +21,10 @@ from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
+from zarathustra.gateways import upload_service
 from zarathustra.runtime.http import serve_http
 from zarathustra.sdk.competitions.closing import close_project
 from zarathustra.sdk.competitions.hosting import release_test_set
-from zarathustra.sdk.projects import upload_service
 from zarathustra.sdk.projects.listing import fetch_listing
 from zarathustra.sdk.publishing.owner import top_up
 from zarathustra.store.unixfs import compute_cid

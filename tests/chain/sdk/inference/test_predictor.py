@@ -1,8 +1,10 @@
 """Tests that a published project's predictor uses the current champion, and reports whether that is final."""
 
 from dataclasses import replace
+from pathlib import Path
 
 import numpy as np
+import pytest
 
 from devnet.example import load_artefacts
 from tests.kit.chain.accounts import TERMS, open_account, publish
@@ -21,7 +23,10 @@ PREPROCESSING = encode_preprocessing(
 ROWS = {"side": [10, 20]}
 
 
-async def test_predictor_uses_the_baseline_before_a_win_and_the_winner_after(market: TestMarket) -> None:
+async def test_predictor_uses_the_baseline_before_a_win_and_the_winner_after(
+    market: TestMarket, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     example = load_artefacts()
     artefacts = replace(example, architecture=ADAPTED, base=BASE, parameters=build_adapter(0.0))
     metadata = link_preprocessing(example.metadata, compute_cid(PREPROCESSING))
@@ -39,3 +44,7 @@ async def test_predictor_uses_the_baseline_before_a_win_and_the_winner_after(mar
     winner = await fetch_predictor(owner.reader, project_id)
     assert winner.description.startswith(f"submission 1, the champion of project {project_id}; its reward is withheld")
     np.testing.assert_allclose(winner.predict(ROWS).values, [100, 400], atol=10)
+
+    market.artefacts.forget_everything()
+    kept = await fetch_predictor(owner.reader, project_id)
+    np.testing.assert_array_equal(kept.predict(ROWS).values, winner.predict(ROWS).values)

@@ -1,0 +1,114 @@
+"""In-memory gateways behind a real `GatewayClient`, for tests of uploads and downloads in simulated time."""
+
+import asyncio
+import json
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
+from random import Random
+from typing import Any
+
+from tests.kit.chain.deployment import DOMAIN
+from zarathustra.core.errors import Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import OperatorId, Wei
+from zarathustra.gateways.client import GatewayClient
+from zarathustra.gateways.directory import Directory, Peer
+from zarathustra.gateways.handshake import HANDSHAKE_PATH, Handshake
+from zarathustra.gateways.pool import GatewayPool
+from zarathustra.store.unixfs import build_file, compute_cid
+
+
+@dataclass
+class FakeGateway:
+    """One operator's gateway. `fault` is one of the words in `answer`, `"dead"`, `"stalling"` or `"dripping"`."""
+
+    number: int
+    stake: int = 1
+    fault: str = ""
+    is_public: bool = True  # whether the chain names its files
+    files: dict[str, bytes] = field(default_factory=dict)
+    posts: list[Mapping[str, str]] = field(default_factory=list)  # the query of each upload that reached it
+
+    @property
+    def peer(self) -> Peer:
+        return Peer(f"https://gateway-{self.number}.test", {OperatorId(self.number.to_bytes(20)): Wei(self.stake)})
+
+    def hold(self, content: bytes) -> str:
+        self.files[compute_cid(content)] = content
+        return compute_cid(content)
+
+    def answer(self, path: str, query: Mapping[str, str], body: bytes | None) -> tuple[int, object]:
+        name = path.rpartition("/")[2]
+        if path == HANDSHAKE_PATH:
+            return 200, Handshake(DOMAIN, frozenset() if self.fault == "foreign" else self.peer.operators).to_json()
+        if path.startswith("/ipfs/"):
+            return (200, b"forged") if self.fault == "forging" else self._find_block(name)
+        if path.startswith("/v1/files/"):
+            found = self.files.get(name)
+            return (404, {}) if found is None else (200, {"bytes": len(found), "public": self.is_public})
+        if self.fault in {"store_full", "wrong_phase"}:
+            return 503, {"reason": self.fault}
+        if body is None:
+            return 200, {}
+        self.posts.append(query)
+        cid = compute_cid(body) if self.fault == "discarding" else self.hold(body)
+        return 201, {"cid": "bafkqaaa" if self.fault == "forging" else cid}
+
+    def _find_block(self, cid: str) -> tuple[int, object]:
+        blocks: dict[str, bytes] = {}
+        for content in self.files.values():
+            build_file(content, lambda block_id, block: blocks.update({block_id.cid: block}))
+        return (200, blocks[cid]) if cid in blocks else (404, {})
+
+
+@dataclass
+class _Response:
+    status: int
+    body: bytes
+    seconds: float
+
+    @property
+    def ok(self) -> bool:
+        return self.status < 400
+
+    @property
+    def content(self) -> "_Response":
+        return self
+
+    async def iter_chunked(self, _size: int) -> AsyncIterator[bytes]:
+        await asyncio.sleep(self.seconds)
+        yield self.body
+
+
+class _FakeTransport(GatewayClient):
+    def __init__(self, gateways: Sequence[FakeGateway]) -> None:
+        super().__init__(DOMAIN)
+        self._gateways = {gateway.peer.url: gateway for gateway in gateways}
+
+    @asynccontextmanager
+    async def _send(self, peer: Peer, _method: str, path: str, *, seconds: float, **request: Any) -> AsyncIterator[Any]:  # type: ignore[override]
+        gateway, is_handshake = self._gateways[peer.url], path == HANDSHAKE_PATH
+        try:
+            async with asyncio.timeout(0 if gateway.fault == "dead" else seconds):
+                await asyncio.sleep(1e6 if gateway.fault == "stalling" and not is_handshake else 0.05)
+                status, body = gateway.answer(path, request.get("query") or {}, request.get("body"))
+                content = body if isinstance(body, bytes) else json.dumps(body).encode()
+                yield _Response(status, content, 1e6 if gateway.fault == "dripping" and not is_handshake else 0)
+        except TimeoutError as error:
+            raise Retry(Reason.GATEWAY_FAILED, "the gateway did not respond in time") from error
+
+
+def build_pool(gateways: Sequence[FakeGateway], *, seed: int = 0, other_stake: int = 0) -> GatewayPool:
+    """Build a pool of these gateways. `other_stake` belongs to operators without one."""
+
+    async def read_directory() -> Directory:
+        total = other_stake + sum(gateway.stake for gateway in gateways)
+        return Directory(tuple(gateway.peer for gateway in gateways), Wei(total))
+
+    return GatewayPool(_FakeTransport(gateways), read_directory, Random(seed))
+
+
+def build_gateways(*faults: str) -> list[FakeGateway]:
+    """Build gateways with equal stakes, and with these faults. An empty one is healthy."""
+    return [FakeGateway(number, fault=fault) for number, fault in enumerate(faults, 1)]

@@ -1,0 +1,84 @@
+"""Uploads a project's models and test set to the operators: to their gateways, or to a shared upload service."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Cid, ProjectId
+from zarathustra.gateways.pool import GatewayPool
+from zarathustra.gateways.replication import Replicas
+from zarathustra.gateways.upload_service import UploadService
+from zarathustra.gateways.uploads import GatewayUploader, Upload
+from zarathustra.store.unixfs import compute_cid
+
+
+class ProjectUploads:
+    """Uploads for one project. The caller decides when a file may leave this machine. Every method is safe to repeat.
+
+    `service` is an upload service that operators without a gateway read from. It gets a copy while there are such
+    operators, and it is sufficient if too few gateways accept a file. Methods raise Retry(DROP_BOX_FAILED) on failure,
+    and Invalid(NO_DROP_BOX) if there is neither a gateway nor a service.
+    """
+
+    def __init__(self, pool: GatewayPool | None, project_id: ProjectId, service: UploadService | None = None) -> None:
+        self._pool = pool
+        self._path = f"/v1/projects/{project_id}"
+        self._service = service
+
+    async def probe(self, length: int) -> None:
+        """Check that a model of `length` bytes would be accepted now."""
+        await self._deliver(
+            "a model of this size", lambda gateways: gateways.probe(self._path, length), lambda one: one.probe(length)
+        )
+
+    async def put_model(self, content: bytes, *, salt: bytes = b"") -> None:
+        """Upload a model in its turn. A competition's model needs the `salt`, which proves that it is the next one."""
+        upload = await self._build_model_upload(content, salt)
+        await self._deliver(
+            "the model", lambda gateways: gateways.put(upload), lambda one: one.put(content, upload.cid, salt=salt)
+        )
+
+    async def restore_model(self, content: bytes, *, salt: bytes = b"") -> None:
+        """Check that a fresh sample of gateways serves a revealed model, and upload it to those that lack it."""
+        if self._pool is not None and (await self._pool.fetch_directory()).peers:
+            upload = await self._build_model_upload(content, salt)
+            (await GatewayUploader(self._pool).restore([upload])).require_enough("the model")
+
+    async def put_test_set(self, content: bytes) -> None:
+        """Upload a competition's test set, once it may be released."""
+        upload = Upload(content, await _compute_cid(content), f"{self._path}/test-set")
+        await self._deliver(
+            "the test set", lambda gateways: gateways.put(upload), lambda one: one.put_test_set(content)
+        )
+
+    async def _build_model_upload(self, content: bytes, salt: bytes) -> Upload:
+        cid = await _compute_cid(content)
+        return Upload(
+            content, cid, f"{self._path}/submissions", {"cid": cid, "salt": f"0x{salt.hex()}"} if salt else {}
+        )
+
+    async def _deliver(
+        self,
+        what: str,
+        to_gateways: Callable[[GatewayUploader], Awaitable[Replicas]],
+        to_service: Callable[[UploadService], Awaitable[None]],
+    ) -> None:
+        if self._pool is None or not (directory := await self._pool.fetch_directory()).peers:
+            if self._service is None:
+                raise Invalid(Reason.NO_DROP_BOX, "no operator has published a gateway, and there is no upload service")
+            await to_service(self._service)
+            return
+        replicas = await to_gateways(GatewayUploader(self._pool))
+        if self._service is None:
+            replicas.require_enough(what)
+        elif not replicas.is_enough:
+            await to_service(self._service)
+        elif sum(peer.stake for peer in directory.peers) < directory.total_stake:
+            with suppress(Retry):
+                await to_service(self._service)
+
+
+async def _compute_cid(content: bytes) -> Cid:
+    return await asyncio.to_thread(compute_cid, content)  # a model can be 256 MiB, and the relayer serves others

@@ -23,7 +23,7 @@ from zarathustra.runtime.rate_limits.per_client import MINUTE, ConcurrencyLimite
 from zarathustra.runtime.web.body import find_status
 from zarathustra.runtime.web.problems import PROBLEM_TYPE, describe_problem
 
-MAX_WAITING: Final = 768  # each holds a socket; 384 peers have two polls at most
+MAX_WAITING: Final = 512  # each holds a socket, and a process often has only 1,024
 MAX_WAITING_OF_CLIENT: Final = 16
 REQUESTS_PER_MINUTE: Final = 3_000  # for each address
 BYTES_PER_MINUTE: Final = 64 << 20  # twice what a peer's two feeds read, with their bursts

@@ -6,11 +6,12 @@ from contextlib import AsyncExitStack
 from dataclasses import replace
 from typing import Final
 
-from services.gateway.records.intake import verify_record, verify_report
+from services.gateway.records.intake import MAX_VALUE_BYTES, verify_record, verify_report
 from services.gateway.records.log import Entry
-from services.gateway.records.pages import SignedRecord
+from services.gateway.records.pages import TOPICS, SignedRecord
 from services.gateway.records.peers import Peers
 from services.gateway.records.site import ACCEPTED, DUPLICATE, Site
+from zarathustra.bus.partitions import choose_partition
 from zarathustra.bus.port import Consumer
 from zarathustra.bus.records import Delivery, Header, Partition
 from zarathustra.core.bounded_dict import BoundedDict
@@ -23,6 +24,7 @@ from zarathustra.store.port import ArtefactReader
 
 MAX_FETCHED: Final = 256
 FETCH_SECONDS: Final = 1.0
+MAX_RECORD_BYTES: Final = 2 * MAX_VALUE_BYTES  # with its headers
 # A record may be ahead of our RPC node. It waits if it is recent, among the newest of its signer.
 EARLY_MS: Final = 3_600_000
 MAX_EARLY: Final = 256
@@ -90,15 +92,26 @@ class BrokerTail:
     def _on_delivery(self, delivery: Delivery) -> None:
         signed = SignedRecord.from_bus(delivery.record, delivery.timestamp_ms)
         is_local = Header.IMPORTED not in delivery.record.headers
-        if self._site.tasks.has_member(signed.task_id, signed.operator):
-            self._accept(signed, is_local=is_local)
-        elif signed.time_ms >= self._get_oldest_ms():
-            try:
+        is_active = self._site.tasks.has_member(signed.task_id, signed.operator)
+        if not is_active and signed.time_ms < self._get_oldest_ms():
+            return
+        try:
+            self._check_placement(delivery, signed.type)
+            if not is_active:
                 verify_record(signed, self._site.domain)  # otherwise forgeries could displace an operator's records
-            except Invalid as error:
-                self._count(error.reason.code)
-            else:
-                self._defer(signed, is_local=is_local)
+        except Invalid as error:
+            self._count(error.reason.code)
+        else:
+            (self._accept if is_active else self._defer)(signed, is_local=is_local)
+
+    def _check_placement(self, delivery: Delivery, kind: str) -> None:
+        """Raise Invalid for a copy that the services cannot use. It must not prevent the import of a good one."""
+        record = delivery.record
+        if record.count_bytes() > MAX_RECORD_BYTES:
+            raise Invalid(Reason.OVERSIZE, "record", limit=MAX_RECORD_BYTES)
+        partitions = sum(one.topic == record.topic for one in self._consumer.get_assignment())
+        if TOPICS.get(kind) != record.topic or delivery.partition != choose_partition(record.key, max(1, partitions)):
+            raise Invalid(Reason.UNKNOWN_TYPE, "the record does not belong in its topic and partition")
 
     def _defer(self, signed: SignedRecord, *, is_local: bool) -> None:
         is_known = signed.operator in self._peers.directory.members or signed.operator in self._peers.own

@@ -267,6 +267,22 @@ async def test_altered_copies_that_arrive_first_suppress_no_record() -> None:
 
 
 @simulated
+async def test_unusable_copy_on_a_shared_broker_does_not_prevent_the_import(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with open_sites(2) as ((ours, theirs), task):
+        vote = build_vote(1, task)
+        place = ours.broker.find_partition(vote.topic, vote.key)
+        ours.broker.append(replace(vote, topic=Topic.EVALUATIONS))
+        ours.broker.append(replace(vote, headers={**vote.headers, "padding": bytes(20_000)}))
+        with monkeypatch.context() as patch:  # a Kafka producer may choose any partition
+            patch.setattr(ours.broker, "find_partition", lambda *_: place._replace(number=(place.number + 1) % 3))
+            ours.broker.append(vote)
+        theirs.broker.append(vote)
+        await start([ours, theirs])
+
+        assert [Header.IMPORTED in one.record.headers for one in ours.broker.read(place, 0, 9)] == [False, True]
+
+
+@simulated
 async def test_flooding_signer_is_limited_and_delays_no_vote() -> None:
     async with open_sites() as ((ours, honest, hostile), task):
         flood = [build_vote(2, task, attempt=attempt, variant=one) for attempt in range(12) for one in range(5)]

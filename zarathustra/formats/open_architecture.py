@@ -149,6 +149,7 @@ def encode_open_architecture(
     max_bytes: int = DEFAULT_MAX_BYTES,
     max_work: int = DEFAULT_MAX_WORK,
     ops: Collection[str] = OPEN_OPERATIONS.keys(),
+    batch_size: int = DEFAULT_BATCH_SIZE,
 ) -> bytes:
     """Return the JSON file (`architecture/2`) that fixes a project's inputs, outputs and limits, but not its model.
 
@@ -165,6 +166,7 @@ def encode_open_architecture(
         "outputs": [{"id": output.id, "shape": output.shape, "scale": output.scale} for output in outputs],
         "max_bytes": max_bytes,
         "max_work": max_work,
+        **({} if batch_size == DEFAULT_BATCH_SIZE else {"batch_size": batch_size}),
         "ops": sorted(ops),
     }
     lines = ",\n".join(f'  "{key}": {json.dumps(value)}' for key, value in document.items())

@@ -11,6 +11,7 @@ from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats.measures import ONE, Ceilings, Measure, describe_test_data
 from zarathustra.starter_kit.install_source import DISTRIBUTION, find_install_source
 from zarathustra.starter_kit.predictions import PREDICTIONS
+from zarathustra.starter_kit.pretrained_training import Guide
 from zarathustra.starter_kit.prize import ANY_GAIN, OWN_ENTRY, Prize
 from zarathustra.starter_kit.scripts import MODEL, SCRIPT
 
@@ -41,7 +42,7 @@ skip the first command: the second adds what the training script needs. Run this
 
 ```sh
 python3 -m venv .venv && . .venv/bin/activate
-{clone}pip install "{requirement}"
+{clone}pip install "{requirement}"{packages}
 ```
 
 ## 2. Set up the network and your account
@@ -233,6 +234,7 @@ class Brief:
     token_address: str = ""  # empty for ETH
     software_url: str = ""  # of a Git repository
     predictions: str = ""  # how to make an entry, if that is a file of predictions
+    guide: Guide | None = None  # of a competition on sentences or photos
 
     @property
     def is_competition(self) -> bool:
@@ -247,7 +249,7 @@ def write_brief(brief: Brief) -> bytes:
         "then.\nIf you withdraw earlier, you get only the bond: run the command again later."
     )
     is_table = brief.ceilings is not None and brief.is_competition  # nearly always; another script names its needs
-    extra = "train" if is_table else "torch" if brief.ceilings else "evaluation"
+    extra = "train" if is_table and not brief.guide else "torch" if brief.ceilings else "evaluation"
     page = PAGE.format(
         project_id=brief.project_id,
         invitation=brief.invitation,
@@ -258,6 +260,7 @@ def write_brief(brief: Brief) -> bytes:
         train="" if brief.predictions else f"\npython project-{brief.project_id}/{SCRIPT}",
         token=f" --token {brief.token_address}" if brief.token_address else "",
         **_write_install(extra, brief.software_url),
+        packages=f" {brief.guide.package}" if brief.guide else "",
         after=paid if brief.dispute_blocks else f"The {won} is credited with the verdict.",
         **(_write_competition(brief) if brief.is_competition else _write_submission(brief)),
     )
@@ -336,8 +339,9 @@ def _write_submission(brief: Brief) -> dict[str, str]:
 
 def _write_competition(brief: Brief) -> dict[str, str]:
     periods, start = brief.periods, "the opening of claims" if brief.has_check else "the release"
+    folder = OPEN_FOLDER if brief.ceilings else FIXED_COMPETITION_FOLDER
     steps = COMPETITION_STEPS.format(
-        folder=brief.predictions or (OPEN_FOLDER if brief.ceilings else FIXED_COMPETITION_FOLDER).format(model=MODEL),
+        folder=brief.predictions or (brief.guide.folder if brief.guide else folder).format(model=MODEL),
         project_id=brief.project_id,
         model=PREDICTIONS if brief.predictions else MODEL,
         bond=brief.bond,

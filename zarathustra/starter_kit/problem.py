@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from zarathustra.formats.metadata import clean_text
-from zarathustra.formats.preprocessing import ImagePreprocessing, Supervised, list_targets
+from zarathustra.formats.preprocessing import ImagePreprocessing, SentencePreprocessing, Supervised, list_targets
 
 MAX_NAMES: Final = 15
 SHOWN_OF_MANY: Final = 8
@@ -17,6 +17,8 @@ def describe_problem(preprocessing: Supervised) -> str:
     if isinstance(preprocessing, ImagePreprocessing):
         channels, height, width = preprocessing.shape
         source = f"{'greyscale' if channels == 1 else 'colour'} images of {width} × {height} pixels"
+    elif isinstance(preprocessing, SentencePreprocessing):
+        source = f"the text in {_list_names([preprocessing.name])}, as up to {preprocessing.length} tokens"
     else:
         names = list(dict.fromkeys(column.name for column in preprocessing.columns))
         source = f"{len(names):,} columns: {_list_names(names)}" if len(names) > 1 else _list_names(names)

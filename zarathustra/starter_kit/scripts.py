@@ -48,13 +48,14 @@ class Script:
     settings: str
 
 
-def build_import_step(packages: str, extra: str, imports: str) -> Step:
+def build_import_step(packages: str, extra: str, imports: str, *, also: str = "") -> Step:
     """Return a script's first step, which stops with the command that installs `extra` if a package is missing.
 
-    `imports` has three paragraphs: the standard library, the `packages`, and Zarathustra.
+    `imports` has three paragraphs: the standard library, the `packages`, and Zarathustra. `also` names a package that
+    no extra has.
     """
     standard, optional, own = imports.strip().split("\n\n")
-    hint = build_install_hint(extra, is_public=True)
+    hint = build_install_hint(extra, is_public=True) + (f", and pip install {also}" if also else "")
     guarded = GUARDED_IMPORTS.format(imports=indent(optional, "    "), hint=hint)
     return Step(f"This needs {packages}.", f"{standard}\n\n{guarded}\n\n{own}")
 

@@ -53,19 +53,40 @@ if TYPE_CHECKING:
 COLUMN_OPTIONS: Final = ("target", "has_classes", "dropped", "decimal")
 SHARE_OPTIONS: Final = ("guaranteed", "full_gain")
 SCORING_OPTIONS: Final = ("metric", "positive_class", "weight", "other_targets")
-COMPETITION_OPTIONS: Final = ("deadline", "prize", "licence", "group", "time", *SCORING_OPTIONS, "baseline", "is_fixed")
+COMPETITION_OPTIONS: Final = (
+    "deadline",
+    "prize",
+    "licence",
+    "group",
+    "time",
+    *SCORING_OPTIONS,
+    "baseline",
+    "is_fixed",
+    "image_size",
+)
 INHERITED_OPTIONS: Final = (
     "target",
     "has_classes",
     "dropped",
     "tokenizer",
+    "image_size",
     *SCORING_OPTIONS,
     "baseline",
     "model",
     "is_fixed",
 )
 PREDICTION_OPTIONS: Final = ("solution", "id_column", "links")
-MODEL_OPTIONS: Final = ("holdout", "after", "group", "time", "dropped", "tokenizer", "baseline", "is_fixed")
+MODEL_OPTIONS: Final = (
+    "holdout",
+    "after",
+    "group",
+    "time",
+    "dropped",
+    "tokenizer",
+    "image_size",
+    "baseline",
+    "is_fixed",
+)
 PUBLIC_ROWS: Final = (
     "Without --holdout, the test rows and their labels are public. Models can overfit them, and the noise that is "
     "added against this can make a worse model win. To pay for predictions on unseen data, add --holdout 0.3 and "
@@ -91,7 +112,7 @@ class DeadlineType(click.ParamType):
     "--data",
     type=click.Path(exists=True, path_type=Path),
     help="Your data: a table (CSV, Parquet, Feather, Excel, JSON or npz, also compressed), a folder with a "
-    "subfolder of images for each class, or a .txt file.",
+    "subfolder of images or .txt files for each class, or a .txt file.",
 )
 @click.option(
     "--predictions",
@@ -175,7 +196,7 @@ class DeadlineType(click.ParamType):
     "--fixed-architecture",
     "is_fixed",
     is_flag=True,
-    help="Let entrants train only the weights of one small network. By default, any model can enter on a table.",
+    help="Let entrants train only the weights of one small network. By default, any model can enter.",
 )
 @click.option(
     "--after", type=ID, metavar="PROJECT_ID", help="Start the next round of this competition with new --data."
@@ -183,7 +204,19 @@ class DeadlineType(click.ParamType):
 @click.option("--classes", "has_classes", is_flag=True, help="Treat a numeric target as class labels.")
 @click.option("--drop", "dropped", multiple=True, metavar="COLUMN", help="Leave out a column. Can be repeated.")
 @click.option("--decimal", type=click.Choice([".", ","]), help="The decimal mark, if the CSV file is ambiguous.")
-@click.option("--tokenizer", type=FILE, help="A tokenizer.json for the text. By default each byte is a token.")
+@click.option(
+    "--tokenizer",
+    type=click.Path(path_type=Path),
+    metavar="FILE|NAME",
+    help="A tokenizer.json, or a model's name on Hugging Face. By default, a tokenizer is trained for sentences, and "
+    "each byte of a .txt file is a token.",
+)
+@click.option(
+    "--image-size",
+    type=int,
+    metavar="PIXELS",
+    help="The side to which images are resized. By default the largest from 64 to 128 at which the test set fits.",
+)
 @click.option("--architecture", type=FILE, help="Use your own architecture, with random weights or with --model.")
 @click.option("--python", "has_code", is_flag=True, help="Write the evaluator as Python code instead of JSON.")
 @click.option(
@@ -270,7 +303,10 @@ def _build_public_test_project(data: Path, options: Mapping[str, Any], *, as_jso
 
     is_text = options["tokenizer"] or (is_text_file(data) and options["target"] is None)
     if is_text and any(options[name] for name in COLUMN_OPTIONS):
-        raise click.UsageError("--target, --classes, --drop and --decimal are for tables, and this is a text")
+        raise click.UsageError(
+            "--target, --classes, --drop and --decimal are for tables, and this is a text. For sentences with labels, "
+            "add --holdout"
+        )
     _warn(PUBLIC_ROWS)
     if sys.stdin.isatty() and sys.stdout.isatty() and not as_json:
         click.confirm("Continue with public test rows?", abort=True, err=True)

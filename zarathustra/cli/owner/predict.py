@@ -13,7 +13,7 @@ from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid, escape
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.formats.preprocessing import Supervised, list_targets
+from zarathustra.formats.preprocessing import SentencePreprocessing, Supervised, list_targets
 from zarathustra.sdk.files.user_files import WriteFile, reserve_file
 from zarathustra.sdk.inference.loading import fetch_predictor, load_predictor
 from zarathustra.sdk.inference.predictor import Predictor
@@ -31,8 +31,8 @@ force_option: Final = click.option("--force", is_flag=True, help="Overwrite the 
 def predict(network: Network | None, project: str, data: Path, output: Path | None, force: bool) -> None:
     """Predict the target for each row of DATA with a project's champion.
 
-    PROJECT is a project's id or a local project folder. DATA is a table, an image or a folder of images. The result is
-    CSV, with one row for each input row, in the same order.
+    PROJECT is a project's id or a local project folder. DATA is a table, an image, a .txt file with a sentence on each
+    line, or a folder of images or .txt files. The result is CSV, with one row for each input row, in the same order.
     """
     with _reserve_output_file(output, force) if output else nullcontext(partial(click.echo, nl=False)) as write:
         predictions = _open_model(network, project).predict(data)
@@ -51,13 +51,21 @@ def predict(network: Network | None, project: str, data: Path, output: Path | No
 def export(network: Network | None, project: str, output: Path, force: bool) -> None:
     """Write a project's champion to OUTPUT as ONNX, with the preprocessing inside.
 
-    PROJECT is a project's id or a local project folder.
+    PROJECT is a project's id or a local project folder. A model of sentences takes token ids, so its tokenizer is
+    written beside it: model.tokenizer.json for model.onnx.
     """
     require_package("onnx")
     with _reserve_output_file(output, force) as write:
         predictor = _open_model(network, project)
-        write(predictor.to_onnx())
-    if isinstance(predictor.preprocessing, Supervised):
+        content, beside = predictor.to_onnx(), output.with_suffix(".tokenizer.json")
+        if predictor.tokenizer is not None:
+            with _reserve_output_file(beside, force) as write_tokenizer:
+                write_tokenizer(predictor.tokenizer)
+        write(content)
+    if isinstance(predictor.preprocessing, SentencePreprocessing):
+        _print_to_stderr("wrote", f"{output}, which takes token ids and predicts {predictor.preprocessing.target.name}")
+        _print_to_stderr("wrote", f"{beside}, which turns sentences into those ids, padded and truncated")
+    elif isinstance(predictor.preprocessing, Supervised):
         targets = ", ".join(list_targets(predictor.preprocessing))
         _print_to_stderr("wrote", f"{output}, which takes raw inputs and predicts {targets}")
     else:

@@ -6,10 +6,17 @@ from typing import Final
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Cid
 from zarathustra.formats.preprocessing.file import parse_preprocessing
-from zarathustra.formats.preprocessing.schema import PredictionFiles, Preprocessing
+from zarathustra.formats.preprocessing.schema import (
+    ImagePreprocessing,
+    PredictionFiles,
+    Preprocessing,
+    SentencePreprocessing,
+)
 
 SAMPLE_SUBMISSION: Final = "sample_submission.csv"
 DATA_ARCHIVE: Final = "data.zip"
+IMAGE_ARCHIVE: Final = "train.zip"
+SENTENCE_TABLE: Final = "train.parquet"
 
 
 def list_attachments(preprocessing: Preprocessing) -> dict[str, Cid]:
@@ -17,6 +24,10 @@ def list_attachments(preprocessing: Preprocessing) -> dict[str, Cid]:
     named: dict[str, str] = {}
     if isinstance(preprocessing, PredictionFiles):
         named = {SAMPLE_SUBMISSION: preprocessing.sample, DATA_ARCHIVE: preprocessing.files}
+    elif isinstance(preprocessing, ImagePreprocessing):
+        named = {IMAGE_ARCHIVE: preprocessing.rows}
+    elif isinstance(preprocessing, SentencePreprocessing):
+        named = {SENTENCE_TABLE: preprocessing.rows}
     return {name: Cid(cid) for name, cid in named.items() if cid}
 
 

@@ -24,19 +24,21 @@ from zarathustra.formats.preprocessing.schema import (
     Preprocessing,
     RawColumn,
     RawPreprocessing,
+    SentencePreprocessing,
     Supervised,
     Tabular,
     Target,
     TextPreprocessing,
 )
+from zarathustra.formats.preprocessing.sentences import tokenize_sentences
 
 
 def apply_preprocessing(preprocessing: Preprocessing, columns: Columns) -> Array:
     """Turn raw columns into model inputs. Columns that the model does not use are ignored.
 
     A column holds floats with NaN for missing values, strings with None, or arrays. A table gives float32 rows ×
-    features, and images give float16 rows × channels × height × width. A text's column holds token ids, and gives the
-    stream that a data set stores: whole sequences and one more token.
+    features, images give float16 or uint8 rows × channels × height × width, and sentences give int64 rows × tokens. A
+    text's column holds token ids, and gives the stream that a data set stores: whole sequences and one more token.
 
     Raises Invalid(BAD_DATA) if a column is missing or has the wrong type or shape.
     """
@@ -44,12 +46,14 @@ def apply_preprocessing(preprocessing: Preprocessing, columns: Columns) -> Array
         return _trim_token_stream(preprocessing, _find_columns(columns, [TEXT])[TEXT])
     if isinstance(preprocessing, ImagePreprocessing):
         return _scale_images(preprocessing, _find_columns(columns, [preprocessing.name])[preprocessing.name])
+    if isinstance(preprocessing, SentencePreprocessing):
+        return tokenize_sentences(preprocessing, _find_columns(columns, [preprocessing.name])[preprocessing.name])
     found = _find_columns(columns, [column.name for column in preprocessing.columns])
     return np.hstack([_encode_column(column, found[column.name]) for column in preprocessing.columns])
 
 
 def encode_target(preprocessing: Supervised, values: Array) -> Array:
-    """Return int64 class indices, or the float32 target, which is standardized unless the table is raw.
+    """Return int64 class indices, or the float32 target, which is standardized unless the inputs are unscaled.
 
     Raises Invalid(BAD_DATA) for a missing value or an unknown class.
     """
@@ -60,10 +64,17 @@ def encode_target(preprocessing: Supervised, values: Array) -> Array:
             found = values[indices < 0][:1].tolist()[0]
             raise Invalid(Reason.BAD_DATA, f"{target.name!r} has a class that the model does not know: {found!r}")
         return indices
-    numbers, is_raw = _to_numbers(target.name, values), isinstance(preprocessing, RawPreprocessing)
+    numbers, is_raw = _to_numbers(target.name, values), is_unscaled(preprocessing)
     if not np.isfinite(_to_float32(numbers) if is_raw else numbers).all():
         raise Invalid(Reason.BAD_DATA, f"{target.name!r} has a missing or infinite value, or one too large for float32")
     return _to_float32(numbers) if is_raw else _standardize(numbers, target.mean, target.scale, MAX_BOUND)
+
+
+def is_unscaled(preprocessing: Preprocessing) -> bool:
+    """Return whether models get the inputs as they are and predict in the target's own unit, as in an open project."""
+    if isinstance(preprocessing, ImagePreprocessing):
+        return preprocessing.is_raw
+    return isinstance(preprocessing, RawPreprocessing | SentencePreprocessing)
 
 
 def decode_target(target: Target, outputs: Array) -> Array:
@@ -208,7 +219,7 @@ def _standardize(values: Array, mean: float, scale: float, limit: float) -> NDAr
         return np.asarray(np.clip((values - mean) / scale, -limit, limit), np.float32)
 
 
-def _scale_images(images: ImagePreprocessing, values: Array) -> NDArray[np.float16]:
+def _scale_images(images: ImagePreprocessing, values: Array) -> Array:
     if values.ndim == 3:
         values = values[:, np.newaxis]
     elif values.ndim == 4 and images.channels_last:
@@ -218,8 +229,16 @@ def _scale_images(images: ImagePreprocessing, values: Array) -> NDArray[np.float
         raise Invalid(Reason.BAD_DATA, message, found=values.shape[1:], expected=images.shape)
     if values.dtype.kind not in "fiub" or not np.isfinite(values).all():
         raise Invalid(Reason.BAD_DATA, "the images contain values that are not finite numbers")
+    if images.is_raw:
+        return np.ascontiguousarray(values if values.dtype == np.uint8 else _round_to_bytes(values))
     scaled = (values.astype(np.float32) - images.low) / (images.high - images.low)
     return np.ascontiguousarray(scaled.clip(0, 1), np.float16)
+
+
+def _round_to_bytes(values: Array) -> NDArray[np.uint8]:
+    if values.size and 0 < values.max() <= 1 and values.dtype.kind == "f":
+        raise Invalid(Reason.BAD_DATA, "the pixels are between 0 and 1, but the model takes 0 to 255: multiply by 255")
+    return np.asarray(np.rint(values.astype(np.float32).clip(0, 255)), np.uint8)
 
 
 def _trim_token_stream(text: TextPreprocessing, tokens: Array) -> Array:

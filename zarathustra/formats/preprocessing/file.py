@@ -33,6 +33,12 @@ in case, and a date's `order` may be "unix". A table may name its `group`. A raw
   {"type": "category", "name": "barcode", "categories": ["4006381333901"], "numeric": true}],
  "target": {"name": "price"}, "other_targets": ["rent"], "group": "group", "weight": "exposure"}
 
+For an open architecture, it describes sentences, and images whose pixels stay bytes. `rows` is optional:
+
+{"format": "preprocessing/3", "kind": "sentences", "name": "review", "length": 64, "vocabulary": 30522, "padding": 0,
+ "target": …, "rows": "bafy…", "tokenizer": "{\\"version\\": …}"}
+{"format": "preprocessing/3", "kind": "image", "raw": true, "image": {…}, "target": …, "rows": "bafy…"}
+
 It also describes a competition whose entries are files of predictions. Several targets then share their classes:
 
 {"format": "preprocessing/3", "kind": "predictions", "id": "id", "target": …, "other_targets": ["rent"],
@@ -57,7 +63,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
 from zarathustra.formats.metadata import MAX_ITEMS, clean_text, expect_address
 from zarathustra.formats.preprocessing.dates import locate_dates
-from zarathustra.formats.preprocessing.encoding import list_case_sensitive, list_labels, normalize_category
+from zarathustra.formats.preprocessing.encoding import is_unscaled, list_case_sensitive, list_labels, normalize_category
 from zarathustra.formats.preprocessing.schema import (
     DATE_ORIGIN,
     UNIX,
@@ -65,11 +71,13 @@ from zarathustra.formats.preprocessing.schema import (
     Column,
     DataLink,
     ImagePreprocessing,
+    Media,
     NumberColumn,
     PredictionFiles,
     Preprocessing,
     RawColumn,
     RawPreprocessing,
+    SentencePreprocessing,
     TablePreprocessing,
     Tabular,
     Target,
@@ -83,7 +91,9 @@ FORMAT_3: Final = "preprocessing/3"
 MAX_BYTES: Final = 16 * 1024 * 1024
 MAX_FEATURES: Final = 65_536  # a hostile file could otherwise make each row of a prediction take gigabytes
 MAX_CODES: Final = 2**24  # float32 holds every integer up to here; MAX_BYTES is reached first
+MAX_SENTENCE_TOKENS: Final = 8_192
 WHOLE_NUMBER: Final = re.compile(r"0|-?[1-9][0-9]{0,15}")
+SURROGATE: Final = re.compile("[\ud800-\udfff]")  # JSON can escape one, but UTF-8 cannot hold it
 SHA256: Final = re.compile(r"[0-9a-f]{64}")
 CID: Final = re.compile(r"b[a-z2-7]{58}")
 DATE_ORDERS: Final = ("", "ymd", "dmy", "mdy", UNIX)  # empty: the training file stored dates, not text
@@ -91,7 +101,7 @@ DATE_ORDERS: Final = ("", "ymd", "dmy", "mdy", UNIX)  # empty: the training file
 
 def encode_preprocessing(preprocessing: Preprocessing) -> bytes:
     """Serialize a preprocessing file. Floats keep all their digits, so parsing it gives the same values back."""
-    fields, is_raw = asdict(preprocessing), isinstance(preprocessing, RawPreprocessing)
+    fields, is_raw = asdict(preprocessing), is_unscaled(preprocessing)
     name = _choose_format(preprocessing)
     if isinstance(preprocessing, TextPreprocessing):
         document = {"kind": "text", "tokenizer": fields.pop("has_tokenizer"), **fields}
@@ -105,7 +115,11 @@ def encode_preprocessing(preprocessing: Preprocessing) -> bytes:
         target = fields.pop("target")
         target = {key: target[key] for key in _list_target_keys(bool(target["classes"]), is_raw=is_raw)}
         if isinstance(preprocessing, ImagePreprocessing):
-            document = {"kind": "image", "image": fields, "target": target}
+            flag, rows = fields.pop("is_raw") or None, fields.pop("rows") or None
+            document = _drop_none({"kind": "image", "raw": flag, "image": fields, "target": target, "rows": rows})
+        elif isinstance(preprocessing, SentencePreprocessing):
+            last = {"target": target, "rows": fields.pop("rows") or None, "tokenizer": fields.pop("tokenizer")}
+            document = _drop_none({"kind": "sentences", **fields, **last})
         else:
             head = {"kind": "table", "raw": (is_raw and name == FORMAT_3) or None, "decimal": fields["decimal"]}
             roles = {key: fields.get(key) or None for key in ("other_targets", "group", "weight")}
@@ -117,7 +131,7 @@ def _choose_format(preprocessing: Preprocessing) -> str:
     """Return the lowest version of the format that can express a preprocessing."""
     if isinstance(preprocessing, TextPreprocessing):
         return FORMAT
-    if isinstance(preprocessing, PredictionFiles):
+    if isinstance(preprocessing, PredictionFiles) or (isinstance(preprocessing, Media) and is_unscaled(preprocessing)):
         return FORMAT_3
     is_new = bool(list_case_sensitive(preprocessing.target.classes))
     if isinstance(preprocessing, Tabular):
@@ -169,12 +183,15 @@ def parse_preprocessing(raw: bytes) -> Preprocessing:
         raise Invalid(Reason.BAD_FORMAT, f"format is not {FORMAT}, {RAW_FORMAT} or {FORMAT_3}")
     if name == FORMAT_3 and document.get("kind") == "predictions":
         return _parse_prediction_files(document)
+    if name == FORMAT_3 and document.get("kind") == "sentences":
+        return _parse_sentences(document)
     is_raw = _expect_flag(document.pop("raw", False), "raw") if name == FORMAT_3 else name == RAW_FORMAT
-    kind = _expect_choice(document.pop("kind", None), "kind", ("table",) if is_raw else ("table", "image", "text"))
+    kinds = ("table",) if name == RAW_FORMAT else ("table", "image") if is_raw else ("table", "image", "text")
+    kind = _expect_choice(document.pop("kind", None), "kind", kinds)
     if kind == "table":
         parsed = _parse_table(document, is_raw=is_raw)
     else:
-        parsed = _parse_image(document) if kind == "image" else _parse_text(document)
+        parsed = _parse_image(document, is_raw=is_raw) if kind == "image" else _parse_text(document)
     if name != FORMAT_3 and _choose_format(parsed) == FORMAT_3:
         raise Invalid(Reason.BAD_JSON, f"the file uses a feature of {FORMAT_3}, such as names that differ only in case")
     return parsed
@@ -264,21 +281,39 @@ def _parse_numeric(fields: dict[str, object], keys: Sequence[str], *, is_date: b
     return index, _expect_choice(fields["order"], "order", DATE_ORDERS) if is_date else None
 
 
-def _parse_image(document: dict[str, object]) -> Preprocessing:
-    validate_keys(document, "preprocessing", required=("image", "target"))
+def _parse_image(document: dict[str, object], *, is_raw: bool) -> Preprocessing:
+    validate_keys(document, "preprocessing", required=("image", "target"), optional=("rows",) if is_raw else ())
     fields = expect_object(document["image"], "image")
     validate_keys(fields, "image", required=("name", "shape", "low", "high", "channels_last"))
     sizes = expect_list(fields["shape"], "shape", low=3, high=3)
     channels, height, width = (_expect_integer(size, "shape", low=1) for size in sizes)
     low = _expect_number(fields["low"], "low")
+    if is_raw and (low, fields["high"]) != (0, 255):
+        raise Invalid(Reason.BAD_JSON, "raw images must have pixels from 0 to 255")
     return ImagePreprocessing(
         name=_expect_text(fields["name"]),
         shape=(channels, height, width),
         low=low,
         high=_expect_number(fields["high"], "high", above=low),
         channels_last=_expect_flag(fields["channels_last"], "channels_last"),
-        target=_parse_target(document["target"]),
+        target=_parse_target(document["target"], is_raw=is_raw),
+        is_raw=is_raw,
+        rows=_expect_match(document["rows"], "rows", CID) if "rows" in document else "",
     )
+
+
+def _parse_sentences(document: dict[str, object]) -> SentencePreprocessing:
+    required = ("kind", "name", "length", "vocabulary", "padding", "tokenizer", "target")
+    validate_keys(document, "preprocessing", required=required, optional=("rows",))
+    length, vocabulary = (_expect_integer(document[key], key, low=1) for key in ("length", "vocabulary"))
+    padding, tokenizer = _expect_integer(document["padding"], "padding", low=0), document["tokenizer"]
+    if length > MAX_SENTENCE_TOKENS or padding >= vocabulary:
+        raise Invalid(Reason.BAD_JSON, f"length must be at most {MAX_SENTENCE_TOKENS}, and padding in the vocabulary")
+    if not isinstance(tokenizer, str) or SURROGATE.search(tokenizer):
+        raise Invalid(Reason.BAD_JSON, "tokenizer must be a string with the content of a tokenizer.json")
+    name, target = _expect_text(document["name"]), _parse_target(document["target"], is_raw=True)
+    rows = _expect_match(document["rows"], "rows", CID) if "rows" in document else ""
+    return SentencePreprocessing(name, length, vocabulary, padding, tokenizer, target, rows)
 
 
 def _parse_text(document: dict[str, object]) -> Preprocessing:

@@ -1,7 +1,7 @@
-"""Data classes for a preprocessing file: table columns, images or text, and the prediction target."""
+"""Data classes for a preprocessing file: table columns, images, sentences or text, and the prediction target."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Final, Literal
 
 from numpy.typing import NDArray
@@ -128,6 +128,9 @@ class ImagePreprocessing:
 
     A pixel becomes `(value − low) / (high − low)`, clipped to 0…1 and rounded to float16. Raw images are height ×
     width, or have a channel axis, which comes last if `channels_last`.
+
+    With `is_raw`, pixels stay bytes from 0 to 255, so that a data set holds twice as many. `rows` is then the CID of a
+    zip archive with all public images, if there is one.
     """
 
     name: str
@@ -136,6 +139,25 @@ class ImagePreprocessing:
     high: float
     channels_last: bool
     target: Target
+    is_raw: bool = False
+    rows: str = ""
+
+
+@dataclass(frozen=True)
+class SentencePreprocessing:
+    """Preprocessing for the text column `name`. Each text becomes `length` token ids, with `padding` on the right.
+
+    `tokenizer` is the content of a Hugging Face `tokenizer.json`. A numeric target is not scaled. `rows` is the CID of
+    a Parquet file with the public texts and their targets, if there is one.
+    """
+
+    name: str
+    length: int
+    vocabulary: int
+    padding: int
+    tokenizer: str = field(repr=False)
+    target: Target
+    rows: str = ""
 
 
 @dataclass(frozen=True)
@@ -177,5 +199,6 @@ class PredictionFiles:
 
 Column = NumberColumn | CategoryColumn | RawColumn
 Tabular = TablePreprocessing | RawPreprocessing
-Supervised = Tabular | ImagePreprocessing  # has a target column
+Media = ImagePreprocessing | SentencePreprocessing  # has one input column
+Supervised = Tabular | Media  # has a target column
 Preprocessing = Supervised | TextPreprocessing | PredictionFiles

@@ -22,6 +22,7 @@ from zarathustra.formats.preprocessing import (
     NumberColumn,
     Preprocessing,
     RawColumn,
+    SentencePreprocessing,
     Supervised,
     Tabular,
     Target,
@@ -39,11 +40,12 @@ DAY_SECONDS: Final = np.array(86_400.0)
 ORIGIN_SECONDS: Final = np.array(np.datetime64(DATE_ORIGIN, "s"), np.float64)
 # RE2 syntax for what `clean_text` treats as white space: separators, controls and changes of direction.
 SPACE: Final = r"[\p{Z}\p{Cc}\x{202a}-\x{202e}\x{2066}-\x{2069}]"
+IDS_INPUT: Final = "input_ids"
 PATTERN_CATEGORIES: Final = 64  # RE2 limits the size of a compiled pattern
 
 
 def export_model(architecture: Architecture, tensors: Tensors, preprocessing: Preprocessing | None) -> bytes:
-    """Return a model as an ONNX file, including its preprocessing steps if the inputs are a table or images."""
+    """Return a model as an ONNX file, with the preprocessing of a table or images. Sentences enter as token ids."""
     if isinstance(preprocessing, Supervised):
         return export_pipeline(architecture, tensors, preprocessing)
     return export_network(architecture, tensors)
@@ -62,7 +64,7 @@ def export_network(architecture: Architecture, tensors: Tensors) -> bytes:
 
 
 def export_pipeline(architecture: Architecture, tensors: Tensors, preprocessing: Supervised) -> bytes:
-    """Return a model that takes raw columns or pixels, and returns the target in its own unit or as a class name.
+    """Return a model that takes raw columns, pixels or token ids, and returns the target in its unit or as a class.
 
     A classifier also returns `probabilities`. The metadata property `classes` lists their order as JSON, and
     `dates` lists the inputs of a table that take Unix times.
@@ -74,6 +76,9 @@ def export_pipeline(architecture: Architecture, tensors: Tensors, preprocessing:
         dates = dict.fromkeys(one.name for one in numbers if one.date_order is not None)
         properties["dates"] = json.dumps(list(dates), ensure_ascii=False)
         features = _add_table_preprocessing(graph, preprocessing)
+    elif isinstance(preprocessing, SentencePreprocessing):
+        doc = f"token ids, padded on the right with {preprocessing.padding}"
+        features = graph.add_input(IDS_INPUT, np.int64, [preprocessing.length], doc=doc)
     else:
         features = _add_image_preprocessing(graph, preprocessing)
     (output,) = _add_model(graph, architecture, tensors, [features])
@@ -237,6 +242,8 @@ def _add_image_preprocessing(graph: GraphBuilder, images: ImagePreprocessing) ->
         pixels = graph.add("Transpose", pixels, perm=[0, 3, 1, 2])
     else:
         pixels = graph.add_input(images.name, np.float32, images.shape, doc=doc)
+    if images.is_raw:
+        return graph.add("Round", graph.add("Clip", pixels, images.low, images.high))
     scaled = graph.add("Div", graph.add("Sub", pixels, images.low), images.high - images.low)
     return graph.cast(graph.cast(graph.add("Clip", scaled, 0.0, 1.0), np.float16), np.float32)
 

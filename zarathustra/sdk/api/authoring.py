@@ -57,6 +57,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
     solution: Any = None,
     id_column: str = "id",
     links: Mapping[str, str] | None = None,
+    image_size: int | None = None,
 ) -> Draft:
     """Split your data, train a baseline, and write a competition into a folder, as `project init --holdout` does.
 
@@ -66,7 +67,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
     Args:
         folder: A new or empty folder.
         data: A pandas DataFrame, an Arrow table, a mapping of columns, or a path. The path is a table in any supported
-            format, a text file, or a folder with a subfolder of images for each class.
+            format, a text file, or a folder with a subfolder of images or .txt files for each class.
         deadline: When entries close: a `datetime`, `date` or `timedelta`, or a string such as "2027-02-01" or "30d".
             A time without a time zone is in UTC.
         target: The column to predict, or a list of numeric columns, whose scores are averaged. A table needs it.
@@ -90,12 +91,15 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         model: Your own fitted model, or its file, as the baseline. It must not have seen the hidden rows.
         fixed_architecture: Let contributors train only the weights of one small network.
         decimal: The decimal mark, "." or ",", if a CSV file is ambiguous.
-        tokenizer: The path of a `tokenizer.json` for a text. By default each byte is a token.
+        tokenizer: The path of a `tokenizer.json`, or a model's name on Hugging Face. By default, a tokenizer is trained
+            for sentences, and each byte of a text file is a token.
         network: The network that the project must suit. By default that of the profile in use, if there is one.
         solution: A table of the test rows' ids and hidden labels, or its path. Entries are then files of predictions,
             `data` is a folder that is published as it is, and `model` is a table of your own predictions.
         id_column: The column of ids in `solution`.
         links: With a `solution`, the SHA-256 hashes of large data files that you host elsewhere, by their URL.
+        image_size: The side in pixels to which a folder's images are resized. By default it is the largest from 64 to
+            128 at which the test set fits.
 
     Returns:
         The validation scores, what the prize is likely to buy, and any warnings.
@@ -136,6 +140,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         id_column=id_column,
         links=[DataLink(url, digest.lower()) for url, digest in (links or {}).items()],
         tokenizer=None if tokenizer is None else Path(tokenizer),
+        image_size=image_size,
     )
     settings, connect = _find_network(network)
     source = Path(data) if isinstance(data, str | PathLike) else data

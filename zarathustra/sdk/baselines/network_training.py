@@ -86,8 +86,8 @@ def fit_mlp(inputs: Array, targets: Array, widths: Sequence[int], options: Train
         model.partial_fit(inputs[:cut], targets[:cut], **classes)
         layers = [(weight.T.copy(), bias.copy()) for weight, bias in zip(model.coefs_, model.intercepts_, strict=True)]
         average = _update_moving_average(average or layers, layers)
-        candidate = [*average[:-1], _expand_to_all_classes(*average[-1], np.arange(widths[-1]), widths[-1])]
-        loss = _compute_loss(run_layers(candidate, inputs[cut:]), targets[cut:]) if options.early_stopping else -epoch
+        candidate = [*average[:-1], expand_to_all_classes(*average[-1], np.arange(widths[-1]), widths[-1])]
+        loss = compute_loss(run_layers(candidate, inputs[cut:]), targets[cut:]) if options.early_stopping else -epoch
         if loss < lowest:
             best, lowest, best_epoch = candidate, loss, epoch
         elif epoch - best_epoch >= PATIENCE:
@@ -102,7 +102,7 @@ def fit_linear(inputs: Array, targets: Array, outputs: int) -> Layers:
         return [(ridge.coef_[np.newaxis], np.array([ridge.intercept_]))]
     with warnings.catch_warnings(action="ignore", category=ConvergenceWarning):  # nearly converged is good enough
         model = LogisticRegression().fit(inputs, targets)
-    return [_expand_to_all_classes(model.coef_, model.intercept_, model.classes_, outputs)]
+    return [expand_to_all_classes(model.coef_, model.intercept_, model.classes_, outputs)]
 
 
 def embed_linear(linear: Layers, widths: Sequence[int]) -> Layers:
@@ -141,7 +141,7 @@ def _update_moving_average(average: Layers, layers: Layers) -> Layers:
     ]
 
 
-def _expand_to_all_classes(weight: Array, bias: Array, classes: Array, outputs: int) -> tuple[Array, Array]:
+def expand_to_all_classes(weight: Array, bias: Array, classes: Array, outputs: int) -> tuple[Array, Array]:
     """Expand a scikit-learn classifier's output layer to one logit for each of the project's classes.
 
     scikit-learn uses a single logit for two classes, and has no logit for a class that was absent from training.
@@ -154,7 +154,8 @@ def _expand_to_all_classes(weight: Array, bias: Array, classes: Array, outputs: 
     return weights, biases
 
 
-def _compute_loss(outputs: Array, targets: Array) -> float:
+def compute_loss(outputs: Array, targets: Array) -> float:
+    """Return the cross entropy for class indices, and the mean squared error for numbers."""
     if not has_classes(targets):
         return float(np.square(outputs[:, 0] - targets).mean())
     return float((np.logaddexp.reduce(outputs, axis=1) - outputs[np.arange(len(targets)), targets]).mean())

@@ -9,8 +9,11 @@ from threadpoolctl import threadpool_limits
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
-from zarathustra.formats.preprocessing import Array, RawPreprocessing
+from zarathustra.formats.preprocessing import Array, ImagePreprocessing, RawPreprocessing, SentencePreprocessing
 from zarathustra.scoring.engines import build_graph
+from zarathustra.sdk.baselines.bag_of_tokens import BagOfTokens
+from zarathustra.sdk.baselines.image_patches import ImagePatches
+from zarathustra.sdk.baselines.linear_candidates import LinearCandidates
 from zarathustra.sdk.baselines.network_candidates import NetworkCandidates
 from zarathustra.sdk.baselines.network_training import THREADS, has_classes
 from zarathustra.sdk.baselines.networks import INPUT
@@ -34,7 +37,7 @@ OWN_REMARK: Final = "If your model was trained on these rows, its score is too g
 MAX_BOOSTED_CLASSES: Final = 20  # each class has its own trees
 MAX_OUTPUT_CELLS: Final = 20_000_000  # rows × classes; fitting holds several arrays of this size
 
-Candidates = TableCandidates | NetworkCandidates
+Candidates = TableCandidates | NetworkCandidates | LinearCandidates
 
 
 def train_baseline(problem: Problem, *, is_linear: bool, progress: Progress) -> tuple[bytes, Validation]:
@@ -73,7 +76,7 @@ def validate_own_model(problem: Problem, model: bytes, progress: Progress) -> Va
     references, rows = validate_references(problem, progress), problem.validation_rows
     progress(f"validating: {OWN}")
     graph = build_graph(*read_model(parse_open_architecture(problem.architecture), model))
-    (outputs,) = graph.run({INPUT: problem.inputs[rows].astype(np.float64)}).values()
+    (outputs,) = graph.run({INPUT: problem.inputs[rows]}).values()
     return Validation(len(rows), {**references, OWN: problem.score(outputs)}, OWN, OWN_REMARK)
 
 
@@ -81,6 +84,10 @@ def _choose_candidates(problem: Problem, progress: Progress) -> Candidates:
     table = problem.preprocessing
     if isinstance(table, RawPreprocessing):
         return TableCandidates(problem, table)
+    if isinstance(table, SentencePreprocessing):
+        return LinearCandidates(problem, BagOfTokens(problem, table))
+    if isinstance(table, ImagePreprocessing) and table.is_raw:
+        return LinearCandidates(problem, ImagePatches(problem))
     return NetworkCandidates(problem, progress)
 
 
@@ -116,6 +123,7 @@ def _cross_validate(
             return np.tile(constant, (len(validation), 1))
         return models.predict(name, training, validation)
 
+    names = [name for name in names if name in models.names]
     if len(problem.preprocessing.target.classes) > MAX_BOOSTED_CLASSES:
         names = [name for name in names if name not in (BOOSTED, UNTUNED)]
     runs = {}

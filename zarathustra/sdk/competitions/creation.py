@@ -1,4 +1,4 @@
-"""Builds a competition on a hidden test set from a table, images or a text."""
+"""Builds a competition on a hidden test set from a table, sentences, images or a text."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.preprocessing import Array, RawPreprocessing, Supervised, Tabular, list_targets
+from zarathustra.formats.preprocessing import Array, Media, RawPreprocessing, Supervised, Tabular, list_targets
 from zarathustra.sdk.baselines.problem import LARGE_TABLE, sample_rows
 from zarathustra.sdk.baselines.selection import train_baseline, validate_own_model
 from zarathustra.sdk.baselines.validation import require_useful_own_model, warn_about_useless_baseline
@@ -26,9 +26,11 @@ from zarathustra.sdk.competitions.splitting import load_table_and_split_keys
 from zarathustra.sdk.competitions.texts import build_text_parts
 from zarathustra.sdk.converters.label_check import check_labels
 from zarathustra.sdk.datasets.features import take_rows
+from zarathustra.sdk.datasets.originals import attach_originals
 from zarathustra.sdk.datasets.sources import Table
 from zarathustra.sdk.datasets.splits import list_folds
 from zarathustra.sdk.datasets.tables.columns import CONVERTED_TO_UTC
+from zarathustra.sdk.datasets.text_columns import warn_about_unused_text
 from zarathustra.sdk.datasets.tokens import is_text_file
 from zarathustra.sdk.projects.folder import require_empty
 from zarathustra.sdk.templates.folders import write_competition
@@ -77,10 +79,8 @@ def build_competition(data: Path | Any, options: Options) -> Draft:
         raise Invalid(Reason.BAD_SETTING, "--holdout must be less than 1, to leave rows for training")
     if isinstance(data, Path):
         options.progress(f"reading {data.name}")
-        if options.tokenizer or (is_text_file(data) and options.target is None):
+        if options.target is None and not data.is_dir() and (options.tokenizer or is_text_file(data)):
             return build_draft(build_text_parts(data, options), options)
-    elif options.tokenizer:
-        raise Invalid(Reason.BAD_SETTING, "a tokenizer is for a text file, and this is a table")
     table, keys = load_table_and_split_keys(data, options)
     title = build_default_title(table, data) if isinstance(data, Path) else table.target
     draft = build_draft(build_row_parts(table, keys, options, title=title), options)
@@ -96,7 +96,7 @@ def _warn_about_misread_model(draft: Draft) -> Draft:
 
 
 def build_row_parts(table: Table, keys: Array | None, options: Options, *, title: str) -> Parts:
-    """Build the files of a competition on a table or images. `keys` are the rows' groups or times."""
+    """Build the files of a competition on a table, sentences or images. `keys` are the rows' groups or times."""
     layout = lay_out_within_limits(table, keys, options)
     fitted, training, evaluator = layout.preprocessing, layout.training, layout.evaluator
     notes = {**describe_inputs(layout.features), **_describe_labels(fitted), **layout.features.notes}
@@ -118,6 +118,14 @@ def build_row_parts(table: Table, keys: Array | None, options: Options, *, title
     warnings += [*validation.warnings, *warn_about_useless_baseline(validation)]
     warnings += [SEEN_TEST_SET] if layout.own_model else []
     warnings += [LOCAL_TIMES] if layout.own_model and CONVERTED_TO_UTC in notes else []
+    if isinstance(fitted, Tabular):
+        warnings += warn_about_unused_text(table, [table.target, *(column.name for column in fitted.columns)])
+    if training.stored_rows < len(training.targets):
+        notes["operators' copy"] = f"the last {training.stored_rows:,} public images; contributors get all as files"
+    attachments: dict[str, bytes] = {}
+    if isinstance(fitted, Media):
+        options.progress("packing the public rows")
+        fitted, attachments = attach_originals(fitted, take_rows(table.columns, layout.split.public), table.target)
     details = describe_test_set(options, layout.architecture, evaluator, validation)
     return Parts(
         architecture=layout.architecture,
@@ -130,6 +138,7 @@ def build_row_parts(table: Table, keys: Array | None, options: Options, *, title
         validation=validation,
         notes=describe_rows(training, hidden, options) | notes,
         warnings=warnings,
+        attachments=attachments,
         leaderboard=encode_leaderboard(problem, take_rows(layout.columns, layout.split.leaderboard), table.target),
     )
 

@@ -50,6 +50,7 @@ from zarathustra.store.unixfs import compute_cid
 # The values of --metric, and their names in an evaluator.
 METRICS: Final = {one.option: one.name for one in metrics.METRICS.values() if not one.is_language_model}
 BASELINES: Final = ("best", "linear")
+IMAGE_SIDES: Final = range(8, 209)  # at the largest, a data set still holds the smallest test set
 FEW_ROWS: Final = 5_000  # with fewer hidden rows, many real improvements cannot be proven, and luck can decide
 LICENCE: Final = "Apache-2.0"
 NO_PRIZE: Final = (
@@ -71,8 +72,9 @@ class Options:
     `other_targets` are further columns to predict, `weight` is the column with each row's weight, and `positive_class`
     names the class that a metric such as binary F1 is about.
 
-    A competition on a table accepts models of any architecture, unless `is_fixed` is set. `model` is the owner's own
-    baseline for a table or images, in any form that `import_model` accepts; with it, any architecture is accepted.
+    A competition on a table, sentences or images accepts models of any architecture, unless `is_fixed` is set. `model`
+    is the owner's own baseline, in any form that `import_model` accepts. `tokenizer` is a file, a folder, or a model's
+    name on Hugging Face. `image_size` is the side to which a folder's images are resized.
 
     With a `solution`, a table of hidden labels by `id_column`, entries are files of predictions. The data is then
     published as it is, `links` name more of it, and `model` is a table of the owner's predictions.
@@ -101,6 +103,7 @@ class Options:
     dropped: Sequence[str] = ()
     decimal: str | None = None
     tokenizer: Path | None = None
+    image_size: int | None = None
     drop_box: str = ""
     prize: str | None = None
     guaranteed: float = GUARANTEED
@@ -139,6 +142,11 @@ class Options:
             (
                 self.solution is None or not (self.group or self.time or self.dropped or self.tokenizer),
                 "with a solution, you split the data yourself: leave out --group, --time, --drop and --tokenizer",
+            ),
+            (
+                self.image_size is None or (type(self.image_size) is int and self.image_size in IMAGE_SIDES),
+                f"--image-size is a side of {IMAGE_SIDES[0]} to {IMAGE_SIDES[-1]} pixels. For larger photos, use "
+                "--predictions",
             ),
             (self.licence is None or _is_name(self.licence), f"--licence is a short name, such as {LICENCE} or MIT"),
         )
@@ -363,7 +371,7 @@ def _offer_proven_gain(parts: Parts, options: Options, measure: Measure, baselin
     blocks = count_attempt_blocks(
         parts.architecture, samples=samples, rounds=BLOCKS, block_seconds=options.block_seconds
     )
-    fee = choose_fee(parts.architecture, samples=samples, rounds=BLOCKS)
+    fee = choose_fee(parts.architecture, samples=samples, rounds=BLOCKS, is_competition=True)
     terms = write_terms(prize, measure, baseline=baseline, deadline=options.deadline, attempt_blocks=blocks, fee=fee)
     if prize.full_gain == MIN_FULL_GAIN or margin + prize.min_gain <= 2 * prize.full_gain:
         return prize, terms, []

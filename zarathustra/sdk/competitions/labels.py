@@ -7,20 +7,21 @@ from typing import Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
 from zarathustra.formats.preprocessing import (
     Array,
     Columns,
-    RawPreprocessing,
     Supervised,
     Tabular,
     encode_target,
     is_present,
+    is_unscaled,
     list_targets,
 )
 from zarathustra.sdk.datasets.data_file import DataFile
-from zarathustra.sdk.datasets.features import Rows, format_count
+from zarathustra.sdk.datasets.features import HEADER_BYTES, Rows, format_count
 from zarathustra.sdk.files.arrays import encode_data_set
 from zarathustra.starter_kit.table import GROUP, INPUT, TARGET, WEIGHT, list_extra_columns
 
@@ -48,8 +49,15 @@ class Encoded:
     def row_bytes(self) -> int:
         return sum(values[:1].nbytes for values in self.tensors.values())
 
+    @property
+    def stored_rows(self) -> int:
+        """The number of rows that `to_file` writes, which is less than all only for many photos."""
+        return min(len(self.targets), (MAX_DATA_BYTES - HEADER_BYTES) // max(1, self.row_bytes))
+
     def to_file(self) -> DataFile:
-        return DataFile(encode_data_set(self.tensors), len(self.targets))
+        """Return the data set with the last rows that fit into one."""
+        first = len(self.targets) - self.stored_rows
+        return DataFile(encode_data_set({name: one[first:] for name, one in self.tensors.items()}), self.stored_rows)
 
 
 def to_encoded(tensors: Mapping[str, Array]) -> Encoded:
@@ -113,10 +121,10 @@ def choose_group_name(columns: Columns) -> str:
 
 def check_target_precision(fitted: Supervised, columns: Columns, target: str) -> list[str]:
     """Warn about targets whose differences float32 blurs. Raises Invalid(BAD_DATA) if little of them is left."""
-    if not isinstance(fitted, RawPreprocessing) or fitted.target.classes:  # any other target is standardized
+    if not is_unscaled(fitted) or fitted.target.classes:  # any other target is standardized
         return []
     warnings = []
-    for name in (target, *fitted.other_targets):
+    for name in (target, *list_targets(fitted)[1:]):
         values = columns[name]
         error, spread = np.sqrt(np.mean((values.astype(np.float32) - values) ** 2)), values.std()
         text = (

@@ -10,7 +10,17 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Input
 from zarathustra.formats.open_architecture import MAX_SCALE, MIN_SCALE, Output
-from zarathustra.formats.preprocessing import Array, Columns, RawPreprocessing, Supervised, Tabular, match_categories
+from zarathustra.formats.preprocessing import (
+    Array,
+    Columns,
+    ImagePreprocessing,
+    RawPreprocessing,
+    SentencePreprocessing,
+    Supervised,
+    Tabular,
+    is_unscaled,
+    match_categories,
+)
 from zarathustra.sdk.baselines.networks import INPUT, OUTPUT, TARGET, describe_network
 from zarathustra.sdk.competitions.drafts import Options, count_scorable_rows, describe_scoring
 from zarathustra.sdk.competitions.labels import (
@@ -36,7 +46,12 @@ from zarathustra.sdk.datasets.features import (
 from zarathustra.sdk.datasets.sources import Table
 from zarathustra.sdk.datasets.splits import MAX_HIDDEN_ROWS, Split
 from zarathustra.sdk.datasets.tables.table import find_column, fold_name
-from zarathustra.sdk.templates.ceilings import describe_open_architecture, import_own_model
+from zarathustra.sdk.datasets.tokens import read_tokenizer
+from zarathustra.sdk.templates.ceilings import (
+    describe_open_architecture,
+    describe_pretrained_architecture,
+    import_own_model,
+)
 from zarathustra.sdk.templates.folders import upgrade_engine
 from zarathustra.starter_kit.table import WEIGHT
 
@@ -75,18 +90,19 @@ def lay_out_within_limits(table: Table, keys: Array | None, options: Options) ->
     classes = match_categories(list_categories(labels), labels) if has_classes else None
     options, most = replace(options, other_targets=others, weight=weight, has_classes=has_classes), MAX_HIDDEN_ROWS
     outputs = 1 + (len(others) if classes is None else int(classes.max()))
+    tokenizer = read_tokenizer(options.tokenizer) if options.tokenizer else b""
     while True:
         split = split_rows(rows, keys, options, classes=classes, most=most, outputs=outputs)
         require_training_rows(split)
-        layout = _lay_out(table, keys, split, options)
-        rows_and_bytes = {"rows": len(layout.public), "row_bytes": layout.training.row_bytes}
+        layout = _lay_out(table, keys, split, options, tokenizer)
+        rows_and_bytes = {"rows": layout.training.stored_rows, "row_bytes": layout.training.row_bytes}
         allowed = count_scorable_rows(layout.architecture, layout.evaluator, **rows_and_bytes)
         if len(split.hidden) <= allowed:
             return layout
         most = min(allowed, most - 1)
 
 
-def _lay_out(table: Table, keys: Array | None, split: Split, options: Options) -> Layout:
+def _lay_out(table: Table, keys: Array | None, split: Split, options: Options, tokenizer: bytes) -> Layout:
     """Encode the public rows of a split. The column names in `options` are spelled as in the table."""
     options.progress(f"encoding {len(split.public):,} rows")
     labels = [*options.other_targets, *filter(None, [options.weight])]
@@ -98,12 +114,14 @@ def _lay_out(table: Table, keys: Array | None, split: Split, options: Options) -
         is_raw=not options.is_fixed,
         time=next((name for name in table.columns if fold_name(name) == fold_name(options.time or "")), None),
         extra_bytes=4 * (len(labels) + bool(options.group)),
+        tokenizer=tokenizer,
     )
     fitted, columns = cast(Supervised, features.preprocessing), dict(table.columns)
     if isinstance(fitted, RawPreprocessing):
         fitted = replace(fitted, weight=options.weight, other_targets=tuple(options.other_targets))
     elif labels:
         why = "--weight and several targets need a table on which any model can enter, without --fixed-architecture"
+        why += ". For sentences, use --predictions" * isinstance(fitted, SentencePreprocessing)
         raise Invalid(Reason.BAD_SETTING, why)
     if options.group and keys is not None and isinstance(fitted, Tabular):
         fitted = replace(fitted, group=(group := choose_group_name(columns)))
@@ -131,7 +149,7 @@ def _build_evaluator(
         metric=options.metric,
         positive_class=options.positive_class,
         weight=WEIGHT if options.weight else None,
-        is_raw=isinstance(fitted, RawPreprocessing),
+        is_raw=is_unscaled(fitted),
     )
     labels = {TARGET: targets[0].size, **dict.fromkeys(training.extras, 1)}
     return describe_scoring(INPUT, {"labels": labels}, {"target": TARGET, **scoring})
@@ -140,12 +158,17 @@ def _build_evaluator(
 def _build_architecture_and_own_model(fitted: Supervised, training: Encoded, options: Options) -> tuple[bytes, bytes]:
     """Return the competition's architecture file, and the owner's converted model (empty if there is none)."""
     shape, classes, targets = training.inputs.shape[1:], len(fitted.target.classes), training.targets
-    if options.model is None and not isinstance(fitted, RawPreprocessing):
+    if options.model is None and not is_unscaled(fitted):
         return upgrade_engine(describe_network(shape, classes, is_competition=True), options.engines), b""
     output = (
         Output(OUTPUT, (classes,)) if classes else Output(OUTPUT, (targets[0].size,), measure_target_scale(targets))
     )
-    architecture = describe_open_architecture([Input(INPUT, shape, is_integer=False)], [output])
+    if isinstance(fitted, SentencePreprocessing):
+        architecture = describe_pretrained_architecture(Input(INPUT, shape, True, fitted.vocabulary), [output])
+    elif isinstance(fitted, ImagePreprocessing) and fitted.is_raw:
+        architecture = describe_pretrained_architecture(Input(INPUT, shape, is_integer=False), [output])
+    else:
+        architecture = describe_open_architecture([Input(INPUT, shape, is_integer=False)], [output])
     if options.model is None:
         return architecture, b""
     options.progress("importing your model")

@@ -1,7 +1,7 @@
 """Builds a follow-up competition. The last winner becomes the baseline, and the old test set becomes training data."""
 
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -28,12 +28,15 @@ from zarathustra.formats.preprocessing import (
     Array,
     Columns,
     ImagePreprocessing,
+    Media,
     PredictionFiles,
     RawColumn,
     RawPreprocessing,
+    SentencePreprocessing,
     Supervised,
     Tabular,
     TextPreprocessing,
+    find_attachments,
     is_present,
     list_targets,
     match_categories,
@@ -65,8 +68,11 @@ from zarathustra.sdk.competitions.texts import check_text_overlap, split_text
 from zarathustra.sdk.datasets.categories import list_categories, list_input_categories
 from zarathustra.sdk.datasets.features import HEADER_BYTES, take_rows
 from zarathustra.sdk.datasets.images import load_images
+from zarathustra.sdk.datasets.originals import attach_originals, decode_rows, read_originals
 from zarathustra.sdk.datasets.sources import Kind, is_image_folder, load_fitted_rows, load_rows
 from zarathustra.sdk.datasets.splits import MAX_HIDDEN_ROWS
+from zarathustra.sdk.datasets.tables.cells import POINT
+from zarathustra.sdk.datasets.text_files import load_text_files
 from zarathustra.sdk.datasets.tokens import load_tokens
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects import folder as files
@@ -109,7 +115,9 @@ async def fetch_finished_round(reader: Reader, project_id: ProjectId) -> Finishe
     found = await fetch_files(reader, project_id)
     names = (files.ARCHITECTURE, files.CHAMPION, files.EVALUATOR, files.METADATA, files.DATA, files.BASE)
     architecture, champion, evaluator, metadata, data, base = (found.get(name, b"") for name in names)
-    artefacts = Artefacts(architecture, champion, evaluator, metadata, data, base, found.get(files.PREPROCESSING, b""))
+    preprocessing = found.get(files.PREPROCESSING, b"")
+    attached = {name: found[name] for name in find_attachments(preprocessing)}
+    artefacts = Artefacts(architecture, champion, evaluator, metadata, data, base, preprocessing, attachments=attached)
     return FinishedRound(artefacts, test_set, competition.phase is Phase.WON)
 
 
@@ -178,6 +186,9 @@ def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: P
     repeated = count_duplicates(known, hidden) / len(hidden.targets)
     if repeated > count_duplicates(old, released) / len(released.targets) + MAX_EXTRA_DUPLICATES:
         raise Invalid(Reason.BAD_DATA, f"{repeated:.0%} of the rows to hide are public already: give only new rows")
+    attachments: dict[str, bytes] = {}
+    if isinstance(fitted, Media) and fitted.rows:
+        fitted, attachments = _extend_originals(last, fitted, released, take_rows(columns, split.public))
 
     return Parts(
         **_inherit_from_last_round(last, validate_references(problem, options.progress), options),
@@ -187,7 +198,18 @@ def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: P
         notes=describe_rows(training, hidden, options) | notes,
         warnings=warnings,
         leaderboard=encode_leaderboard(problem, take_rows(columns, split.leaderboard), target),
+        attachments=attachments,
     )
+
+
+def _extend_originals(
+    last: FinishedRound, fitted: Media, released: Encoded, new: Columns
+) -> tuple[Media, dict[str, bytes]]:
+    """Pack the last round's public sentences or images, its test set and the new public rows into one file."""
+    parts = [read_originals(fitted, content) for content in last.artefacts.attachments.values()]
+    parts += [decode_rows(fitted, released.inputs, released.targets), new]
+    columns = {name: np.concatenate([part[name] for part in parts]) for name in (fitted.name, fitted.target.name)}
+    return attach_originals(fitted, columns, fitted.target.name)
 
 
 def _add_categories(column: RawColumn, values: Array) -> RawColumn:
@@ -282,15 +304,21 @@ def _load_columns(fitted: Supervised, data: Path, options: Options) -> Columns:
             return load_rows(data, {**kinds, fitted.name: "number"})
         channels, height, width = fitted.shape
         pixels, names = load_images(data, (width, height), "L" if channels == 1 else "RGB")
-        return {fitted.name: pixels, target.name: np.array([(data / name).parent.name for name in names], object)}
-
+        return {fitted.name: pixels, target.name: _list_parents(data, names)}
+    if isinstance(fitted, SentencePreprocessing):
+        if is_image_folder(data):
+            texts, names = load_text_files(data)
+            return {fitted.name: texts, target.name: _list_parents(data, names)}
+        kinds[fitted.name] = "text"
     if isinstance(fitted, RawPreprocessing):
         kinds |= dict.fromkeys((*fitted.other_targets, *filter(None, [fitted.weight])), "number")
 
     def read(extra: Mapping[str, Kind]) -> Columns:
+        if isinstance(fitted, SentencePreprocessing):
+            return load_rows(data, {**extra, **kinds}, decimal=options.decimal or POINT)
         return load_fitted_rows(data, fitted, {**extra, **kinds}, decimal=options.decimal)
 
-    names = [target.name, *(column.name for column in fitted.columns)]
+    names = [target.name, *(column.name for column in fitted.columns)] if isinstance(fitted, Tabular) else list(kinds)
     key = options.group or options.time
     if key is None or key.casefold() in map(str.casefold, names):
         return read({})
@@ -298,6 +326,11 @@ def _load_columns(fitted: Supervised, data: Path, options: Options) -> Columns:
         with suppress(Invalid):
             return read({key: "number"})
     return read({key: "date" if options.time else "text"})
+
+
+def _list_parents(folder: Path, names: Sequence[str]) -> Array:
+    """Return the class of each file below a folder, which is the name of the folder that it is in."""
+    return np.array([(folder / name).parent.name for name in names], object)
 
 
 def _is_number(text: str) -> bool:

@@ -128,6 +128,15 @@ def _complete_arguments(op: str, given: Mapping[str, Any]) -> Arguments:
     return arguments
 
 
+def replace_input(value: Value, source: Value) -> Value:
+    """Return a value of a graph with one input, computed on `source` in place of that input."""
+    copies: dict[Node, Node] = {}
+    for node in sort_nodes([value.node]):
+        sources = tuple(copies[one] for one in node.sources)
+        copies[node] = _materialize(source) if node.op == INPUT else replace(node, sources=sources)
+    return replace(value, node=copies[value.node])
+
+
 def write_model(outputs: Mapping[str, Value]) -> bytes:
     """Serialize the graph that computes `outputs` as a model file.
 

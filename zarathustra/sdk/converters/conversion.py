@@ -18,13 +18,14 @@ from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.parameters import Tensors
-from zarathustra.formats.preprocessing import Preprocessing, RawColumn, RawPreprocessing
+from zarathustra.formats.preprocessing import Preprocessing, RawColumn, RawPreprocessing, SentencePreprocessing
 from zarathustra.sdk.converters.builder import Array, declare_input, require, write_model
 from zarathustra.sdk.converters.columns import Columns
 from zarathustra.sdk.converters.libraries import find_converter
 from zarathustra.sdk.converters.libraries.sklearn_code import ColumnMismatch
-from zarathustra.sdk.converters.loading import OnnxFile, list_members, load_model, require_library, summarize
+from zarathustra.sdk.converters.loading import OnnxFile, list_members, load_model, summarize
 from zarathustra.sdk.converters.names import are_default_names
+from zarathustra.sdk.converters.neural import convert_network, import_torch_converter, is_module
 from zarathustra.sdk.converters.outputs import Adapted, Kind, Prediction, Wanted, adapt, average
 from zarathustra.sdk.converters.precision import READINGS, Reading, read_as_float32, read_as_float64
 from zarathustra.sdk.converters.running import Runner
@@ -71,7 +72,8 @@ def import_model(
     `rows` are real inputs for the verification, as the data set stores them: an array, or arrays by input id. Their
     `targets` decide whether labels such as 0, 1 and 10 are class names or codes. `preprocessing` maps column names,
     categories and class labels. `outputs` says whether the project's metric takes "logits" or "values"; by default the
-    preprocessing or the model decides.
+    preprocessing or the model decides. For sentences, a model that takes an attention mask gets one. For photos, the
+    model gets its usual scaling of the pixels, or one that fits the `targets` clearly better.
 
     Raises Invalid if the model is unsupported, does not fit the project, or predicts differently after the conversion.
     Warns if it has to guess how the model saw the data.
@@ -104,8 +106,11 @@ def import_model(
 def _convert_and_verify(model: Any, project: _Project, notes: list[str]) -> tuple[list[Adapted], bytes]:
     """Return one model's outputs and its file, both without a tuned threshold. Add any warnings to `notes`."""
     architecture, real = project.architecture, project.rows
-    if isinstance(model, OnnxFile) or _is_module(model):
-        predictions, original = _convert_onnx_or_torch(model, architecture, project.preprocessing, real, project.wanted)
+    if isinstance(model, OnnxFile) or is_module(model):
+        predictions, original = _convert_onnx_or_torch(model, project, notes)
+    elif isinstance(project.preprocessing, SentencePreprocessing):
+        why = f"a model gets token ids here, so it must be a torch module or ONNX, and not a {type(model).__name__}"
+        raise Invalid(Reason.BAD_SHAPE, f"{why}. For a bag of words, use nn.Embedding and sum over the tokens")
     else:
         with _translate_attribute_errors(model):
             predictions, original = _convert_tabular(model, project)
@@ -145,10 +150,10 @@ def describe_model(model: Any, *, example: Any = None) -> Signature:
         from zarathustra.sdk.converters.onnx import describe_onnx
 
         return Signature(*describe_onnx(loaded.source))
-    if _is_module(loaded):
+    if is_module(loaded):
         if example is None:
             raise Invalid(Reason.BAD_SETTING, "a torch module needs an example input")
-        return Signature(*_import_torch_converter().describe_module(loaded, example))
+        return Signature(*import_torch_converter().describe_module(loaded, example))
     with _silence_warnings(), _translate_attribute_errors(loaded):
         count, names = _list_inputs(loaded, ())
         require(count, f"the {type(loaded).__name__} is not fitted, or does not record how many columns it takes")
@@ -190,28 +195,11 @@ def _select_rows(rows: Array | Mapping[str, Array] | None, architecture: OpenArc
     return selected if len(selected[0]) else []
 
 
-def _is_module(model: Any) -> bool:
-    return any(base.__module__ == "torch.nn.modules.module" for base in type(model).__mro__)
-
-
-def _import_torch_converter() -> Any:
-    require_library("onnxscript", source="onnx onnxscript")  # torch's exporter needs it, and onnx
-    from zarathustra.sdk.converters.onnx import torch_modules
-
-    return torch_modules
-
-
-def _convert_onnx_or_torch(
-    model: Any, architecture: OpenArchitecture, preprocessing: Preprocessing | None, real: list[Array], wanted: Wanted
-) -> tuple[list[Prediction], Original]:
-    if isinstance(model, OnnxFile):
-        from zarathustra.sdk.converters.onnx import convert_onnx
-
-        found = convert_onnx(model.source, architecture, preprocessing)
-    else:
-        found = _import_torch_converter().convert_module(model, architecture)
+def _convert_onnx_or_torch(model: Any, project: _Project, notes: list[str]) -> tuple[list[Prediction], Original]:
+    architecture, preprocessing, real = project.architecture, project.preprocessing, project.rows
+    found = convert_network(model, architecture, preprocessing, real, project.targets, notes)
     # A regressor may end in a sigmoid, too.
-    kind = Kind.PROBABILITIES if found.is_probabilities and wanted != "values" else Kind.SCORES
+    kind = Kind.PROBABILITIES if found.is_probabilities and project.wanted != "values" else Kind.SCORES
     first, *others = found.outputs
     predictions = [Prediction(first, kind, found.classes), *(Prediction(one, Kind.SCORES) for one in others)]
     described = _get_columns(preprocessing)

@@ -1,9 +1,9 @@
-"""Fits the preprocessing of a table or of images on the training rows, and encodes those rows.
+"""Fits the preprocessing of a table, images or sentences on the training rows, and encodes those rows.
 
 For a fixed architecture, numeric columns are standardized, with the median for missing values, and categorical columns
 are one-hot encoded. An open architecture gets a raw table: numbers and missing values are kept, categories become
 integer codes, and dates become whole days and seconds. Columns that cannot generalize are left out: constants, row
-numbers, and text with too many distinct values.
+numbers, and text with too many distinct values. It also gets images as bytes, and sentences as token ids.
 """
 
 from collections import Counter, defaultdict
@@ -29,6 +29,7 @@ from zarathustra.formats.preprocessing import (
     NumberColumn,
     RawColumn,
     RawPreprocessing,
+    SentencePreprocessing,
     Supervised,
     TablePreprocessing,
     Target,
@@ -48,6 +49,7 @@ from zarathustra.sdk.datasets.categories import (
     list_categories,
     list_input_categories,
 )
+from zarathustra.sdk.datasets.sentences import fit_sentences
 from zarathustra.sdk.datasets.sources import Table
 from zarathustra.sdk.datasets.tables.table import find_column
 
@@ -70,7 +72,7 @@ Rows = NDArray[np.int64]  # row numbers
 
 @dataclass(frozen=True)
 class Features:
-    """Encoded training rows. `inputs` is rows × features, or rows × channels × height × width.
+    """Encoded training rows. `inputs` is rows × features or tokens, or rows × channels × height × width.
 
     `targets` holds class indices or the encoded target. `meanings` describe each column's encoding, and `notes`
     tell the owner what was done to the data.
@@ -91,6 +93,7 @@ class _EncodingOptions:
     is_raw: bool
     time: str | None
     extra_bytes: int
+    tokenizer: bytes
 
 
 def build_features(table: Table, *, has_classes: bool = False, dropped: Sequence[str] = ()) -> Features:
@@ -138,13 +141,15 @@ def fit_features(
     is_raw: bool = False,
     time: str | None = None,
     extra_bytes: int = 0,
+    tokenizer: bytes = b"",
 ) -> Features:
     """Fit the preprocessing on the given rows only, and encode them. If they exceed the size limit, the last are used.
 
     For a competition, a column with many categories keeps its frequent ones, and extreme inputs are clipped: one typo
     in a hidden row could otherwise decide the score. With `is_raw`, columns are not scaled, imputed or one-hot encoded,
     because submitted models do their own preprocessing. `time` names the column by which the rows are split, and
-    `extra_bytes` is what the data set stores for a row besides its inputs and its target.
+    `extra_bytes` is what the data set stores for a row besides its inputs and its target. Sentences are encoded with
+    `tokenizer`, or with one that is trained on the rows. Raw images are all kept, however many they are.
 
     Raises Invalid(BAD_DATA) if nothing can be learned from the rows.
     """
@@ -153,9 +158,9 @@ def fit_features(
         notes["without target"] = f"{format_count(unlabelled)} left out"
     meaningful = {table.target, time, *table.dates}
     counters = {
-        name for name, values in table.columns.items() if name not in meaningful and _is_row_number(name, values)
+        name for name, values in table.columns.items() if name not in meaningful and is_row_number(name, values)
     }
-    rules = _EncodingOptions(counters, is_competition, is_raw, time, extra_bytes)
+    rules = _EncodingOptions(counters, is_competition, is_raw, time, extra_bytes, tokenizer)
     kept = rows
     if len(rows) > 2 * PROBE_ROWS:  # sample first: fitting and encoding a million wide rows would take gigabytes
         kept = rows[-_count_max_rows(table, rows[-PROBE_ROWS:], rules) :]
@@ -188,11 +193,16 @@ def _count_max_rows(table: Table, probe: Rows, rules: _EncodingOptions) -> int:
 
 
 def _count_rows_within_size_limit(fitted: Supervised, extra_bytes: int) -> int:
-    inputs = 2 * prod(fitted.shape) if isinstance(fitted, ImagePreprocessing) else 4 * len(list_features(fitted))
+    if isinstance(fitted, ImagePreprocessing):
+        if fitted.is_raw:  # the baseline and the contributors get all, and only the operators' copy is a sample
+            return MAX_DATA_BYTES
+        inputs = 2 * prod(fitted.shape)
+    else:
+        inputs = 8 * fitted.length if isinstance(fitted, SentencePreprocessing) else 4 * len(list_features(fitted))
     return max(1, (MAX_DATA_BYTES - HEADER_BYTES) // (inputs + extra_bytes + (8 if fitted.target.classes else 4)))
 
 
-def _is_row_number(name: str, values: Array) -> bool:
+def is_row_number(name: str, values: Array) -> bool:
     """Return whether a column numbers the rows: it holds distinct integers, and is dense or named like an id."""
     if values.ndim > 1 or values.dtype == object or len(values) < 2 or not (values == np.rint(values)).all():
         return False
@@ -207,7 +217,10 @@ def _fit_inputs(
     _validate_names(list(columns))
     inputs = {name: values for name, values in columns.items() if name != table.target}
     if any(values.ndim > 2 for values in inputs.values()):
-        return _fit_images(inputs, target)
+        return _fit_images(inputs, target, is_raw=rules.is_raw)
+    if table.text is not None and rules.is_raw:
+        unscaled = Target(target.name, target.classes)
+        return fit_sentences(clean_text(table.text), inputs[table.text], unscaled, rules.tokenizer, notes)
     fitted: list[Column] = []
     remarks: dict[str, list[str]] = defaultdict(list)
     for raw_name, values in inputs.items():
@@ -221,7 +234,9 @@ def _fit_inputs(
             remarks[topic].append(text)
     notes |= {topic: ", ".join(texts) for topic, texts in remarks.items()}
     if not fitted:
-        raise _bad_data_error("no column is left to learn from", **notes)
+        has_text = any("(text with" in remark for remark in remarks["left out"])
+        advice = ". To learn from sentences, host a competition with --holdout, in which any model can enter"
+        raise _bad_data_error("no column is left to learn from" + advice * has_text, **notes)
     if rules.is_raw:
         raw = cast(tuple[RawColumn, ...], tuple(fitted))
         return RawPreprocessing(raw, Target(target.name, target.classes), table.decimal)
@@ -289,9 +304,15 @@ def _fit_raw_column(name: str, values: Array, rules: _EncodingOptions) -> Sequen
     categories = list_input_categories(known)
     if len(categories) + (len(known) < len(values)) < 2:
         return "constant"
-    if len(categories) > MAX_VALUES and 2 * (np.bincount(match_categories(categories, known)) == 1).sum() > len(known):
-        return f"text with {len(categories):,} distinct values"  # most rows are unique: free text, or an id
+    if is_mostly_unique(categories, known):
+        return f"text with {len(categories):,} distinct values"
     return [RawColumn(name, categories)]
+
+
+def is_mostly_unique(categories: Sequence[str], known: Array) -> bool:
+    """Return whether most rows of a text column have a value of their own, as free text and ids do."""
+    unique = (np.bincount(match_categories(categories, known)) == 1).sum() if len(categories) > MAX_VALUES else 0
+    return bool(2 * unique > len(known))
 
 
 def _fit_column(name: str, values: Array, rules: _EncodingOptions) -> Sequence[NumberColumn | CategoryColumn] | str:
@@ -333,14 +354,14 @@ def _compute_mean_and_std(name: str, values: Array) -> tuple[float, float]:
     return mean, deviation or 1.0
 
 
-def _fit_images(inputs: Columns, target: Target) -> ImagePreprocessing:
+def _fit_images(inputs: Columns, target: Target, *, is_raw: bool) -> ImagePreprocessing:
     name = next(name for name, values in inputs.items() if values.ndim > 2)
     if others := [other for other in inputs if other != name]:
         raise _bad_data_error(
             f"{name!r} holds images, which cannot be combined with other inputs: --drop those", others=others
         )
     values = inputs[name]
-    if values.ndim > 4 or values.dtype.kind not in "fiub" or not np.isfinite(values).all():
+    if values.ndim > 4 or values.dtype.kind not in "fiub" or not np.isfinite([values.min(), values.max()]).all():
         raise _bad_data_error(
             "images must be finite numbers, rows × height × width with optional channels", shape=values.shape
         )
@@ -349,7 +370,8 @@ def _fit_images(inputs: Columns, target: Target) -> ImagePreprocessing:
     shape = (third, first, second) if channels_last else (first, second, third)
     low, high = float(values.min()), float(values.max())
     if values.dtype == np.uint8 and high > SMALL_RANGE:
-        low, high = 0.0, 255.0  # new images may be darker or brighter than any training image
+        # New images may be darker or brighter than any training image.
+        return ImagePreprocessing(clean_text(name), shape, 0.0, 255.0, channels_last, target, is_raw)
     return ImagePreprocessing(clean_text(name), shape, low, high if high > low else low + 1, channels_last, target)
 
 
@@ -372,7 +394,9 @@ def format_count(count: int, noun: str = "row") -> str:
 
 def _describe_columns(fitted: Supervised) -> Mapping[str, str]:
     if isinstance(fitted, ImagePreprocessing):
-        inputs = {fitted.name: "pixels scaled from 0 to 1"}
+        inputs = {fitted.name: "pixels from 0 to 255" if fitted.is_raw else "pixels scaled from 0 to 1"}
+    elif isinstance(fitted, SentencePreprocessing):
+        inputs = {fitted.name: f"{fitted.length} token ids"}
     else:
         inputs = {column.name: _describe_column(column) for column in fitted.columns}
     return {**inputs, fitted.target.name: _describe_target(fitted.target)}

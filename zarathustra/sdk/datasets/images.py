@@ -1,10 +1,9 @@
 """Loads images as a viewer shows them: rotated by their EXIF orientation, scaled to 8 bits, and on a background."""
 
-import os
-import re
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from itertools import compress
 from pathlib import Path
 from typing import Any, Final
@@ -13,46 +12,69 @@ import numpy as np
 from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
-from zarathustra.sdk.datasets.tables.table import Table, clean_text, import_optional, refuse, sample_row_mask
+from zarathustra.sdk.datasets.class_folders import describe_skipped, find_classes, list_empty_classes, list_files
+from zarathustra.sdk.datasets.tables.table import Table, import_optional, refuse, sample_row_mask
 
 MAX_IMAGES: Final = 20_000  # at least as many as a data set holds in colour
-MAX_SIDE: Final = 32  # pixels
+MAX_SIDE: Final = 32  # pixels, for the small fixed network
+# Multiples of a vision transformer's patch size. At the smallest, a test set still holds over 5,000 images.
+PHOTO_SIDES: Final = (128, 112, 96, 80, 64)
+MAX_PHOTOS: Final = 100_000
+MAX_PHOTO_BYTES: Final = 768 * 2**20  # of all pixels; as JPEG files, they then fit into one artefact
+LARGE_SIDE: Final = 256  # photos above this size lose much of their detail
+TOO_LARGE: Final = "If the task needs finer detail, publish the photos as they are with --predictions"
 IMAGE_ENDINGS: Final = frozenset(
     {".png", ".jpg", ".jpeg", ".jfif", ".gif", ".bmp", ".webp", ".avif", ".tif", ".tiff", ".pgm", ".ppm", ".pbm"}
 )
 ORIENTATION: Final = 0x112  # the EXIF tag; values from 5 to 8 swap width and height
-_SPLIT: Final = re.compile(
-    r"(?i)(\w+[-_ ])?(train(ing)?|test(ing)?|val(id|idation)?|dev|eval)([-_ ]?(set|data|images))?"
-)
-_SYSTEM_FILE: Final = re.compile(r"(?i)\..*|__MACOSX|thumbs\.db|desktop\.ini")
 
 Pixels = NDArray[np.uint8]
 
 
-def load_image_table(folder: Path) -> Table:
+@dataclass(frozen=True)
+class PhotoSize:
+    """The size of a competition's images: `side` pixels square, or else the largest at which the test set fits."""
+
+    holdout: float
+    side: int | None = None
+
+    def choose(self, count: int, median: tuple[float, float]) -> tuple[int, int]:
+        """Return the width and height for `count` images of this median size. Only `side` can enlarge them."""
+        if self.side is not None:
+            return self.side, self.side
+        room = MAX_DATA_BYTES // max(1, round(self.holdout * count))
+        side = next((one for one in PHOTO_SIDES if 3 * one * one + 16 <= room), PHOTO_SIDES[-1])  # 16: for the label
+        return min(side, round(median[0])), min(side, round(median[1]))
+
+
+def load_image_table(folder: Path, photos: PhotoSize | None = None) -> Table:
     """Read a folder with a subfolder for each class, as the columns "image" and "class".
 
-    The common size and the colour mode are chosen from all images. The table's notes list the files that were left out.
+    The common size and the colour mode are chosen from all images. Without `photos`, the images are shrunk to MAX_SIDE.
+    The table's notes list the files that were left out.
     """
-    files = _list_files(folder)
-    classes, notes = _find_classes(folder, [path for path in files if path.suffix.lower() in IMAGE_ENDINGS])
+    files = list_files(folder)
+    classes, notes = find_classes(folder, [path for path in files if path.suffix.lower() in IMAGE_ENDINGS])
     if others := [path for path in files if path.suffix.lower() not in IMAGE_ENDINGS]:
-        notes["not images"] = _describe_skipped(folder, others)
+        notes["not images"] = describe_skipped(folder, others)
     paths = list(classes)
-    if len(paths) > MAX_IMAGES:
-        notes["sampled"] = f"{MAX_IMAGES} of {len(paths)} images, at random"
-        paths = list(compress(paths, sample_row_mask(len(paths), MAX_IMAGES)))
-    images = _read_all(folder, paths, notes)
+    size = _choose_size(paths, photos, notes)
+    most = MAX_IMAGES if photos is None else min(MAX_PHOTOS, MAX_PHOTO_BYTES // (3 * size[0] * size[1]))
+    if len(paths) > most:
+        notes["sampled"] = f"{most} of {len(paths)} images, at random"
+        paths = list(compress(paths, sample_row_mask(len(paths), most)))
+    images = _read_all(folder, paths, size, notes)
     names = [classes[path] for path in images]
-    if empty := {*classes.values(), *_list_classes_without_images(others, classes)} - set(names):
+    if empty := {*classes.values(), *list_empty_classes(others, classes)} - set(names):
         notes["classes without images"] = ", ".join(sorted(empty))
-    pixels = np.stack(list(images.values()))
+    pixels = np.stack([images.pop(path) for path in list(images)])
     if np.ptp(pixels) <= 1:
         raise refuse("all images are blank: if they have 16 bits, stretch their values to the full range", path=folder)
     if pixels.max() < 32:
         notes["dark"] = "all images are nearly black: if they have 16 bits, stretch their values to the full range"
-    is_grey = bool((pixels == pixels[..., :1]).all())
+    is_grey = all((image == image[..., :1]).all() for image in pixels)
     notes["images"] = f"{pixels.shape[2]} × {pixels.shape[1]} pixels, {'grey' if is_grey else 'in colour'}"
     return Table({"image": pixels[..., 0] if is_grey else pixels, "class": np.array(names, object)}, "class", notes)
 
@@ -63,7 +85,7 @@ def load_images(source: Path | Sequence[Path], size: tuple[int, int], mode: str)
     `size` is width and height; `mode` is "L" or "RGB". Raises Invalid(BAD_DATA) if an image cannot be read.
     """
     if isinstance(source, Path) and source.is_dir():
-        paths = [path for path in _list_files(source) if path.suffix.lower() in IMAGE_ENDINGS]
+        paths = [path for path in list_files(source) if path.suffix.lower() in IMAGE_ENDINGS]
         names = [path.relative_to(source).as_posix() for path in paths]
     else:
         paths = [source] if isinstance(source, Path) else list(source)
@@ -73,95 +95,35 @@ def load_images(source: Path | Sequence[Path], size: tuple[int, int], mode: str)
     return np.stack([_read_image(path, size, mode, Counter()) for path in paths]), names
 
 
-def _list_files(folder: Path) -> list[Path]:
-    """Return the files below a folder, following links, without those that operating systems add."""
-    files: list[Path] = []
-    for name, folders, names in os.walk(folder, followlinks=True):
-        parent = Path(name)
-        above = {one.resolve() for one in (parent, *parent.parents)}  # a link to one of these would be a loop
-        folders[:] = [
-            one for one in folders if not _SYSTEM_FILE.fullmatch(one) and (parent / one).resolve() not in above
-        ]
-        files += [parent / one for one in names if not _SYSTEM_FILE.fullmatch(one)]
-    return sorted(files)
+def _choose_size(paths: Sequence[Path], photos: PhotoSize | None, notes: dict[str, str]) -> tuple[int, int]:
+    """Return the common width and height, from the median size of a sample of the images."""
+    sizes = []
+    for path in compress(paths, sample_row_mask(len(paths), MAX_IMAGES)):
+        with suppress(_UnreadableError), _open(path) as image:
+            sizes.append(image.size[::-1] if _has_swapped_dimensions(image) else image.size)
+    width, height = np.median(sizes or [(1, 1)], axis=0).tolist()
+    if len(set(sizes)) > 1:
+        notes["sizes"] = f"{len(set(sizes))} different ones, all stretched to {'one' if photos else 'the median'} shape"
+    if photos is None:
+        scale = min(1, MAX_SIDE / max(width, height))
+        return max(1, round(width * scale)), max(1, round(height * scale))
+    if max(width, height) > LARGE_SIDE:
+        notes["shrunk"] = f"from about {width:.0f} × {height:.0f} pixels. {TOO_LARGE}"
+    return photos.choose(len(paths), (width, height))
 
 
-def _find_classes(folder: Path, paths: Sequence[Path]) -> tuple[dict[Path, str], dict[str, str]]:
-    """Return each image's class: its first folder name, after skipping wrapper and split folders such as `train`."""
-    folders = {path: path.parent.relative_to(folder).parts for path in paths}
-    notes = {}
-    while True:
-        top = {parts[0] for parts in folders.values() if parts}
-        splits = {name for name in top if _SPLIT.fullmatch(name)}
-        nested = {parts[0] for parts in folders.values() if len(parts) > 1}
-        if not (nested and len(top) == 1) and not (splits and nested <= splits and (nested or top == splits)):
-            break
-        if len(nested) > 1:
-            _require_common_classes(folder, [parts for parts in folders.values() if len(parts) > 1])
-        if len(top) > 1:
-            notes["merged"] = f"the folders {', '.join(sorted(top))} are read as one data set"
-        folders = {path: parts[1:] for path, parts in folders.items()}
-    classes = {path: _clean_class_name(parts[0]) for path, parts in folders.items() if parts}
-    if not classes:
-        why = "the folder needs a subfolder of images for each class, such as train/cat/1.png; or name a table's file"
-        raise refuse(why, path=folder)
-    if splits and nested & splits:
-        raise refuse(f"{min(splits)!r} looks like a split, but stands beside other folders: name it alone", path=folder)
-    if unlabelled := [path for path in paths if path not in classes]:
-        notes["without class"] = _describe_skipped(folder, unlabelled)
-    if deeper := sorted({classes[path] for path, parts in folders.items() if len(parts) > 1}):
-        notes["subfolders"] = f"images in deeper folders count for their class: {', '.join(deeper[:10])}"
-    return classes, notes
-
-
-def _require_common_classes(folder: Path, folders: Sequence[tuple[str, ...]]) -> None:
-    """Reject train and test folders that have no class in common, such as `test/unknown` and `train/cat`."""
-    splits = {split: {parts[1] for parts in folders if parts[0] == split} for split in {parts[0] for parts in folders}}
-    if not set.intersection(*splits.values()):
-        raise refuse(f"the folders {', '.join(sorted(splits))} have no class in common: name one of them", path=folder)
-
-
-def _clean_class_name(name: str) -> str:
-    return clean_text(os.fsencode(name).decode(errors="replace"))
-
-
-def _list_classes_without_images(others: Sequence[Path], classes: Mapping[Path, str]) -> set[str]:
-    """Return the names of class folders that contain files, but no images."""
-    used = {path.parent for path in classes}
-    parents = {folder.parent for folder in used}
-    return {_clean_class_name(path.parent.name) for path in others if path.parent.parent in parents} - set(
-        classes.values()
-    )
-
-
-def _describe_skipped(folder: Path, paths: Sequence[Path]) -> str:
-    shown = ", ".join(_clean_class_name(path.relative_to(folder).as_posix()) for path in paths[:3])
-    return f"{len(paths)} files left out: {shown}{', …' if len(paths) > 3 else ''}"
-
-
-def _read_all(folder: Path, paths: Sequence[Path], notes: dict[str, str]) -> dict[Path, Pixels]:
-    """Read the images in RGB at their median size, or smaller. Damaged files are left out, with a note."""
-    sizes, errors = {}, []
+def _read_all(folder: Path, paths: Sequence[Path], size: tuple[int, int], notes: dict[str, str]) -> dict[Path, Pixels]:
+    """Read the images in RGB at this size. Damaged files are left out, with a note."""
+    images, errors, changes = {}, [], Counter[str]()
     for path in paths:
         try:
-            with _open(path) as image:
-                sizes[path] = image.size[::-1] if _has_swapped_dimensions(image) else image.size
-        except _UnreadableError as error:
-            errors.append(error)
-    median = np.median(list(sizes.values()) or [(1, 1)], axis=0)
-    width, height = (max(1, round(side * min(1, MAX_SIDE / median.max()))) for side in median)
-    images, changes = {}, Counter[str]()
-    for path in sizes:
-        try:
-            images[path] = _read_image(path, (width, height), "RGB", changes)
+            images[path] = _read_image(path, size, "RGB", changes)
         except _UnreadableError as error:
             errors.append(error)
     if 2 * len(errors) >= len(paths):
         raise errors[0]
     if errors:
-        notes["unreadable"] = _describe_skipped(folder, [path for path in paths if path not in images])
-    if len(set(sizes.values())) > 1:
-        notes["sizes"] = f"{len(set(sizes.values()))} different ones, all stretched to the median shape"
+        notes["unreadable"] = describe_skipped(folder, [path for path in paths if path not in images])
     if changes:
         notes["converted"] = ", ".join(f"{count} {change}" for change, count in changes.items())
     return images

@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from zarathustra.formats.preprocessing import CategoryColumn, Column, RawColumn, Tabular, list_labels
 from zarathustra.sdk.datasets.containers import DAMAGE, identify_zip, read_unpacked
-from zarathustra.sdk.datasets.images import load_image_table
+from zarathustra.sdk.datasets.images import PhotoSize, load_image_table
 from zarathustra.sdk.datasets.tables import arrow_files
 from zarathustra.sdk.datasets.tables.cells import POINT
 from zarathustra.sdk.datasets.tables.columns import build_table, parse_columns
@@ -19,6 +19,7 @@ from zarathustra.sdk.datasets.tables.csv_file import split_csv
 from zarathustra.sdk.datasets.tables.json_file import read_json
 from zarathustra.sdk.datasets.tables.table import Kind, RawTable, Request, Table, find_column, refuse
 from zarathustra.sdk.datasets.tables.workbooks import read_workbook
+from zarathustra.sdk.datasets.text_files import is_text_folder, load_text_table
 from zarathustra.sdk.files.user_files import describe_content
 
 __all__ = [
@@ -50,21 +51,22 @@ def load_table(
     texts: Sequence[str] = (),
     kept: Sequence[str] = (),
     time: str | None = None,
+    photos: PhotoSize | None = None,
 ) -> Table:
-    """Read a table or a folder of images for training. Rows without a target are left out.
+    """Read a table, or a folder of images or text files, for training. Rows without a target are left out.
 
     In place of a path, this also takes a mapping of columns, a pandas DataFrame or an Arrow table.
 
     The columns named in `dropped` are left out before parsing. Those in `texts` are read as text, even if they look
     like numbers. Those in `kept` are read even if they are a pandas index, which is normally ignored. `time` names
-    a column that may hold Unix times, whatever its name.
+    a column that may hold Unix times, whatever its name. `photos` chooses the size of images.
 
     Raises Invalid(BAD_DATA) for unusable data, and Invalid(UNREADABLE | OVERSIZE) if the file cannot be read.
     """
     if isinstance(path, Path) and is_image_folder(path):
         if dropped:
-            raise refuse("a folder of images has no columns to drop", path=path)
-        return load_image_table(path)
+            raise refuse("a folder of images or text files has no columns to drop", path=path)
+        return load_text_table(path) if is_text_folder(path) else load_image_table(path, photos)
     if target is None:
         raise refuse("name the column to predict with --target")
     with _translate_read_errors(path):
@@ -123,7 +125,7 @@ def _get_kind(column: Column) -> Kind:
 
 
 def is_image_folder(path: Path) -> bool:
-    """Return whether a path is read as images: any folder is, unless it holds Parquet files."""
+    """Return whether a path is read as images or text files: any folder is, unless it holds Parquet files."""
     return path.is_dir() and not arrow_files.list_parquet_parts(path)
 
 

@@ -1,6 +1,8 @@
 """Turns a text file into the token stream of a language project, and checks the tokens by decoding them."""
 
 import json
+import os
+import re
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterator, Mapping
@@ -16,9 +18,10 @@ from numpy.typing import NDArray
 from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.preprocessing.sentences import parse_tokenizer
 from zarathustra.sdk.datasets.containers import COMPRESSED_ENDINGS, read_unpacked
 from zarathustra.sdk.datasets.tables.csv_file import convert_to_utf8
-from zarathustra.sdk.datasets.tables.table import refuse
+from zarathustra.sdk.datasets.tables.table import import_optional, refuse
 from zarathustra.sdk.files.user_files import describe_content, read_file
 from zarathustra.starter_kit.install_source import build_install_hint
 
@@ -26,6 +29,8 @@ BYTES: Final = 256  # the vocabulary without a tokenizer
 WINDOW: Final = 1 << 16  # characters encoded at a time: the library needs over a hundred bytes for each
 CONTEXT: Final = 1 << 10  # characters on each side of a window, so that its edges change no token
 MAX_LOSS: Final = 0.05  # the share of letters and digits that a tokenizer may lose
+TOKENIZER_FILE: Final = "tokenizer.json"
+_HUB_NAME: Final = re.compile(r"(\w[\w.-]*/)?\w[\w.-]*(?<!\.json)(?<!\.txt)(?<!\.model)")
 
 
 @dataclass(frozen=True)
@@ -64,15 +69,36 @@ def load_tokens(corpus: Path, tokenizer: Path | None) -> Corpus:
         )
     if tokenizer is None:
         return Corpus(np.frombuffer(content, np.uint8), BYTES, len(content), b"", notes)
-    rules, _ = convert_to_utf8(read_file(tokenizer, max_bytes=MAX_DATA_BYTES))
+    rules = read_tokenizer(tokenizer)
     encoder = load_tokenizer(rules)
-    if settings := _disable_lossy_settings(encoder):
+    if settings := disable_lossy_settings(encoder):
         notes["tokenizer"] = f"turned off: {', '.join(settings)}"
         rules = encoder.to_str().encode()
     text = content.decode()
     tokens = np.concatenate([np.array(ids, np.int32) for ids in _encode(encoder, text)])
-    notes |= _check_by_decoding(encoder, tokens, text)
+    notes |= check_by_decoding(encoder, tokens, text)
     return Corpus(tokens, max(encoder.get_vocab().values()) + 1, len(content), rules, notes)
+
+
+def read_tokenizer(source: Path) -> bytes:
+    """Read a `tokenizer.json`, given as a file, a model's folder, or the name of a model on the Hugging Face Hub.
+
+    Raises Invalid(UNREADABLE) if there is no such file, and the hub does not serve one.
+    """
+    if os.path.isdir(source):
+        source /= TOKENIZER_FILE
+    elif not os.path.exists(source) and _HUB_NAME.fullmatch(source.as_posix()):
+        source = _download_tokenizer(source.as_posix())
+    return convert_to_utf8(read_file(source, max_bytes=MAX_DATA_BYTES))[0]
+
+
+def _download_tokenizer(name: str) -> Path:
+    hub = import_optional("huggingface_hub", "tokenizers from Hugging Face")  # `tokenizers` depends on it
+    try:
+        return Path(hub.hf_hub_download(name, TOKENIZER_FILE))
+    except Exception as error:  # the errors of the hub and of its HTTP client have no common base
+        why = f"{name!r} is not a file, and Hugging Face serves no {TOKENIZER_FILE} for a model of that name"
+        raise Invalid(Reason.UNREADABLE, why, cause=str(error).strip().partition("\n")[0][:200]) from error
 
 
 def load_tokenizer(rules: bytes) -> Any:
@@ -81,18 +107,14 @@ def load_tokenizer(rules: bytes) -> Any:
     Raises Invalid: BAD_DATA if the file is something else, BAD_SETTING if the package is not installed.
     """
     try:
-        library = import_module("tokenizers")
+        import_module("tokenizers")
     except ImportError as error:
         message = f"tokenizers is not installed: {build_install_hint('data')}"
         raise Invalid(Reason.BAD_SETTING, message) from error
-    try:
-        return library.Tokenizer.from_str(rules.decode())
-    except Exception as error:  # the library has no exception class of its own
-        message = "the file is not a tokenizer.json: save it with the library `tokenizers`, or with save_pretrained"
-        raise refuse(message, cause=str(error)[:100]) from error
+    return parse_tokenizer(rules.decode())
 
 
-def _disable_lossy_settings(encoder: Any) -> list[str]:
+def disable_lossy_settings(encoder: Any) -> list[str]:
     """Turn off a tokenizer's padding, truncation and dropout, and return the names of those that were on."""
     dropout = getattr(encoder.model, "dropout", None)
     settings = {"padding": encoder.padding, "truncation": encoder.truncation, "dropout": dropout}
@@ -125,7 +147,7 @@ def _encode(encoder: Any, text: str) -> Iterator[list[int]]:
         start = starts[before] if before < last else done - CONTEXT
 
 
-def _check_by_decoding(encoder: Any, tokens: NDArray[np.int32], text: str) -> dict[str, str]:
+def check_by_decoding(encoder: Any, tokens: NDArray[np.int32], text: str) -> dict[str, str]:
     """Return a note if the tokens do not decode to the text. Raises Invalid(BAD_DATA) if they lose much of it."""
     decoded = encoder.decode(tokens.tolist(), skip_special_tokens=False)
     if decoded.removeprefix(" ") == text.removeprefix(" "):

@@ -22,6 +22,7 @@ from zarathustra.formats.preprocessing import (
     Columns,
     ImagePreprocessing,
     Preprocessing,
+    SentencePreprocessing,
     Supervised,
     Tabular,
     TextPreprocessing,
@@ -35,6 +36,7 @@ from zarathustra.scoring.engines import build_graph
 from zarathustra.sdk.datasets.images import load_images
 from zarathustra.sdk.datasets.sources import is_parquet, load_fitted_rows, load_rows
 from zarathustra.sdk.inference.lost_categories import find_lost_categories
+from zarathustra.sdk.inference.sentences import read_sentences
 
 ARRAY_FILES: Final = (".npz", ".parquet")  # images that are stored as arrays
 IMAGE_MODES: Final = {1: "L", 3: "RGB"}  # Pillow's, by the number of channels
@@ -48,7 +50,7 @@ class Predictions:
         target: The name of the predicted column.
         values: Class names, or numbers in the target's own unit. With several targets, it has a column for each.
         probabilities: An array for each class. It is empty for a regression.
-        files: The names of the images, if the input was files.
+        files: The names of the images or text files, if the input was files.
         unseen: For each column, how many values were not among the training categories. They count as missing.
             This includes missing values where pandas may have replaced a category such as "None".
         other_targets: The names of the further columns of `values`.
@@ -103,12 +105,19 @@ class Predictor:
         if isinstance(self.preprocessing, Supervised):
             _validate_preprocessing_shape(self.architecture, self.preprocessing)
 
+    @property
+    def tokenizer(self) -> str | None:
+        """The `tokenizer.json` of a model of sentences, which pads and truncates as the model needs; else None."""
+        return self.preprocessing.tokenizer if isinstance(self.preprocessing, SentencePreprocessing) else None
+
     def predict(self, rows: Any) -> Predictions:
         """Predict the target for raw rows, with the engine that operators use. It needs neither torch nor ONNX.
 
         Args:
             rows: A pandas DataFrame, an Arrow table, a mapping of columns, or the path of a table. Extra columns are
                 ignored. An image model takes the path of an image or a folder, a list of paths, or an array of pixels.
+                A model of sentences takes a string, a list of strings, the path of a .txt file with one on each line,
+                or that of a folder of .txt files.
 
         Raises:
             Invalid: A column is missing or a value is unreadable; or this is a language model, or a project without a
@@ -123,6 +132,8 @@ class Predictor:
         if isinstance(preprocessing, Tabular):
             columns = load_fitted_rows(source, preprocessing)
             unseen, remarks = _check_categories(preprocessing, columns, source)
+        elif isinstance(preprocessing, SentencePreprocessing):
+            columns, files = read_sentences(preprocessing, rows)
         else:
             columns, files = _read_images(preprocessing, source)
 
@@ -136,7 +147,10 @@ class Predictor:
         return Predictions(target.name, decode_target(target, logits), probabilities, files, unseen, warnings=remarks)
 
     def to_onnx(self) -> bytes:
-        """Return the model as an ONNX file, with the preprocessing inside if it has any. Needs the extra `data`."""
+        """Return the model as an ONNX file, with the preprocessing inside if it has any. Needs the extra `data`.
+
+        A model of sentences takes `input_ids`, which its `tokenizer` produces.
+        """
         from zarathustra.scoring.onnx_export.export import export_model
 
         return export_model(self.architecture, self.tensors, self.preprocessing)
@@ -154,7 +168,8 @@ class Predictor:
         if not len(inputs):
             raise Invalid(Reason.BAD_DATA, "the data has no rows")
         graph = build_graph(self.architecture, self.tensors)
-        (outputs,) = graph.run({self.architecture.inputs[0].id: inputs.astype(np.float64)}).values()
+        is_whole = inputs.dtype.kind in "iu"  # token ids, or pixels that are converted batch by batch
+        (outputs,) = graph.run({self.architecture.inputs[0].id: inputs if is_whole else inputs.astype(float)}).values()
         return outputs
 
 
@@ -178,10 +193,13 @@ def _check_categories(table: Tabular, columns: Columns, source: Any) -> tuple[Ma
 
 
 def _validate_preprocessing_shape(architecture: Architecture, preprocessing: Supervised) -> None:
-    shape = (
-        preprocessing.shape if isinstance(preprocessing, ImagePreprocessing) else (len(list_features(preprocessing)),)
-    )
-    if [(one.shape, one.is_integer) for one in architecture.inputs] != [(shape, False)]:
+    shape: tuple[int, ...]
+    if isinstance(preprocessing, Tabular):
+        shape = (len(list_features(preprocessing)),)
+    else:
+        shape = preprocessing.shape if isinstance(preprocessing, ImagePreprocessing) else (preprocessing.length,)
+    tokens = preprocessing.vocabulary if isinstance(preprocessing, SentencePreprocessing) else 0
+    if [(one.shape, one.is_integer and one.num_values) for one in architecture.inputs] != [(shape, tokens)]:
         message = "the architecture does not take the input that preprocessing.json describes"
         raise Invalid(Reason.BAD_SHAPE, message, found=[one.shape for one in architecture.inputs], expected=shape)
     classes = len(preprocessing.target.classes)

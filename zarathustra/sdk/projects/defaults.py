@@ -43,9 +43,12 @@ def count_attempt_blocks(
     return min(MIN_ATTEMPT_BLOCKS + 10 * (ceil(work / WORK_PER_SECOND / block_seconds) // 10), MAX_ATTEMPT_BLOCKS)
 
 
-def choose_fee(architecture: bytes, *, samples: int, rounds: int) -> Wei:
-    """Return the default fee per evaluation. For an open architecture, it grows with the compute limit."""
-    if not is_open_architecture(architecture):
+def choose_fee(architecture: bytes, *, samples: int, rounds: int, is_competition: bool = False) -> Wei:
+    """Return the default fee per evaluation. For a continuous open project, it grows with the compute limit.
+
+    A competition has only a few evaluations, and FEE is more than the largest one costs at the rate of `compute_fee`.
+    """
+    if is_competition or not is_open_architecture(architecture):
         return FEE
     return Wei(FEE * ceil(compute_scoring_work(architecture, samples=samples, rounds=rounds) / WORK_PER_FEE))
 

@@ -16,7 +16,7 @@ from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.formats.metadata import link_preprocessing
 from zarathustra.formats.open_architecture import is_open_architecture
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
-from zarathustra.formats.preprocessing import find_attachments, parse_preprocessing
+from zarathustra.formats.preprocessing import SentencePreprocessing, find_attachments, parse_preprocessing
 from zarathustra.sdk.files.user_files import read_data_set, read_file, read_parameters, read_text, write_file
 from zarathustra.sdk.files.weights import fit_parameters
 from zarathustra.sdk.projects.definition import Artefacts, Terms
@@ -31,6 +31,7 @@ DATA: Final = "data.safetensors"  # only if the evaluator names a data set
 BASE: Final = "base.safetensors"  # only if the architecture has a frozen base model
 METADATA: Final = "metadata.json"
 PREPROCESSING: Final = "preprocessing.json"  # only if the project was built from data
+TOKENIZER: Final = "tokenizer.json"  # only for sentences: a copy of the one in the preprocessing file
 TEST_SET: Final = ".test-set.safetensors"  # appended to the folder's name
 LEADERBOARD: Final = "leaderboard.safetensors"  # only if there is a public leaderboard: the inputs of its rows
 LEADERBOARD_LABELS: Final = ".leaderboard-labels.safetensors"  # appended to the folder's name
@@ -156,10 +157,12 @@ def _list_leftovers(folder: Path) -> list[Path]:
 
 
 def build_table(data: bytes, preprocessing: bytes) -> dict[str, bytes]:
-    """Return the training rows as table files by name, or an empty mapping if the project's data is not a table."""
+    """Return the training rows of a table, or the tokenizer of sentences, by file name. Others have no such file."""
     if data and preprocessing:
         from zarathustra.starter_kit.table import write_table  # pyarrow is slow to import
 
         with suppress(Invalid):  # images and texts have no table
+            if isinstance(parsed := parse_preprocessing(preprocessing), SentencePreprocessing):
+                return {TOKENIZER: parsed.tokenizer.encode()}
             return write_table(data, preprocessing)
     return {}

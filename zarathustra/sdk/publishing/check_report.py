@@ -182,7 +182,9 @@ def _describe_fee(project: LocalProject, tried: Preflight | CompetitionPreflight
         return text
     if not is_open_architecture(architecture):
         return f"{text}, which takes each operator {2 * tried.seconds:.1f} s on a similar CPU"
-    usual = choose_fee(architecture, samples=project.measure.samples, rounds=terms.rounds)
+    usual = choose_fee(
+        architecture, samples=project.measure.samples, rounds=terms.rounds, is_competition=bool(project.test_set)
+    )
     is_low = terms.token == ZERO_ADDRESS and terms.fee < usual and not project.measure.is_plain_gain
     advice = f". With this max_work, the default is {terms.currency.format(usual)}" if is_low else ""
     return f"{text}, which takes each operator up to {2 * tried.seconds:.1f} s{advice}"

@@ -26,6 +26,13 @@ from zarathustra.sdk.projects.terms import set_terms
 MAX_BYTES: Final = 64 * 2**20
 TABLE_WORK: Final = 50_000_000  # per sample
 IMAGE_WORK: Final = 200_000_000
+# Sentences and photos. The limits leave a fifth or more to spare for MiniLM-L6 (86 MiB, and 33 to 47 million work per
+# token) and for a ViT-Tiny (200,000 per pixel). Higher ones would shrink the test set that operators can score.
+PRETRAINED_BYTES: Final = 128 * 2**20
+PRETRAINED_BATCH_SIZE: Final = 8  # work is counted in whole batches for each of a test set's 32 blocks
+TOKEN_WORK, ATTENTION_WORK = 40_000_000, 150_000  # per token, and per pair of tokens
+PIXEL_WORK: Final = 400_000
+MIN_PHOTO_WORK: Final = 400_000_000  # on small images, reading a ResNet's weights costs the most
 HEADROOM: Final = 2  # contributors may use at least this many times the size and work of the owner's model
 
 
@@ -33,6 +40,16 @@ def describe_open_architecture(inputs: Sequence[Input], outputs: Sequence[Output
     """Return an open architecture file (format `architecture/2`) with the default size and compute limits."""
     max_work = TABLE_WORK if all(len(item.shape) == 1 for item in inputs) else IMAGE_WORK
     return encode_open_architecture(inputs, outputs, max_bytes=MAX_BYTES, max_work=max_work)
+
+
+def describe_pretrained_architecture(item: Input, outputs: Sequence[Output]) -> bytes:
+    """Return the open architecture file for token ids or pixels, with limits that fit small pretrained models."""
+    if item.is_integer:
+        max_work = item.shape[0] * (TOKEN_WORK + ATTENTION_WORK * item.shape[0])
+    else:
+        max_work = max(MIN_PHOTO_WORK, PIXEL_WORK * item.shape[1] * item.shape[2])
+    max_work, size = _round_up(max_work, 1_000_000), PRETRAINED_BATCH_SIZE
+    return encode_open_architecture([item], outputs, max_bytes=PRETRAINED_BYTES, max_work=max_work, batch_size=size)
 
 
 def import_for_generated_data(model: Any, architecture: bytes) -> tuple[bytes, bytes]:
@@ -79,6 +96,7 @@ def import_own_model(
         project.output_specs,
         max_bytes=min(max(project.max_bytes, _round_up(HEADROOM * len(content), 2**20)), STANDARD_MODEL_BYTES),
         max_work=max(project.max_work, _round_up(HEADROOM * work, 1_000_000)),
+        batch_size=project.batch_size,
     )
     return raised, content
 

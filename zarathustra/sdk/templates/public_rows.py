@@ -18,7 +18,7 @@ from zarathustra.formats.evaluators.evaluator import MIN_DEALT_SAMPLES
 from zarathustra.formats.measures import ONE
 from zarathustra.formats.metadata import FORMAT as METADATA_FORMAT
 from zarathustra.formats.metadata import MAX_TEXT, MAX_TITLE, clean_text, link_preprocessing
-from zarathustra.formats.preprocessing import RawPreprocessing, encode_preprocessing
+from zarathustra.formats.preprocessing import RawPreprocessing, SentencePreprocessing, encode_preprocessing
 from zarathustra.sdk.baselines.networks import INPUT, OUTPUT, TARGET, describe_network
 from zarathustra.sdk.datasets.features import Features, format_count
 from zarathustra.sdk.datasets.sources import Table
@@ -108,6 +108,8 @@ def describe_inputs(features: Features) -> dict[str, str]:
     shape, classes = features.inputs.shape[1:], len(features.classes)
     kind = f"{classes} classes" if classes else "numeric (add --classes if the numbers are labels)"
     table = features.preprocessing
+    if isinstance(table, SentencePreprocessing):
+        return {"inputs": f"the text in {table.name}, as {table.length} tokens", "target": kind}
     seconds = sum(one.part == "second" for one in table.columns) if isinstance(table, RawPreprocessing) else 0
     inputs = (
         format_count(shape[0] - seconds, "feature")

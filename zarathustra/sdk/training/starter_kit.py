@@ -1,8 +1,10 @@
 """The starter kit that `project pull` adds to a project's files: a training script, a notebook, a brief and a table."""
 
+import re
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
+from typing import Final
 
 from zarathustra.chain.contract_releases import Release
 from zarathustra.chain.deployments.addresses import format_address
@@ -21,7 +23,7 @@ from zarathustra.formats.metadata import Metadata, parse_metadata
 from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
 from zarathustra.formats.preprocessing import find_prediction_files
-from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE
+from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, IMAGE_ARCHIVE
 from zarathustra.formats.python_evaluator import is_python
 from zarathustra.sdk.files.user_files import write_file
 from zarathustra.sdk.network.client import Reader
@@ -47,8 +49,11 @@ from zarathustra.starter_kit.brief import (
     write_invitation,
 )
 from zarathustra.starter_kit.predictions import DATA_FOLDER, describe_folder
+from zarathustra.starter_kit.pretrained_training import find_guide
 from zarathustra.starter_kit.prize import Prize, describe_guarantee, describe_weaker_rules
 from zarathustra.starter_kit.training import write_training
+
+IMAGE_PATH: Final = re.compile(r"train/[^/]+/[0-9]+\.(png|jpg)")
 
 
 async def pull_project(reader: Reader, project_id: ProjectId, folder: Path) -> list[Path]:
@@ -64,10 +69,16 @@ async def pull_project(reader: Reader, project_id: ProjectId, folder: Path) -> l
     if is_python(contents[EVALUATOR]):
         contents[PYTHON_EVALUATOR] = contents.pop(EVALUATOR)
     if not find_prediction_files(optional["preprocessing"]):
-        return write_folder(folder, {**contents, **kit})
+        return [*write_folder(folder, {**contents, **kit}), *_unpack_images(folder, contents.get(IMAGE_ARCHIVE, b""))]
     contents.pop(DATA, None)  # its targets are dummies
     written = write_folder(folder, {**contents, **kit})
     return [_unpack(path, contents[DATA_ARCHIVE]) if path.name == DATA_ARCHIVE else path for path in written]
+
+
+def _unpack_images(folder: Path, content: bytes) -> list[Path]:
+    """Write the public images into a subfolder. The owner made the archive, so any other file in it is left out."""
+    images = (member for member in (iter_members(content) if content else ()) if IMAGE_PATH.fullmatch(member[0]))
+    return sorted({write_file(folder / name, file).parents[1] for name, file in images})
 
 
 def _unpack(archive: Path, content: bytes) -> Path:
@@ -101,7 +112,7 @@ async def build_kit(
     brief = _build_brief(project_id, project, about, measure, token)
     if is_open_architecture(architecture):
         limits = parse_open_architecture(architecture)
-        brief = replace(brief, ceilings=Ceilings(limits.max_bytes, limits.max_work))
+        brief = replace(brief, ceilings=Ceilings(limits.max_bytes, limits.max_work), guide=find_guide(preprocessing))
     if (setup := find_prediction_files(preprocessing)) and measure.metric in METRICS:
         brief = replace(brief, predictions=describe_folder(project_id, setup, METRICS[measure.metric]))
     if measure.test_rows is None:

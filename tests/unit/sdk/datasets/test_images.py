@@ -123,8 +123,8 @@ def test_classes_are_derived_from_the_folder_layout(tmp_path: Path, names: list,
 @pytest.mark.parametrize(
     "names, why",
     [
-        (["1.png"], "a subfolder of images for each class"),
-        (["train/1.png", "test/1.png"], "a subfolder of images for each class"),
+        (["1.png"], "a subfolder of images or .txt files for each class"),
+        (["train/1.png", "test/1.png"], "a subfolder of images or .txt files for each class"),
         (["train/cat/1.png", "test/unknown/1.png"], "no class in common"),
         (["train/cat/1.png", "extra/cat/1.png"], "'train' looks like a split"),
     ],

@@ -15,10 +15,10 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.ops.costs import Shape
-from zarathustra.formats.preprocessing import Preprocessing, RawColumn, RawPreprocessing
+from zarathustra.formats.preprocessing import Preprocessing, RawPreprocessing, SentencePreprocessing
 from zarathustra.sdk.converters.builder import INPUT, Array, Value, sort_nodes
 from zarathustra.sdk.converters.loading import summarize
-from zarathustra.sdk.converters.onnx.inputs import Binding, bind_inputs, list_declarations
+from zarathustra.sdk.converters.onnx.inputs import Binding, bind_inputs, bind_tokens, list_declarations
 from zarathustra.sdk.converters.onnx.interpreter import MALFORMED, Interpreter, Result, get_result
 from zarathustra.sdk.converters.onnx.loading import (
     UPGRADED_OPSET,
@@ -83,8 +83,7 @@ def convert_onnx(
 ) -> Conversion:
     """Convert a model for a project. Raises Invalid, with the op's name and place if one is not supported."""
     model = load_model(source)
-    columns = preprocessing.columns if isinstance(preprocessing, RawPreprocessing) else ()
-    bindings, results = _convert_graph(model, architecture.inputs, columns)
+    bindings, results = _convert_graph(model, architecture.inputs, preprocessing)
     names = choose_outputs(results, architecture)
     outputs = [require_value(name, results[name]) for name in names]
     run = partial(_run_original, _prepare_original(model, names), bindings, [output.shape for output in outputs])
@@ -102,7 +101,7 @@ def describe_onnx(source: Source) -> tuple[tuple[Input, ...], dict[str, Shape], 
     """Return an ONNX model's inputs, the shapes of its outputs, and whether it is a classifier."""
     model = load_model(source)
     inputs = _describe_inputs(model)
-    _, results = _convert_graph(model, inputs, ())
+    _, results = _convert_graph(model, inputs, None)
     first, *others = outputs = [require_value(name, result) for name, result in results.items()]
     shapes = {f"y{number}" if others else "y": output.shape for number, output in enumerate(outputs)}
     has_classes = first.ndim == 1 < first.size and ends_in_probabilities(first)
@@ -133,10 +132,16 @@ def _count_embeddings(graph: GraphProto, name: str) -> int:
 
 
 def _convert_graph(
-    model: ModelProto, inputs: Sequence[Input], columns: Sequence[RawColumn]
+    model: ModelProto, inputs: Sequence[Input], preprocessing: Preprocessing | None
 ) -> tuple[list[Binding], dict[str, Result]]:
     """Convert an ONNX graph symbolically. Return how its inputs map to the project's, and its non-label outputs."""
-    bindings, vocabulary = bind_inputs(model, inputs, columns), Vocabulary()
+    if isinstance(preprocessing, SentencePreprocessing):
+        bindings = bind_tokens(model, inputs[0], preprocessing.padding)
+    else:
+        bindings = bind_inputs(
+            model, inputs, preprocessing.columns if isinstance(preprocessing, RawPreprocessing) else ()
+        )
+    vocabulary = Vocabulary()
     values = {one.declared.name: one.to_value(inputs[one.source], vocabulary) for one in bindings}
     interpreter = Interpreter.for_model(model, vocabulary, _get_fixed_batch_size(bindings) or 1)
     scope = interpreter.run_graph(model.graph, values)

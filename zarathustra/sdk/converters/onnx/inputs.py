@@ -24,6 +24,8 @@ from zarathustra.sdk.converters.shaping import concatenate, lookup, squeeze_shap
 MISSING_INTEGER: Final = -1  # as in the category codes of pandas
 DAY_SECONDS: Final = 86_400
 ORIGIN_SECONDS: Final = float(np.datetime64(DATE_ORIGIN, "s").astype(np.float64))
+# The further inputs of an exported Hugging Face encoder, and their value for a token that is not padding.
+TEXT_INPUTS: Final = {"attention_mask": 1, "token_type_ids": 0}
 
 Sizes = tuple[int | None, ...]  # None for a dynamic dimension
 
@@ -75,9 +77,13 @@ class Binding:
     shape: Shape
     batch_size: int | None
     strings: Sequence[Sequence[str]]  # for each element of a string input: its categories, then the missing value
+    padding: int | None = None  # of sentences, if this input is not the token ids but is derived from them
 
     def to_value(self, item: Input, vocabulary: Vocabulary) -> Value:
         x = declare_input(item)
+        if self.padding is not None:
+            derived = lookup(x, [self.padding], [0], default=TEXT_INPUTS[self.declared.name])
+            return replace(derived.reshape(self.shape), dtype=self.declared.dtype)
         if self.declared.dtype.kind in "iub" and not item.is_integer:
             x = truncate(fill_nan(x, MISSING_INTEGER))
         if len(self.elements) < x.size or list(self.elements) != sorted(self.elements):
@@ -94,6 +100,8 @@ class Binding:
 
     def to_array(self, batch: Array) -> Array:
         x = batch.reshape(len(batch), -1)[:, self.elements]
+        if self.padding is not None:
+            x = (x != self.padding) * TEXT_INPUTS[self.declared.name]
         if self.declared.dtype.kind in "iubO":
             x = np.nan_to_num(x, nan=MISSING_INTEGER).astype(np.int64)
         if self.strings:
@@ -131,6 +139,19 @@ def bind_inputs(model: ModelProto, inputs: Sequence[Input], columns: Sequence[Ra
     return [
         Binding(one, source, elements, *one.fit(sample), _list_strings(one, elements, columns, missing))
         for one, (source, elements, sample) in zip(declared, places, strict=True)
+    ]
+
+
+def bind_tokens(model: ModelProto, tokens: Input, padding: int) -> list[Binding]:
+    """Match a text model's inputs to the token ids of sentences, and to their attention mask. Raises Invalid."""
+    declared = list_declarations(model)
+    if sum(one.name not in TEXT_INPUTS for one in declared) != 1:
+        why = f"the model has the inputs {[one.name for one in declared]}, but the project has only token ids"
+        raise Invalid(Reason.BAD_SHAPE, f"{why}, from which {' and '.join(TEXT_INPUTS)} can be derived")
+    elements = range(prod(tokens.shape))
+    return [
+        Binding(one, 0, elements, *one.fit(tokens.shape), (), padding if one.name in TEXT_INPUTS else None)
+        for one in declared
     ]
 
 

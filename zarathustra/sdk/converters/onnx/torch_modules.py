@@ -1,6 +1,7 @@
 """Converts a torch module through `torch.onnx`. Needs torch and onnxscript; the module itself is never changed."""
 
 import copy
+import inspect
 import logging
 import warnings
 from collections.abc import Sequence
@@ -34,6 +35,27 @@ class Prepared(nn.Module):
 
     def forward(self, *inputs: Tensor) -> list[Tensor]:
         return flatten_outputs(self.model(*inputs))
+
+
+class Masked(nn.Module):
+    """Gives a text model the attention mask of its token ids, so that padding does not change its predictions."""
+
+    def __init__(self, module: nn.Module, padding: int) -> None:
+        super().__init__()
+        self.model, self.padding = module, padding
+
+    def forward(self, tokens: Tensor) -> Any:
+        return self.model(tokens, attention_mask=(tokens != self.padding).long())
+
+
+def add_attention_mask(module: nn.Module, padding: int) -> nn.Module:
+    """Return a module that takes only token ids. It is the given one, unless that has an `attention_mask` argument."""
+    return Masked(module, padding) if "attention_mask" in inspect.signature(module.forward).parameters else module
+
+
+def count_channels(module: nn.Module) -> int | None:
+    """Return the number of input channels of a module's first convolution, if it has any."""
+    return next((layer.in_channels for layer in module.modules() if isinstance(layer, nn.Conv2d)), None)
 
 
 def convert_module(module: nn.Module, architecture: OpenArchitecture) -> Conversion:

@@ -31,7 +31,8 @@ class Table:
 
     Numbers and dates (days since 2000-01-01 UTC) are float64 with NaN for missing values. Texts are object arrays with
     None for missing values. Images and vectors are arrays with more dimensions. `decimal` is the file's decimal mark,
-    and `dates` maps each date column to the order of its fields ("ymd", "dmy" or "mdy"), or to "unix".
+    and `dates` maps each date column to the order of its fields ("ymd", "dmy" or "mdy"), or to "unix". `text` names the
+    only input column, if it holds sentences.
     """
 
     columns: Mapping[str, NDArray[Any]]
@@ -39,6 +40,7 @@ class Table:
     notes: Mapping[str, str] = field(default_factory=dict)
     decimal: str = "."
     dates: Mapping[str, str] = field(default_factory=dict)
+    text: str | None = None
 
 
 @dataclass(frozen=True)

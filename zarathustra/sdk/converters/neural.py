@@ -1,0 +1,79 @@
+"""Converts an ONNX model or a torch module, and connects it to a project's columns, pixels or tokens."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+from zarathustra.formats.open_architecture import OpenArchitecture
+from zarathustra.formats.preprocessing import ImagePreprocessing, Preprocessing, SentencePreprocessing
+from zarathustra.sdk.converters.builder import Array
+from zarathustra.sdk.converters.encoders import find_labels, is_transformers_model, validate_encoder
+from zarathustra.sdk.converters.loading import OnnxFile, require_library
+
+if TYPE_CHECKING:
+    from zarathustra.sdk.converters.onnx.conversion import Conversion
+
+
+def is_module(model: Any) -> bool:
+    """Return whether a model is a torch module, without importing torch."""
+    return any(base.__module__ == "torch.nn.modules.module" for base in type(model).__mro__)
+
+
+def import_torch_converter() -> Any:
+    """Return the module `torch_modules`. Raises Invalid(BAD_SETTING) if torch's exporter is not installed."""
+    require_library("onnxscript", source="onnx onnxscript")  # torch's exporter needs it, and onnx
+    from zarathustra.sdk.converters.onnx import torch_modules
+
+    return torch_modules
+
+
+def convert_network(
+    model: Any,
+    architecture: OpenArchitecture,
+    preprocessing: Preprocessing | None,
+    rows: Sequence[Array],
+    targets: Array | None,
+    notes: list[str],
+) -> "Conversion":
+    """Convert an OnnxFile or a torch module. `rows` and `targets` are real ones, if any. Warnings go to `notes`."""
+    is_single = len(architecture.inputs) == 1
+    if isinstance(preprocessing, ImagePreprocessing) and preprocessing.is_raw and is_single:
+        if architecture.inputs[0].shape == preprocessing.shape:
+            return _convert_for_photos(model, architecture, rows, targets, notes)
+    elif isinstance(preprocessing, SentencePreprocessing) and is_single and is_module(model):
+        return _convert_for_sentences(model, architecture, preprocessing)
+    return _convert(model, architecture, preprocessing)
+
+
+def _convert(model: Any, architecture: OpenArchitecture, preprocessing: Preprocessing | None = None) -> "Conversion":
+    if isinstance(model, OnnxFile):
+        from zarathustra.sdk.converters.onnx import convert_onnx
+
+        return convert_onnx(model.source, architecture, preprocessing)
+    found: Conversion = import_torch_converter().convert_module(model, architecture)
+    return found
+
+
+def _convert_for_sentences(
+    module: Any, architecture: OpenArchitecture, sentences: SentencePreprocessing
+) -> "Conversion":
+    if is_encoder := is_transformers_model(module):
+        validate_encoder(module, sentences)
+    found = _convert(import_torch_converter().add_attention_mask(module, sentences.padding), architecture)
+    return replace(found, classes=find_labels(module, sentences)) if is_encoder else found
+
+
+def _convert_for_photos(
+    model: Any, architecture: OpenArchitecture, rows: Sequence[Array], targets: Array | None, notes: list[str]
+) -> "Conversion":
+    (item,) = architecture.inputs
+    channels = item.shape[0]
+    if channels == 1 and is_module(model) and import_torch_converter().count_channels(model) == 3:
+        channels = 3  # a pretrained model gets a grey image in each colour
+    found = _convert(model, replace(architecture, inputs=(replace(item, shape=(channels, *item.shape[1:])),)))
+    from zarathustra.sdk.converters.onnx import pixels
+
+    scaling = pixels.find_usual_scaling(model)
+    if rows and targets is not None and targets.size == len(rows[0]):
+        scaling = pixels.choose_scaling(found, scaling, channels, rows[0], targets, notes)
+    return pixels.scale_pixels(found, item, scaling, channels)

@@ -1,0 +1,93 @@
+"""Puts the scaling that a vision model expects in front of it, for a project whose pixels are bytes.
+
+No file or module says reliably how it was trained. So a model gets what is usual for its library, unless the project's
+labels show that it is clearly more accurate with another common scaling.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any, Final
+
+import numpy as np
+
+from zarathustra.formats.nodes import Input
+from zarathustra.sdk.converters.arithmetic import affine
+from zarathustra.sdk.converters.builder import Array, declare_input, replace_input
+from zarathustra.sdk.converters.onnx.conversion import Conversion, Run
+from zarathustra.sdk.converters.shaping import broadcast
+
+CHOICE_ROWS: Final = 256
+CLEAR_LEAD: Final = 3  # standard deviations, in a sign test on the rows that only one of two scalings gets right
+
+
+@dataclass(frozen=True)
+class Scaling:
+    """The input `(pixel / 255 − mean) / std`, with a mean and a standard deviation for each channel or for all."""
+
+    name: str
+    mean: tuple[float, ...] = (0.0,)
+    std: tuple[float, ...] = (1.0,)
+
+    def to_affine(self, channels: int) -> tuple[Array, Array]:
+        """Return the scale and the shift of a byte, shaped to broadcast over an image."""
+        mean, std = (
+            np.reshape(one if len(one) == channels else np.mean(one), (-1, 1, 1)) for one in (self.mean, self.std)
+        )
+        return 1 / (255 * std), -mean / std
+
+
+UNIT: Final = Scaling("from 0 to 1")
+IMAGENET: Final = Scaling("with ImageNet's normalization", (0.485, 0.456, 0.406), (0.229, 0.224, 0.225))
+COMMON: Final = (UNIT, IMAGENET, Scaling("from −1 to 1", (0.5,), (0.5,)), Scaling("from 0 to 255", std=(1 / 255,)))
+
+
+def find_usual_scaling(model: Any) -> Scaling:
+    """Return the normalization of a timm or torchvision model, and pixels from 0 to 1 for any other."""
+    config = getattr(model, "pretrained_cfg", None)
+    if isinstance(config, dict) and config.get("mean") and config.get("std"):
+        return Scaling("with the normalization of its pretrained_cfg", tuple(config["mean"]), tuple(config["std"]))
+    is_torchvision = any(base.__module__.startswith("torchvision.models.") for base in type(model).__mro__)
+    return IMAGENET if is_torchvision else UNIT
+
+
+def choose_scaling(
+    found: Conversion, usual: Scaling, channels: int, images: Array, targets: Array, notes: list[str]
+) -> Scaling:
+    """Return the usual scaling, or one that classifies these images clearly better. That one is added to `notes`."""
+    rows = np.random.default_rng(0).permutation(len(images))[:CHOICE_ROWS]
+    check = partial(_find_correct_rows, found, channels, images[rows], targets[rows].reshape(len(rows)))
+    is_right = check(usual)
+    if (~is_right).sum() <= CLEAR_LEAD**2:  # too few mistakes for any lead to be clear
+        return usual
+    others = {one: check(one) for one in COMMON if (one.mean, one.std) != (usual.mean, usual.std)}
+    best = max(others, key=lambda one: others[one].sum())
+    wins, losses = (others[best] & ~is_right).sum(), (is_right & ~others[best]).sum()
+    if wins - losses <= CLEAR_LEAD * np.sqrt(wins + losses):
+        return usual
+    notes.append(
+        f"the model gets pixels {best.name}, on which its accuracy is {others[best].mean():.0%}, and not pixels "
+        f"{usual.name} ({is_right.mean():.0%}). If it needs yet another scaling, make that its first layer"
+    )
+    return best
+
+
+def scale_pixels(found: Conversion, item: Input, scaling: Scaling, channels: int) -> Conversion:
+    """Return a conversion that takes the project's bytes. The model takes `channels` channels with this scaling."""
+    pixels = affine(broadcast(declare_input(item), (channels, *item.shape[1:])), *scaling.to_affine(channels))
+    outputs = [replace_input(output, pixels) for output in found.outputs]
+    return replace(found, outputs=outputs, run=partial(_run_scaled, found.run, scaling, channels))
+
+
+def _run_scaled(run: Run, scaling: Scaling, channels: int, batches: Sequence[Array]) -> list[Array]:
+    (images,), (scale, shift) = batches, scaling.to_affine(channels)
+    return run([(np.broadcast_to(images, (len(images), channels, *images.shape[2:])) * scale + shift).astype("f4")])
+
+
+def _find_correct_rows(found: Conversion, channels: int, images: Array, targets: Array, scaling: Scaling) -> Array:
+    try:
+        outputs = _run_scaled(found.run, scaling, channels, [images])[0].reshape(len(images), -1)
+    except Exception:  # noqa: BLE001  the self-check reports a model that fails with the chosen scaling
+        return np.zeros(len(images), bool)
+    classes = outputs.argmax(axis=1) if outputs.shape[1] > 1 else outputs[:, 0] > 0.5 * found.is_probabilities
+    return np.asarray(classes == targets)

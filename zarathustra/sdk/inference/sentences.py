@@ -1,0 +1,41 @@
+"""Reads the sentences to predict: from strings, a table, a file with one on each line, or a folder of text files."""
+
+import os
+import re
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, Final
+
+from zarathustra.formats.preprocessing import Columns, SentencePreprocessing
+from zarathustra.sdk.datasets.sources import is_image_folder, load_rows
+from zarathustra.sdk.datasets.tables.table import fold_name
+from zarathustra.sdk.datasets.text_files import load_lines, load_text_files, read_text_file
+from zarathustra.sdk.datasets.tokens import is_text_file
+
+_FILE_NAME: Final = re.compile(r"(?i).*\.(csv|tsv|txt|jsonl?|parquet|feather|xlsx?|ods|gz|zip)")
+
+
+def read_sentences(sentences: SentencePreprocessing, source: Any) -> tuple[Columns, Sequence[str]]:
+    """Return the texts as the only column, and the names of their files if each has its own.
+
+    A single string is a sentence, unless it names a file or ends like a table's name. Raises Invalid.
+    """
+    name = sentences.name
+    if isinstance(source, str) and not os.path.exists(source) and not _FILE_NAME.fullmatch(source):
+        source = [source]
+    if isinstance(source, str | os.PathLike):
+        source = Path(source)
+        if is_image_folder(source):
+            texts, files = load_text_files(source)
+            return {name: texts}, files
+        if is_text_file(source) and not _has_header(source, name):
+            return {name: load_lines(source)}, ()
+    elif isinstance(source, list | tuple) or getattr(source, "ndim", None) == 1:  # also an array or a pandas Series
+        source = {name: [None if text is None or text != text else str(text) for text in source]}  # noqa: PLR0124  (NaN)
+    return load_rows(source, {name: "text"}), ()
+
+
+def _has_header(path: Path, column: str) -> bool:
+    """Return whether a .txt file is a table, as spreadsheets save one: its first line then names the column."""
+    first = read_text_file(path, {}).lstrip().splitlines()[:1]
+    return any(fold_name(cell.strip('"')) == fold_name(column) for line in first for cell in line.split("\t"))

@@ -12,6 +12,7 @@ from services.indexer.settings import Settings as IndexerSettings
 from services.notifier.settings import Settings as NotifierSettings
 from services.performer.settings import Settings as PerformerSettings
 from services.portal.settings import Settings as PortalSettings
+from services.relayer.settings import Settings as RelayerSettings
 from services.signer.settings import Settings as SignerSettings
 from services.store.settings import Settings as StoreSettings
 from services.validator.settings import Settings as ValidatorSettings
@@ -32,6 +33,7 @@ SERVICES: Mapping[str, Any] = {
     "store": StoreSettings,
     "portal": PortalSettings,
     "gateway": GatewaySettings,
+    "relayer": RelayerSettings,
 }
 
 # The name on the page of each type that `zarathustra.runtime.settings` can parse.

@@ -73,6 +73,11 @@ class TokenContract:
         return (await self._sender.send(Transaction(self._contract.address, data))).receipt
 
 
+def build_approval(token: Address, spender: Address, amount: Wei) -> Transaction:
+    """Build the transaction that sets the sender's ERC-20 allowance for `spender`."""
+    return Transaction(token, encode_call(_ABI, "approve", spender, amount))
+
+
 async def fetch_token_balance(rpc: Rpc, token: Address, account: Address) -> Wei:
     """Return an account's ERC-20 balance, in the token's smallest unit."""
     return await _fetch_amount(rpc, ViewCall(Contract(_ABI, token), "balanceOf", (account,)))

@@ -6,7 +6,7 @@ resolution, redirects are not followed, and every request has a deadline.
 """
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
@@ -16,6 +16,7 @@ from yarl import URL
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.core.ssrf import IpNetwork
 from zarathustra.core.types import Cid, ProjectId
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.runtime.web.connector import build_guarded_connector
@@ -41,6 +42,7 @@ class UploadService:
     project_id: ProjectId
     may_be_local: bool
     answer_seconds: float = ANSWER_SECONDS
+    networks: Sequence[IpNetwork] = ()  # private address ranges that are allowed too
 
     async def probe(self, length: int) -> None:
         """Check that the service, and any proxy in front of it, would accept a file of `length` bytes now."""
@@ -59,7 +61,7 @@ class UploadService:
         with suppress(aiohttp.ClientError, TimeoutError, ValueError):
             async with (
                 aiohttp.ClientSession(
-                    connector=build_guarded_connector(may_be_local=self.may_be_local),
+                    connector=build_guarded_connector(may_be_local=self.may_be_local, networks=self.networks),
                     timeout=aiohttp.ClientTimeout(total=min(KNOCK_SECONDS, self.answer_seconds)),
                 ) as session,
                 session.post(
@@ -104,7 +106,7 @@ class UploadService:
 
     async def _request(self, method: str, *path: str, body: bytes = b"", query: str = "") -> dict[str, Any]:
         timeout = aiohttp.ClientTimeout(total=self.answer_seconds + len(body) / BYTES_PER_SECOND)
-        connector = build_guarded_connector(may_be_local=self.may_be_local)
+        connector = build_guarded_connector(may_be_local=self.may_be_local, networks=self.networks)
         try:
             url = self._build_url(*path).with_query(query)
             async with (

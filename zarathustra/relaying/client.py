@@ -34,6 +34,7 @@ from zarathustra.relaying.responses import (
     Offer,
     Placement,
     Ranking,
+    RankingRow,
     RelayerInfo,
     Subscribed,
 )
@@ -95,9 +96,14 @@ class RelayerClient:
         return replace(board, rows=tuple(replace(row, name=_clean(row.name, MAX_NAME)) for row in board.rows))
 
     async def fetch_ranking(self, project_id: ProjectId) -> Ranking:
-        """Return the final ranking. Raises Invalid(WRONG_PHASE) before the test set is released."""
+        """Return the final ranking, without any forged link to code. Raises Invalid(WRONG_PHASE) before the release."""
         ranking = await self.call(Ranking, "GET", f"projects/{project_id}/ranking")
-        return replace(ranking, rows=tuple(replace(row, name=_clean(row.name, MAX_NAME)) for row in ranking.rows))
+        digests = await self.fetch_digests()
+        rows = (
+            replace(row, name=_clean(row.name, MAX_NAME), code=_verify_code(digests, project_id, row))
+            for row in ranking.rows
+        )
+        return replace(ranking, rows=tuple(rows))
 
     async def fetch_names(self) -> dict[Address, str]:
         """Return the display names, without any that is malformed or that its account did not sign."""
@@ -228,6 +234,13 @@ class RelayedAccount:
         request = messages.ScoreRequest(self.account, commitment, score, signature)
         await self.client.request("POST", f"projects/{project_id}/scores", body=encode(request).encode())
 
+    async def set_code_url(self, project_id: ProjectId, url: str) -> None:
+        """Link the account's row in the final ranking to its source code, at an `https://` or `ipfs://` URL."""
+        messages.validate_code_url(url)
+        now = int(time.time())
+        request = messages.CodeRequest(self.account, url, now, self.sign(self.digests.code(project_id, url, now)))
+        await self.client.request("POST", f"projects/{project_id}/code", body=encode(request).encode())
+
     async def withdraw(self, project_id: ProjectId, to: Address, *, now: int) -> None:
         """Have the prize sent to `to`, now or as soon as it is paid. `now` is the chain's time.
 
@@ -262,6 +275,17 @@ def is_genuine_name(digests: Digests, request: messages.NameRequest) -> bool:
     except Invalid:
         return False
     return True
+
+
+def _verify_code(digests: Digests, project_id: ProjectId, row: RankingRow) -> messages.CodeRequest | None:
+    if row.code is None:
+        return None
+    try:
+        messages.validate_code_url(row.code.url)
+        require_signer(row.account, digests.code(project_id, row.code.url, row.code.time), row.code.signature)
+    except Invalid:
+        return None
+    return row.code
 
 
 def _clean_entry(entry: Entry) -> Entry:

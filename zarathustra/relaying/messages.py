@@ -16,16 +16,19 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Cid, Digest, EcdsaSignature, Micro, ProjectId
+from zarathustra.formats.metadata import expect_address
 from zarathustra.signing.ecdsa import recover_address
 
 REGISTRATION_TYPE: Final = "Registration(uint256 projectId,bytes32 commitment)"
 PREDICTIONS_TYPE: Final = "Predictions(uint256 projectId,bytes32 fileHash)"
 SCORE_TYPE: Final = "TestScore(uint256 projectId,bytes32 commitment,int64 score)"
+CODE_TYPE: Final = "CodeLink(uint256 projectId,string url,uint40 time)"
 NAME_TYPE: Final = "DisplayName(string name,uint40 time)"
 SUBSCRIPTION_TYPE: Final = "Subscription(string target,uint40 time)"
 
 MESSAGE_HEADER: Final = "X-Signed-Message"  # carries the JSON of a request whose body is a file
 MAX_NAME: Final = 32  # characters
+MAX_CODE_URL: Final = 300
 
 
 @dataclass(frozen=True)
@@ -64,6 +67,16 @@ class ScoreRequest:
     account: Address
     commitment: bytes
     score: Micro
+    signature: EcdsaSignature
+
+
+@dataclass(frozen=True)
+class CodeRequest:
+    """Links an entrant's row in the final ranking to its source code. The latest Unix `time` counts."""
+
+    account: Address
+    url: str
+    time: int
     signature: EcdsaSignature
 
 
@@ -114,6 +127,9 @@ class Digests:
     def score(self, project_id: ProjectId, commitment: bytes, score: Micro) -> Digest:
         return self._for_relayer(SCORE_TYPE, project_id, commitment, score)
 
+    def code(self, project_id: ProjectId, url: str, time: int) -> Digest:
+        return self._for_relayer(CODE_TYPE, project_id, keccak(url.encode()), time)
+
     def name(self, name: str, time: int) -> Digest:
         return self._for_relayer(NAME_TYPE, keccak(name.encode()), time)
 
@@ -142,6 +158,13 @@ def require_signer(account: Address, digest: Digest, signature: EcdsaSignature) 
     """Raise Invalid(BAD_SIGNATURE) unless `account` signed the digest."""
     if recover_address(digest, signature) != account:
         raise Invalid(Reason.BAD_SIGNATURE, "the account did not sign this message for this relayer and network")
+
+
+def validate_code_url(url: str) -> None:
+    """Raise Invalid unless a URL is safe to print and to link to."""
+    if len(url) > MAX_CODE_URL:
+        raise Invalid(Reason.BAD_ARGUMENT, f"the URL of the code has more than {MAX_CODE_URL} characters")
+    expect_address(url, ("https", "ipfs"))
 
 
 def validate_name(name: str) -> None:

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from zarathustra.core.types import Address, EcdsaSignature, Micro, ProjectId
-from zarathustra.relaying.messages import NameRequest
+from zarathustra.relaying.messages import CodeRequest, NameRequest
 
 
 @dataclass(frozen=True)
@@ -127,6 +127,7 @@ class RankingRow:
     is_winner: bool
     public_place: int | None
     move: int | None
+    code: CodeRequest | None = None  # the signed link to the entrant's source code
 
 
 @dataclass(frozen=True)

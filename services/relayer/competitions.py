@@ -1,0 +1,122 @@
+"""Reads competitions and their files for the relayer. Methods raise Retry if no node responds."""
+
+import asyncio
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from services.relayer.policy import Terms, decline
+from zarathustra.chain.calls import ViewCall, fetch_head, fetch_view, fetch_views
+from zarathustra.chain.holdout import HoldoutReader, require_holdout
+from zarathustra.chain.market import MarketReader
+from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.port import Deployment
+from zarathustra.core.bounded_dict import BoundedDict
+from zarathustra.core.competition import Competition, Phase
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.project import Project, ProjectParams
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address, BlockHash, BlockNumber, Cid, Micro, ProjectId, SubmissionIndex, Wei
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
+from zarathustra.store.port import ArtefactReader
+
+MAX_CACHED: Final = 256  # anybody can create projects, and ask for them
+DOCUMENT_SECONDS: Final = 20.0  # an owner can name files that nobody serves
+
+
+@dataclass(frozen=True)
+class Snapshot:
+    """A competition at one block. `now` is that block's Unix time."""
+
+    project_id: ProjectId
+    project: Project
+    competition: Competition
+    block: BlockNumber
+    block_hash: BlockHash
+    now: int
+
+    @property
+    def params(self) -> ProjectParams:
+        return self.project.params
+
+    @property
+    def phase(self) -> Phase:
+        return self.competition.phase
+
+
+class Competitions:
+    """The relayer's view of the chain. A competition is read once per block, however many requests it gets."""
+
+    def __init__(self, rpc: Rpc, deployment: Deployment, artefacts: ArtefactReader, terms: Terms) -> None:
+        self.deployment = deployment
+        self.artefacts = artefacts
+        self.terms = terms
+        self.holdout = HoldoutReader(rpc, deployment)
+        self.market = MarketReader(rpc, deployment)
+        self._rpc = rpc
+        self._snapshots = BoundedDict[ProjectId, Snapshot](MAX_CACHED)
+        self._documents = BoundedDict[tuple[Cid, int], bytes](MAX_CACHED)
+
+    async def fetch(self, project_id: ProjectId) -> Snapshot:
+        """Return a competition at the latest block. Raises Invalid(NOT_FOUND) if the project is not one."""
+        head, known = await fetch_head(self._rpc), self._snapshots.get(project_id)
+        if known is not None and known.block_hash == head.block_hash:
+            return known
+        competition = await self.holdout.fetch_competition(project_id)
+        if competition.phase is Phase.NONE:
+            raise Invalid(Reason.NOT_FOUND, f"project {project_id} is not a competition")
+        project = await self.market.fetch_project(project_id)
+        snapshot = Snapshot(project_id, project, competition, head.number, head.block_hash, head.timestamp_s)
+        self._snapshots[project_id] = snapshot
+        return snapshot
+
+    def require_served(self, snapshot: Snapshot) -> None:
+        """Raise Invalid(RELAYER_DECLINED) unless the relayer's terms cover a competition."""
+        if objection := self.terms.find_objection(snapshot.project, snapshot.competition):
+            raise decline(objection)
+
+    async def fetch_definition(self, snapshot: Snapshot) -> tuple[bytes, bytes]:
+        """Return a project's architecture and evaluator files."""
+        return (
+            await self.fetch_document(snapshot.params.architecture_cid, MAX_ARCHITECTURE_BYTES),
+            await self.fetch_document(snapshot.params.evaluator_cid, MAX_EVALUATOR_BYTES),
+        )
+
+    async def fetch_document(self, cid: Cid, max_bytes: int) -> bytes:
+        """Download a small file of a project, once."""
+        content = self._documents.get((cid, max_bytes))
+        if content is None:
+            try:
+                async with asyncio.timeout(DOCUMENT_SECONDS):
+                    content = self._documents[cid, max_bytes] = await self.artefacts.fetch(cid, max_bytes=max_bytes)
+            except TimeoutError as error:
+                raise Retry(Reason.UNAVAILABLE, "a file of the project is not available", cid=cid) from error
+        return content
+
+    async def fetch_registered(self, snapshot: Snapshot, entries: Sequence[tuple[Address, bytes]]) -> list[bool]:
+        """Return whether each pair of an author and a commitment is registered, in one round trip."""
+        holdout = require_holdout(self.deployment, snapshot.project_id)
+        views = [ViewCall(holdout, "entryOf", (snapshot.project_id, *entry)) for entry in entries]
+        answers = await fetch_views(self._rpc, snapshot.block_hash, views)
+        return [view.parse(answer)[0] != 0 for view, answer in zip(views, answers, strict=True)]
+
+    async def fetch_baseline_score(self, snapshot: Snapshot) -> Micro:
+        """Return the baseline's score that operators certified in their check of the test set."""
+        check = SubmissionIndex(snapshot.competition.details.checks)
+        return (await self.market.fetch_submission(snapshot.project_id, check)).champion_score
+
+    async def fetch_winner(self, snapshot: Snapshot) -> Address | None:
+        if snapshot.phase is not Phase.WON:
+            return None
+        return (await self.holdout.fetch_claim(snapshot.project_id, snapshot.competition.best)).author
+
+    async def fetch_withdrawal_nonce(self, snapshot: Snapshot, account: Address) -> int:
+        return await self._fetch_number(snapshot, "nonceOf", account)
+
+    async def fetch_credit(self, snapshot: Snapshot, account: Address) -> Wei:
+        """Return an account's credit in a competition's own market and token."""
+        return Wei(await self._fetch_number(snapshot, "creditOf", account, snapshot.params.token))
+
+    async def _fetch_number(self, snapshot: Snapshot, function: str, *arguments: object) -> int:
+        view = ViewCall(self.deployment.get_market(snapshot.project_id), function, arguments)
+        return int(view.parse(await fetch_view(self._rpc, view))[0])

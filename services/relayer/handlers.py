@@ -1,0 +1,313 @@
+"""The relayer's HTTP routes. `zarathustra.relaying` has their requests, responses and client."""
+
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
+from dataclasses import asdict
+from functools import partial
+from tempfile import SpooledTemporaryFile
+from typing import Final, TypeVar
+
+from aiohttp import web
+from aiohttp.typedefs import Handler, Middleware
+
+from services.relayer.competitions import Snapshot
+from services.relayer.relayer import Relayer
+from zarathustra.core.bounded_dict import BoundedDict
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.project import MAX_PROJECT
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address, ProjectId
+from zarathustra.relaying import messages
+from zarathustra.relaying.codec import decode, encode, parse_hex
+from zarathustra.relaying.responses import AccountStatus, Offer, RelayerInfo
+from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
+from zarathustra.runtime.web.body import find_status, iter_body, read_within
+from zarathustra.runtime.web.problems import PROBLEM_TYPE, describe_problem, describe_routing_error, list_allowed
+from zarathustra.store.blocks import translate_disk_full_errors
+
+T = TypeVar("T")
+
+API: Final = "/v1/"
+BODY_SECONDS: Final = 10.0
+BYTES_PER_SECOND: Final = 1 << 17  # 1 Mbit/s, to allow for home connections
+PIECE_BYTES: Final = 1 << 18
+SMALL_BYTES: Final = 2 << 20  # larger bodies wait on disk, and only one of them is in memory at a time
+# These stop slow clients from filling the memory and the disk.
+MAX_TRANSFERS: Final = 64
+MAX_TRANSFERS_OF_CLIENT: Final = 4
+BYTES_PER_CLIENT: Final = 4 << 30  # an hour
+MAX_CACHED: Final = 32  # encoded leaderboards
+CORS: Final = {
+    "Access-Control-Allow-Origin": "*",  # there are no cookies or logins
+    "Access-Control-Allow-Methods": "GET, POST, PUT",
+    "Access-Control-Allow-Headers": f"Content-Type, {messages.MESSAGE_HEADER}",
+    "Access-Control-Max-Age": "86400",
+    "X-Content-Type-Options": "nosniff",
+}
+# Mail scanners open links, so only a POST from this page changes a subscription.
+SUBSCRIPTION_FORM: Final = """<form method="post"><p>Reminders and results of your competitions, by e-mail:</p>
+<button name="action" value="confirm">Send them to me</button>
+<button name="action" value="stop">Stop</button></form>"""
+
+
+class Api:
+    """The request handlers."""
+
+    def __init__(self, relayer: Relayer) -> None:
+        self._relayer = relayer
+        self._context = relayer.context
+        self._transfers = asyncio.Semaphore(MAX_TRANSFERS)
+        self._client_transfers = ConcurrencyLimiter(MAX_TRANSFERS_OF_CLIENT)
+        self._client_bytes = RateLimiter(BYTES_PER_CLIENT, window_seconds=3_600)
+        self._small, self._large = asyncio.Semaphore(4), asyncio.Semaphore(1)
+        self._cache = BoundedDict[tuple[str, int], tuple[object, str]](MAX_CACHED)
+
+    def build_routes(self) -> list[web.RouteDef]:
+        project = "/v1/projects/{project}"
+        return [
+            web.get("/v1/relayer", self.on_info),
+            web.get("/v1/names", self.on_names),
+            web.post("/v1/names", self.on_name),
+            web.post("/v1/subscriptions", self.on_subscription),
+            web.get("/v1/subscriptions/{token}", self.on_subscription_page),
+            web.post("/v1/subscriptions/{token}", self.on_confirmation),
+            web.get(project, self.on_offer),
+            web.post(f"{project}/entries", self.on_registration),
+            web.get(f"{project}/accounts/{{account}}", self.on_status),
+            web.put(f"{project}/labels", self.on_labels),
+            web.get(f"{project}/labels", self.on_download),
+            web.post(f"{project}/predictions", self.on_predictions),
+            web.get(f"{project}/predictions/{{account}}", self.on_download),
+            web.get(f"{project}/leaderboard", self.on_board),
+            web.post(f"{project}/claims", self.on_claim),
+            web.post(f"{project}/scores", self.on_score),
+            web.post(f"{project}/code", self.on_code),
+            web.get(f"{project}/ranking", self.on_ranking),
+            web.post(f"{project}/withdrawals", self.on_withdrawal),
+        ]
+
+    async def on_info(self, _request: web.Request) -> web.Response:
+        context = self._context
+        projects = tuple(row[0] for row in context.database.read("SELECT project FROM competitions ORDER BY project"))
+        has_email = self._relayer.subscriptions.has_email
+        return _respond(RelayerInfo(context.wallet.address, context.chain.deployment.chain_id, has_email, projects))
+
+    async def on_offer(self, request: web.Request) -> web.Response:
+        snapshot, relayer = await self._fetch(request), self._relayer
+        no_entries = relayer.registrations.find_objection(snapshot, await self._context.wallet.fetch_funds())
+        no_bonds, has_board = (
+            relayer.models.find_objection(snapshot),
+            relayer.leaderboards.count_rows(snapshot.project_id) > 0,
+        )
+        return _respond(Offer(not no_entries, not no_bonds, has_board, no_bonds or no_entries))
+
+    async def on_registration(self, request: web.Request) -> web.Response:
+        message = await _read_json(messages.RegistrationRequest, request)
+        return _respond(
+            await self._relayer.registrations.accept(await self._fetch(request), message, self._name(request))
+        )
+
+    async def on_status(self, request: web.Request) -> web.Response:
+        account, snapshot = _parse_account(request), await self._fetch(request)
+        if not snapshot.competition.has_check:
+            self._context.chain.require_served(snapshot)
+        entries = await self._relayer.models.list_entries(snapshot, account)
+        nonce = await self._context.chain.fetch_withdrawal_nonce(snapshot, account)
+        withdrawal = self._relayer.withdrawals.get_state(snapshot.project_id, account)
+        return _respond(AccountStatus(entries, snapshot.params.token, nonce, *withdrawal))
+
+    async def on_labels(self, request: web.Request) -> web.Response:
+        await self._relayer.leaderboards.put_labels(await self._fetch(request), partial(self._receive, request))
+        return _respond({})
+
+    async def on_predictions(self, request: web.Request) -> web.Response:
+        message, receive = _read_header(messages.PredictionsRequest, request), partial(self._receive, request)
+        return _respond(
+            await self._relayer.leaderboards.accept(await self._fetch(request), message, receive, self._name(request))
+        )
+
+    async def on_download(self, request: web.Request) -> web.StreamResponse:
+        account = _parse_account(request) if "account" in request.match_info else None
+        snapshot = await self._fetch(request)
+        async with self._hold_transfer(request):
+            content = self._relayer.leaderboards.read_published(snapshot, account)
+            self._client_bytes.take(self._name(request), len(content))
+            response = web.StreamResponse(headers={**CORS, "Content-Length": str(len(content))})
+            await response.prepare(request)
+            try:
+                async with asyncio.timeout(BODY_SECONDS + len(content) / BYTES_PER_SECOND):
+                    await response.write_eof(content)
+            except (TimeoutError, ConnectionError):
+                if request.transport is not None:
+                    request.transport.abort()
+        return response
+
+    async def on_board(self, request: web.Request) -> web.Response:
+        async def build(snapshot: Snapshot) -> object:
+            return self._relayer.leaderboards.get_board(snapshot)
+
+        return await self._respond_cached("board", await self._fetch(request), build)
+
+    async def on_ranking(self, request: web.Request) -> web.Response:
+        return await self._respond_cached("ranking", await self._fetch(request), self._relayer.rankings.fetch_ranking)
+
+    async def on_claim(self, request: web.Request) -> web.Response:
+        message, receive = _read_header(messages.ClaimRequest, request), partial(self._receive, request)
+        return _respond(
+            await self._relayer.models.accept(await self._fetch(request), message, receive, self._name(request))
+        )
+
+    async def on_score(self, request: web.Request) -> web.Response:
+        message = await _read_json(messages.ScoreRequest, request)
+        await self._relayer.rankings.accept(await self._fetch(request), message, self._name(request))
+        return _respond({})
+
+    async def on_code(self, request: web.Request) -> web.Response:
+        message = await _read_json(messages.CodeRequest, request)
+        await self._relayer.rankings.accept_code(await self._fetch(request), message, self._name(request))
+        return _respond({})
+
+    async def on_withdrawal(self, request: web.Request) -> web.Response:
+        message = await _read_json(messages.WithdrawalRequest, request)
+        await self._relayer.withdrawals.accept(await self._fetch(request), message)
+        return _respond({})
+
+    async def on_names(self, _request: web.Request) -> web.Response:
+        version, known = self._context.database.changes, self._cache.get(("names", 0))
+        if known is None or known[0] != version:
+            known = self._cache["names", 0] = version, encode(self._relayer.names.list_names())
+        return web.json_response(text=known[1])
+
+    async def on_name(self, request: web.Request) -> web.Response:
+        self._relayer.names.accept(await _read_json(messages.NameRequest, request), self._name(request))
+        return _respond({})
+
+    async def on_subscription(self, request: web.Request) -> web.Response:
+        message = await _read_json(messages.SubscriptionRequest, request)
+        return _respond(self._relayer.subscriptions.accept(message, self._name(request)))
+
+    async def on_subscription_page(self, _request: web.Request) -> web.Response:
+        return _show_page(SUBSCRIPTION_FORM)
+
+    async def on_confirmation(self, request: web.Request) -> web.Response:
+        is_confirmed = await read_within(BODY_SECONDS, request.read) == b"action=confirm"
+        self._relayer.subscriptions.set_confirmed(request.match_info["token"], is_confirmed=is_confirmed)
+        return _show_page("<p>Your address is confirmed.</p>" if is_confirmed else "<p>Your address is deleted.</p>")
+
+    def _name(self, request: web.Request) -> str:
+        return name_client(request, self._context.settings.client_address_header)
+
+    async def _fetch(self, request: web.Request) -> Snapshot:
+        text = request.match_info["project"]
+        if not (text.isascii() and text.isdigit() and len(text) <= len(str(MAX_PROJECT))):
+            raise Invalid(Reason.NOT_FOUND, "the project id must be a number")
+        return await self._context.chain.fetch(ProjectId(int(text)))
+
+    async def _respond_cached(
+        self, name: str, snapshot: Snapshot, build: Callable[[Snapshot], Awaitable[object]]
+    ) -> web.Response:
+        """Build a response again only if the chain or the database has changed."""
+        key, version = (name, snapshot.project_id), (snapshot.block_hash, self._context.database.changes)
+        known = self._cache.get(key)
+        if known is None or known[0] != version:
+            known = self._cache[key] = version, encode(await build(snapshot))
+        return web.json_response(text=known[1])
+
+    @asynccontextmanager
+    async def _hold_transfer(self, request: web.Request) -> AsyncIterator[None]:
+        if self._transfers.locked():
+            raise Retry(Reason.TOO_MANY_REQUESTS, "too many transfers are in progress")
+        with self._client_transfers.hold(self._name(request)):
+            async with self._transfers:
+                yield
+
+    @asynccontextmanager
+    async def _receive(self, request: web.Request, max_bytes: int) -> AsyncIterator[bytes]:
+        """Read a body of at most `max_bytes`. The limit applies after any decompression."""
+        too_large = Invalid(Reason.OVERSIZE, f"the file is larger than this competition allows: {max_bytes:,} bytes")
+        if (request.content_length or 0) > max_bytes:
+            raise too_large
+        async with self._hold_transfer(request):
+            with (
+                translate_disk_full_errors(),
+                SpooledTemporaryFile(SMALL_BYTES, dir=str(self._context.settings.data_dir)) as file,
+            ):
+                async for piece in iter_body(
+                    lambda: request.content.read(PIECE_BYTES), bytes_per_second=BYTES_PER_SECOND
+                ):
+                    self._client_bytes.take(self._name(request), len(piece))
+                    if file.write(piece) and file.tell() > max_bytes:
+                        raise too_large
+                async with self._small if file.tell() <= SMALL_BYTES else self._large:
+                    file.seek(0)
+                    yield file.read()
+
+
+def build_middleware(relayer: Relayer) -> Middleware:
+    """Build the middleware that limits the request rate, turns errors into RFC 9457 responses, and allows CORS."""
+    settings = relayer.context.settings
+    refusals = relayer.context.runtime.metrics.counter("refused_requests", "Rejected requests", ["reason"])
+    requests = RateLimiter(settings.requests_per_minute)
+
+    @web.middleware
+    async def guard(request: web.Request, handler: Handler) -> web.StreamResponse:
+        if not request.path.startswith(API):
+            return await handler(request)
+        try:
+            requests.take(name_client(request, settings.client_address_header))
+            response = web.Response(status=204) if request.method == "OPTIONS" else await handler(request)
+        except (Invalid, Retry) as error:
+            refusals.labels(reason=error.reason.code).inc()
+            problem = describe_problem(error.reason, _find_status(error), error.message)
+            body = asdict(problem) | {"message": error.message}
+            response = web.json_response(body, status=problem.status, content_type=PROBLEM_TYPE)
+        except web.HTTPException as error:
+            problem = describe_routing_error(error, request.method)
+            body = asdict(problem) | {"message": problem.title}
+            response = web.json_response(
+                body, status=problem.status, content_type=PROBLEM_TYPE, headers=list_allowed(error)
+            )
+        if not response.prepared:
+            response.headers.update(CORS)
+        return response
+
+    return guard
+
+
+def _find_status(error: Invalid | Retry) -> int:
+    if isinstance(error, Retry):
+        return 503
+    return {Reason.RELAYER_DECLINED: 403, Reason.WRONG_PHASE: 409}.get(error.reason) or find_status(error)
+
+
+async def _read_json(kind: type[T], request: web.Request) -> T:
+    try:
+        return decode(kind, await read_within(BODY_SECONDS, request.read))
+    except web.HTTPRequestEntityTooLarge as error:
+        raise Invalid(Reason.OVERSIZE, "the message is too long") from error
+
+
+def _read_header(kind: type[T], request: web.Request) -> T:
+    if messages.MESSAGE_HEADER not in request.headers:
+        raise Invalid(Reason.BAD_JSON, f"the header {messages.MESSAGE_HEADER} is missing")
+    return decode(kind, request.headers[messages.MESSAGE_HEADER])
+
+
+def _parse_account(request: web.Request) -> Address:
+    return Address(parse_hex(request.match_info["account"], "the account", 20))
+
+
+def _respond(value: object) -> web.Response:
+    return web.json_response(text=encode(value))
+
+
+def _show_page(body: str) -> web.Response:
+    head = (
+        '<!doctype html><html lang="en"><meta name="viewport" content="width=device-width"><title>Zarathustra</title>'
+    )
+    headers = {
+        "Content-Security-Policy": "default-src 'none'; frame-ancestors 'none'",
+        "Referrer-Policy": "no-referrer",
+    }
+    return web.Response(text=head + body, content_type="text/html", headers=headers)

@@ -1,0 +1,179 @@
+"""The public leaderboard: takes the owner's labels, scores entrants' predictions, and publishes both after the release.
+
+Only an account's best predictions are kept.
+"""
+
+import asyncio
+from typing import Final
+
+from services.relayer.competitions import Snapshot
+from services.relayer.context import Context, DailyQuota, Receive
+from services.relayer.policy import decline
+from services.relayer.wallet import DAY
+from zarathustra.core.bounded_dict import BoundedDict
+from zarathustra.core.competition import Phase
+from zarathustra.core.errors import Invalid
+from zarathustra.core.keccak import keccak
+from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address, Micro, ProjectId
+from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
+from zarathustra.formats.metadata import parse_metadata
+from zarathustra.relaying.messages import PredictionsRequest, require_signer
+from zarathustra.relaying.public_split import PublicSplit, load_public_split
+from zarathustra.relaying.ranking import rank_board
+from zarathustra.relaying.responses import Board, BoardRow, Placement
+from zarathustra.store.unixfs import compute_cid
+
+LABELS: Final = "labels"
+MAX_LOADED: Final = 8  # splits in memory
+UPLOADS_PER_ROW: Final = 50  # on average; bounds the table of uploads
+
+
+class Leaderboards:
+    """The public leaderboards of all competitions."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._database = context.database
+        self._settings = context.settings
+        self._splits = BoundedDict[ProjectId, PublicSplit](MAX_LOADED)
+        self._quota = DailyQuota(context.settings.entries_per_client, "uploads of predictions")
+        self._seconds = context.runtime.metrics.histogram("prediction_seconds", "Time to score a file of predictions")
+
+    def count_rows(self, project_id: ProjectId) -> int:
+        """Return the number of rows in a competition's public split, or 0 if the relayer does not have its labels."""
+        return self._database.read_value("SELECT split_rows FROM competitions WHERE project = ?", project_id) or 0
+
+    async def put_labels(self, snapshot: Snapshot, receive: Receive) -> None:
+        """Store the labels that the project was published with. Later metadata cannot replace them."""
+        chain, project_id = self._context.chain, snapshot.project_id
+        chain.require_served(snapshot)
+        declared = parse_metadata(
+            await chain.fetch_document(snapshot.params.metadata_cid, MAX_METADATA_BYTES)
+        ).leaderboard
+        if declared is None:
+            raise Invalid(Reason.NOT_FOUND, "the project was published without a public leaderboard")
+        definition = await chain.fetch_definition(snapshot)
+        async with receive(MAX_DATA_BYTES) as labels:
+            if await asyncio.to_thread(compute_cid, labels) != declared.labels:
+                raise Invalid(Reason.CID_MISMATCH, f"the file is not the project's labels, {declared.labels}")
+            if self.count_rows(project_id):
+                return
+            await asyncio.to_thread(load_public_split, *definition, labels, declared.rows)
+            self._database.validate_room(project_id, len(labels), is_model=False)
+            with self._database.transaction():
+                self._database.track(project_id)
+                self._database.write_file(project_id, LABELS, labels)
+                self._database.write(
+                    "UPDATE competitions SET split_rows = ? WHERE project = ?", declared.rows, project_id
+                )
+
+    async def accept(self, snapshot: Snapshot, request: PredictionsRequest, receive: Receive, client: str) -> Placement:
+        """Score signed predictions, and return the account's place. A repeated file does not count again."""
+        project_id = snapshot.project_id
+        digest = self._context.digests.predictions(project_id, request.file_hash)
+        require_signer(request.account, digest, request.signature)
+        if snapshot.phase is not Phase.REGISTRATION:
+            raise Invalid(Reason.WRONG_PHASE, "the public leaderboard closed at the deadline")
+        split = await self._load_split(snapshot)
+        async with receive(split.max_file_bytes) as file:
+            score = self._database.read_value(
+                "SELECT score FROM uploads WHERE (project, account, file_hash) = (?, ?, ?)",
+                *(project_id, request.account, request.file_hash),
+            )
+            if score is None:
+                if keccak(file) != request.file_hash:
+                    raise Invalid(Reason.BAD_SIGNATURE, "the file's keccak is not the signed file_hash")
+                self._validate_limits(project_id, request.account, len(file))
+                self._quota.take(client)
+                with self._seconds.time():
+                    score = await asyncio.to_thread(split.score, file)
+                self._save(project_id, request, file, score)
+        return self._place(project_id, request.account, score)
+
+    def get_board(self, snapshot: Snapshot) -> Board:
+        """Return a competition's leaderboard. Raises Invalid(NOT_FOUND) if the relayer does not keep it."""
+        return Board(self._require_rows(snapshot.project_id), _is_published(snapshot), self.list_rows(snapshot))
+
+    def list_rows(self, snapshot: Snapshot) -> tuple[BoardRow, ...]:
+        rows = self._database.read(
+            "SELECT account, coalesce(name, ''), score,"
+            " (SELECT count(*) FROM uploads WHERE uploads.project = board.project AND uploads.account = board.account),"
+            " board.time, file_hash, board.signature FROM board LEFT JOIN names USING (account) WHERE project = ?",
+            snapshot.project_id,
+        )
+        return rank_board(BoardRow(0, *row) for row in rows)
+
+    def read_published(self, snapshot: Snapshot, account: Address | None) -> bytes:
+        """Return an account's predictions, or the labels. Raises Invalid(WRONG_PHASE) while they are secret."""
+        if not _is_published(snapshot):
+            raise Invalid(Reason.WRONG_PHASE, "labels and predictions are published when the test set is released")
+        return self._database.read_file(snapshot.project_id, LABELS if account is None else _name_file(account))
+
+    def _require_rows(self, project_id: ProjectId) -> int:
+        if not (rows := self.count_rows(project_id)):
+            raise Invalid(Reason.NOT_FOUND, "this relayer does not have the labels of the competition's leaderboard")
+        return rows
+
+    async def _load_split(self, snapshot: Snapshot) -> PublicSplit:
+        project_id = snapshot.project_id
+        split = self._splits.get(project_id)
+        if split is None:
+            rows, definition = self._require_rows(project_id), await self._context.chain.fetch_definition(snapshot)
+            labels = self._database.read_file(project_id, LABELS)
+            split = self._splits[project_id] = await asyncio.to_thread(load_public_split, *definition, labels, rows)
+        return split
+
+    def _validate_limits(self, project_id: ProjectId, account: Address, size: int) -> None:
+        if not self._count_uploads_left(project_id, account):
+            raise decline(f"the leaderboard takes {self._settings.predictions_per_day} uploads a day from an account")
+        rows = self._database.read_value(
+            "SELECT count(*) FROM board WHERE project = ? AND account != ?", project_id, account
+        )
+        uploads = self._database.read_value("SELECT count(*) FROM uploads WHERE project = ?", project_id)
+        if max(rows, uploads // UPLOADS_PER_ROW) >= self._settings.entries_per_competition:
+            raise decline("the leaderboard is full, which does not affect the prize")
+        self._database.validate_room(project_id, size, is_model=False)
+
+    def _count_uploads_left(self, project_id: ProjectId, account: Address) -> int:
+        used: int = self._database.read_value(
+            "SELECT count(*) FROM uploads WHERE project = ? AND account = ? AND time > ?",
+            *(project_id, account, self._context.now - DAY),
+        )
+        return max(0, self._settings.predictions_per_day - used)
+
+    def _save(self, project_id: ProjectId, request: PredictionsRequest, file: bytes, score: Micro) -> None:
+        account, now = request.account, self._context.now
+        self._validate_limits(project_id, account, len(file))  # concurrent uploads may have passed the first check
+        with self._database.transaction():
+            values = project_id, account, request.file_hash, score, now
+            self._database.write("INSERT OR IGNORE INTO uploads VALUES (?, ?, ?, ?, ?)", *values)
+            best = self._get_best_score(project_id, account)
+            if best is None or score > best:
+                self._database.write(
+                    "INSERT OR REPLACE INTO board VALUES (?, ?, ?, ?, ?, ?)",
+                    *(project_id, account, score, now, request.file_hash, request.signature),
+                )
+                self._database.write_file(project_id, _name_file(account), file)
+
+    def _get_best_score(self, project_id: ProjectId, account: Address) -> Micro | None:
+        query = "SELECT score FROM board WHERE project = ? AND account = ?"
+        score: Micro | None = self._database.read_value(query, project_id, account)
+        return score
+
+    def _place(self, project_id: ProjectId, account: Address, score: Micro) -> Placement:
+        best = self._get_best_score(project_id, account)
+        ((entrants, better),) = self._database.read(
+            "SELECT count(*), sum(score > ?) FROM board WHERE project = ?", best, project_id
+        )
+        left = self._count_uploads_left(project_id, account)
+        return Placement(score, score if best is None else best, better + 1, entrants, left)
+
+
+def _is_published(snapshot: Snapshot) -> bool:
+    return snapshot.competition.is_released or snapshot.phase.is_over
+
+
+def _name_file(account: Address) -> str:
+    return f"predictions/{account.hex()}"

@@ -1,0 +1,113 @@
+"""Lends the bond for the best model that the relayer has scored itself, while claims are open."""
+
+import asyncio
+from typing import Final
+
+from services.relayer.bonds import Bond, Bonds, BondState
+from services.relayer.competitions import Snapshot
+from services.relayer.context import Context
+from services.relayer.models import Model, Models
+from services.relayer.policy import BOND_SCHEDULE, DUTY_GAS, Purpose, could_win, is_bond_due
+from services.relayer.scoring import UNSCORED
+from services.relayer.wallet import GAS
+from zarathustra.chain.holdout import require_holdout
+from zarathustra.core.competition import Phase
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.reasons import Reason
+
+BEST: Final = """problem = '' AND gain >= max(min_gain, ?) AND commitment NOT IN (SELECT commitment FROM bonds)
+    ORDER BY gain DESC, registered_at, rowid LIMIT 1"""
+AUTHORS_FAULTS: Final = ("BadSignature", "NotRegistered")  # the contract's errors
+LENT: Final = (BondState.SENDING, BondState.PAID)
+
+
+class Lender:
+    """Chooses and sends the relayer's claims."""
+
+    def __init__(self, context: Context, models: Models, bonds: Bonds) -> None:
+        self._context = context
+        self._models = models
+        self._bonds = bonds
+        self._lock = asyncio.Lock()  # competitions share the limit, and the token's allowance
+
+    async def step(self) -> None:
+        query = "SELECT DISTINCT project FROM models JOIN competitions USING (project) WHERE NOT is_closed AND gain > 0"
+        await self._context.attend([row[0] for row in self._context.database.read(query)], self._lend)
+
+    async def _lend(self, snapshot: Snapshot) -> None:
+        if snapshot.phase is not Phase.CLAIMS or self._models.find_objection(snapshot):
+            return
+        async with self._lock:
+            for bond in self._bonds.list_bonds(snapshot.project_id):
+                if bond.state is BondState.SENDING:  # interrupted by a crash, a timeout or a reorg
+                    await self._claim(snapshot, self._get_model(bond), bond)
+            while (model := await self._choose(snapshot)) is not None:
+                await self._require_funds(snapshot)
+                bond = self._bonds.add(model, snapshot.params.token, snapshot.params.bond)
+                await self._claim(snapshot, model, bond)
+
+    async def _choose(self, snapshot: Snapshot) -> Model | None:
+        """Return the model that should get a bond now, if any."""
+        project_id, chain = snapshot.project_id, self._context.chain
+        lent = [self._get_model(one).standing for one in self._bonds.list_bonds(project_id) if one.state in LENT]
+        best = next(iter(self._models.select(project_id, BEST, snapshot.params.min_gain)), None)
+        if best is None or not could_win(best.standing, lent, (), snapshot.params):
+            return None
+        period = (await chain.holdout.fetch_periods(project_id)).claim_time
+        time_left = min(1, (snapshot.competition.claims_until - snapshot.now) / period)
+        if not is_bond_due(lent=len(lent), allowed=chain.terms.count_bonds(snapshot.params), time_left=time_left):
+            return None
+        rivals = self._models.select(project_id, f"{UNSCORED} AND (is_early OR min_gain > ?) LIMIT 1", best.gain)
+        if rivals and time_left > BOND_SCHEDULE[-1]:
+            return None
+        claims = await chain.holdout.fetch_claims(project_id)
+        return best if could_win(best.standing, lent, claims, snapshot.params) else None
+
+    async def _require_funds(self, snapshot: Snapshot) -> None:
+        """Raise Retry unless another bond is within the limit, and the gas to see it through is within the budget."""
+        params, wallet = snapshot.params, self._context.wallet
+        if (
+            self._bonds.compute_exposure(params.token) + params.bond
+            > self._context.chain.terms.tokens[params.token].max_bonds
+        ):
+            raise Retry(Reason.LOW_BALANCE, "the relayer has reached its limit of bonds at risk")
+        gas = GAS["approve"] + GAS["claimFor"] + DUTY_GAS
+        if objection := wallet.find_objection(snapshot.project_id, Purpose.PRIZE, gas, await wallet.fetch_funds()):
+            raise Retry(Reason.GAS_CAP, objection)
+
+    async def _claim(self, snapshot: Snapshot, model: Model, bond: Bond) -> None:
+        """Send a claim. If its author makes it fail, give it up, so that the next model gets the bond."""
+        chain, wallet, project_id = self._context.chain, self._context.wallet, snapshot.project_id
+        if number := (await chain.holdout.fetch_entry(project_id, model.account, model.commitment)).number:
+            if await chain.holdout.fetch_payer(project_id, number) == wallet.address:
+                self._bonds.set_state(bond, BondState.PAID)
+            else:
+                self._abandon(model, bond, "its author has claimed with it, and must reveal it too")
+            return
+        holdout = require_holdout(chain.deployment, project_id)
+        value = await wallet.prepare_payment(
+            project_id, Purpose.PRIZE, snapshot.params.token, holdout.address, bond.amount
+        )
+        arguments = project_id, model.account, model.commitment, model.gain, model.min_gain, model.signature
+        try:
+            await wallet.send(project_id, Purpose.PRIZE, holdout, "claimFor", *arguments, value=value)
+        except Invalid as error:
+            if error.details.get("error") == "AlreadyClaimed":
+                raise  # perhaps by our own earlier transaction, which the next pass finds out
+            if not (
+                error.details["was_sent"]
+                or error.reason is Reason.GAS_CAP
+                or error.details.get("error") in AUTHORS_FAULTS
+            ):
+                raise
+            self._abandon(model, bond, f"the contract rejected the claim: {error.details.get('error', 'too much gas')}")
+        else:
+            self._bonds.set_state(bond, BondState.PAID)
+
+    def _abandon(self, model: Model, bond: Bond, problem: str) -> None:
+        with self._context.database.transaction():
+            self._models.set_problem(model, problem)
+            self._bonds.set_state(bond, BondState.ABANDONED)
+
+    def _get_model(self, bond: Bond) -> Model:
+        return self._models.select(bond.project_id, "commitment = ?", bond.commitment)[0]

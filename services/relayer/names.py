@@ -1,0 +1,52 @@
+"""Display names. They are unique at one relayer, and prove nothing about who holds an account."""
+
+from typing import Final
+
+from services.relayer.context import Context, DailyQuota
+from services.relayer.policy import decline
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.relaying.messages import NameRequest, normalize_name, require_signer, validate_name
+from zarathustra.relaying.responses import Names
+
+# Keys are free, so the table is bounded, and most of it is kept for entrants.
+MAX_NAMES: Final = 30_000
+MAX_OPEN_NAMES: Final = 10_000
+MAX_CLOCK_SKEW: Final = 86_400
+
+
+class DisplayNames:
+    """The display names of all accounts."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._database = context.database
+        self._quota = DailyQuota(context.settings.entries_per_client, "names")
+
+    def accept(self, request: NameRequest, client: str) -> None:
+        """Set or remove an account's name. Raises Invalid if it is malformed or taken."""
+        account, normalized = request.account, normalize_name(request.name) or None
+        validate_name(request.name)
+        require_signer(account, self._context.digests.name(request.name, request.time), request.signature)
+        latest = self._database.read_value("SELECT time FROM names WHERE account = ?", account)
+        validate_time(request.time, latest, self._context.now)
+        if self._database.read_row("SELECT 1 FROM names WHERE normalized = ? AND account != ?", normalized, account):
+            raise Invalid(Reason.BAD_ARGUMENT, f"the name {request.name} is taken")
+        limit = MAX_NAMES if self._database.is_entrant(account) else MAX_OPEN_NAMES
+        if latest is None and self._database.read_value("SELECT count(*) FROM names") >= limit:
+            raise decline("the relayer takes no more names")
+        self._quota.take(client)
+        values = account, request.name, normalized, request.time, request.signature
+        self._database.write("INSERT OR REPLACE INTO names VALUES (?, ?, ?, ?, ?)", *values)
+
+    def list_names(self) -> Names:
+        rows = self._database.read("SELECT account, name, time, signature FROM names WHERE name != ''")
+        return Names(tuple(NameRequest(*row) for row in rows))
+
+
+def validate_time(time: int, latest: int | None, now: int) -> None:
+    """Raise Invalid(BAD_ARGUMENT) for a replay of an older message, or a time that would block the next ones."""
+    if abs(time - now) > MAX_CLOCK_SKEW:
+        raise Invalid(Reason.BAD_ARGUMENT, "the message's time is more than a day off: check your clock")
+    if latest is not None and time < latest:
+        raise Invalid(Reason.BAD_ARGUMENT, "the account has signed a later message")

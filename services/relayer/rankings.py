@@ -1,0 +1,114 @@
+"""The final ranking, from the operators' verdicts, the relayer's own scores, and the scores that entrants report."""
+
+from dataclasses import replace
+
+from services.relayer.competitions import Snapshot
+from services.relayer.context import Context, DailyQuota
+from services.relayer.leaderboards import Leaderboards
+from services.relayer.names import validate_time
+from services.relayer.policy import decline
+from zarathustra.core.competition import ClaimStatus
+from zarathustra.core.errors import Invalid
+from zarathustra.core.outcomes import Outcome
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import MAX_SCORE_MICRO, Micro, SubmissionIndex
+from zarathustra.relaying.messages import CodeRequest, ScoreRequest, require_signer, validate_code_url
+from zarathustra.relaying.ranking import Result, rank_results
+from zarathustra.relaying.responses import Evidence, Ranking
+
+SCORED = (Outcome.IMPROVED, Outcome.NOT_IMPROVED, Outcome.WORSE)
+
+
+class Rankings:
+    """The final rankings of all competitions."""
+
+    def __init__(self, context: Context, leaderboards: Leaderboards) -> None:
+        self._context = context
+        self._chain = context.chain
+        self._database = context.database
+        self._leaderboards = leaderboards
+        self._quota = DailyQuota(context.settings.entries_per_client, "scores and links")
+
+    async def accept(self, snapshot: Snapshot, request: ScoreRequest, client: str) -> None:
+        """Record the score that an entrant reports for a registered model. The first report of a model counts."""
+        project_id, key = snapshot.project_id, (snapshot.project_id, request.account, request.commitment)
+        digest = self._context.digests.score(project_id, request.commitment, request.score)
+        require_signer(request.account, digest, request.signature)
+        self._chain.require_served(snapshot)
+        _require_release(snapshot)
+        if abs(request.score) > MAX_SCORE_MICRO:
+            raise Invalid(Reason.OUT_OF_RANGE, "a score is between -1000 and 1000, in millionths")
+        if not (await self._chain.holdout.fetch_entry(*key)).registered_at:
+            raise Invalid(Reason.NOT_FOUND, "the account has not registered this model")
+        if self._database.read_row("SELECT 1 FROM reports WHERE (project, account, commitment) = (?, ?, ?)", *key):
+            return
+        reports = self._database.read_value("SELECT count(*) FROM reports WHERE project = ?", project_id)
+        if reports >= 2 * self._context.settings.entries_per_competition:  # entrants who paid their own way report too
+            raise decline("the ranking is full, which does not affect the prize")
+        self._quota.take(client)
+        with self._database.transaction():
+            self._database.track(project_id)
+            self._database.write("INSERT INTO reports VALUES (?, ?, ?, ?)", *key, request.score)
+
+    async def accept_code(self, snapshot: Snapshot, request: CodeRequest, client: str) -> None:
+        """Record the link to the source code of an entrant, or of the winner."""
+        key = snapshot.project_id, request.account
+        validate_code_url(request.url)
+        require_signer(
+            request.account, self._context.digests.code(key[0], request.url, request.time), request.signature
+        )
+        self._chain.require_served(snapshot)
+        _require_release(snapshot)
+        is_entrant = self._database.read_row("SELECT 1 FROM entrants WHERE project = ? AND account = ?", *key)
+        if not is_entrant and await self._chain.fetch_winner(snapshot) != request.account:
+            raise Invalid(Reason.NOT_FOUND, "the account has neither won nor used this relayer in the competition")
+        latest = self._database.read_value("SELECT time FROM code_links WHERE project = ? AND account = ?", *key)
+        validate_time(request.time, latest, self._context.now)
+        self._quota.take(client)
+        values = request.url, request.time, request.signature
+        self._database.write("INSERT OR REPLACE INTO code_links VALUES (?, ?, ?, ?, ?)", *key, *values)
+
+    async def fetch_ranking(self, snapshot: Snapshot) -> Ranking:
+        """Rank everybody who has used the relayer or made a claim. Raises Invalid(WRONG_PHASE) before the release."""
+        self._chain.require_served(snapshot)
+        _require_release(snapshot)
+        baseline, winner = await self._chain.fetch_baseline_score(snapshot), await self._chain.fetch_winner(snapshot)
+        results = [*await self._fetch_claims(snapshot, baseline), *await self._fetch_verdicts(snapshot)]
+        for query, evidence in (
+            ("SELECT account, NULL FROM entrants WHERE project = ?", Evidence.NONE),
+            ("SELECT account, score FROM reports WHERE project = ?", Evidence.SELF_REPORTED),
+            ("SELECT account, score FROM models WHERE project = ? AND score IS NOT NULL", Evidence.CHECKED),
+        ):
+            results += [
+                Result(account, score, evidence) for account, score in self._database.read(query, snapshot.project_id)
+            ]
+        names = {row["account"]: row["name"] for row in self._database.read("SELECT account, name FROM names")}
+        rows = rank_results(results, self._leaderboards.list_rows(snapshot), names, winner)
+        query = "SELECT account, url, time, signature FROM code_links WHERE project = ?"
+        links = {link["account"]: CodeRequest(*link) for link in self._database.read(query, snapshot.project_id)}
+        return Ranking(
+            baseline, snapshot.phase.is_over, tuple(replace(row, code=links.get(row.account)) for row in rows)
+        )
+
+    async def _fetch_claims(self, snapshot: Snapshot, baseline: Micro) -> list[Result]:
+        """Return the scores that the claims on chain state. A claim that failed states nothing."""
+        return [
+            Result(claim.author)
+            if claim.status is ClaimStatus.FAILED
+            else Result(claim.author, Micro(baseline + claim.gain), Evidence.SELF_REPORTED)
+            for claim in await self._chain.holdout.fetch_claims(snapshot.project_id)
+        ]
+
+    async def _fetch_verdicts(self, snapshot: Snapshot) -> list[Result]:
+        results = []
+        for index in range(snapshot.competition.details.checks + 1, snapshot.project.head):
+            submission = await self._chain.market.fetch_submission(snapshot.project_id, SubmissionIndex(index))
+            is_overturned = submission.outcome is Outcome.IMPROVED and index != snapshot.project.champion_index
+            if submission.outcome in SCORED and not is_overturned:
+                results.append(Result(submission.contributor, submission.challenger_score, Evidence.VERIFIED))
+        return results
+
+
+def _require_release(snapshot: Snapshot) -> None:
+    if not snapshot.competition.is_released:
+        raise Invalid(Reason.WRONG_PHASE, "the final ranking starts when the test set is released")

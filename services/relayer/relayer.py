@@ -1,0 +1,107 @@
+"""Assembles the relayer's parts on open clients, and runs their background steps."""
+
+from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import Final
+
+import aiohttp
+
+from services.relayer.bonds import Bonds
+from services.relayer.context import Context
+from services.relayer.duties import Duties, Upload
+from services.relayer.leaderboards import Leaderboards
+from services.relayer.lending import Lender
+from services.relayer.models import Models
+from services.relayer.names import DisplayNames
+from services.relayer.rankings import Rankings
+from services.relayer.registrations import Registrations
+from services.relayer.reminders import Reminders
+from services.relayer.scoring import UNSCORED, Scorer
+from services.relayer.subscriptions import SendMail, Subscriptions
+from services.relayer.withdrawals import Withdrawals
+from zarathustra.core.errors import Retry
+from zarathustra.core.formatting.amounts import ETH
+from zarathustra.operator.assessment import Evaluate
+from zarathustra.runtime.lifecycle import Job
+from zarathustra.runtime.stopping import pause
+
+Step = Callable[[], Awaitable[None]]
+
+MIN_PAUSE_SECONDS: Final = 0.01
+
+
+class Relayer:
+    """All parts of the relayer. Each of `steps` reads the chain and the database afresh, and does what is due."""
+
+    def __init__(
+        self,
+        context: Context,
+        *,
+        evaluate: Evaluate,
+        upload: Upload,
+        webhooks: aiohttp.ClientSession,
+        send_mail: SendMail | None,
+    ) -> None:
+        self.context = context
+        self.registrations = Registrations(context)
+        self.leaderboards = Leaderboards(context)
+        self.models = Models(context)
+        self.bonds = Bonds(context)
+        self.rankings = Rankings(context, self.leaderboards)
+        self.withdrawals = Withdrawals(context)
+        self.names = DisplayNames(context)
+        self.subscriptions = Subscriptions(context, webhooks, send_mail)
+        self.steps: dict[str, Step] = {
+            "registrations": self.registrations.step,
+            "scoring": Scorer(context, self.models, evaluate).step,
+            "lending": Lender(context, self.models, self.bonds).step,
+            "duties": Duties(context, self.models, self.bonds, upload).step,
+            "withdrawals": self.withdrawals.step,
+            "reminders": Reminders(context, self.models, self.rankings, self.subscriptions).step,
+            "messages": self.subscriptions.step,
+            "gauges": _Gauges(context, self.bonds).step,
+        }
+
+    def build_jobs(self) -> dict[str, Job]:
+        """Build one loop for each step, so that a slow model or mail server cannot delay a reveal."""
+        return {name: partial(self._repeat, name, step) for name, step in self.steps.items()}
+
+    async def _repeat(self, name: str, step: Step) -> None:
+        runtime = self.context.runtime
+        while not runtime.stop.is_set():
+            try:
+                await step()
+            except Retry as error:
+                runtime.log.warning("Step failed", step=name, error=str(error))
+            await pause(runtime.stop, max(MIN_PAUSE_SECONDS, self.context.settings.poll_seconds))
+
+
+class _Gauges:
+    """Exports how close the relayer is to each of its limits."""
+
+    def __init__(self, context: Context, bonds: Bonds) -> None:
+        self._context = context
+        self._bonds = bonds
+        metrics = context.runtime.metrics
+        self._budget = metrics.gauge("gas_budget_ether", "The daily gas budget")
+        self._spent = metrics.gauge("gas_spent_ether", "Spending on gas in the last 24 hours")
+        self._balance = metrics.gauge("balance_ether", "The balance of the relayer's account")
+        self._at_risk = metrics.gauge(
+            "bonds_at_risk_ratio", "Bonds at risk and recent losses, over their limit", ["token"]
+        )
+        self._queued = metrics.gauge("queued_registrations", "Registrations that are not on chain yet")
+        self._unscored = metrics.gauge("unscored_models", "Models that wait for a test set or for the evaluator")
+        self._stored = metrics.gauge("stored_bytes", "Size of the stored models, labels and predictions")
+
+    async def step(self) -> None:
+        database, wallet = self._context.database, self._context.wallet
+        self._budget.set(wallet.budget / ETH.unit)
+        self._spent.set(wallet.get_spending().total / ETH.unit)
+        for address, limits in self._context.chain.terms.tokens.items():
+            ratio = self._bonds.compute_exposure(address) / max(1, limits.max_bonds)
+            self._at_risk.labels(token=limits.token.symbol or address.hex()).set(ratio)
+        self._queued.set(database.read_value("SELECT count(*) FROM entries WHERE state = 'queued'"))
+        query = f"SELECT count(*) FROM models JOIN competitions USING (project) WHERE NOT is_closed AND {UNSCORED}"  # noqa: S608
+        self._unscored.set(database.read_value(query))
+        self._stored.set(database.count_stored_bytes())
+        self._balance.set((await wallet.fetch_funds()).balance / ETH.unit)

@@ -1,0 +1,210 @@
+"""Sends the relayer's transactions, one at a time and within its daily gas budget.
+
+Before each broadcast, the most that the transaction can cost is saved under its nonce. The receipt then lowers that to
+the real cost. A crash can therefore overstate the spending, but never understate it.
+"""
+
+import asyncio
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any, Final, NamedTuple
+
+from services.relayer.database import Database
+from services.relayer.policy import DUTY_GAS, Purpose, Spending, find_budget_objection
+from zarathustra.chain.abi import Contract, encode_call
+from zarathustra.chain.contracts import COIN
+from zarathustra.chain.nodes.quantities import format_data, parse_quantity
+from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.port import Receipt
+from zarathustra.chain.sending.pool import AccountView
+from zarathustra.chain.sending.transactions import NO_VALUE, Intent, Sender, Transaction
+from zarathustra.chain.tokens import TokenContract, build_approval
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address, ProjectId, Wei
+from zarathustra.runtime.lifecycle import Runtime
+from zarathustra.signing.keys import EcdsaSecretKey
+
+DAY: Final = 86_400
+GWEI: Final = 10**9
+DUTY_PRICE_FACTOR: Final = 5  # a late reveal loses the bond, so it may pay this many times the maximum gas price
+SEND_SECONDS: Final = 90.0  # a stuck transaction must not hold up a reveal, which then replaces it
+# Gas limits. Entrants' wallets and receivers can be contracts, whose code would run at the relayer's expense.
+GAS: Final = {
+    "approve": 100_000,
+    "claimFor": 500_000,
+    "withdrawBySig": 200_000,
+    "enterAndReveal": 900_000,
+    "extend": 250_000,
+    "prolong": 200_000,
+    "settle": 300_000,
+    "refund": 200_000,
+}
+
+
+class Funds(NamedTuple):
+    """The account's balance, and the maximum fee per gas that a transaction would offer now."""
+
+    balance: Wei
+    price: Wei
+
+
+@dataclass
+class _Order:
+    """The transaction that is being sent. `nonce` is None until its first broadcast."""
+
+    project_id: ProjectId
+    purpose: Purpose
+    gas: int
+    balance: Wei  # after its value
+    nonce: int | None = None
+
+
+class Wallet:
+    """The relayer's account. Nothing else may send from its key."""
+
+    def __init__(
+        self,
+        rpc: Rpc,
+        key: EcdsaSecretKey,
+        database: Database,
+        runtime: Runtime,
+        *,
+        chain_id: int,
+        budget: Wei,
+        max_price: Wei,
+        poll_seconds: float,
+    ) -> None:
+        self.budget = budget
+        self._rpc = rpc
+        self._database = database
+        self._runtime = runtime
+        self._max_price = max_price
+        max_fee = Wei(DUTY_PRICE_FACTOR * max_price)
+        self._sender = Sender(
+            rpc, key.reveal(), chain_id=chain_id, on_intent=self._charge, poll_s=poll_seconds, max_fee=max_fee
+        )
+        self.address = self._sender.address
+        self._view = AccountView(rpc, self.address)
+        self._lock = asyncio.Lock()
+        self._order: _Order | None = None
+        self._sent = runtime.metrics.counter("transactions", "Successful transactions", ["function"])
+
+    async def fetch_funds(self) -> Funds:
+        balance, fees = await asyncio.gather(self._view.fetch_balance(), self._view.fetch_fees())
+        return Funds(balance, fees.max_fee)
+
+    def find_objection(
+        self, project_id: ProjectId, purpose: Purpose, gas: int, funds: Funds, *, replaced: int | None = None
+    ) -> str:
+        """Return why the relayer cannot pay for this much gas now, or an empty string. `replaced` is a nonce."""
+        if purpose is Purpose.DUTY:
+            return ""
+        bonds = self._database.read_value("SELECT count(*) FROM bonds WHERE ended_at IS NULL")
+        cost, reserve = gas * funds.price, bonds * DUTY_GAS * funds.price
+        if funds.price > self._max_price:
+            return "gas is too expensive for the relayer now"
+        if funds.balance < cost + reserve:
+            return "the relayer has too little ETH"
+        spent = self.get_spending(project_id, replaced=replaced)
+        return find_budget_objection(purpose, cost, spent=spent, reserve=reserve, budget=self.budget)
+
+    def get_spending(self, project_id: ProjectId | None = None, *, replaced: int | None = None) -> Spending:
+        """Return the cost of the last 24 hours' transactions, except the one with the nonce `replaced`."""
+        (sums,) = self._database.read(
+            "SELECT sum(gwei), sum(gwei * (purpose = ?1)), sum(gwei * (purpose = ?1 AND project IS ?2)) FROM gas"
+            " WHERE time > ?3 AND nonce IS NOT ?4",
+            *(Purpose.REGISTRATION, project_id, self._runtime.now_ms() // 1000 - DAY, replaced),
+        )
+        return Spending(*(GWEI * (gwei or 0) for gwei in sums))
+
+    async def prepare_payment(
+        self, project_id: ProjectId, purpose: Purpose, token: Address, payee: Address, amount: Wei
+    ) -> Wei:
+        """Let a contract collect `amount` in the next call, and return that call's value."""
+        if token == COIN:
+            return amount
+        held = TokenContract(self._rpc, self._sender, token)
+        if await held.fetch_balance(self.address) < amount:
+            raise Retry(Reason.LOW_BALANCE, "the relayer has too little of the token", token=format_data(token))
+        if (allowance := await held.fetch_allowance(payee)) < amount:
+            for step in (NO_VALUE, amount) if allowance else (amount,):  # some tokens require a reset first
+                await self._send(project_id, purpose, "approve", build_approval(token, payee, step), GAS["approve"])
+        return NO_VALUE
+
+    async def simulate(self, contract: Contract, function: str, *arguments: object, value: Wei = NO_VALUE) -> None:
+        """Raise Invalid(REVERTED) if a call would fail."""
+        await self._sender.simulate(_build(contract, function, arguments, value))
+
+    async def send(
+        self,
+        project_id: ProjectId,
+        purpose: Purpose,
+        contract: Contract,
+        function: str,
+        *arguments: object,
+        value: Wei = NO_VALUE,
+        gas: int = 0,
+    ) -> Receipt:
+        """Call a contract, and return once the transaction is mined.
+
+        Raises Invalid if the call reverts or needs more than its gas limit, with the detail `was_sent` if that cost
+        gas. Raises Retry if the budget does not allow it, or if it is not mined in time; it may still be mined later.
+        """
+        transaction = _build(contract, function, arguments, value)
+        return await self._send(project_id, purpose, function, transaction, gas or GAS[function])
+
+    async def _send(
+        self, project_id: ProjectId, purpose: Purpose, function: str, transaction: Transaction, gas: int
+    ) -> Receipt:
+        limit = None if purpose is Purpose.DUTY else gas
+        capped = Transaction(transaction.to, transaction.data, transaction.value, max_gas=limit)
+        async with self._lock:
+            balance = Wei(await self._view.fetch_balance() - transaction.value)
+            order = self._order = _Order(project_id, purpose, gas, balance)
+            try:
+                async with asyncio.timeout(SEND_SECONDS):
+                    receipt = (await self._sender.send(capped, may_restart=False)).receipt
+            except TimeoutError as error:
+                raise Retry(Reason.RPC_TIMEOUT, "the transaction was not mined in time", function=function) from error
+            except Invalid as error:
+                raise Invalid(error.reason, error.message, **error.details, was_sent=order.nonce is not None) from error
+            with suppress(Retry):  # the charge stays too high, which is safe
+                await self._correct_charge(order, receipt)
+        self._sent.labels(function=function).inc()
+        self._runtime.log.info("Transaction mined", function=function, project_id=project_id, gas=receipt.gas_used)
+        return receipt
+
+    async def _charge(self, intent: Intent) -> None:
+        """Check and record the cost of a signed transaction, before each broadcast and each increase of its fees."""
+        order = self._order
+        if order is None:
+            raise RuntimeError("only the wallet sends from its key")
+        funds = Funds(order.balance, intent.fees.max_fee)
+        if objection := self.find_objection(order.project_id, order.purpose, order.gas, funds, replaced=intent.nonce):
+            raise Retry(Reason.GAS_CAP, objection)
+        order.nonce = intent.nonce
+        with suppress(*([Retry] if order.purpose is Purpose.DUTY else [])):  # a full disk must not cost a bond
+            self._database.write(
+                "INSERT INTO gas VALUES (?, ?, ?, ?, ?) ON CONFLICT (nonce) DO UPDATE SET time = excluded.time,"
+                " purpose = excluded.purpose, project = excluded.project, gwei = max(gwei, excluded.gwei)",
+                *(intent.nonce, self._runtime.now_ms() // 1000, order.purpose, order.project_id),
+                _to_gwei(order.gas * funds.price),
+            )
+
+    async def _correct_charge(self, order: _Order, receipt: Receipt) -> None:
+        sent = format_data(receipt.transaction_hash)
+        price = await self._rpc.call("eth_getTransactionReceipt", sent, parse=_parse_gas_price)
+        self._database.write("UPDATE gas SET gwei = ? WHERE nonce = ?", _to_gwei(receipt.gas_used * price), order.nonce)
+
+
+def _build(contract: Contract, function: str, arguments: tuple[object, ...], value: Wei) -> Transaction:
+    return Transaction(contract.address, encode_call(contract.abi, function, *arguments), value)
+
+
+def _parse_gas_price(receipt: Any) -> int:
+    return parse_quantity(receipt.get("effectiveGasPrice") if isinstance(receipt, dict) else None)
+
+
+def _to_gwei(wei: int) -> int:
+    return -(-wei // GWEI)

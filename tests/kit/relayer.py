@@ -1,0 +1,200 @@
+"""Runs a relayer in the test's process, on the chain and the store of a `Contest`."""
+
+import asyncio
+import json
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any
+
+import numpy as np
+from safetensors.numpy import save
+
+from services.relayer.handlers import Api, build_middleware
+from services.relayer.relayer import Relayer
+from services.relayer.settings import Settings
+from services.relayer.subscriptions import SendMail
+from services.relayer.wiring import Clients, open_relayer
+from tests.kit.chain.competition import PRIZE_ARTEFACTS, Contest
+from tests.kit.chain.market import ETHER, SALT, Verdict
+from tests.kit.scoring.holdout import build_rows
+from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.core.promotion import ModelRun
+from zarathustra.core.types import Address, Micro, ProjectId
+from zarathustra.formats.model_file import read_model
+from zarathustra.formats.open_architecture import parse_any_architecture
+from zarathustra.formats.work import prepare_evaluator
+from zarathustra.operator.assessment import Evaluate
+from zarathustra.relaying.client import RelayedAccount, RelayerClient
+from zarathustra.relaying.public_split import encode_predictions
+from zarathustra.relaying.responses import Entry, Placement
+from zarathustra.runtime.http import build_app, serve_http
+from zarathustra.runtime.lifecycle import Runtime
+from zarathustra.runtime.settings import Secret
+from zarathustra.scoring.engines import build_graph
+from zarathustra.scoring.evaluation import evaluate as attribute_faults
+from zarathustra.scoring.holdout import score_blocks
+from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.metrics import Columns
+from zarathustra.sdk.evaluation.holdout import score_test_set
+from zarathustra.signing.ecdsa import compute_address, sign_digest
+from zarathustra.signing.keys import EcdsaSecretKey
+from zarathustra.store.unixfs import compute_cid
+from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
+
+RELAYER_KEY = EcdsaSecretKey.from_int(0x7E1A)
+RELAYER = compute_address(RELAYER_KEY)
+FUNDS = 10 * ETHER
+
+PUBLIC_ROWS = build_rows(256, seed=3)
+INPUTS = save({"x": PUBLIC_ROWS["x"]})
+LABELS = save({name: values for name, values in PUBLIC_ROWS.items() if name != "x"})
+_SPLIT = {"rows": 256, "inputs": compute_cid(INPUTS), "labels": compute_cid(LABELS)}
+BOARD_ARTEFACTS = replace(
+    PRIZE_ARTEFACTS,
+    metadata=json.dumps(json.loads(PRIZE_ARTEFACTS.metadata) | {"leaderboard": _SPLIT}).encode(),
+    leaderboard=INPUTS,
+)
+
+
+async def evaluate(request: EvaluateRequest) -> EvaluateResult:
+    """Evaluate a competition's request as the evaluator service does, but in this process."""
+
+    async def score(job: ScoringJob) -> ModelRun:
+        architecture = parse_any_architecture(job.architecture)
+        model, tensors = read_model(architecture, job.parameters, job.base)
+        evaluator = prepare_evaluator(architecture, job.evaluator, job.data, job.rounds)
+        return score_blocks(model, build_graph(model, tensors), evaluator)
+
+    return await attribute_faults(score, request, "test")
+
+
+@dataclass(frozen=True)
+class RunningRelayer:
+    """A relayer that serves HTTP on loopback."""
+
+    url: str
+    relayer: Relayer
+    client: RelayerClient
+
+    async def work(self) -> None:
+        """Run each of the relayer's steps once, in the order of a competition's life."""
+        for step in self.relayer.steps.values():
+            await step()
+
+    async def sign_in(self, key: EcdsaSecretKey) -> RelayedAccount:
+        return await self.client.sign_in(compute_address(key), partial(sign_digest, key))
+
+
+@asynccontextmanager
+async def run_relayer(
+    contest: Contest,
+    *,
+    in_background: bool = False,
+    rpc: Rpc | None = None,
+    evaluator: Evaluate = evaluate,
+    send_mail: SendMail | None = None,
+    **changes: Any,
+) -> AsyncIterator[RunningRelayer]:
+    """Start a funded relayer with these changes to its settings. A second start finds the first one's database.
+
+    It does nothing by itself, unless it runs `in_background`: call `work`. Claimed models go to the contest's store.
+    """
+    market, runtime = contest.market, Runtime("relayer")
+    settings = build_settings(contest, **changes)
+    if not settings.data_dir.exists():
+        await market.rpc.call("anvil_setBalance", "0x" + RELAYER.hex(), hex(FUNDS))
+
+    async def upload(_project_id: ProjectId, model: bytes, _salt: bytes, _is_repeat: bool) -> None:
+        await market.artefacts.add(model)
+
+    clients = Clients(market.artefacts, evaluator, upload, send_mail)
+    async with open_relayer(settings, runtime, rpc or market.rpc, market.deployment, RELAYER_KEY, clients) as relayer:
+        routes, middlewares = Api(relayer).build_routes(), [build_middleware(relayer)]
+        app = build_app(runtime.health, runtime.metrics, routes, middlewares=middlewares)
+        async with serve_http(app, "127.0.0.1:0") as port:
+            url = f"http://127.0.0.1:{port}"
+            jobs = [asyncio.create_task(job()) for job in relayer.build_jobs().values()] if in_background else []
+            try:
+                yield RunningRelayer(url, relayer, RelayerClient(url, market.deployment, may_be_local=True))
+            finally:
+                runtime.stop.set()
+                await asyncio.gather(*jobs)
+
+
+def build_settings(contest: Contest, **changes: Any) -> Settings:
+    settings = Settings(
+        eth_rpc_urls=Secret(""),
+        deployment_file=contest.folder / "unused",
+        relayer_key_file=contest.folder / "unused",
+        relayer_key_password=Secret(""),
+        data_dir=contest.folder / "relayer",
+        evaluator_address="",
+        max_bonds=("ETH=10",),
+        batch_seconds=0,
+        poll_seconds=0.05,
+        requests_per_minute=1_000_000,
+    )
+    return replace(settings, **changes)
+
+
+async def release_with_real_check(contest: Contest) -> None:
+    """Release the test set, and certify the baseline's real score. The relayer lends only if it finds the same."""
+    await contest.release(passes_check=False)
+    [scores] = await score_test_set(contest.artefacts, contest.test_set)
+    await contest.end_check(Verdict(scores.code, scores.champion_score, scores.challenger_score))
+
+
+async def fetch_balance(contest: Contest, account: Address) -> int:
+    return await contest.reader.market.fetch_balance(account)
+
+
+@dataclass(frozen=True)
+class FreeEntrant:
+    """An entrant with one model, who goes through the relayer."""
+
+    account: RelayedAccount
+    project_id: ProjectId
+    model: bytes
+
+    @property
+    def address(self) -> Address:
+        return self.account.account
+
+    @property
+    def commitment(self) -> bytes:
+        return self.account.digests.commitment(self.project_id, self.address, compute_cid(self.model), SALT)
+
+    async def register(self) -> Entry:
+        return await self.account.register(self.project_id, self.commitment)
+
+    async def predict(self) -> Placement:
+        return await self.account.put_predictions(self.project_id, encode_predictions(predict(self.model)))
+
+    async def leave_model(self, min_gain: int = 1) -> Entry:
+        return await self.account.put_claim(self.project_id, self.model, compute_cid(self.model), SALT, Micro(min_gain))
+
+    async def fetch_entry(self) -> Entry:
+        entries = (await self.account.client.fetch_status(self.project_id, self.address)).entries
+        return next(entry for entry in entries if entry.commitment == self.commitment)
+
+
+async def register_all(
+    running: RunningRelayer, contest: Contest, models: Sequence[bytes], keys: Sequence[EcdsaSecretKey] = ()
+) -> list[FreeEntrant]:
+    """Register each model with its own key, by default one without ETH, and let the relayer send the batch."""
+    keys = keys or [EcdsaSecretKey.from_int(0xF000 + number) for number in range(len(models))]
+    pairs = zip(keys, models, strict=True)
+    entrants = [FreeEntrant(await running.sign_in(key), contest.project_id, model) for key, model in pairs]
+    for entrant in entrants:
+        await entrant.register()
+    await running.work()
+    return entrants
+
+
+def predict(model: bytes) -> Columns:
+    """Return a model's outputs for the public rows."""
+    architecture, tensors = read_model(parse_any_architecture(BOARD_ARTEFACTS.architecture), model)
+    batches = build_graph(architecture, tensors).iter_batches({"x": PUBLIC_ROWS["x"].astype(np.float64)})
+    return np.concatenate([outputs[architecture.outputs[0]] for _rows, outputs in batches])

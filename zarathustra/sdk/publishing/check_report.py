@@ -28,6 +28,7 @@ from zarathustra.sdk.projects.guarantees import MIN_FULL_GAIN, build_prize, chec
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.publishing.folders import LocalProject
 from zarathustra.sdk.publishing.owner import check_engine_rounding
+from zarathustra.starter_kit.predictions import PROMISE
 
 AMOUNTS: Final = ("pool", "budget", "guaranteed", "bond", "fee")
 # The baseline's loss on the test set may differ from the estimate by this factor before it counts as another model.
@@ -124,11 +125,12 @@ def _describe(report: CheckReport) -> dict[str, str]:
 def describe_competition(project: LocalProject, baseline: Micro | None) -> dict[str, str]:
     """Describe what a competition offers and what its owner commits to, by topic. `baseline` is the score to beat."""
     terms, licence = project.terms, parse_metadata(project.artefacts.metadata).licence
+    licensed = "code" if project.measure.is_predictions else "model"
     return {
         "rewards": describe_rewards(terms, project.measure, baseline),
         "deadline": format_date(terms.deadline),
         "bond": f"{terms.currency.format(terms.bond)}: an entrant loses this for a false claim",
-        "licence": f"{licence}, for the winning model" if licence else 'none: add "licence" to metadata.json',
+        "licence": f"{licence}, for the winning {licensed}" if licence else 'none: add "licence" to metadata.json',
         **({"your part": _describe_commitment(terms, project.rules)} if project.rules and terms.guaranteed else {}),
     }
 
@@ -168,6 +170,8 @@ def _describe_artefacts(project: LocalProject) -> dict[str, str]:
         return {
             "artefacts": f"accepted; {architecture.parameters:,} parameters, {architecture.flops:,} FLOPs per sample"
         }
+    if project.measure.is_predictions:
+        return {"artefacts": "accepted", "entries": f"files of predictions. {PROMISE}"}
     work = architecture.compute_sample_work(read_graph(architecture, model))
     return {
         "artefacts": f"accepted; the baseline has {len(model):,} bytes, and needs {work:,} work per sample",

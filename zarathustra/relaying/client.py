@@ -100,7 +100,7 @@ class RelayerClient:
         ranking = await self.call(Ranking, "GET", f"projects/{project_id}/ranking")
         digests = await self.fetch_digests()
         rows = (
-            replace(row, name=_clean(row.name, MAX_NAME), code=_verify_code(digests, project_id, row))
+            replace(row, name=_clean(row.name, MAX_NAME), code=verify_code(digests, project_id, row))
             for row in ranking.rows
         )
         return replace(ranking, rows=tuple(rows))
@@ -277,7 +277,8 @@ def is_genuine_name(digests: Digests, request: messages.NameRequest) -> bool:
     return True
 
 
-def _verify_code(digests: Digests, project_id: ProjectId, row: RankingRow) -> messages.CodeRequest | None:
+def verify_code(digests: Digests, project_id: ProjectId, row: RankingRow) -> messages.CodeRequest | None:
+    """Return a row's link to code if it is well-formed and signed by its account, or else None."""
     if row.code is None:
         return None
     try:

@@ -3,10 +3,13 @@
 import asyncio
 import json
 import os
-from collections.abc import Awaitable, Callable
+import threading
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, TypeVar
+from wsgiref.simple_server import make_server
 
 import pytest
 
@@ -29,7 +32,10 @@ from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.cli.context import load_services_network
 from zarathustra.cli.errors import FAILED, TRY_LATER
 from zarathustra.cli.main import main
+from zarathustra.cli.operator.checks import CHECKS
+from zarathustra.core.digests import Domain
 from zarathustra.core.types import ZERO_ADDRESS, Address
+from zarathustra.gateways.handshake import Handshake
 from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.sdk.operators.key_folder import KeyFolder
 from zarathustra.signing.keystore import KeystoreCost, save_bls_keystore, save_ecdsa_keystore, write_private
@@ -220,3 +226,56 @@ def test_doctor_reports_only_the_missing_services_of_a_sealed_operator(
     save_bls_keystore(keys.voting_file, OPERATOR_KEYS[1].bls, "correct horse", cost=KeystoreCost.DEVELOPMENT)
     findings = {one["check"]: one for one in shell.run("doctor", "keys", status=FAILED)}
     assert findings["sealed set"]["reason"] == "bad_key"
+
+
+@contextmanager
+def serve_handshake(handshake: Handshake) -> Iterator[str]:
+    """Answer every request with a handshake, from a thread, because commands run their own event loop."""
+
+    def respond(_request: object, start: Any) -> list[bytes]:
+        start("200 OK", [])
+        return [json.dumps(handshake.to_json()).encode()]
+
+    with make_server("127.0.0.1", 0, respond) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        try:
+            yield f"http://127.0.0.1:{server.server_port}"
+        finally:
+            server.shutdown()
+
+
+def test_gateway_is_published_only_if_it_names_the_operator_and_doctor_keeps_checking_it(shell: Shell) -> None:
+    def diagnose(status: int) -> dict[str, str]:
+        skipped = [word for one in CHECKS if one.name not in {"gateway", "peers"} for word in ("--skip", one.name)]
+        findings = shell.run("doctor", "keys", *skipped, status=status)
+        return {one["check"]: one.get("reason", one["message"]) for one in findings}
+
+    shell.on_chain(TestMarket.register_operators)
+    keys, deployment = KeyFolder(Path("keys")), shell.network.record.deployment
+    keys.path.mkdir()
+    write_private(keys.password_file, "correct horse")
+    save_ecdsa_keystore(keys.signing_file, OPERATOR_KEYS[0].ecdsa, "correct horse", cost=KeystoreCost.DEVELOPMENT)
+    second, third = (f"0x{one.operator_id.hex()}" for one in OPERATOR_KEYS[1:3])
+    assert diagnose(0) == {"gateway": "not used", "peers": "not used"}
+
+    domain = Domain(deployment.chain_id, deployment.attestation_center)
+    with serve_handshake(Handshake(domain, frozenset({keys.operator_id}))) as url:
+        assert shell.run("set-gateway", second, url, status=TRY_LATER)["error"]["reason"] == "wrong_gateway"
+        assert shell.run("set-gateway", "keys", "gateway.example", status=FAILED)["error"]["reason"] == "bad_argument"
+        assert shell.run("set-gateway", "keys", f"{url}/")["gateway"] == url
+        assert shell.run("set-gateway", "keys", url)["transaction"] is None
+        assert diagnose(0) == {"gateway": url, "peers": "0 of 0 other gateways answer"}
+
+    for operator in (second, third):
+        shell.run("set-gateway", operator, f"{url}/other", "--no-check")
+    assert diagnose(TRY_LATER) == {"gateway": "gateway_failed", "peers": "gateway_failed"}
+    shell.run("set-gateway", "keys", "--remove")
+    assert diagnose(FAILED)["gateway"] == "bad_setting"
+
+
+def test_gateways_are_added_once_to_a_deployment_that_lacks_them(shell: Shell) -> None:
+    refused = shell.run("deploy-gateways", "--out", "new.json", group="admin", status=FAILED)
+    assert "already has" in refused["error"]["message"]
+    save_network(replace(shell.network, record=replace(shell.network.record, gateways=None)), Path("network.json"))
+    address = shell.run("deploy-gateways", "--out", "new.json", group="admin")["contracts"]["Gateways"]["address"]
+    assert shell.run("check", "--network", "new.json", group="admin")["contracts"]["Gateways"] == address

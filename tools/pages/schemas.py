@@ -410,8 +410,8 @@ def build_network() -> Schema:
         "How to reach a network. An operator gives it to owners and contributors; it holds no secret.",
         {
             "rpc_urls": urls | {"description": "RPC nodes, in order of failover"},
-            "ipfs_api_url": url | {"description": "your own IPFS node; owners need one"},
-            "ipfs_gateway_urls": urls | {"description": "gateways from which artefacts are downloaded"},
+            "ipfs_api_url": url | {"description": "your own IPFS node; not needed with operators' gateways"},
+            "ipfs_gateway_urls": urls | {"description": "further IPFS gateways to download files from"},
             "engines": {
                 "type": "array",
                 "minItems": 1,
@@ -424,7 +424,7 @@ def build_network() -> Schema:
                 "items": {"type": "string", "minLength": 1},
                 "description": "the new formats that the operators have enabled, such as `evaluator/4`",
             },
-            "upload_url": url | {"description": "the operators' upload service, for test sets and winning models"},
+            "upload_url": url | {"description": "a shared upload service, for operators without a gateway"},
             "tokens": {
                 "type": "object",
                 "additionalProperties": {"type": "string", "pattern": "^0[xX][0-9a-fA-F]{40}$"},
@@ -438,7 +438,8 @@ def build_network() -> Schema:
         required=("rpc_urls", "deployment"),
         is_open=True,
     )
-    return {**schema, "anyOf": [{"required": [name]} for name in network.IPFS_NAMES]}
+    has_gateways = {"properties": {"deployment": {"properties": {"contracts": {"required": ["Gateways"]}}}}}
+    return {**schema, "anyOf": [*({"required": [name]} for name in network.IPFS_NAMES), has_gateways]}
 
 
 def _document(

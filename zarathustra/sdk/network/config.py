@@ -38,6 +38,7 @@ from zarathustra.store.endpoints import is_loopback
 
 MAX_NETWORK_BYTES: Final = 256 * 1024
 IPFS_NAMES: Final = ("ipfs_api_url", "ipfs_gateway_urls")  # without Gateways, at least one is required
+DEVELOPMENT_CHAINS: Final = frozenset({31_337, 1_337})  # the default ids of anvil and `geth --dev`
 DEFAULT_ENGINES: Final = (CPU,)  # for a file that lists none, as 0.1.0 wrote it
 PROCESSOR_ENGINES: Final = (FLOAT32, EXACT, CPU)  # for a new network: all CPU engines of this release
 LEGACY_ENGINES: Final = (EXACT, CPU)  # the default of SDK functions that are older than `float32`
@@ -66,8 +67,15 @@ class Network:
     @property
     def is_local(self) -> bool:
         """Whether all RPC and IPFS endpoints are on this machine, as on a development network."""
+        if not (self.ipfs_api_url or self.ipfs_gateway_urls or self.deployment.chain_id in DEVELOPMENT_CHAINS):
+            return False  # many users of public chains run their own RPC node
         urls = filter(None, (*self.rpc_urls, self.ipfs_api_url, *self.ipfs_gateway_urls))
         return all(is_loopback(urlsplit(url).hostname or "") for url in urls)
+
+    @property
+    def allows_local_gateways(self) -> bool:
+        """Whether gateways may use plain HTTP and loopback addresses. On a public chain, any operator picks a URL."""
+        return self.is_local and self.deployment.chain_id in DEVELOPMENT_CHAINS
 
 
 @dataclass(frozen=True)

@@ -37,5 +37,5 @@ async def probe_gateway(reader: Reader, operator: OperatorId, url: str) -> None:
     and this signing address.
     """
     domain = Domain(reader.deployment.chain_id, reader.deployment.attestation_center)
-    async with GatewayClient(domain, may_be_local=reader.network.is_local) as client:
+    async with GatewayClient(domain, may_be_local=reader.network.allows_local_gateways) as client:
         await client.verify(Peer(normalize_url(url), {operator: Wei(0)}))

@@ -78,3 +78,11 @@ def test_network_with_one_remote_node_is_not_local() -> None:
     assert network.is_local
     assert not replace(network, rpc_urls=(*network.rpc_urls, "https://rpc.example.org/key")).is_local
     assert not replace(network, ipfs_gateway_urls=("https://ipfs.example.org",)).is_local
+
+
+def test_own_nodes_on_a_public_chain_do_not_allow_local_gateways() -> None:
+    development = Network(("http://127.0.0.1:8545",), "", DEPLOYMENT)
+    public = replace(development, deployment=replace(DEPLOYMENT, chain_id=1))
+    assert development.allows_local_gateways
+    assert not public.is_local
+    assert not replace(public, ipfs_api_url="http://127.0.0.1:5001").allows_local_gateways

@@ -9,6 +9,7 @@ from zarathustra.core.competition import FREE_CLAIM_TASKS, Periods
 from zarathustra.core.formatting.dates import format_date, format_duration
 from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats.measures import ONE, Ceilings, Measure, describe_test_data
+from zarathustra.starter_kit.free_entry import FREE_ACCOUNT, FREE_RULES, FREE_STEPS
 from zarathustra.starter_kit.install_source import DISTRIBUTION, find_install_source
 from zarathustra.starter_kit.predictions import PREDICTIONS
 from zarathustra.starter_kit.pretrained_training import Guide
@@ -49,15 +50,7 @@ python3 -m venv .venv && . .venv/bin/activate
 
 {network}
 
-```sh
-touch password && chmod 600 password
-python3 -c "import secrets; print(secrets.token_hex(16))" > password
-zarathustra config init --network network.json --password-file "$PWD/password"
-zarathustra account show
-```
-
-This generates a new key. To use your own keystore, pass `--key-file key.json` and its password file.
-`account show` prints the address. {funds}
+{account}
 
 ## 3. Train
 
@@ -68,11 +61,22 @@ zarathustra project pull {project_id} project-{project_id}{train}
 {steps}
 
 ```sh
-zarathustra account withdraw{token}
+zarathustra account withdraw{token}{to}
 ```
 
 {after}
 """
+
+ACCOUNT: Final = """\
+```sh
+touch password && chmod 600 password
+python3 -c "import secrets; print(secrets.token_hex(16))" > password
+zarathustra config init --network network.json --password-file "$PWD/password"
+zarathustra account show
+```
+
+This generates a new key. To use your own keystore, pass `--key-file key.json` and its password file.
+`account show` prints the address. {funds}"""
 
 RULES: Final = """\
 Your model and the champion are scored on the same samples, which are chosen after you reveal your model, so
@@ -160,6 +164,11 @@ zarathustra submission dry-run {project_id} project-{project_id}/{model}
 Before the release, this only shows that the file is valid and what it scores on training rows. That cannot tell
 you whether you will win, so judge by your validation split. After the release, it gives the exact verdict.
 
+{entering}
+
+## 7. Withdraw"""
+
+PAYING_STEPS: Final = """\
 ## 5. Register before {deadline}
 
 ```sh
@@ -189,9 +198,7 @@ turn comes you have {turn} to reveal. It is safe to stop it and run it again.
 | is verified | comes back, and you get the prize |
 | is beaten by a better claim that is verified | is refunded |
 | is false, or you miss your turn | is lost |
-| cannot be downloaded by operators | is lost; the running command uploads your model again if needed |{expiry}
-
-## 7. Withdraw"""
+| cannot be downloaded by operators | is lost; the running command uploads your model again if needed |{expiry}"""
 
 CHECK: Final = " Operators then score the baseline on it, and claims open with their verdict."
 EXPIRY: Final = f"\n| gets no verdict in {FREE_CLAIM_TASKS} tries | is lost; the running command prepays more in time |"
@@ -235,6 +242,12 @@ class Brief:
     software_url: str = ""  # of a Git repository
     predictions: str = ""  # how to make an entry, if that is a file of predictions
     guide: Guide | None = None  # of a competition on sentences or photos
+    has_relayer: bool = False  # whether the network has one
+
+    @property
+    def is_free(self) -> bool:
+        """Whether a relayer pays for entries. Relayers serve only competitions whose test set is checked."""
+        return self.has_relayer and self.has_check
 
     @property
     def is_competition(self) -> bool:
@@ -259,6 +272,7 @@ def write_brief(brief: Brief) -> bytes:
         network=(WITH_PORTAL if brief.portal_url else WITHOUT_PORTAL).format(portal_url=brief.portal_url),
         train="" if brief.predictions else f"\npython project-{brief.project_id}/{SCRIPT}",
         token=f" --token {brief.token_address}" if brief.token_address else "",
+        to=" --to YOUR_WALLET" if brief.is_free else "",
         **_write_install(extra, brief.software_url),
         packages=f" {brief.guide.package}" if brief.guide else "",
         after=paid if brief.dispute_blocks else f"The {won} is credited with the verdict.",
@@ -289,7 +303,8 @@ def _list_facts(brief: Brief) -> dict[str, str]:
         terms = {"minimum improvement": gain, "bond": brief.bond, "open until block": f"{brief.open_until:,}"}
         facts |= {"champion": brief.champion_score, **terms}
     else:
-        terms = {"bond": f"{brief.bond}, only if you claim a gain", "deadline": _write_deadline(brief)}
+        when = "lent by the relayer" if brief.is_free else "only if you claim a gain"
+        terms = {"bond": f"{brief.bond}, {when}", "deadline": _write_deadline(brief)}
         facts |= {**_describe_best_model(brief), **terms}
     return {**facts, "licence of a winning model": f"`{licence}`" if licence else "not stated"}
 
@@ -334,13 +349,14 @@ def _write_submission(brief: Brief) -> dict[str, str]:
         worse_tolerance=brief.worse_tolerance,
         fee=brief.fee,
     )
-    return {"rules": RULES, "funds": f"Send it {brief.bond} for the bond, and a little ETH for gas.", "steps": steps}
+    account = ACCOUNT.format(funds=f"Send it {brief.bond} for the bond, and a little ETH for gas.")
+    return {"rules": RULES, "account": account, "steps": steps}
 
 
 def _write_competition(brief: Brief) -> dict[str, str]:
     periods, start = brief.periods, "the opening of claims" if brief.has_check else "the release"
     folder = OPEN_FOLDER if brief.ceilings else FIXED_COMPETITION_FOLDER
-    steps = COMPETITION_STEPS.format(
+    steps = COMPETITION_STEPS.replace("{entering}", FREE_STEPS if brief.is_free else PAYING_STEPS).format(
         folder=brief.predictions or (brief.guide.folder if brief.guide else folder).format(model=MODEL),
         project_id=brief.project_id,
         model=PREDICTIONS if brief.predictions else MODEL,
@@ -354,8 +370,9 @@ def _write_competition(brief: Brief) -> dict[str, str]:
     )
     funds = f"Send it a little ETH for gas. You need the bond of {brief.bond} only to claim."
     payouts = _write_payouts(brief.prize) if brief.prize else ""
-    rules = payouts + COMPETITION_RULES.format(promise=f"{brief.promise} {OWN_ENTRY}".strip())
-    return {"rules": rules, "funds": funds, "steps": steps}
+    rules = (FREE_RULES if brief.is_free else COMPETITION_RULES).format(promise=f"{brief.promise} {OWN_ENTRY}".strip())
+    account = (FREE_ACCOUNT if brief.is_free else ACCOUNT).format(funds=funds, bond=brief.bond)
+    return {"rules": payouts + rules, "account": account, "steps": steps}
 
 
 def _write_deadline(brief: Brief) -> str:

@@ -61,8 +61,8 @@ def create_entrant(network: Network, project_id: ProjectId, entry: EntryOptions,
     if profile.key_file is None:
         raise build_missing_key_error()
     account = Account(profile.key_file, profile.password_file)
-    text = f"created {format_address(account.address)}. Back up {find_folder()}: it has the key to your prize."
-    steps.add("account", wrap(text, indent=INDENT), created_account=account.address)
+    steps.add("account", f"created {format_address(account.address)}", created_account=account.address)
+    steps.add("back up", f"{find_folder()}, which has its key")
     return account
 
 

@@ -71,7 +71,7 @@ class Session:
             async with open_client(self.network, self.key) as client:
                 working = asyncio.ensure_future(work(client))
                 # Cancel the task, as asyncio does on SIGINT. Raising in a callback would be reported as a failure.
-                with suppress(NotImplementedError):  # Windows has no signal handlers
+                with suppress(RuntimeError):  # Windows has no signal handlers, and nor has any thread but the first
                     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, working.cancel)
                 await working
 

@@ -1,6 +1,7 @@
 """The rows of a competition's public leaderboard: the owner's labels, and an entrant's predictions."""
 
 import asyncio
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -19,12 +20,14 @@ from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYT
 from zarathustra.formats.metadata import LeaderboardSplit
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_any_architecture
+from zarathustra.formats.preprocessing import Array
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.public_split import encode_predictions
 from zarathustra.relaying.responses import Placement
 from zarathustra.scoring.engines import build_graph
 from zarathustra.sdk.accounts.profiles import find_folder
 from zarathustra.sdk.competitions.test_set_copies import LocalTestSetStore
+from zarathustra.sdk.files.arrays import decode_arrays, encode_data_set
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.relayers import find_leaderboard_host, list_relayers_of, sign_in, try_relayers
 from zarathustra.sdk.projects.download import fetch_referenced_file
@@ -81,6 +84,33 @@ async def publish_labels(client: Client, project_id: ProjectId) -> None:
         split = await fetch_split(client.reader, project_id)
         if split is not None and (labels := _find_copy(split)) is not None:
             await client.writer.add(labels)
+
+
+async def fetch_labels(reader: Reader, project_id: ProjectId, split: LeaderboardSplit) -> bytes:
+    """Return the leaderboard's labels after the release: the owner's own copy, the relayer's, or that on IPFS."""
+    if labels := _find_copy(split):
+        return labels
+    with suppress(ZarathustraError):
+        relayer = await find_leaderboard_host(reader.network, project_id)
+        if compute_cid(labels := await relayer.fetch_labels(project_id)) == split.labels:
+            return labels
+    return await reader.artefacts.fetch(split.labels, max_bytes=MAX_DATA_BYTES)
+
+
+async def append_leaderboard_rows(reader: Reader, project_id: ProjectId, training: bytes) -> bytes:
+    """Return a finished competition's training file with the leaderboard's rows at its end, if they can be had."""
+    with suppress(ZarathustraError):
+        if split := await fetch_split(reader, project_id):
+            rows = decode_arrays(await reader.artefacts.fetch(split.inputs, max_bytes=MAX_DATA_BYTES))
+            rows |= decode_arrays(await fetch_labels(reader, project_id, split))
+            known = decode_arrays(training)
+            if _list_row_shapes(rows) == _list_row_shapes(known):
+                return encode_data_set({name: np.concatenate([known[name], rows[name]]) for name in known})
+    return training
+
+
+def _list_row_shapes(tensors: Mapping[str, Array]) -> dict[str, tuple[int, ...]]:
+    return {name: values.shape[1:] for name, values in tensors.items()}
 
 
 def _find_copy(split: LeaderboardSplit) -> bytes | None:

@@ -1,25 +1,22 @@
 """Reads a competition's public leaderboard and final ranking, and recomputes the former after the release."""
 
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Final
 
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.competition import Phase
-from zarathustra.core.errors import Invalid, ZarathustraError
-from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, Cid, Micro, ProjectId
+from zarathustra.core.types import Address, Micro, ProjectId
 from zarathustra.formats.measures import Measure, format_number
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.public_split import load_public_split
 from zarathustra.relaying.responses import Board, Evidence, Placement, Ranking, RankingRow
-from zarathustra.sdk.competitions.leaderboard_rows import fetch_scoring_files, fetch_split
+from zarathustra.sdk.competitions.leaderboard_rows import fetch_labels, fetch_scoring_files, fetch_split
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.relayers import find_leaderboard_host, list_relayers_of, try_relayers
 from zarathustra.sdk.projects.scoring import fetch_measure
-from zarathustra.store.unixfs import compute_cid
 
 SHOWN_ROWS: Final = 20
 FEW_UPLOADS: Final = 4
@@ -147,17 +144,10 @@ async def verify_leaderboard(reader: Reader, project_id: ProjectId, board: Board
     if split is None or not (await reader.holdout.fetch_competition(project_id)).is_released:
         raise Invalid(Reason.WRONG_PHASE, "the leaderboard's labels are secret until the test set is released")
     relayer = await find_leaderboard_host(reader.network, project_id)
-    labels = await _fetch_labels(reader, relayer, project_id, split.labels)
+    labels = await fetch_labels(reader, project_id, split)
     public = load_public_split(*await fetch_scoring_files(reader, project_id), labels, split.rows)
     recomputed = await relayer.recompute_board(project_id, board, public)
     if recomputed != board:
         wrong = [format_address(row.account) for row in board.rows if row not in recomputed.rows]
         why = "the relayer's leaderboard differs from the scores of the signed predictions"
         raise Invalid(Reason.BAD_SCORE, why, wrong_rows=len(wrong), accounts=" ".join(wrong[:3]), relayer=relayer.url)
-
-
-async def _fetch_labels(reader: Reader, relayer: RelayerClient, project_id: ProjectId, cid: Cid) -> bytes:
-    with suppress(ZarathustraError):
-        if compute_cid(labels := await relayer.fetch_labels(project_id)) == cid:
-            return labels
-    return await reader.artefacts.fetch(cid, max_bytes=MAX_DATA_BYTES)

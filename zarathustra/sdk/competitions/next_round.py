@@ -63,6 +63,7 @@ from zarathustra.sdk.competitions.hidden_rows import (
     encode_rows,
 )
 from zarathustra.sdk.competitions.labels import Encoded, number_groups, select_complete_rows, to_encoded
+from zarathustra.sdk.competitions.leaderboard_rows import append_leaderboard_rows
 from zarathustra.sdk.competitions.splitting import find_keys, split_rows
 from zarathustra.sdk.competitions.texts import check_text_overlap, split_text
 from zarathustra.sdk.datasets.categories import list_categories, list_input_categories
@@ -117,6 +118,7 @@ async def fetch_finished_round(reader: Reader, project_id: ProjectId) -> Finishe
     architecture, champion, evaluator, metadata, data, base = (found.get(name, b"") for name in names)
     preprocessing = found.get(files.PREPROCESSING, b"")
     attached = {name: found[name] for name in find_attachments(preprocessing)}
+    data = await append_leaderboard_rows(reader, project_id, data)
     artefacts = Artefacts(architecture, champion, evaluator, metadata, data, base, preprocessing, attachments=attached)
     return FinishedRound(artefacts, test_set, competition.phase is Phase.WON)
 

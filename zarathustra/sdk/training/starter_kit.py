@@ -124,6 +124,7 @@ async def build_kit(
         prize = replace(prize, baseline=about.baseline_score, margin=about.margin)
         release = reader.network.deployment.get_release(project_id)
         brief = replace(_add_competition(brief, competition, prize, release), periods=periods)
+        brief = replace(brief, has_relayer=bool(reader.network.relayers))
         obstacle = _explain_closed_registration(competition) or obstacle
     if obstacle:
         brief = replace(brief, invitation=f"Nothing can be won now: {obstacle}.")

@@ -1,0 +1,138 @@
+"""Tests the whole way of an entrant without a key or coins, from the owner's table to the prize in its wallet."""
+
+import asyncio
+import json
+import shlex
+from collections.abc import AsyncIterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import lightgbm
+import numpy as np
+import pandas as pd
+import pytest_asyncio
+from click.testing import CliRunner
+from safetensors.numpy import load
+from structlog.testing import capture_logs
+
+from devnet.parts.anvil import Anvil
+from devnet.token import USDC_MIN_FEE, deploy_usdc
+from tests.kit.chain.competition import Contest, prepare_contest
+from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict
+from tests.kit.command_line import PASSWORD
+from tests.kit.relayer import RELAYER, run_relayer
+from tests.kit.store.stores import serve_store
+from tests.kit.waiting import until
+from zarathustra.chain.abi import MODEL_SUBMISSION
+from zarathustra.chain.contracts import SendingContract
+from zarathustra.chain.tokens import fetch_token_balance
+from zarathustra.cli.main import cli
+from zarathustra.core.competition import Phase
+from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.sdk.competitions.next_round import fetch_finished_round
+from zarathustra.sdk.evaluation.holdout import score_test_set
+from zarathustra.sdk.network.client import open_client
+from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, save_network
+from zarathustra.sdk.publishing.folders import load_project
+from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+INIT = "project init waves --data waves.csv --target y --baseline linear --holdout 0.3 --deadline 2d --prize '500 USDC'"
+WALLET = "0x" + "77" * 20
+
+
+@dataclass(frozen=True)
+class Network:
+    """A network with USDC and a relayer. Each user has a configuration folder, and only the owner has a key."""
+
+    contest: Contest
+    token: bytes
+
+    async def run(self, user: str, command: str, *, status: int = 0) -> str:
+        """Run a command, and return its output and its error on one line."""
+        environ = {"ZARATHUSTRA_NETWORK": "network.json", "XDG_CONFIG_HOME": str(self.contest.folder / user)}
+        if user == "owner":
+            environ |= {"ZARATHUSTRA_KEY_FILE": "owner.json", "ZARATHUSTRA_KEY_PASSWORD_FILE": "password"}
+        ended = await asyncio.to_thread(CliRunner().invoke, cli, shlex.split(command), env=environ)
+        assert ended.exit_code == status, (ended.output, ended.exception)
+        return " ".join(f"{ended.output} {ended.exception or ''}".split())
+
+
+@pytest_asyncio.fixture
+async def network(anvil: Anvil, market: TestMarket, tmp_path: Path, monkeypatch) -> AsyncIterator[Network]:
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "password").write_text(PASSWORD)
+    save_ecdsa_keystore(Path("owner.json"), ACCOUNTS[OWNER], PASSWORD, cost=KeystoreCost.DEVELOPMENT)
+    x, noise = np.random.default_rng(0).uniform(-3, 3, (2, 2_000))
+    pd.DataFrame({"x": x, "y": x + 3 * np.sin(3 * x) + noise / 10}).to_csv("waves.csv", index=False)
+    usdc = await deploy_usdc(market.contributor)
+    contract = SendingContract(market.owner, market.deployment.get_contract(MODEL_SUBMISSION))
+    await contract.send("setToken", usdc.address, USDC_MIN_FEE)
+    for account in (market.owner.address, RELAYER):
+        await usdc.give(account)
+    async with serve_store(tmp_path / "store") as url:
+        file = NetworkFile((anvil.url,), url, market.record, engines=PROCESSOR_ENGINES, formats=OPT_IN_FORMATS)
+        async with open_client(file.network, ACCOUNTS[OWNER]) as client:
+            client.writer.fetch = client.reader.artefacts.fetch  # the test market reads and writes through one object
+            async with (
+                prepare_contest(replace(market, artefacts=client.writer), tmp_path) as contest,
+                run_relayer(contest, in_background=True, max_bonds=(f"0x{usdc.address.hex()}=1000",)) as relayer,
+            ):
+                urls = {"upload_url": contest.upload_url, "relayers": (relayer.url,)}
+                save_network(replace(file, tokens={"USDC": usdc.address}, **urls), Path("network.json"))
+                with capture_logs():  # the relayer would log into the output of commands
+                    yield Network(replace(contest, project_id=1), usdc.address)
+
+
+def train(file: str, trees: int) -> None:
+    rows = pd.read_parquet("entry/train.parquet")
+    model = lightgbm.LGBMRegressor(n_estimators=trees, n_jobs=1, verbose=-1).fit(rows[["x"]], rows["y"])
+    model.booster_.save_model(file)
+
+
+async def test_entrant_without_a_key_or_coins_sees_its_place_and_receives_the_prize(network: Network) -> None:
+    run, contest = network.run, network.contest
+    assert "leaderboard 200 more rows" in await run("owner", INIT)
+    assert "leaderboard kept by http" in await run("owner", "project publish waves --yes")
+    await contest.market.certify(Verdict())
+    project = load_project(Path("waves"))
+    contest = replace(contest, artefacts=project.artefacts, test_set=project.test_set)
+
+    await run("ada", "project pull 1 entry")
+    assert "You need no key and no ETH" in (contest.folder / "entry" / "brief.md").read_text()
+    train("good.txt", 60)
+    train("poor.txt", 1)
+    first = json.loads(await run("bob", "submission submit 1 poor.txt --force --json"))
+    assert (first["stage"], first["leaderboard"]["place"]) == ("registered", 1)
+    entered = await run("ada", "submission submit 1 good.txt --name Ada")
+    assert "account created 0x" in entered
+    assert "on the public rows: place 1 of 2 registered Your model is registered" in entered
+    assert "warning" not in entered
+    assert "labels are secret" in await run("bob", "project leaderboard 1 --verify", status=1)
+
+    await contest.warp((await contest.fetch()).release_from)
+    await run("owner", "project release-test-set 1")
+    [baseline] = await score_test_set(contest.artefacts, contest.test_set)
+    await contest.end_check(Verdict(baseline.code, baseline.champion_score, baseline.challenger_score))
+    assert "with its own bond. You can go offline" in await run("ada", "submission resume")
+    assert "ranking place 2 of 2" in await run("bob", "submission resume")
+
+    async def is_revealed() -> bool:
+        return (await contest.fetch()).phase is Phase.VERIFICATION
+
+    await contest.end_claims()
+    await until(is_revealed)
+    await contest.verify()
+    await contest.owner.holdout.send_if_due("settle", 1)
+    assert "`zarathustra account withdraw --token USDC --to ADDRESS`" in await run("ada", "submission resume")
+    assert "--to" in await run("ada", "account withdraw --token USDC", status=1)
+    assert "withdrawn 500 USDC" in await run("ada", f"account withdraw --token USDC --to {WALLET}")
+    assert await fetch_token_balance(contest.market.rpc, network.token, bytes.fromhex(WALLET[2:])) == 500 * 10**6
+    assert "balance 0 ETH" in await run("ada", "account show")
+
+    boards = await run("ada", "project leaderboard 1 --verify")
+    assert "operators 0 winner 2 0x" in boards
+    assert boards.count("1 Ada (you)") == 2
+    assert boards.endswith("every public score and place is right.")
+    assert len(load((await fetch_finished_round(contest.reader, 1)).artefacts.data)["x"]) == 1_200 + 200

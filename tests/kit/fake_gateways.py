@@ -47,7 +47,7 @@ class FakeGateway:
         if path.startswith("/v1/files/"):
             found = self.files.get(name)
             return (404, {}) if found is None else (200, {"bytes": len(found), "public": self.is_public})
-        if self.fault in {"store_full", "wrong_phase"}:
+        if self.fault in {"store_full", "wrong_phase", "too_many_requests"}:
             return 503, {"reason": self.fault}
         if body is None:
             return 200, {}

@@ -113,7 +113,15 @@ class GatewayUploader:
             raise _refusal(peer, "not_served")
 
     async def _send(self, peer: Peer, upload: Upload) -> Holding:
-        if (await self._post(peer, upload)).get("cid") != upload.cid:
+        try:
+            answer = await self._post(peer, upload)
+        except Retry as error:
+            # Our own earlier attempts may have used up the quota, and one of them may have stored the file.
+            is_limited = error.details.get("answer") == Reason.TOO_MANY_REQUESTS.code
+            if not is_limited or (holding := await self._fetch_holding(peer, upload)) is Holding.MISSING:
+                raise
+            return holding
+        if answer.get("cid") != upload.cid:
             raise _refusal(peer, "wrong_cid")
         holding = await self._fetch_holding(peer, upload)
         if holding is Holding.MISSING:

@@ -239,7 +239,7 @@ def test_deploy_with_a_timelock_writes_files_that_match_the_chain(bare: Shell) -
 
     checked = bare.show("check")
     assert checked.status == 0
-    assert checked.out.count("as in the file") == len(record.contracts)
+    assert checked.out.count("as in the file") == len(record.listed_contracts)
     assert "changed" not in checked.out
     roles = bare.show("roles", "--json").document["roles"]
     timelock = format_address(record.addresses["Timelock"])

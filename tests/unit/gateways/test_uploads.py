@@ -104,6 +104,14 @@ def test_gateway_whose_node_lags_gets_the_model_when_it_has_caught_up() -> None:
     assert CID in gateway.files
 
 
+def test_rate_limited_gateway_counts_only_if_an_earlier_attempt_stored_the_model() -> None:
+    gateways = build_gateways("too_many_requests", "dead", "")
+    with pytest.raises(Retry, match="too_many_requests"):
+        put_model(gateways)
+    gateways[0].hold(MODEL)
+    put_model(gateways)
+
+
 def test_upload_service_gets_a_copy_only_while_somebody_depends_on_it() -> None:
     for faults, other_stake, copies in [(("", ""), 0, 0), (("", ""), 1, 1), (("dead", "dead"), 0, 1), ((), 1, 1)]:
         service = FakeService()

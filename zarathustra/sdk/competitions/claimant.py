@@ -157,7 +157,7 @@ class Claimant:
     async def _restore_model_if_due(self, ticket: Ticket) -> None:
         """Upload the model to gateways that should have it by now, in case its holders withhold it or have lost it."""
         head = await self._reader.tasks.fetch_block_number()
-        if head < self._next_check or await self._reader.find_gateways() is None:
+        if head < self._next_check:
             return
         self._next_check = BlockNumber(head + CHECK_BLOCKS)
         try:

@@ -16,6 +16,7 @@ from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.project import Project, ProjectParams
 from zarathustra.core.reasons import Reason
+from zarathustra.core.reorgs import Header
 from zarathustra.core.types import Address, BlockHash, BlockNumber, Cid, Micro, ProjectId, SubmissionIndex, Wei
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
 from zarathustra.store.port import ArtefactReader
@@ -57,9 +58,12 @@ class Competitions:
         self._snapshots = BoundedDict[ProjectId, Snapshot](MAX_CACHED)
         self._documents = BoundedDict[tuple[Cid, int], bytes](MAX_CACHED)
 
-    async def fetch(self, project_id: ProjectId) -> Snapshot:
+    async def fetch_head(self) -> Header:
+        return await fetch_head(self._rpc)
+
+    async def fetch(self, project_id: ProjectId, head: Header | None = None) -> Snapshot:
         """Return a competition at the latest block. Raises Invalid(NOT_FOUND) if the project is not one."""
-        head, known = await fetch_head(self._rpc), self._snapshots.get(project_id)
+        head, known = head or await self.fetch_head(), self._snapshots.get(project_id)
         if known is not None and known.block_hash == head.block_hash:
             return known
         competition = await self.holdout.fetch_competition(project_id)

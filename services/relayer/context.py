@@ -1,7 +1,7 @@
 """The clients and limits that all parts of the relayer share."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Collection
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
 from typing import Final
@@ -42,14 +42,16 @@ class Context:
         """This machine's Unix time, for rate limits. Deadlines use the chain's time."""
         return self.runtime.now_ms() // 1000
 
-    async def attend(self, projects: Iterable[ProjectId], step: Callable[[Snapshot], Awaitable[None]]) -> None:
+    async def attend(self, projects: Collection[ProjectId], step: Callable[[Snapshot], Awaitable[None]]) -> None:
         """Run a step for each competition, so that a failure or delay in one does not hold up the others."""
-        slots = asyncio.Semaphore(MAX_CONCURRENT)
+        if not projects:
+            return
+        slots, head = asyncio.Semaphore(MAX_CONCURRENT), await self.chain.fetch_head()
 
         async def run(project_id: ProjectId) -> None:
             try:
                 async with slots:
-                    await step(await self.chain.fetch(project_id))
+                    await step(await self.chain.fetch(project_id, head))
             except ZarathustraError as error:
                 self.runtime.log.warning("Step failed", step=step.__name__, project_id=project_id, error=str(error))
 

@@ -41,7 +41,7 @@ CREATE TABLE IF NOT EXISTS models (
     project INTEGER, commitment BLOB, account BLOB NOT NULL, cid TEXT NOT NULL, salt BLOB NOT NULL,
     min_gain INTEGER NOT NULL, signature BLOB NOT NULL, is_early INTEGER NOT NULL,
     registered_at INTEGER, score INTEGER, gain INTEGER, problem TEXT NOT NULL DEFAULT '',
-    PRIMARY KEY (project, commitment));
+    obstacle TEXT NOT NULL DEFAULT '', PRIMARY KEY (project, commitment));
 CREATE TABLE IF NOT EXISTS bonds (
     project INTEGER, commitment BLOB, token BLOB NOT NULL, amount TEXT NOT NULL, fees TEXT NOT NULL DEFAULT '0',
     state TEXT NOT NULL, ended_at INTEGER, PRIMARY KEY (project, commitment));

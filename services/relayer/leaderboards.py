@@ -94,7 +94,9 @@ class Leaderboards:
 
     def get_board(self, snapshot: Snapshot) -> Board:
         """Return a competition's leaderboard. Raises Invalid(NOT_FOUND) if the relayer does not keep it."""
-        return Board(self._require_rows(snapshot.project_id), _is_published(snapshot), self.list_rows(snapshot))
+        return Board(
+            self._require_rows(snapshot.project_id), snapshot.competition.is_released, self.list_rows(snapshot)
+        )
 
     def list_rows(self, snapshot: Snapshot) -> tuple[BoardRow, ...]:
         rows = self._database.read(
@@ -107,7 +109,7 @@ class Leaderboards:
 
     def read_published(self, snapshot: Snapshot, account: Address | None) -> bytes:
         """Return an account's predictions, or the labels. Raises Invalid(WRONG_PHASE) while they are secret."""
-        if not _is_published(snapshot):
+        if not snapshot.competition.is_released:
             raise Invalid(Reason.WRONG_PHASE, "labels and predictions are published when the test set is released")
         return self._database.read_file(snapshot.project_id, LABELS if account is None else _name_file(account))
 
@@ -169,10 +171,6 @@ class Leaderboards:
         )
         left = self._count_uploads_left(project_id, account)
         return Placement(score, score if best is None else best, better + 1, entrants, left)
-
-
-def _is_published(snapshot: Snapshot) -> bool:
-    return snapshot.competition.is_released or snapshot.phase.is_over
 
 
 def _name_file(account: Address) -> str:

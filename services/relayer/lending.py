@@ -9,11 +9,13 @@ from services.relayer.context import Context
 from services.relayer.models import Model, Models
 from services.relayer.policy import BOND_SCHEDULE, DUTY_GAS, Purpose, could_win, is_bond_due
 from services.relayer.scoring import UNSCORED
-from services.relayer.wallet import GAS
+from services.relayer.wallet import GAS, Funds
+from zarathustra.chain.contracts import COIN
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.core.competition import Phase
-from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Wei
 
 BEST: Final = """problem = '' AND gain >= max(min_gain, ?) AND commitment NOT IN (SELECT commitment FROM bonds)
     ORDER BY gain DESC, registered_at, rowid LIMIT 1"""
@@ -42,7 +44,6 @@ class Lender:
                 if bond.state is BondState.SENDING:  # interrupted by a crash, a timeout or a reorg
                     await self._claim(snapshot, self._get_model(bond), bond)
             while (model := await self._choose(snapshot)) is not None:
-                await self._require_funds(snapshot)
                 bond = self._bonds.add(model, snapshot.params.token, snapshot.params.bond)
                 await self._claim(snapshot, model, bond)
 
@@ -53,9 +54,14 @@ class Lender:
         best = next(iter(self._models.select(project_id, BEST, snapshot.params.min_gain)), None)
         if best is None or not could_win(best.standing, lent, (), snapshot.params):
             return None
+        allowed = chain.terms.count_bonds(snapshot.params)
+        # The author learns of an obstacle at once, even if the bond is not due yet, so that it has time to pay itself.
+        obstacle = "the relayer has no bond left for this competition" if len(lent) >= allowed else ""
+        obstacle = obstacle or await self._find_shortage(snapshot)
+        self._models.set_obstacle(best, obstacle)
         period = (await chain.holdout.fetch_periods(project_id)).claim_time
         time_left = min(1, (snapshot.competition.claims_until - snapshot.now) / period)
-        if not is_bond_due(lent=len(lent), allowed=chain.terms.count_bonds(snapshot.params), time_left=time_left):
+        if obstacle or not is_bond_due(lent=len(lent), allowed=allowed, time_left=time_left):
             return None
         rivals = self._models.select(project_id, f"{UNSCORED} AND (is_early OR min_gain > ?) LIMIT 1", best.gain)
         if rivals and time_left > BOND_SCHEDULE[-1]:
@@ -63,17 +69,19 @@ class Lender:
         claims = await chain.holdout.fetch_claims(project_id)
         return best if could_win(best.standing, lent, claims, snapshot.params) else None
 
-    async def _require_funds(self, snapshot: Snapshot) -> None:
-        """Raise Retry unless another bond is within the limit, and the gas to see it through is within the budget."""
+    async def _find_shortage(self, snapshot: Snapshot) -> str:
+        """Return what the relayer lacks for another bond and the gas to see it through, or an empty string."""
         params, wallet = snapshot.params, self._context.wallet
-        if (
-            self._bonds.compute_exposure(params.token) + params.bond
-            > self._context.chain.terms.tokens[params.token].max_bonds
-        ):
-            raise Retry(Reason.LOW_BALANCE, "the relayer has reached its limit of bonds at risk")
-        gas = GAS["approve"] + GAS["claimFor"] + DUTY_GAS
-        if objection := wallet.find_objection(snapshot.project_id, Purpose.PRIZE, gas, await wallet.fetch_funds()):
-            raise Retry(Reason.GAS_CAP, objection)
+        limit = self._context.chain.terms.tokens[params.token].max_bonds
+        if self._bonds.compute_exposure(params.token) + params.bond > limit:
+            return "the relayer has reached its limit of bonds at risk"
+        if await wallet.fetch_balance(params.token) < params.bond:
+            return "the relayer's balance does not cover the bond"
+        balance, price = await wallet.fetch_funds()
+        funds = Funds(Wei(balance - params.bond) if params.token == COIN else balance, price)
+        return wallet.find_objection(
+            snapshot.project_id, Purpose.PRIZE, GAS["approve"] + GAS["claimFor"] + DUTY_GAS, funds
+        )
 
     async def _claim(self, snapshot: Snapshot, model: Model, bond: Bond) -> None:
         """Send a claim. If its author makes it fail, give it up, so that the next model gets the bond."""

@@ -29,7 +29,8 @@ class Model:
     """A row of the table `models`.
 
     `is_early` means that it arrived before the release, so `min_gain` says nothing about its quality. `score` and
-    `gain` are None until it is scored. A `problem` says why it will never be claimed.
+    `gain` are None until it is scored. A `problem` says why it will never be claimed, and an `obstacle` why the
+    relayer cannot pay its bond for now.
     """
 
     project: ProjectId
@@ -44,6 +45,7 @@ class Model:
     score: Micro | None
     gain: Micro | None
     problem: str
+    obstacle: str
 
     @property
     def standing(self) -> Standing:
@@ -71,6 +73,11 @@ class Models:
     def set_problem(self, model: Model, problem: str) -> None:
         statement = "UPDATE models SET problem = ? WHERE project = ? AND commitment = ?"
         self._database.write(statement, problem, model.project, model.commitment)
+
+    def set_obstacle(self, model: Model, obstacle: str) -> None:
+        if obstacle != model.obstacle:
+            statement = "UPDATE models SET obstacle = ? WHERE project = ? AND commitment = ?"
+            self._database.write(statement, obstacle, model.project, model.commitment)
 
     def find_objection(self, snapshot: Snapshot) -> str:
         """Return why the relayer lends no bond in a competition, or an empty string if it may."""
@@ -125,7 +132,7 @@ class Models:
                 self._database.track(project_id)
                 self._database.write_file(project_id, name_model_file(commitment), content)
                 self._database.write(
-                    "INSERT OR IGNORE INTO models VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, '')",
+                    "INSERT OR IGNORE INTO models VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, '', '')",
                     *(project_id, commitment, request.account, request.parameters_cid, request.salt),
                     *(request.min_gain, request.signature, not snapshot.competition.is_released),
                 )
@@ -182,6 +189,8 @@ def describe_unclaimed(snapshot: Snapshot, model: Model) -> tuple[EntryState, st
         return EntryState.DECLINED, f"the model gains {model.gain} millionths, less than the {model.min_gain} claimed"
     if snapshot.phase not in ACCEPTING:
         return EntryState.LOST, "claims closed without a claim for this model"
+    if model.obstacle:
+        return EntryState.DECLINED, model.obstacle
     return (EntryState.HELD if model.gain is None else EntryState.SCORED), ""
 
 

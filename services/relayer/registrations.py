@@ -21,6 +21,7 @@ from zarathustra.relaying.responses import Entry, EntryState
 MAX_BATCH: Final = 200
 BATCH_GAS: Final = 50_000
 ENTRY_GAS: Final = 30_000  # an entry needs about 27,000
+PRICE_MARGIN_PERCENT: Final = 125  # gas may get more expensive while an entry waits
 CONFIRMATIONS: Final = 12  # blocks after which a registration is read again, in case a reorg removed it
 
 
@@ -70,7 +71,7 @@ class Registrations:
             return f"the relayer has registered its {self._settings.entries_per_competition:,} models here"
         # The budget must cover the whole queue, because those entrants have been told that they are in.
         queues = self._database.read("SELECT count(*) FROM entries WHERE state = 'queued' GROUP BY project")
-        gas = sum(compute_gas(count) for (count,) in queues) + compute_gas(1)
+        gas = (sum(compute_gas(count) for (count,) in queues) + compute_gas(1)) * PRICE_MARGIN_PERCENT // 100
         return self._context.wallet.find_objection(snapshot.project_id, Purpose.REGISTRATION, gas, funds)
 
     async def step(self) -> None:
@@ -88,16 +89,20 @@ class Registrations:
         if snapshot.phase is not Phase.REGISTRATION:
             self._set_state(snapshot, missing, EntryState.MISSED)
         elif missing:
-            project_id = snapshot.project_id
-            receipt = await self._context.wallet.send(
-                project_id,
-                Purpose.REGISTRATION,
-                require_holdout(self._context.chain.deployment, project_id),
-                "registerMany",
-                *(project_id, [row["account"] for row in missing], [row["commitment"] for row in missing]),
-                gas=compute_gas(len(missing)),
-            )
-            self._set_state(snapshot, missing, EntryState.REGISTERED, receipt.block_number + CONFIRMATIONS)
+            await self._send(snapshot, missing)
+
+    async def _send(self, snapshot: Snapshot, rows: Sequence[Row]) -> None:
+        """Register a batch, or its oldest entries if a rise in the gas price has left too little for all."""
+        project_id, wallet = snapshot.project_id, self._context.wallet
+        funds = await wallet.fetch_funds()
+        while len(rows) > 1 and wallet.find_objection(project_id, Purpose.REGISTRATION, compute_gas(len(rows)), funds):
+            rows = rows[: len(rows) // 2]
+        holdout = require_holdout(self._context.chain.deployment, project_id)
+        arguments = project_id, [row["account"] for row in rows], [row["commitment"] for row in rows]
+        receipt = await wallet.send(
+            project_id, Purpose.REGISTRATION, holdout, "registerMany", *arguments, gas=compute_gas(len(rows))
+        )
+        self._set_state(snapshot, rows, EntryState.REGISTERED, receipt.block_number + CONFIRMATIONS)
 
     def _is_due(self, batch: Sequence[Row]) -> bool:
         waited = self._context.runtime.now_ms() / 1000 - batch[0]["queued_at"]

@@ -49,21 +49,21 @@ class Reminders:
         is_late = until - snapshot.now <= period / LAST_FRACTION
         kind, news = ("ClaimsClosing", "claims close soon") if is_late else ("ClaimsOpen", "the test set is released")
         for account in self._list_waiting(snapshot, kind):
-            if not self._has_responded(snapshot, account):
+            if not self._has_responded(snapshot, account, must_be_scored=is_late):
                 text = f"Run `{RESUME}` before {format_date(until)} to score your models. After that, you cannot win."
                 self._enqueue(snapshot, account, kind, news, text)
         for account in self._list_waiting(snapshot, "ClaimDeclined"):
             if problem := self._find_problem(snapshot, account):
-                text = f"The relayer will not claim with your model: {problem}. You can still claim with your own ETH"
+                text = f"The relayer cannot claim with your model: {problem}. You can still claim with your own ETH"
                 self._enqueue(
                     snapshot, account, "ClaimDeclined", "no bond for your model", f"{text} until {format_date(until)}."
                 )
 
-    def _has_responded(self, snapshot: Snapshot, account: Address) -> bool:
-        query = (
-            "SELECT 1 FROM models WHERE (project, account) = (?1, ?2)"
-            " UNION SELECT 1 FROM reports WHERE (project, account) = (?1, ?2)"
-        )
+    def _has_responded(self, snapshot: Snapshot, account: Address, *, must_be_scored: bool) -> bool:
+        """Return whether an entrant needs no reminder. Late in the period it does if we have not scored its model."""
+        if models := self._models.select(snapshot.project_id, "account = ?", account):
+            return not must_be_scored or all(one.gain is not None or one.problem for one in models)
+        query = "SELECT 1 FROM reports WHERE project = ? AND account = ?"
         return self._database.read_row(query, snapshot.project_id, account) is not None
 
     def _find_problem(self, snapshot: Snapshot, account: Address) -> str:

@@ -122,7 +122,7 @@ class Subscriptions:
         attempts, due, result = message["attempts"] + 1, None, "sent"
         try:
             await self._deliver(message)
-        except ZarathustraError:  # not logged, because a target is personal data
+        except (ZarathustraError, ValueError):  # the latter from a URL; not logged, because that is personal data
             result = "failed"
             due = self._context.now + FIRST_DELAY_SECONDS * 2 ** (attempts - 1) if attempts < MAX_ATTEMPTS else None
         self._sent.labels(result=result).inc()

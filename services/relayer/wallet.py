@@ -18,7 +18,7 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Receipt
 from zarathustra.chain.sending.pool import AccountView
 from zarathustra.chain.sending.transactions import NO_VALUE, Intent, Sender, Transaction
-from zarathustra.chain.tokens import TokenContract, build_approval
+from zarathustra.chain.tokens import TokenContract, build_approval, fetch_token_balance
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, Wei
@@ -94,6 +94,11 @@ class Wallet:
         balance, fees = await asyncio.gather(self._view.fetch_balance(), self._view.fetch_fees())
         return Funds(balance, fees.max_fee)
 
+    async def fetch_balance(self, token: Address) -> Wei:
+        return await (
+            self._view.fetch_balance() if token == COIN else fetch_token_balance(self._rpc, token, self.address)
+        )
+
     def find_objection(
         self, project_id: ProjectId, purpose: Purpose, gas: int, funds: Funds, *, replaced: int | None = None
     ) -> str:
@@ -125,7 +130,7 @@ class Wallet:
         if token == COIN:
             return amount
         held = TokenContract(self._rpc, self._sender, token)
-        if await held.fetch_balance(self.address) < amount:
+        if await self.fetch_balance(token) < amount:
             raise Retry(Reason.LOW_BALANCE, "the relayer has too little of the token", token=format_data(token))
         if (allowance := await held.fetch_allowance(payee)) < amount:
             for step in (NO_VALUE, amount) if allowance else (amount,):  # some tokens require a reset first

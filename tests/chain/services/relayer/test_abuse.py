@@ -70,6 +70,7 @@ async def test_false_slow_and_revoked_claims_get_no_bond_and_the_next_model_does
         ]
 
 
+@pytest.mark.slow
 async def test_evaluator_that_disagrees_with_the_operators_lends_nothing(contest):
     async with run_relayer(contest) as running:
         [entrant] = await register_all(running, contest, [BEST])
@@ -80,6 +81,7 @@ async def test_evaluator_that_disagrees_with_the_operators_lends_nothing(contest
         assert (await contest.fetch()).claims == 0
 
 
+@pytest.mark.slow
 async def test_ascending_claims_cannot_use_up_the_bonds_before_the_best_model_arrives(contest):
     ladder = [square_parameters(noise=noise) for noise in (0.9, 0.8, 0.7, 0.6)]
     async with run_relayer(contest, max_bonds=(f"ETH={4 * PRIZE_TERMS.bond / 10**18}",)) as running:  # two bonds
@@ -109,12 +111,29 @@ async def test_ascending_claims_cannot_use_up_the_bonds_before_the_best_model_ar
         assert running.relayer.bonds.compute_exposure(ZERO_ADDRESS) == 2 * PRIZE_TERMS.bond
 
 
+@pytest.mark.slow
+async def test_lost_bonds_count_against_the_limit_in_other_competitions(prepared):
+    states = []
+    async with run_relayer(prepared, max_bonds=(f"ETH={2 * PRIZE_TERMS.bond / 10**18}",)) as running:
+        for _ in range(3):
+            contest = await prepared.publish(PRIZE_TERMS)
+            [entrant] = await register_all(running, contest, [BEST])
+            await release_with_real_check(contest)
+            await entrant.leave_model()
+            await contest.warp((await contest.fetch()).claims_until - 70)
+            await running.work()
+            states.append((await entrant.fetch_entry()).state)
+            await contest.end_claims()
+            if (await contest.fetch()).phase is Phase.TURN:
+                await contest.skip()  # the relayer was down for the whole turn
+    assert states == [EntryState.CLAIMED, EntryState.CLAIMED, EntryState.DECLINED]
+
+
 async def test_token_bond_returns_although_the_author_reveals_without_uploading(prepared):
     market = prepared.market
     token = await market.offer_token(market.owner)
     contest = await prepared.publish(replace(PRIZE_TERMS, token=token.address))
     held = TokenContract(market.rpc, market.owner, token.address)
-    await held.transfer(RELAYER, PRIZE_TERMS.bond)
     async with run_relayer(contest) as running:
         with pytest.raises(Invalid, match="does not serve competitions in this token"):
             await register_all(running, contest, [BEST])
@@ -124,7 +143,11 @@ async def test_token_bond_returns_although_the_author_reveals_without_uploading(
         await release_with_real_check(contest)
         await author.leave_model()
         await running.work()
-        assert await held.fetch_balance(RELAYER) == 0
+        entry = await author.fetch_entry()
+        assert (entry.state, entry.detail) == (EntryState.DECLINED, "the relayer's balance does not cover the bond")
+        await held.transfer(RELAYER, PRIZE_TERMS.bond)
+        await running.work()
+        assert (await author.fetch_entry()).state is EntryState.CLAIMED
         await contest.end_claims()
         await contest.entrant(0).holdout.enter_and_reveal(1, compute_cid(BEST), SALT)  # and uploads nothing
         await running.work()
@@ -143,12 +166,14 @@ async def test_flood_of_entries_stays_within_the_budget_and_leaves_gas_for_the_w
     async with run_relayer(contest, daily_gas_budget=str(budget), entries_per_account=1_000) as running:
         [entrant] = await register_all(running, contest, [BEST])
         accepted = 0
-        for wave in range(4):
+        for wave in range(30):
             flood = (entrant.account.register(1, bytes([wave, number]) * 16) for number in range(30))
             answers = await asyncio.gather(*flood, return_exceptions=True)
-            accepted += sum(not isinstance(one, Exception) for one in answers)
+            if not (taken := sum(not isinstance(one, Exception) for one in answers)):
+                break
+            accepted += taken
             await running.work()
-        assert answers[-1].reason is Reason.RELAYER_DECLINED
+        assert {one.reason for one in answers} == {Reason.RELAYER_DECLINED}
         assert "gas for today" in (await running.client.fetch_offer(1)).detail
         entries = (await running.client.fetch_status(1, entrant.address)).entries
         assert [entry.state for entry in entries] == [EntryState.REGISTERED] * (accepted + 1)
@@ -170,6 +195,7 @@ async def test_flood_of_entries_stays_within_the_budget_and_leaves_gas_for_the_w
         assert FUNDS - await fetch_balance(contest, RELAYER) <= budget
 
 
+@pytest.mark.slow
 async def test_registration_that_a_reorg_removed_is_sent_again(contest):
     rpc = contest.market.rpc
     async with run_relayer(contest) as running:

@@ -1,5 +1,6 @@
 """Kills the relayer before each database write, and before and after each broadcast, and then starts it again."""
 
+import asyncio
 import shutil
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
@@ -9,9 +10,10 @@ import pytest
 
 from services.relayer.database import Database
 from tests.kit.chain.anvil import mine
-from tests.kit.chain.competition import BEST, Contest
+from tests.kit.chain.competition import BEST, PRIZE_TERMS, Contest
 from tests.kit.effects import Effects, Killed, MortalRpc
-from tests.kit.relayer import RELAYER, FreeEntrant, fetch_balance, release_with_real_check, run_relayer
+from tests.kit.relayer import RELAYER, FreeEntrant, fetch_balance, register_all, release_with_real_check, run_relayer
+from tests.kit.waiting import until, within
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.core.competition import Phase
 from zarathustra.core.types import ZERO_ADDRESS, Address
@@ -102,3 +104,29 @@ async def test_relayer_killed_at_any_step_sends_each_transaction_once(contest, a
     async with run_relayer(contest) as running:
         await running.work()
         assert running.relayer.bonds.compute_exposure(ZERO_ADDRESS) == 0
+
+
+@pytest.mark.slow
+async def test_claim_that_is_still_pending_at_the_restart_is_paid_once(contest):
+    rpc = contest.market.rpc
+    async with run_relayer(contest) as running:
+        [entrant] = await register_all(running, contest, [BEST])
+        await release_with_real_check(contest)
+        await entrant.leave_model()
+    effects = Effects(1)
+    async with run_relayer(contest, rpc=MortalRpc(rpc, effects)) as running:
+        with pytest.raises(Killed):
+            await running.work()
+    assert (effects.is_in_flight, (await contest.fetch()).claims) == (True, 0)
+
+    broadcasts = Effects(100)
+    async with run_relayer(contest, rpc=MortalRpc(rpc, broadcasts)) as running:
+        working = asyncio.create_task(running.work())
+        await until(lambda: broadcasts.allowed < 100)
+        await rpc.call("evm_setAutomine", True)
+        await mine(rpc)
+        await within(working)
+        await running.work()
+        assert running.relayer.bonds.compute_exposure(ZERO_ADDRESS) == PRIZE_TERMS.bond
+        assert (await FreeEntrant(await running.sign_in(KEY), 1, BEST).fetch_entry()).state is EntryState.CLAIMED
+    assert ((await contest.fetch()).claims, await count_transactions(contest)) == (1, 2)

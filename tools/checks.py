@@ -103,7 +103,6 @@ def build_nightly_checks() -> list[Check]:
         _pytest_whole("every crash point", "tests/simnet/test_crashes.py", {"SIMNET_CRASH_POINTS": "all"}),
         _pytest_whole("sixteen contributors and outages", "tests/simnet/test_contributors.py", {"CONTRIBUTORS": "16"}),
         _pytest_whole("entrants on contracts 0.3.0", "tests/chain/sdk/competitions", {"OLD_CONTRACTS": "all"}),
-        _pytest_whole("operators of 0.3.0", "tests/e2e/devnet/test_mixed_releases.py", {"OLD_OPERATORS": "all"}),
         _pytest_whole("a replaced broker", "tests/bus/services/aggregator/test_outages.py", {"OUTAGES": "all"}),
         _pytest_whole("a fenced broker", "tests/bus/bus/test_clients.py", {"OUTAGES": "all"}),
         _pytest_whole(

@@ -1,11 +1,9 @@
 """End-to-end test of two operators that run release 0.3.0 on a shared broker, and a new one on its own.
 
-The contracts are those of 0.3.0, with Gateways added. The old services' code comes from git. It only runs with
-OLD_OPERATORS=all, as in `make nightly`.
+The contracts are those of 0.3.0, with Gateways added. The old services' code comes from git.
 """
 
 import asyncio
-import os
 import subprocess
 import tarfile
 from dataclasses import replace
@@ -42,7 +40,7 @@ MAX_TASKS = 25  # the new operator performs none of them once in 25,000 runs
 TASK_SECONDS = 300.0
 
 
-@pytest.mark.skipif(os.environ.get("OLD_OPERATORS") != "all", reason="takes minutes; `make nightly` runs it")
+@pytest.mark.slow
 async def test_old_and_new_operators_sign_one_certificate(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     code = extract_release(tmp_path / "release")
     monkeypatch.setattr(bootstrap, "deploy", deploy_old_contracts)

@@ -292,6 +292,10 @@ def build_metadata() -> Schema:
             "dropBox": drop_box | {"description": "the upload service for contributors without an IPFS node"},
             "baselineScore": score | {"description": "the owner's estimate of the baseline's score, in millionths"},
             "margin": score | {"description": "the owner's estimate of the gain that luck can explain, in millionths"},
+            "leaderboard": {
+                "type": "object",
+                "description": "the public leaderboard's split: its `rows`, and the CIDs of its `inputs` and `labels`",
+            },
         },
         required=("format", "title"),
         is_open=True,
@@ -430,6 +434,7 @@ def build_network() -> Schema:
                 "additionalProperties": {"type": "string", "pattern": "^0[xX][0-9a-fA-F]{40}$"},
                 "description": "the addresses of ERC-20 tokens by symbol, for amounts such as `5000 USDC`",
             },
+            "relayers": {"type": "array", "items": url, "description": "the services that let entrants in for free"},
             "deployment": {
                 "anyOf": [{"type": "string"}, document],
                 "description": "the deployment file, or its name, relative to this one",

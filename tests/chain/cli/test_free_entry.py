@@ -99,6 +99,7 @@ async def test_entrant_without_a_key_or_coins_sees_its_place_and_receives_the_pr
     project = load_project(Path("waves"))
     contest = replace(contest, artefacts=project.artefacts, test_set=project.test_set)
 
+    assert "free through a relayer" in await run("ada", "submission quote 1")
     await run("ada", "project pull 1 entry")
     assert "You need no key and no ETH" in (contest.folder / "entry" / "brief.md").read_text()
     train("good.txt", 60)

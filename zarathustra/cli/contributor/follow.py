@@ -17,6 +17,7 @@ from zarathustra.cli.context import (
     Account,
     Steps,
     account_options,
+    build_missing_key_error,
     echo_command_result,
     echo_json,
     echo_rows,
@@ -24,7 +25,7 @@ from zarathustra.cli.context import (
     format_time,
     json_option,
     network_option,
-    signing_options,
+    optional_account_options,
     wrap,
 )
 from zarathustra.cli.contributor.notices import print_engine_warning, print_notice
@@ -61,9 +62,16 @@ YEAR: Final = len("2026-")  # the year is cut off so that the table fits
 
 @click.command()
 @click.argument("project_id", type=ID)
-@signing_options
-def quote(network: Network, account: Account, project_id: int, as_json: bool) -> None:
+@json_option
+@optional_account_options
+@network_option
+def quote(network: Network, account: Account | None, project_id: int, as_json: bool) -> None:
     """Show what it costs to submit a model to a project, and what you can win."""
+    if read(network, lambda reader: is_in_competition(reader, ProjectId(project_id))):
+        read(network, lambda reader: _echo_competition_quote(reader, ProjectId(project_id), as_json=as_json))
+        return
+    if account is None:
+        raise build_missing_key_error()
     address = account.address
 
     async def fetch_quote(reader: Reader) -> tuple[EntryQuote, Project, Token, Measure]:
@@ -77,9 +85,6 @@ def quote(network: Network, account: Account, project_id: int, as_json: bool) ->
             await fetch_measure(reader, ProjectId(project_id)),
         )
 
-    if read(network, lambda reader: is_in_competition(reader, ProjectId(project_id))):
-        read(network, lambda reader: _echo_competition_quote(reader, ProjectId(project_id), as_json=as_json))
-        return
     found, project, token, measure = read(network, fetch_quote)
     params = project.params
     ahead = project.submission_count - project.head

@@ -30,6 +30,7 @@ from zarathustra.sdk.competitions.test_set_copies import LocalTestSetStore
 from zarathustra.sdk.files.arrays import decode_arrays, encode_data_set
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.relayers import find_leaderboard_host, list_relayers_of, sign_in, try_relayers
+from zarathustra.sdk.network.storing import store_named_files
 from zarathustra.sdk.projects.download import fetch_referenced_file
 from zarathustra.sdk.projects.listing import load_metadata
 from zarathustra.store.cid import parse_cid
@@ -77,13 +78,13 @@ async def start_leaderboard(reader: Reader, project_id: ProjectId, labels: bytes
 
 
 async def publish_labels(client: Client, project_id: ProjectId) -> None:
-    """Add the labels to the user's IPFS node after the release, so that they do not depend on the relayer alone."""
-    if client.writer is None or not (client.reader.network.relayers):
+    """Store the labels with the operators after the release, so that they do not depend on the relayer alone."""
+    if not client.reader.network.relayers:
         return
     with suppress(ZarathustraError):  # the release has succeeded, and the relayer serves the labels too
         split = await fetch_split(client.reader, project_id)
         if split is not None and (labels := _find_copy(split)) is not None:
-            await client.writer.add(labels)
+            await store_named_files(client, [labels])
 
 
 async def fetch_labels(reader: Reader, project_id: ProjectId, split: LeaderboardSplit) -> bytes:

@@ -40,11 +40,11 @@ from zarathustra.sdk.competitions.network_rules import apply_rules, count_open_b
 from zarathustra.sdk.evaluation.rare_data import validate_integers
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.network.storing import store_named_files, storing_files
 from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.gates import set_project_gate, validate_gate
 from zarathustra.sdk.projects.preprocessing import copy_preprocessing_link
 from zarathustra.sdk.projects.significance import validate_level
-from zarathustra.sdk.publishing.storing import store_named_files, storing_files
 from zarathustra.store.unixfs import compute_cid
 
 __all__ = [

@@ -7,10 +7,8 @@ output, for updating the page. Instead of waiting for a deadline, it advances th
 import asyncio
 import os
 import re
-import subprocess
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager, redirect_stdout
+from contextlib import redirect_stdout
 from io import StringIO
 from pathlib import Path
 
@@ -18,13 +16,12 @@ import pytest
 import structlog
 
 from tests.kit.paths import ROOT
-from zarathustra import Zarathustra
+from tests.kit.terminal import pass_deadline, run_command, run_network
 
 PAGE = (ROOT / "docs" / "tutorial.md").read_text(encoding="utf-8")
 COMMAND = re.compile(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ |```).*\n)*)", re.MULTILINE)
 SCRIPT = re.compile(r"^```python\n# Save as (\S+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 CELL = re.compile(r"^```python\n(.*?)^```$.*?^```text\n(.*?)^```$", re.MULTILINE | re.DOTALL)
-STEP_SECONDS = 600
 
 
 def mask(output: str) -> str:
@@ -38,48 +35,11 @@ def find_missing(shown: str, printed: str) -> list[str]:
     return [passage for passage in shown.split("…") if mask(passage) not in mask(printed)]
 
 
-def run_command(command: str) -> str:
-    ended = subprocess.run(  # noqa: S603
-        ["/bin/bash", "-c", command],
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        timeout=STEP_SECONDS,
-        check=False,
-    )
-    assert ended.returncode == 0, f"{command}\n{ended.stdout}"
-    return ended.stdout
-
-
 async def run_cell(code: str, names: dict[str, object]) -> str:
     """Run code as a notebook does, inside an event loop, and return what it prints."""
     with redirect_stdout(StringIO()) as printed:
         exec(code, names)  # noqa: S102
     return printed.getvalue()
-
-
-def pass_deadline(project_id: int) -> None:
-    owner = Zarathustra.from_profile("owner")
-    project = owner.project(project_id)
-    project.wait_until_open(timeout=STEP_SECONDS)
-    release_from = project.competition.release_from
-    owner.read(lambda reader: reader.rpc.call("evm_setNextBlockTimestamp", release_from))
-
-
-@contextmanager
-def run_network(command: str) -> Iterator[str]:
-    """Run `devnet up` in the background, and yield what it prints until it is ready."""
-    with subprocess.Popen(command.split(), stdout=subprocess.PIPE, text=True) as network:  # noqa: S603
-        try:
-            printed = ""
-            while "\nlogs: " not in printed:
-                line = network.stdout.readline()
-                assert line, printed
-                printed += line
-            yield printed
-        finally:
-            network.terminate()
-            network.communicate()
 
 
 @pytest.mark.skipif(os.environ.get("TUTORIAL") != "all", reason="takes minutes; `make nightly` runs it")

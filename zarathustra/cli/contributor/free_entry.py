@@ -6,7 +6,17 @@ from typing import Any, cast
 import click
 
 from zarathustra.chain.deployments.addresses import format_address
-from zarathustra.cli.context import ADDRESS, ID, Account, F, Steps, build_missing_key_error, signing_options, wrap
+from zarathustra.cli.context import (
+    ADDRESS,
+    ID,
+    Account,
+    F,
+    Steps,
+    build_missing_key_error,
+    echo_command_result,
+    signing_options,
+    wrap,
+)
 from zarathustra.cli.contributor.notices import INDENT
 from zarathustra.cli.contributor.session import tickets_option
 from zarathustra.cli.running import act, read
@@ -14,6 +24,7 @@ from zarathustra.core.types import ProjectId
 from zarathustra.relaying.responses import Subscribed
 from zarathustra.sdk.accounts.new_account import create_account
 from zarathustra.sdk.accounts.profiles import find_folder
+from zarathustra.sdk.competitions.delivery import deliver_code
 from zarathustra.sdk.competitions.registration import EntryOptions, offers_free_entry
 from zarathustra.sdk.competitions.relay import Relay
 from zarathustra.sdk.network.config import Network
@@ -95,3 +106,18 @@ def notify_command(
     steps = Steps(as_json=as_json)
     print_subscription(steps, address, subscribed)
     steps.finish()
+
+
+@click.command()
+@click.argument("project_id", type=ID)
+@click.argument("url")
+@signing_options
+def deliver(network: Network, account: Account, project_id: int, url: str, as_json: bool) -> None:
+    """Attach the code behind your entry to a competition's final ranking. This is free.
+
+    URL starts with https:// or ipfs://, and should name one commit or file. The winner of a competition on predictions
+    is expected to do this.
+    """
+    relayer = act(network, account.unlock(), lambda client: deliver_code(client, ProjectId(project_id), url))
+    document = {"project_id": project_id, "url": url, "relayer": relayer}
+    echo_command_result(document, {"delivered": url, "kept by": relayer}, as_json=as_json)

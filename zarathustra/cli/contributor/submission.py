@@ -30,7 +30,7 @@ from zarathustra.cli.contributor.dry_run import dry_run
 from zarathustra.cli.contributor.entries import consent, pay
 from zarathustra.cli.contributor.extend import extend_command
 from zarathustra.cli.contributor.follow import list_command, quote, show, watch
-from zarathustra.cli.contributor.free_entry import create_entrant, entry_options, notify_command, payer_option
+from zarathustra.cli.contributor.free_entry import create_entrant, deliver, entry_options, notify_command, payer_option
 from zarathustra.cli.contributor.notices import INDENT, print_engine_warning, print_notice
 from zarathustra.cli.contributor.resuming import Resumer, follow_submission, print_commit_progress
 from zarathustra.cli.contributor.session import Session, is_interruption, tickets_option
@@ -85,6 +85,7 @@ for command in (
     pay,
     dispute,
     notify_command,
+    deliver,
 ):
     submission.add_command(command)
 

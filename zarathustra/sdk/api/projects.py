@@ -19,6 +19,7 @@ from zarathustra.core.types import Address, Micro, ProjectId, SubmissionIndex
 from zarathustra.sdk.api.connection import Connection
 from zarathustra.sdk.api.submissions import SubmissionHandle
 from zarathustra.sdk.competitions.closing import close_project
+from zarathustra.sdk.competitions.delivery import deliver_code
 from zarathustra.sdk.competitions.entering import Entrant, Position
 from zarathustra.sdk.competitions.hosting import release_test_set
 from zarathustra.sdk.competitions.leaderboards import Leaderboards, fetch_leaderboards
@@ -253,6 +254,14 @@ class ProjectHandle:
         return self.network.act(
             lambda client, tickets: Relay(client, tickets, self.project_id, log_notice).subscribe(address)
         ).webhook_secret
+
+    def deliver(self, url: str) -> None:
+        """Attach the code behind your entry to the competition's final ranking, after the release.
+
+        Args:
+            url: An https:// or ipfs:// address, which should name one commit or file.
+        """
+        self.network.act(lambda client, _tickets: deliver_code(client, self.project_id, url))
 
     def fetch_leaderboards(self) -> Leaderboards:
         """Download the competition's public leaderboard and, once the test set is released, its final ranking.

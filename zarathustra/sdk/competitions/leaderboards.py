@@ -66,7 +66,13 @@ class Leaderboards:
             if index < limit or row.account == account
         ]
         names = "place", "entrant", self.measure.name, "verified by", "move", ""
-        return f"{title}\n{_format_table(names, rows, total=len(ranking.rows))}"
+        return f"{title}\n{_format_table(names, rows, total=len(ranking.rows))}{self._describe_code(ranking)}"
+
+    def _describe_code(self, ranking: Ranking) -> str:
+        winner = next((row for row in ranking.rows if row.is_winner), None)
+        if winner is not None and winner.code is not None:
+            return f"\nThe winner's code, which nobody has checked: {winner.code.url}"
+        return "\nThe winner has not delivered its code." if winner and self.measure.is_predictions else ""
 
     def _describe_public(self, board: Board, limit: int, account: Address | None) -> str:
         title = f"Public leaderboard on {board.split_rows:,} rows, with rounded scores. No money depends on it."

@@ -1,6 +1,6 @@
 """Storage policy of a gateway: which projects' files fit its budgets, and which unpaid uploads make room for others."""
 
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Collection, Hashable, Iterable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
@@ -99,14 +99,14 @@ def make_room(uploads: Mapping[F, Upload], client: str, size: int, *, budget: in
     excess, dropped = held.total() + size - budget, []
     if excess <= 0:
         return ()
-    queues: dict[str, list[F]] = {name: [] for name in held}
-    for file in sorted(uploads, key=lambda file: -uploads[file].expires_at):
+    queues: dict[str, deque[F]] = {name: deque() for name in held}
+    for file in sorted(uploads, key=lambda file: uploads[file].expires_at):
         queues[uploads[file].client].append(file)
     while excess > 0:
         largest = max(held, key=held.__getitem__, default=client)
         if held[largest] <= held[client] + size:
             return None
-        dropped.append(queues[largest].pop())
+        dropped.append(queues[largest].popleft())
         held[largest] -= uploads[dropped[-1]].size
         excess -= uploads[dropped[-1]].size
     return dropped

@@ -13,6 +13,7 @@ from typing import Final, Protocol, Self
 import aiohttp
 
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.store.cid import BlockId, parse_cid, validate_block
 from zarathustra.store.endpoints import rpc_endpoint
@@ -39,7 +40,7 @@ class BlockStore(Protocol):
         ...
 
     async def pin(self, root: BlockId, name: str) -> bool:
-        """Pin a file, or rename its pin. Return False if the node lacks some of its blocks."""
+        """Pin a file, or rename its pin. Return False if it is invalid, or the node lacks some of its blocks."""
         ...
 
     async def unpin(self, root: BlockId) -> None:
@@ -89,6 +90,13 @@ class Node:
             raise Retry(Reason.UNAVAILABLE, "IPFS node's answer is malformed", node=self._endpoint.label) from error
 
     async def pin(self, root: BlockId, name: str) -> bool:
+        # Kubo searches the network for a missing block of a new pin, even if it is told to stay offline.
+        reader = FileReader(root, max_bytes=MAX_ARTEFACT_BYTES, keeps_content=False)
+        try:
+            if not await read_blocks(reader, self.find_block):
+                return False
+        except Invalid:
+            return False
         return await self._call("pin/add", {"arg": root.cid, "name": name, "offline": "true"}) is not None
 
     async def unpin(self, root: BlockId) -> None:

@@ -34,6 +34,9 @@ class Catalog(Protocol):
     def head(self) -> BlockNumber: ...
 
     @property
+    def head_time_s(self) -> int: ...
+
+    @property
     def projects(self) -> Mapping[ProjectId, History]: ...
 
     async def refresh(self) -> bool:
@@ -66,6 +69,7 @@ class ChainCatalog:
         self._head_hash: BlockHash | None = None
         self._min_fees: dict[Address, int] = {}
         self.head = BlockNumber(0)
+        self.head_time_s = 0
         self.projects: Mapping[ProjectId, History] = {}
 
     async def refresh(self) -> bool:
@@ -85,6 +89,7 @@ class ChainCatalog:
         for token in {history.params.token for history in projects.values()} - self._min_fees.keys():
             self._min_fees[token] = await self._market.fetch_min_fee(token)
         self.projects, self.head, self._head_hash = projects, head.number, head.block_hash
+        self.head_time_s = head.timestamp_s
         return True
 
     def weigh_fee(self, history: History) -> float:

@@ -3,7 +3,7 @@
 A pin's name says why the gateway holds the file, so the store is the only state that must survive a restart.
 """
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Final
 
@@ -41,6 +41,7 @@ class Inventory:
         self._pins: dict[BlockId, str] = {}
         self._public: Collection[BlockId] = ()
         self._roots: dict[BlockId, set[BlockId]] = {}  # the files that each block belongs to
+        self._unchecked = 0  # blocks that were added since the cached ones were last counted
         self._evicted = metrics.counter("evicted_files", "Files that the gateway stopped keeping.")
 
     @property
@@ -88,7 +89,7 @@ class Inventory:
                 return None
             if file is None:
                 return None
-            self._make_room()
+            self._make_room(len(file.blocks))
             self.files[root] = file
             for block_id in file.blocks:
                 self._roots.setdefault(block_id, set()).add(root)
@@ -147,11 +148,13 @@ class Inventory:
         footprint = max(size, sum(sizes.values()), MIN_FILE_BYTES + MIN_BLOCK_BYTES * (len(sizes) - 1))
         return StoredFile(size, footprint, frozenset(sizes))
 
-    def _make_room(self) -> None:
+    def _make_room(self, blocks: int) -> None:
         """Forget the oldest files without a pin, if their blocks take too much memory."""
-        if len(self._roots) <= MAX_CACHED_BLOCKS:
+        self._unchecked += blocks
+        if self._unchecked < MAX_CACHED_BLOCKS // 10:  # counting them for every file would take quadratic time
             return
-        cached: Mapping[BlockId, StoredFile] = {root: one for root, one in self.files.items() if root not in self._pins}
+        self._unchecked = 0
+        cached = {root: one for root, one in self.files.items() if root not in self._pins}
         excess = sum(len(file.blocks) for file in cached.values()) - MAX_CACHED_BLOCKS
         for root, file in cached.items():
             if excess <= 0:

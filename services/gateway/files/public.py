@@ -1,14 +1,15 @@
 """The routes for files on the gateway's public port.
 
 GET  /v1/files?bytes={n}[&competition=1]   200 if a project of that size would be accepted now
-POST /v1/files[?competition=1][?cid=…]     201 {"cid": …}; the body is one file of a project
+POST /v1/files[?competition=1|?cid=…]      201 {"cid": …}; the body is one file of a project
 GET  /v1/files/{cid}                       200 {"bytes": …, "public": …} if the gateway holds the whole file
 GET  /ipfs/{cid}?format=raw                one block of a file that the chain names
 """
 
 import asyncio
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from collections import Counter
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from typing import Final
 
 from aiohttp import web
@@ -33,7 +34,14 @@ MAX_SENDING: Final = 128  # blocks of at most 2 MiB; stops slow readers from fil
 MAX_SENDING_TO_CLIENT: Final = 32
 MIN_CHARGE_BYTES: Final = 16 << 10  # so that the byte limits also limit the number of tiny responses
 SEND_SECONDS: Final = 20.0
+UPLOAD_COST: Final = 20  # in requests; an upload makes the store measure its free space
+BYTES_PER_REQUEST: Final = 64 << 10  # a lookup reads the file's first block, and costs more if that is large
 EVERYBODY: Final = "all"
+BLOCK_HEADERS: Final = {
+    "Content-Type": RAW_BLOCK,
+    "X-Content-Type-Options": "nosniff",
+    "Access-Control-Allow-Origin": "*",
+}
 
 
 class Lane:
@@ -44,22 +52,39 @@ class Lane:
         self._address_bytes = RateLimiter(address_bytes, window_seconds=HOUR)
         self._total_bytes = None if total_bytes is None else RateLimiter(total_bytes, window_seconds=HOUR)
         self._client_slots = ConcurrencyLimiter(MAX_SENDING_TO_CLIENT)
-        self._sending = 0
+        self._sending: dict[asyncio.Timeout, str] = {}  # with their clients, oldest first
 
-    @contextmanager
-    def admit(self, client: str) -> Iterator[None]:
-        """Hold a slot while a block is read and sent. Raises at once if a limit is reached."""
+    @asynccontextmanager
+    async def admit(self, client: str) -> AsyncIterator[None]:
+        """Hold a slot while a block is read and sent.
+
+        Raises Invalid(TOO_MANY_REQUESTS) past a limit, and TimeoutError if the client is too slow or loses its slot.
+        """
         self._address_bytes.validate(client, MIN_CHARGE_BYTES)
         if self._total_bytes is not None:
             self._total_bytes.validate(EVERYBODY, MIN_CHARGE_BYTES)
-        if self._sending >= MAX_SENDING:
-            raise Retry(Reason.TOO_MANY_REQUESTS, "too many downloads are in progress")
         with self._client_slots.hold(client):
-            self._sending += 1
-            try:
-                yield
-            finally:
-                self._sending -= 1
+            if len(self._sending) >= MAX_SENDING:
+                self._displace_for(client)
+            async with asyncio.timeout(SEND_SECONDS) as deadline:
+                self._sending[deadline] = client
+                try:
+                    yield
+                finally:
+                    self._sending.pop(deadline, None)
+
+    def _displace_for(self, client: str) -> None:
+        """End the oldest download of the client that has the most.
+
+        If newcomers were refused instead, a few slow readers could hide a claimant's model from the other operators.
+        """
+        held = Counter(self._sending.values())
+        oldest = max(self._sending, key=lambda deadline: held[self._sending[deadline]])
+        if held[self._sending[oldest]] <= held[client]:
+            raise Invalid(Reason.TOO_MANY_REQUESTS, "too many downloads are in progress")
+        del self._sending[oldest]
+        if not oldest.expired():
+            oldest.reschedule(0)
 
     def charge(self, client: str, size: int) -> None:
         self._address_bytes.take(client, max(size, MIN_CHARGE_BYTES))
@@ -95,7 +120,7 @@ class PublicFiles:
 
     async def on_room(self, request: web.Request) -> web.Response:
         """Tell an owner, before it uploads and pays, whether the gateway has room for its project."""
-        client = self._admit(request, self._ordinary)
+        client = self._admit(request, self._ordinary, UPLOAD_COST)
         length = validate_length(parse_length(request), MAX_OWNER_BYTES, name="a project's files")
         self._receiver.quotas.address_bytes.validate(client, length)
         await self._validate_room(request, client, length)
@@ -103,7 +128,7 @@ class PublicFiles:
 
     async def on_upload(self, request: web.Request) -> web.Response:
         """Store a file of a project that is not paid yet or, with `?cid=`, a file that the chain names."""
-        client = self._admit(request, self._ordinary)
+        client = self._admit(request, self._ordinary, UPLOAD_COST)
         length = validate_length(request.content_length, MAX_ARTEFACT_BYTES, name="files")
         announced = find_block_id(request.query.get("cid", ""))
         is_named = announced is not None and self._inventory.is_public(announced)
@@ -121,14 +146,13 @@ class PublicFiles:
     async def on_lookup(self, request: web.Request) -> web.Response:
         """Say whether the gateway holds a file. Peers count a 404 towards the file's absence."""
         root = parse_cid(request.match_info["cid"])
-        self._admit(request, self._urgent if root in self._replicator.layout.urgent else self._ordinary)
-        inventory = self._inventory
+        lane = self._urgent if root in self._replicator.layout.urgent else self._ordinary
+        client, inventory = self._admit(request, lane), self._inventory
         file = await inventory.add(root) if inventory.is_pinned(root) else inventory.files.get(root)
-        if file is not None and await inventory.store.find_block(root) is None:
-            self._replicator.note_lost(root)
-            file = None
         if file is None:
             raise Invalid(Reason.NOT_FOUND, "the gateway does not hold this file")
+        lane.requests.take(client, file.size // BYTES_PER_REQUEST if len(file.blocks) == 1 else 0)
+        await self._read_block(root, [root])  # the store may have lost its data
         return web.json_response({"bytes": file.size, "public": inventory.is_public(root)})
 
     async def on_block(self, request: web.Request) -> web.StreamResponse:
@@ -144,24 +168,32 @@ class PublicFiles:
             raise Invalid(Reason.NOT_FOUND, "the gateway does not serve this block")
         lane = self._urgent if any(root in self._replicator.layout.urgent for root in roots) else self._ordinary
         client = name_client(request, self._receiver.quotas.address_header)
-        with lane.admit(client):
-            block = await self._read_block(block_id, roots)
-            lane.charge(client, len(block))
-            self._replicator.downloads.traffic.labels(direction="sent").inc(len(block))
-            return await _send(request, block)
+        response = web.StreamResponse(headers=BLOCK_HEADERS)
+        try:
+            async with lane.admit(client):
+                block = await self._read_block(block_id, roots)
+                lane.charge(client, len(block))
+                self._replicator.downloads.traffic.labels(direction="sent").inc(len(block))
+                response.content_length = len(block)
+                await response.prepare(request)
+                await response.write_eof(block)  # within the slot, which limits the blocks in memory
+        except (TimeoutError, ConnectionError):
+            if request.transport is not None:
+                request.transport.abort()
+        return response
 
     async def _read_block(self, block_id: BlockId, roots: list[BlockId]) -> bytes:
         block = await self._inventory.store.find_block(block_id)
         if block is None:
             for root in roots:
                 self._replicator.note_lost(root)
-            raise Invalid(Reason.NOT_FOUND, "the gateway no longer holds this block")
+            raise Invalid(Reason.NOT_FOUND, "the gateway no longer holds this file")
         return block
 
-    def _admit(self, request: web.Request, lane: Lane) -> str:
+    def _admit(self, request: web.Request, lane: Lane, cost: int = 1) -> str:
         """Rate-limit a request, and return its client. Raises Retry while the gateway does not know what it holds."""
         client = name_client(request, self._receiver.quotas.address_header)
-        lane.requests.take(client)
+        lane.requests.take(client, cost)
         if not self._replicator.is_ready:
             raise Retry(Reason.UNAVAILABLE, "the gateway is starting")
         return client
@@ -178,19 +210,3 @@ def _is_competition(request: web.Request) -> bool:
     if flag not in ("0", "1"):
         raise Invalid(Reason.BAD_ARGUMENT, "competition must be 0 or 1")
     return flag == "1"
-
-
-async def _send(request: web.Request, block: bytes) -> web.StreamResponse:
-    """Write a block within the caller's slot. A client that does not read it in time is disconnected."""
-    headers = {"Content-Type": RAW_BLOCK, "X-Content-Type-Options": "nosniff", "Access-Control-Allow-Origin": "*"}
-    response = web.StreamResponse(headers=headers)
-    response.content_length = len(block)
-    try:
-        with suppress(ConnectionError):
-            async with asyncio.timeout(SEND_SECONDS):
-                await response.prepare(request)
-                await response.write_eof(block)
-    except TimeoutError:
-        if request.transport is not None:
-            request.transport.abort()
-    return response

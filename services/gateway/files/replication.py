@@ -33,6 +33,8 @@ FAILURE_SECONDS: Final = 0.5  # limits the rate at which we ask all peers for fi
 MAX_BACKOFF_SECONDS: Final = 6 * 3_600.0
 PASS_SECONDS: Final = 0.05  # between passes, so that one pass handles a burst of changes
 REPLAN_BLOCKS: Final = 50  # projects also end without an event
+PAUSE_PER_FILE: Final = 50e-6  # seconds between plans for each file, so that planning leaves most of the CPU free
+MAX_HEAD_SECONDS: Final = 3_600  # a node that is further behind lacks projects, whose files must not be evicted
 RELOAD_SECONDS: Final = 600.0  # between listings of all pins, which notice a store that has lost its data
 
 
@@ -64,7 +66,9 @@ class Replicator:
         self._manifests: dict[ProjectId, Manifest] = {}
         self._stale: set[ProjectId] = set()  # projects of which a file has arrived
         self._has_read_chain = False
+        self._is_restored = False  # whether `layout.admitted` has caught up with the pins from before a restart
         self._planned_at: BlockNumber | None = None
+        self._next_plan = 0.0
         self._pins_loaded_at: float | None = None
         self._missing: dict[BlockId, ProjectId] = {}
         self._pulls: dict[BlockId, asyncio.Task[None]] = {}
@@ -88,7 +92,8 @@ class Replicator:
                     await self._try("Files not replicated", self._run_pass)
                 await asyncio.sleep(PASS_SECONDS)
                 with suppress(TimeoutError):
-                    await asyncio.wait_for(self._woken.wait(), max(0.0, next_poll - _now()))
+                    async with asyncio.timeout_at(next_poll):  # `wait_for` can swallow a cancellation
+                        await self._woken.wait()
         finally:
             for pull in self._pulls.values():
                 pull.cancel()
@@ -141,11 +146,9 @@ class Replicator:
             self._pins_loaded_at, self._planned_at = _now(), None
         await self._survey()
         head = self.site.catalog.head
-        if self._planned_at is None or abs(head - self._planned_at) >= REPLAN_BLOCKS:
-            await self._plan(head)
-            await self._unpin_evicted()
-            await self._pin_kept()
-            self._planned_at = head
+        is_outdated = self._planned_at is None or abs(head - self._planned_at) >= REPLAN_BLOCKS
+        if is_outdated and _now() >= self._next_plan:
+            await self._replan(head)
         await self.site.unpaid.remove_expired()
         self._start_pulls()
 
@@ -175,9 +178,18 @@ class Replicator:
             for root in manifest.roots:
                 self._retries.pop(root, None)
 
+    async def _replan(self, head: BlockNumber) -> None:
+        is_current = self._runtime.now_ms() // 1_000 - self.site.catalog.head_time_s < MAX_HEAD_SECONDS
+        await self._plan(head)
+        self._is_restored |= is_current
+        if is_current:
+            await self._unpin_evicted()
+        await self._pin_kept()
+        self._planned_at, self._next_plan = head, _now() + len(self.layout.named) * PAUSE_PER_FILE
+
     async def _plan(self, head: BlockNumber) -> None:
         site = self.site
-        admitted = self.layout.admitted if self.is_ready else self._restore_admitted()
+        admitted = self.layout.admitted if self._is_restored else self._restore_admitted()
         promised = {root for root, upload in site.unpaid.uploads.items() if upload.is_for_competition}
         applicants = [
             Applicant(
@@ -216,13 +228,20 @@ class Replicator:
         """Pin the files that are here, and list the missing ones."""
         inventory, layout = self.site.inventory, self.layout
         competing = set[BlockId]().union(*layout.admitted.values())
-        for root, size in [(root, inventory.files[root].size) for root in layout.kept if root in inventory.files]:
-            self._runtime.note_turn(CONDITION)
-            may_pin = root in competing or inventory.is_pinned(root) or await self._has_room(size)
-            if may_pin and await inventory.pin(root, COMPETITION if root in competing else KEPT):
-                self.site.unpaid.note_paid(root, is_in_competition=root in competing)
+        for root in layout.kept:
+            label, held = COMPETITION if root in competing else KEPT, inventory.get_label(root)
+            if held == COMPETITION and not self._is_restored:
+                continue  # its competition may be in a block that our node does not have yet
+            if held == label or (root in inventory.files and await self._pin(root, label)):
+                self.site.unpaid.note_paid(root, is_in_competition=label == COMPETITION)
         self._missing = {root: project_id for root, project_id in layout.kept.items() if root not in inventory.files}
         self._retries = {root: retry for root, retry in self._retries.items() if root in self._missing}
+
+    async def _pin(self, root: BlockId, label: str) -> bool:
+        self._runtime.note_turn(CONDITION)
+        inventory = self.site.inventory
+        may_pin = label == COMPETITION or inventory.is_pinned(root) or await self._has_room(inventory.files[root].size)
+        return may_pin and await inventory.pin(root, label)
 
     async def _has_room(self, size: int) -> bool:
         try:
@@ -242,9 +261,8 @@ class Replicator:
             return
         now = _now()
         due = [root for root in self._missing if root not in self._pulls and self._retries.get(root, (0, 0))[1] <= now]
-        for root in heapq.nsmallest(
-            MAX_PULLS - len(self._pulls), due, lambda root: self._failures[self._missing[root]]
-        ):
+        free = MAX_PULLS - len(self._pulls)
+        for root in heapq.nsmallest(free, due, lambda root: self._failures[self._missing[root]]):
             self._pulls[root] = asyncio.create_task(self._pull(root, self._missing[root]))
             self._pulls[root].add_done_callback(lambda _: self._woken.set())
 

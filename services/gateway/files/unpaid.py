@@ -5,13 +5,14 @@ import re
 from collections.abc import Callable, Collection
 from typing import Final
 
-from services.gateway.files.inventory import MIN_BLOCK_BYTES, Inventory
+from services.gateway.files.inventory import Inventory
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.retention import Upload, make_room
 from zarathustra.store.cid import BlockId
 
 KEEP_SECONDS: Final = 6 * 3_600  # enough for a slow upload and a transaction that waits for cheaper gas
+MIN_CHARGE_BYTES: Final = 1 << 20  # per file, so that the budget also limits the number of uploads
 _LABEL: Final = re.compile(r"unpaid(-competition)?/(\d{1,12})")
 
 
@@ -89,4 +90,4 @@ class UnpaidUploads:
 
 
 def _charge(size: int) -> int:
-    return max(size, MIN_BLOCK_BYTES)
+    return max(size, MIN_CHARGE_BYTES)

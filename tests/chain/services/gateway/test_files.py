@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Collection
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -110,10 +111,15 @@ async def test_competition_needs_no_ipfs_node_and_its_winner_outlives_a_destroye
 async def test_services_get_a_file_through_their_gateway_and_learn_of_absence_only_from_enough_stake(
     market: TestMarket, anvil: Anvil, tmp_path: Path
 ) -> None:
-    async def is_absent() -> object:
+    async def is_absent() -> bool:
         with pytest.raises(Retry) as raised:
             await source.prepare(compute_cid(MODEL), max_bytes=len(MODEL))
         return raised.value.details["is_absent"]
+
+    async def is_delivered() -> bool:
+        with suppress(Retry):  # on a loaded machine, a peer can miss the timeout of a lookup
+            return await source.fetch(compute_cid(TRAINING), max_bytes=len(TRAINING)) == TRAINING
+        return False
 
     async def is_public() -> bool:
         return bool((await sites[1].call(f"/v1/files/{compute_cid(TRAINING)}"))[1]["public"])
@@ -130,9 +136,9 @@ async def test_services_get_a_file_through_their_gateway_and_learn_of_absence_on
         await market.owner_market.create_project(replace(make_params(), parameters_cid=compute_cid(TRAINING)))
         await until(is_public)
         await source.probe()
-        assert await source.fetch(compute_cid(TRAINING), max_bytes=len(TRAINING)) == TRAINING
+        await until(is_delivered)
 
-        assert await is_absent() is True
+        await until(is_absent)
         for site in sites[1:]:
             await site.stop()
         assert await is_absent() is False

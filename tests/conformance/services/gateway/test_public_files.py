@@ -1,0 +1,130 @@
+"""Tests of the limits on a gateway's public port."""
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+
+import pytest
+from aiohttp import web
+from aiohttp.test_utils import TestClient, TestServer
+
+from services.gateway.files.public import MAX_SENDING, MAX_SENDING_TO_CLIENT, Lane, PublicFiles
+from services.gateway.handlers import Receiver, build_middleware
+from tests.kit.drop_box import FREE
+from tests.kit.gateway_files import MIB, FakeCatalog, FakePeers, MemoryBlocks, make_file, run_replicator
+from tests.kit.simulated_time import simulate
+from tests.kit.waiting import until
+from zarathustra.core.errors import Invalid
+from zarathustra.core.retention import Tier
+from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
+from zarathustra.telemetry.metrics import Metrics
+
+ARCHIVED, PENDING, LOST = (make_file(name, CHUNK_BYTES) for name in ("archived", "pending", "lost"))
+
+
+class Port:
+    """The public port of a gateway that holds ARCHIVED and PENDING. The chain also names LOST."""
+
+    def __init__(self) -> None:
+        self.store = MemoryBlocks()
+
+    async def add(self, data: bytes, *, is_pinned: bool) -> str:
+        assert not is_pinned
+        return self.store.add(data).cid
+
+    @asynccontextmanager
+    async def open(self, *, download_bytes: int = 1 << 30, traffic_bytes: int = 1 << 30) -> AsyncIterator["Port"]:
+        catalog = FakeCatalog()
+        catalog.open(self.store.add(ARCHIVED))
+        catalog.open(MemoryBlocks().add(LOST))
+        catalog.create(self.store.add(PENDING))
+        async with run_replicator(self.store, catalog, FakePeers(), {Tier.COMPETITION: 0}, unpaid_bytes=MIB) as running:
+            await until(lambda: running.is_ready and len(self.store.pins) == 2)
+            self.replicator = running
+            files = PublicFiles(
+                running, Receiver(FREE), self, download_bytes=download_bytes, traffic_bytes=traffic_bytes
+            )
+            app = web.Application(middlewares=[build_middleware(Metrics("gateway"))])
+            app.add_routes(files.build_routes())
+            async with TestClient(TestServer(app)) as self._client:
+                yield self
+
+    async def ask(self, path: str, body: bytes | None = None, *, client: int = 1) -> int | str:
+        """Return the status of a successful request, or else the reason for its refusal."""
+        method, headers = "GET" if body is None else "POST", {"X-Real-IP": f"192.0.2.{client}"}
+        async with self._client.request(method, path, data=body, headers=headers) as response:
+            assert response.headers["Access-Control-Allow-Origin"] == "*"
+            return response.status if response.ok else (await response.json(content_type=None))["reason"]
+
+    async def download(self, content: bytes, *, client: int = 1) -> int | str:
+        return await self.ask(f"/ipfs/{compute_cid(content)}?format=raw", client=client)
+
+
+async def test_bad_requests_are_refused_with_their_reason() -> None:
+    refusals = {
+        "/v1/files/nonsense": "bad_cid",
+        f"/ipfs/{compute_cid(ARCHIVED)}": "bad_argument",
+        "/v1/files?bytes=x": "incomplete_request",
+        f"/v1/files?bytes={2 << 30}": "oversize",
+        f"/v1/files?bytes={2 * MIB}": "store_full",
+        "/v1/files?competition=1": "store_full",
+        "/v1/files?competition=yes": "bad_argument",
+        f"/v1/files?bytes={MIB}": 200,
+    }
+    async with Port().open() as port:
+        assert {path: await port.ask(path) for path in refusals} == refusals
+
+
+async def test_block_in_the_store_is_not_served_unless_the_chain_names_its_file() -> None:
+    async with Port().open() as port:
+        port.store.add(b"an unrevealed model")
+        assert [await port.download(content) for content in (b"an unrevealed model", ARCHIVED)] == ["not_found", 200]
+
+
+async def test_named_file_can_be_uploaded_again_when_the_unpaid_budget_is_full() -> None:
+    named = f"/v1/files?cid={compute_cid(LOST)}"
+    async with Port().open() as port:
+        assert [await port.ask("/v1/files", body) for body in (b"first", b"second")] == [201, "store_full"]
+        assert await port.ask(f"/v1/files?cid={compute_cid(b'second')}", b"second") == "store_full"
+        assert [await port.ask(named, body) for body in (b"second", LOST)] == ["cid_mismatch", 201]
+        assert await port.download(LOST) == 200
+
+
+async def test_gateway_does_not_deny_a_file_while_it_starts() -> None:
+    async with Port().open() as port:
+        port.replicator.is_ready = False
+        assert await port.ask(f"/v1/files/{compute_cid(b'a model')}") == "unavailable"
+
+
+async def test_holder_check_notices_that_the_store_has_lost_the_file() -> None:
+    path = f"/v1/files/{compute_cid(ARCHIVED)}"
+    async with Port().open() as port:
+        assert await port.ask(path) == 200
+        port.store.blocks.clear()
+        assert await port.ask(path) == "not_found"
+
+
+async def test_exhausted_traffic_limits_do_not_stop_the_files_of_open_tasks() -> None:
+    async with Port().open(download_bytes=CHUNK_BYTES, traffic_bytes=2 * CHUNK_BYTES) as port:
+        answers = [await port.download(ARCHIVED, client=client) for client in (1, 1, 2, 3)]
+        assert answers == [200, "too_many_requests", 200, "too_many_requests"]
+        assert [await port.download(PENDING) for _ in range(2)] == [200, "too_many_requests"]
+
+
+def test_slow_readers_that_hold_every_slot_give_way_to_another_client() -> None:
+    async def read_slowly(lane: Lane, client: str) -> None:
+        async with lane.admit(client):
+            await asyncio.sleep(10)
+
+    async def run() -> None:
+        lane = Lane(1 << 30, None)
+        clients = [f"attacker {slot // MAX_SENDING_TO_CLIENT}" for slot in range(MAX_SENDING)]
+        readers = [asyncio.create_task(read_slowly(lane, client)) for client in clients]
+        await asyncio.sleep(1)
+        with pytest.raises(Invalid, match="too many"):
+            await read_slowly(lane, clients[0])
+        await read_slowly(lane, "peer")
+        ends = await asyncio.gather(*readers, return_exceptions=True)
+        assert [type(end) for end in ends if end] == [TimeoutError]
+
+    simulate(run())

@@ -1,0 +1,166 @@
+"""Tests of a gateway's transfers and of its rule for absent files, among simulated peers."""
+
+import asyncio
+from collections.abc import Sequence
+
+import pytest
+
+from services.gateway.files.downloads import MIN_DRIP_SECONDS
+from services.gateway.files.private import WAIT_SECONDS
+from services.gateway.files.replication import Replicator
+from services.gateway.files.sources import MAX_REQUESTS_TO_PEER, FindBlock
+from tests.kit.gateway_files import (
+    MIB,
+    Conduct,
+    FakeCatalog,
+    FakePeer,
+    FakePeers,
+    MemoryBlocks,
+    make_file,
+    run_replicator,
+)
+from tests.kit.simulated_time import now_ms, simulate
+from zarathustra.core.errors import Retry
+from zarathustra.core.events import TaskOpened
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ZERO32, ProjectId
+from zarathustra.store.cid import BlockId
+from zarathustra.store.pulls import PullState
+
+MODEL = make_file("model", 2 * MIB)
+ROOT = MemoryBlocks().add(MODEL)
+
+
+def hold(content: bytes = MODEL, **delays: float) -> FakePeer:
+    peer = FakePeer(Conduct.HONEST, MemoryBlocks(), **delays)
+    peer.store.add(content)
+    return peer
+
+
+def many(count: int, conduct: Conduct = Conduct.HONEST) -> list[FakePeer]:
+    return [FakePeer(conduct) for _ in range(count)]
+
+
+async def pull_to_end(replicator: Replicator, root: BlockId = ROOT, max_bytes: int = 64 * MIB) -> PullState:
+    """Keep asking, as an operator's services do."""
+    state = PullState.PENDING
+    while state is PullState.PENDING:
+        state = await replicator.downloads.pull(root, max_bytes=max_bytes, seconds=WAIT_SECONDS)
+    return state
+
+
+def pull_from(peers: Sequence[FakePeer], *fallbacks: FindBlock) -> tuple[PullState, float]:
+    """Return how a pull of MODEL ends, and after how many seconds."""
+
+    async def run() -> tuple[PullState, float]:
+        store, started = MemoryBlocks(), now_ms()
+        async with run_replicator(store, FakeCatalog(), FakePeers(*peers), fallbacks=fallbacks) as replicator:
+            state = await pull_to_end(replicator)
+        assert store.has(ROOT) == (state is PullState.STORED)
+        return state, (now_ms() - started) / 1_000
+
+    return simulate(run())
+
+
+def open_task(catalog: FakeCatalog, model: BlockId, deadline: int) -> ProjectId:
+    project_id = catalog.open(model)
+    catalog.reveal(project_id, model)
+    catalog.emit(project_id, TaskOpened(ZERO32, project_id, 1, 0, ZERO32, 1, 0, 1, 0, deadline))
+    return project_id
+
+
+@pytest.mark.parametrize("conduct", [Conduct.SILENT, Conduct.STALLING, Conduct.LYING])
+def test_among_127_peers_with_one_dead_and_twelve_faulty_a_held_model_is_found_and_a_withheld_one_is_absent(
+    conduct: Conduct,
+) -> None:
+    faulty = [*many(1, Conduct.DEAD), *many(12, conduct)]
+    state, seconds = pull_from([*faulty, *many(113), hold(lookup_seconds=0.5)])
+    assert (state, seconds < 10) == (PullState.STORED, True)
+    state, seconds = pull_from([*faulty, *many(114)])
+    assert (state, seconds < 20) == (PullState.ABSENT, True)
+
+
+@pytest.mark.parametrize("conduct", [Conduct.DEAD, Conduct.SILENT, Conduct.STALLING, Conduct.PROXY])
+def test_file_is_not_absent_while_more_than_a_third_of_the_stake_does_not_deny_it(conduct: Conduct) -> None:
+    assert pull_from([*many(3, conduct), *many(5)])[0] is PullState.ABSENT
+    assert pull_from([*many(4, conduct), *many(4)])[0] is PullState.UNAVAILABLE
+
+
+def test_ipfs_fallback_delivers_what_no_peer_has_and_its_outage_prevents_absence() -> None:
+    async def fail(_block_id: BlockId) -> bytes:
+        raise Retry(Reason.UNAVAILABLE, "no endpoint serves the block")
+
+    assert pull_from(many(2), fail, hold().store.find_block)[0] is PullState.STORED
+    assert pull_from(many(2), fail)[0] is PullState.UNAVAILABLE
+    assert pull_from(many(2), MemoryBlocks().find_block)[0] is PullState.ABSENT
+
+
+def test_dripping_file_is_absent_only_once_every_task_that_needs_it_is_half_over() -> None:
+    async def run() -> None:
+        dripper, catalog = hold(make_file("test set", 48 * MIB), block_seconds=9), FakeCatalog()
+        root = MemoryBlocks().add(make_file("test set", 48 * MIB))
+        open_task(catalog, root, deadline=100)
+        open_task(catalog, root, deadline=2)  # an attacker's own task, which names the same file
+        async with run_replicator(MemoryBlocks(), catalog, FakePeers(dripper, *many(5))) as replicator:
+            pull = replicator.downloads.pull
+            assert await pull(root, max_bytes=64 * MIB, seconds=3 * MIN_DRIP_SECONDS) is PullState.PENDING
+            catalog.head = 50
+            assert await pull(root, max_bytes=64 * MIB, seconds=WAIT_SECONDS) is PullState.ABSENT
+
+    simulate(run())
+
+
+def test_transfer_that_begins_in_the_second_half_gets_time_to_finish() -> None:
+    async def run() -> None:
+        catalog = FakeCatalog()
+        open_task(catalog, ROOT, deadline=2)
+        async with run_replicator(MemoryBlocks(), catalog, FakePeers(hold(block_seconds=9), *many(5))) as replicator:
+            assert await pull_to_end(replicator) is PullState.STORED
+
+    simulate(run())
+
+
+def test_transfer_moves_from_a_dripping_peer_to_one_that_got_the_file_later() -> None:
+    async def run() -> float:
+        content, late, started = make_file("large", 32 * MIB), FakePeer(), now_ms()
+        peers = FakePeers(hold(content, block_seconds=9), late)
+        asyncio.get_running_loop().call_later(10, late.store.add, content)
+        async with run_replicator(MemoryBlocks(), FakeCatalog(), peers) as replicator:
+            assert await pull_to_end(replicator, MemoryBlocks().add(content)) is PullState.STORED
+        return (now_ms() - started) / 1_000
+
+    assert simulate(run()) < 60  # the first peer alone would need 300 s
+
+
+def test_holder_that_breaks_off_after_some_blocks_is_not_absence_at_once() -> None:
+    async def run() -> list[PullState]:
+        holder = hold(block_seconds=1)
+        asyncio.get_running_loop().call_later(1.5, holder.store.blocks.clear)
+        async with run_replicator(MemoryBlocks(), FakeCatalog(), FakePeers(holder, *many(5))) as replicator:
+            first = await pull_to_end(replicator)
+            await asyncio.sleep(MIN_DRIP_SECONDS)
+            return [first, await pull_to_end(replicator)]
+
+    assert simulate(run()) == [PullState.UNAVAILABLE, PullState.ABSENT]
+
+
+def test_callers_share_one_transfer_and_each_keeps_its_own_size_limit() -> None:
+    async def run() -> None:
+        peers = FakePeers(hold())
+        async with run_replicator(MemoryBlocks(), FakeCatalog(), peers) as replicator:
+            states = await asyncio.gather(*(pull_to_end(replicator, ROOT, size) for size in (MIB, 2 * MIB, 2 * MIB)))
+        assert states == [PullState.INVALID, PullState.STORED, PullState.STORED]
+        assert peers.requests == 2 + 9  # two lookups, and each block once
+
+    simulate(run())
+
+
+def test_stalling_peer_holds_few_connections_however_many_files_are_wanted() -> None:
+    async def run() -> None:
+        peers = FakePeers(FakePeer(Conduct.STALLING), *many(2))
+        async with run_replicator(MemoryBlocks(), FakeCatalog(), peers) as replicator:
+            roots = [MemoryBlocks().add(make_file(number)) for number in range(50)]
+            assert set(await asyncio.gather(*(pull_to_end(replicator, root) for root in roots))) == {PullState.ABSENT}
+        assert peers.most_open <= 2 * MAX_REQUESTS_TO_PEER
+
+    simulate(run())

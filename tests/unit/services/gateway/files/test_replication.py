@@ -1,0 +1,253 @@
+"""Tests of what a gateway pulls, keeps and evicts, in simulated time."""
+
+import asyncio
+import json
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass, field
+from functools import wraps
+
+import pytest
+
+from services.gateway.files.manifests import MAX_DEPTH, MAX_OWNER_FILES
+from services.gateway.files.planning import RESERVED_BYTES
+from services.gateway.files.replication import MAX_HEAD_SECONDS, RELOAD_SECONDS, Replicator
+from services.gateway.files.unpaid import KEEP_SECONDS
+from tests.kit.gateway_files import (
+    MIB,
+    OPEN_UNTIL,
+    Conduct,
+    FakeCatalog,
+    FakePeer,
+    FakePeers,
+    MemoryBlocks,
+    make_file,
+    run_replicator,
+)
+from tests.kit.simulated_time import simulate
+from zarathustra.core.errors import Retry
+from zarathustra.core.events import MetadataChanged, ProjectClosed
+from zarathustra.core.project_history import KEPT_BLOCKS
+from zarathustra.core.retention import Tier
+from zarathustra.store.cid import BlockId
+
+
+@dataclass
+class World:
+    """A chain, one peer that holds every published file, and our own store."""
+
+    catalog: FakeCatalog = field(default_factory=FakeCatalog)
+    holder: FakePeer = field(default_factory=FakePeer)
+    store: MemoryBlocks = field(default_factory=MemoryBlocks)
+
+    def publish(self, name: object, size: int = 100) -> BlockId:
+        return self.holder.store.add(make_file(name, size))
+
+    def link(self, *roots: BlockId) -> BlockId:
+        return self.holder.store.add(json.dumps({"links": [f"ipfs://{root.cid}" for root in roots]}).encode())
+
+    def run(self, *others: FakePeer, **options: object):
+        budgets = {tier: options.pop(tier.value) for tier in Tier if tier.value in options}
+        return run_replicator(self.store, self.catalog, FakePeers(self.holder, *others), budgets, **options)
+
+    async def keeps(self, *roots: BlockId) -> list[bool]:
+        """Wait for the gateway, collect the garbage, and return which of the files are still there."""
+        await asyncio.sleep(30)
+        self.store.collect_garbage()
+        return list(map(self.store.has, roots))
+
+
+def simulated(test: Callable[[World], Awaitable[None]]) -> Callable[[], None]:
+    @wraps(test)
+    def run() -> None:
+        simulate(test(World()))
+
+    del run.__wrapped__  # or pytest would look for a fixture
+    return run
+
+
+async def upload(replicator: Replicator, content: bytes, client: str, *, is_for_competition: bool = False) -> BlockId:
+    root = replicator.site.inventory.store.add(content)
+    await replicator.site.unpaid.add(root, client, len(content), is_for_competition=is_for_competition)
+    await replicator.note_stored(root)
+    return root
+
+
+@simulated
+async def test_winner_survives_garbage_collection_long_after_the_end_but_older_models_do_not(world: World) -> None:
+    baseline, first, loser, second, winner = models = [world.publish(number) for number in range(5)]
+    project_id = world.catalog.open(baseline)
+    for index, model in enumerate(models[1:], start=1):
+        world.catalog.reveal(project_id, model, index)
+        world.catalog.settle(project_id, index, is_better=model != loser)
+    async with world.run() as replicator:
+        assert await world.keeps(*models) == [True] * 5
+        world.holder.store.blocks.clear()
+        world.catalog.head = OPEN_UNTIL + 100 * KEPT_BLOCKS
+        assert await world.keeps(baseline, second, winner, first, loser) == [True, True, True, False, False]
+        assert replicator.layout.projects[Tier.ARCHIVE] == 1
+    async with world.run():
+        assert await world.keeps(winner) == [True]
+
+
+@simulated
+async def test_hundred_cheap_projects_evict_no_paid_winner_and_delay_no_task(world: World) -> None:
+    catalog, winner = world.catalog, world.publish("winner", MIB)
+    paid = catalog.open(world.publish("baseline"), fee=10)
+    catalog.reveal(paid, winner)
+    catalog.settle(paid, is_better=True)
+    catalog.emit(paid, ProjectClosed(paid))
+    catalog.head += KEPT_BLOCKS
+    others = FakePeer(Conduct.STALLING), FakePeer()
+    async with world.run(*others, open=3 * MIB, archive=3 * MIB, task=MIB) as replicator:
+        assert await world.keeps(winner) == [True]
+        for number in range(100):
+            nowhere = [MemoryBlocks().add(make_file((number, link))) for link in range(2)]
+            cheap = catalog.create(world.publish(number, MIB // 3), metadata=world.link(*nowhere))
+            if number % 2:
+                catalog.settle(cheap, 0)
+                catalog.emit(cheap, ProjectClosed(cheap))
+        await asyncio.sleep(400)
+
+        model = world.publish("model", 2 * MIB)
+        assert await replicator.downloads.pull(model, max_bytes=2 * MIB, seconds=20) == "stored"
+        newcomer = world.publish("newcomer", MIB)
+        catalog.open(newcomer, fee=10)
+        await asyncio.sleep(30)
+        assert await world.keeps(winner, newcomer) == [True, True]
+        assert 5 * MIB < sum(map(len, world.store.blocks.values())) <= 7 * MIB
+
+
+@simulated
+async def test_admitted_competition_is_never_evicted_even_by_a_restart_with_a_smaller_budget(world: World) -> None:
+    catalog, modest, rich = world.catalog, world.publish("modest", MIB), world.publish("rich", MIB)
+    project_id = catalog.open(modest, is_competition=True)
+    async with world.run(competition=RESERVED_BYTES + 2 * MIB, open=0, task=0) as replicator:
+        assert await world.keeps(modest) == [True]
+        with pytest.raises(Retry, match="no room for another competition"):
+            replicator.validate_competition(1)
+        catalog.open(rich, fee=1_000, is_competition=True)
+        assert await world.keeps(modest, rich) == [True, False]
+
+    model, attachment = world.publish("model", MIB), world.publish("attachment", MIB)
+    catalog.reveal(project_id, model)
+    catalog.emit(project_id, MetadataChanged(project_id, world.link(attachment).cid))
+    async with world.run(competition=0, open=0, task=0):
+        assert await world.keeps(modest, model, attachment) == [True, True, False]
+
+
+@simulated
+async def test_competition_whose_upload_was_accepted_is_kept_although_another_took_its_room(world: World) -> None:
+    async with world.run(competition=RESERVED_BYTES + MIB, open=0, unpaid_bytes=2 * RESERVED_BYTES) as replicator:
+        ours = await upload(replicator, make_file("ours"), "owner", is_for_competition=True)
+        world.catalog.open(other := world.publish("other"), is_competition=True)
+        assert await world.keeps(other) == [True]
+        world.catalog.open(ours, is_competition=True)
+        await asyncio.sleep(KEEP_SECONDS)
+        assert await world.keeps(ours, other) == [True, True]
+        assert replicator.site.unpaid.used == 0
+
+
+@simulated
+async def test_huge_submitted_model_does_not_get_its_project_evicted(world: World) -> None:
+    baseline, huge = world.publish("baseline", MIB), world.publish("huge", 4 * MIB)
+    world.catalog.reveal(world.catalog.open(baseline), huge)
+    async with world.run(open=2 * MIB, task=2 * MIB):
+        assert await world.keeps(baseline, huge) == [True, False]
+
+
+@simulated
+async def test_links_are_followed_only_to_a_limited_depth_and_number(world: World) -> None:
+    chain = [world.publish("end")]
+    for _ in range(MAX_DEPTH + 1):
+        chain.insert(0, world.link(chain[0]))
+    wide = [world.publish(number) for number in range(MAX_OWNER_FILES + 10)]
+    world.catalog.create(world.publish("deep"), metadata=chain[0])
+    world.catalog.create(world.publish("wide"), metadata=world.link(*wide))
+    async with world.run():
+        assert await world.keeps(*chain) == [True] * (MAX_DEPTH + 1) + [False]
+        assert sum(await world.keeps(*wide)) == MAX_OWNER_FILES - 2  # besides the baseline and the metadata
+
+
+@simulated
+async def test_file_that_nobody_has_is_asked_for_less_and_less_often_until_its_project_changes(world: World) -> None:
+    labels, peers = MemoryBlocks().add(make_file("labels")), FakePeers(world.holder)
+    project_id = world.catalog.create(world.publish("baseline"), metadata=world.link(labels))
+    async with run_replicator(world.store, world.catalog, peers):
+        await asyncio.sleep(2_500)
+        assert peers.requests < 20
+        world.publish("labels")
+        world.catalog.settle(project_id, 0)
+        assert await world.keeps(labels) == [True]
+
+
+@simulated
+async def test_store_that_loses_its_data_under_a_running_gateway_is_refilled(world: World) -> None:
+    world.catalog.open(baseline := world.publish("baseline", MIB))
+    async with world.run():
+        assert await world.keeps(baseline) == [True]
+        world.store.blocks, world.store.pins = {}, {}
+        await asyncio.sleep(RELOAD_SECONDS)
+        assert await world.keeps(baseline) == [True]
+
+
+@simulated
+async def test_node_that_is_still_syncing_causes_no_eviction(world: World) -> None:
+    world.catalog.open(baseline := world.publish("baseline"), is_competition=True)
+    async with world.run():
+        assert await world.keeps(baseline) == [True]
+    world.holder.store.blocks.clear()
+    projects, world.catalog.projects, world.catalog.lag_s = world.catalog.projects, {}, MAX_HEAD_SECONDS
+    async with world.run(competition=0, open=0):
+        assert await world.keeps(baseline) == [True]
+        world.catalog.projects, world.catalog.lag_s = projects, 0
+        assert await world.keeps(baseline) == [True]
+        world.catalog.projects = {}  # a reorg
+        assert await world.keeps(baseline) == [False]
+
+
+@simulated
+async def test_pins_of_other_programs_stay_and_expiring_ones_become_permanent(world: World) -> None:
+    foreign, expiring = (world.store.add(make_file(name)) for name in ("foreign", "expiring"))
+    world.store.pins = {foreign: "my files", expiring: "zarathustra/1/000000000009"}
+    world.catalog.open(foreign)
+    world.catalog.open(expiring)
+    async with world.run():
+        await asyncio.sleep(30)
+    assert world.store.pins == {foreign: "my files", expiring: "zarathustra-gateway/1/kept"}
+    async with world.run(open=0):
+        assert await world.keeps(foreign, expiring) == [True, False]
+
+
+@simulated
+async def test_file_that_would_leave_tasks_too_little_space_is_not_kept(world: World) -> None:
+    small, large = world.publish("small"), world.publish("large", 3 * MIB)
+    world.catalog.open(small)
+    world.catalog.open(large)
+    async with world.run(quota=MIB):
+        assert await world.keeps(small, large) == [True, False]
+
+
+@simulated
+async def test_unpaid_upload_is_secret_survives_a_restart_and_expires(world: World) -> None:
+    async with world.run() as replicator:
+        unpaid, paid = [await upload(replicator, make_file(name, MIB), "owner") for name in ("unpaid", "paid")]
+    async with world.run() as replicator:
+        world.catalog.open(paid)
+        assert await world.keeps(unpaid, paid) == [True, True]
+        served = [replicator.site.inventory.list_public_roots(root) for root in (unpaid, paid)]
+        assert served == [[], [paid]]
+        await asyncio.sleep(KEEP_SECONDS)
+        assert await world.keeps(unpaid, paid) == [False, True]
+
+
+@simulated
+async def test_flood_of_unpaid_uploads_gives_way_to_another_owner_and_evicts_no_project(world: World) -> None:
+    world.catalog.open(named := world.publish(0))
+    async with world.run(unpaid_bytes=4 * MIB) as replicator:
+        await asyncio.sleep(30)
+        flood = [await upload(replicator, make_file(number), "attacker") for number in range(4)]
+        with pytest.raises(Retry, match="no room for more unpaid uploads"):
+            await upload(replicator, make_file(4), "attacker")
+        ours = await upload(replicator, make_file("ours", 2 * MIB), "owner")
+        assert await world.keeps(ours, named) == [True, True]
+        assert sum(root in replicator.site.unpaid.uploads for root in flood) == 2

@@ -6,7 +6,6 @@ and `chaos` injects failures into every service.
 
 import argparse
 import asyncio
-import contextlib
 import os
 import shutil
 import signal
@@ -37,6 +36,7 @@ from zarathustra.telemetry.log import configure_logging
 
 # Only votes in the certificate are paid, so the aggregator waits for manually added operators, which are slower.
 JOINING_BLOCKS = 3
+SITES = 2  # the fewest with which every verdict crosses a gateway
 
 
 def main() -> int:
@@ -51,6 +51,9 @@ def main() -> int:
     parser.add_argument("--monitoring", action="store_true", help="also start Prometheus, which must be installed")
     parser.add_argument("--chain", choices=CHAINS, default=DEFAULT_CHAIN, help=f"default: {DEFAULT_CHAIN}")
     parser.add_argument("--separate-evaluators", action="store_true", help="up: one evaluator for each operator")
+    parser.add_argument(
+        "--sites", type=int, choices=(1, 2, 3), help=f"up: how many brokers, stores and gateways (default: {SITES})"
+    )
     chaos_options = parser.add_argument_group("chaos")
     chaos_options.add_argument("--operators", type=int, default=3, help="the first one has replicas")
     chaos_options.add_argument("--contributors", type=int, default=8, help="each has one submission at a time")
@@ -61,8 +64,8 @@ def main() -> int:
         parser.error(f"--monitoring needs {PROGRAM}, which is not installed")
     if (arguments.address is None) == (arguments.command == "fund"):
         parser.error("`fund` needs an address, and the other commands take none")
-    if arguments.separate_evaluators and arguments.command != "up":
-        parser.error("only `up` takes --separate-evaluators")
+    if (arguments.separate_evaluators or arguments.sites) and arguments.command != "up":
+        parser.error("only `up` takes --separate-evaluators and --sites")
     try:
         arguments.load = Load(arguments.contributors, arguments.rate, arguments.seconds)
     except ValueError as error:
@@ -96,7 +99,8 @@ def build_command(arguments: argparse.Namespace, directory: Path, console: Conso
     """Return the coroutine of the chosen command. Its result is the exit status."""
     if arguments.command == "chaos":
         return chaos(directory, console, arguments.load, chain_name=arguments.chain, operators=arguments.operators)
-    run = demo if arguments.command == "demo" else partial(up, is_separate=arguments.separate_evaluators)
+    stay = partial(up, is_separate=arguments.separate_evaluators, site_count=arguments.sites or SITES)
+    run = demo if arguments.command == "demo" else stay
     return run(directory, console, chain_name=arguments.chain, monitoring=arguments.monitoring)
 
 
@@ -108,7 +112,15 @@ async def demo(directory: Path, console: Console, *, chain_name: str, monitoring
     planning = asyncio.create_task(prepare(work))  # trains while the network starts
     async with (
         sample_memory() as peak,
-        run_devnet(directory, progress, chain_name=chain_name, period_s=choose_period(), choose_specs=specs) as devnet,
+        run_devnet(
+            directory,
+            progress,
+            chain_name=chain_name,
+            period_s=choose_period(),
+            choose_specs=specs,
+            site_count=SITES,
+            has_relayer=True,
+        ) as devnet,
     ):
         if monitoring:
             progress.say(f"Prometheus: {await start_prometheus(devnet)}")
@@ -119,13 +131,23 @@ async def demo(directory: Path, console: Console, *, chain_name: str, monitoring
     return 0 if outcomes.is_success else 1
 
 
-async def up(directory: Path, console: Console, *, chain_name: str, monitoring: bool, is_separate: bool = False) -> int:
+async def up(
+    directory: Path,
+    console: Console,
+    *,
+    chain_name: str,
+    monitoring: bool,
+    is_separate: bool = False,
+    site_count: int = SITES,
+) -> int:
     """Start a local network, and keep it running until the user stops it."""
     progress = Progress(console)
     specs = partial(build_specs, collect_blocks=JOINING_BLOCKS)
     if is_separate:
         specs = partial(separate_evaluators, specs)
-    async with run_devnet(directory, progress, chain_name=chain_name, choose_specs=specs) as devnet:
+    async with run_devnet(
+        directory, progress, chain_name=chain_name, choose_specs=specs, site_count=site_count, has_relayer=True
+    ) as devnet:
         if monitoring:
             progress.say(f"Prometheus: {await start_prometheus(devnet)}")
         await stay_up(devnet, console)
@@ -162,8 +184,8 @@ def create_directory(chosen: Path | None) -> Path:
 
 def remove_data(directory: Path) -> None:
     """Delete the data that only the running network needed. Logs, reports and summary stay."""
-    with contextlib.suppress(OSError):
-        shutil.rmtree(directory / "kafka")
+    for folder in directory.glob("kafka*"):
+        shutil.rmtree(folder, ignore_errors=True)
 
 
 if __name__ == "__main__":

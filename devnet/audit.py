@@ -45,24 +45,36 @@ LATE: Final = frozenset({Reason.WRONG_ATTEMPT.code, Reason.TASK_CLOSED.code})
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m devnet.audit", description=__doc__)
     parser.add_argument("--rpc-url", required=True)
-    parser.add_argument("--bootstrap-servers", required=True, help="Kafka's brokers")
+    parser.add_argument(
+        "--bootstrap-servers",
+        required=True,
+        action="append",
+        help="Kafka's brokers; repeat it for each site, the indexer's first",
+    )
     parser.add_argument("--deployment-file", type=Path, required=True)
     arguments = parser.parse_args()
-    checks = asyncio.run(audit(arguments.rpc_url, BusAccess(arguments.bootstrap_servers), arguments.deployment_file))
+    first, *others = map(BusAccess, arguments.bootstrap_servers)
+    checks = asyncio.run(audit(arguments.rpc_url, first, arguments.deployment_file, others))
     sys.stdout.writelines(f"{'ok' if is_met else 'FAILED'}: {text}\n" for text, is_met in checks.items())
     return 0 if all(checks.values()) else 1
 
 
-async def audit(rpc_url: str, access: BusAccess, deployment_file: Path) -> dict[str, bool]:
+async def audit(
+    rpc_url: str, access: BusAccess, deployment_file: Path, other_sites: Sequence[BusAccess] = ()
+) -> dict[str, bool]:
     """Compare the contract events with the Kafka records, and return whether each named check passes.
 
     The checks are stricter than those of the fault-injection test (`devnet chaos`): operators must agree on every
-    evaluation at the first attempt.
+    evaluation at the first attempt. `access` is the Kafka of the indexer's site. The other sites' records count too,
+    because a certificate stays on the broker of the aggregator that built it.
     """
     async with HttpRpc([rpc_url]) as rpc:
         events = await fetch_events(rpc, load_record(deployment_file).deployment)
-    records = await read_records(access, events)
-    return check_history(events, records, await count_dead_letters(access, events)) | check_votes(events, records)
+    records, dead_letters = await read_records(access, events), await count_dead_letters(access, events)
+    for site in other_sites:
+        records += await read_records(site, ())
+        dead_letters += await count_dead_letters(site, events)
+    return check_history(events, records, dead_letters) | check_votes(events, records)
 
 
 async def read_records(access: BusAccess, events: Sequence[ChainEvent]) -> list[object]:

@@ -22,6 +22,7 @@ from zarathustra.chain.deployments.deploy import deploy
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters, TimelockParameters
 from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.deployments.fitness import validate_chain
+from zarathustra.chain.gateways import GatewaysContract
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.sending.transactions import Sender
@@ -147,6 +148,16 @@ async def register_operators(
             )
     async with open_client(network, operators[0].owner, poll_seconds=HURRY_SECONDS) as client:
         await seal_operator_set(client)
+
+
+async def publish_gateways(network: Network, urls: Sequence[tuple[OperatorKeys, str]]) -> None:
+    """Publish the URL of each registered operator's gateway on chain."""
+
+    async def publish(keys: OperatorKeys, url: str) -> None:
+        async with open_client(network, keys.owner, poll_seconds=HURRY_SECONDS) as owner:
+            await GatewaysContract(owner.sender, network.deployment).set_url(keys.operator_id, url)
+
+    await asyncio.gather(*(publish(keys, url) for keys, url in urls))
 
 
 async def create_all_topics(bootstrap_servers: str, deployment: Deployment, operators: Sequence[OperatorKeys]) -> None:

@@ -56,6 +56,8 @@ from zarathustra.sdk.publishing.folders import LocalProject, load_project
 from zarathustra.sdk.publishing.owner import publish_project
 from zarathustra.sdk.submissions.contributor import withdraw
 from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.store.endpoints import list_endpoints
+from zarathustra.store.fetch import Fetcher
 from zarathustra.store.unixfs import compute_cid
 
 PERIOD_SECONDS: Final = 20  # on an idle machine
@@ -127,8 +129,13 @@ def _provide_openmp(work: Path) -> dict[str, str]:
     return {"LD_LIBRARY_PATH": os.pathsep.join(filter(None, [str(work), os.environ.get("LD_LIBRARY_PATH")]))}
 
 
-async def hold_competition(plan: Plan, owner: Client, entrants: Sequence[Client], progress: Progress) -> Results:
-    """Run the competition from publishing to the owner's predictions. `entrants` has a client for each of ENTRANTS."""
+async def hold_competition(
+    plan: Plan, owner: Client, entrants: Sequence[Client], progress: Progress, *, stores: Sequence[str] = ()
+) -> Results:
+    """Run the competition from publishing to the owner's predictions. `entrants` has a client for each of ENTRANTS.
+
+    `stores` are the URLs of the operators' content stores, which must never receive a losing model.
+    """
     reader, project = owner.reader, plan.project
     clients = dict(zip(ENTRANTS, entrants, strict=True))
     tickets = {name: TicketFolder(plan.new_rows.parent / "tickets" / name) for name in ENTRANTS}
@@ -155,7 +162,7 @@ async def hold_competition(plan: Plan, owner: Client, entrants: Sequence[Client]
         )
     with progress.step("Competition: the winner withdraws, and the owner predicts new rows with its model"):
         stages = {name: position.stage for name, position in zip(ENTRANTS, positions, strict=True)}
-        standings = await _fetch_standings(reader, plan, stages)
+        standings = await _fetch_standings(stores or [reader.network.ipfs_api_url], plan, stages)
         reward = Wei(sum([await withdraw(clients[name]) for name in ENTRANTS if stages[name] is Stage.WON]))
         accuracies = await _measure_accuracies(reader, project_id, plan)
     progress.say(f"the winner earned {token.format(reward)}")
@@ -182,22 +189,25 @@ async def _is_cancellation_refused(owner: Client, project_id: ProjectId) -> bool
     return False
 
 
-async def _fetch_standings(reader: Reader, plan: Plan, stages: Mapping[str, Stage]) -> dict[str, Standing]:
+async def _fetch_standings(stores: Sequence[str], plan: Plan, stages: Mapping[str, Stage]) -> dict[str, Standing]:
     artefacts, models = plan.project.artefacts, list(plan.models.values())
     public, hidden = load(artefacts.data), load(plan.project.test_set)
     training_rows = save({name: values[: len(hidden[TARGET])] for name, values in public.items()})
     on_training = await score_test_set(artefacts, training_rows, models)
     on_test = await score_test_set(artefacts, plan.project.test_set, models)
     return {
-        name: Standing(seen.challenger_score, scores, stages[name], not await _is_stored(reader, model))
+        name: Standing(
+            seen.challenger_score, scores, stages[name], not any([await _is_stored(url, model) for url in stores])
+        )
         for (name, model), seen, scores in zip(plan.models.items(), on_training, on_test, strict=True)
     }
 
 
-async def _is_stored(reader: Reader, model: bytes) -> bool:
-    """Return whether a model file has been uploaded, directly or through the upload service, to the content store."""
+async def _is_stored(store_url: str, model: bytes) -> bool:
+    """Return whether a content store has a model file. Its gateway would not tell: it serves only revealed models."""
     try:
-        await reader.artefacts.fetch(compute_cid(model), max_bytes=len(model))
+        async with Fetcher(list_endpoints(store_url)) as store:
+            await store.fetch(compute_cid(model), max_bytes=len(model))
     except Retry as error:
         if error.details.get("is_absent") is not True:
             raise

@@ -6,7 +6,6 @@ It keeps no state: after a restart, it reads from the chain which steps are stil
 
 import argparse
 import asyncio
-import hashlib
 import runpy
 import sys
 import tempfile
@@ -21,6 +20,7 @@ import safetensors.numpy
 from devnet.bootstrap import FAUCET
 from devnet.cluster import in_cluster, read_files
 from devnet.example import FOLDER
+from devnet.keys import derive_key
 from devnet.parts.anvil import Anvil
 from devnet.testnet import wait_until_answered
 from zarathustra.chain.deployments.addresses import format_address
@@ -39,12 +39,12 @@ from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.flow import enter
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.sdk.templates.folders import create_project
-from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 from zarathustra.telemetry.log import configure_logging
 
 # The ports that compose publishes, and that the chart's notes forward.
 CHAIN_URL, STORE_URL, PORTAL_URL, UPLOAD_URL = (f"http://127.0.0.1:{port}" for port in (8545, 5001, 9107, 9108))
+RELAYER_URL: Final = "http://127.0.0.1:9111"
 PASSWORD: Final = "development"  # noqa: S105  # its key protects nothing
 ATTEMPT_BLOCKS: Final = 600  # on a busy machine, the services need minutes to start
 OPEN_BLOCKS: Final = 30 * 24 * 3600  # 30 days
@@ -98,6 +98,7 @@ async def prepare_guest(file: NetworkFile, folder: Path) -> None:
     for name in ("network.json", "key.json"):  # left by an earlier run
         (folder / name).unlink(missing_ok=True)
     outside = replace(file, rpc_urls=(CHAIN_URL,), ipfs_api_url=STORE_URL, upload_url=file.upload_url and UPLOAD_URL)
+    outside = replace(outside, relayers=(RELAYER_URL,) if file.relayers else ())
     save_network(outside, folder / "network.json")
     save_ecdsa_keystore(folder / "key.json", derive_key("guest"), PASSWORD, cost=KeystoreCost.DEVELOPMENT)
     (folder / "password").write_text(PASSWORD)
@@ -175,14 +176,6 @@ async def open_account(network: Network, role: str) -> AsyncIterator[Client]:
         if await client.reader.market.fetch_balance(client.address) == 0:
             await Anvil().fund(client.reader.rpc, client.address, FAUCET)
         yield client
-
-
-def derive_key(role: str) -> EcdsaSecretKey:
-    """Return the private key of one of the script's accounts (`role`).
-
-    It is public, like anvil's own keys: never use it on another chain.
-    """
-    return EcdsaSecretKey(hashlib.sha256(f"Zarathustra test network: {role}".encode()).digest())
 
 
 if __name__ == "__main__":

@@ -23,6 +23,7 @@ from devnet.network import Devnet, Misbehaviour
 from devnet.running.children import run_python
 from devnet.running.ledger import GasUse, fetch_events, fetch_gas
 from devnet.running.progress import Progress
+from devnet.traffic import Traffic, count_signing_sites, fetch_traffic
 from zarathustra.chain.stored import RewardStatus
 from zarathustra.core.events import ChainEvent, ModelImproved, SubmissionCommitted, TaskRejected, TaskSubmitted
 from zarathustra.core.outcomes import Outcome
@@ -87,6 +88,7 @@ class Outcomes:
     reports: dict[str, bytes]
     competition: Results
     expectations: list[Expectation] = field(default_factory=list)
+    traffic: Sequence[Traffic] = ()
 
     @property
     def is_success(self) -> bool:
@@ -99,7 +101,7 @@ class Outcomes:
 async def run_demo(devnet: Devnet, progress: Progress, planning: Awaitable[Plan]) -> Outcomes:
     """Run all steps of the demo once. `planning` yields the competition's project and models."""
     work = devnet.directory / "work"
-    artefacts = load_artefacts(drop_box=devnet.drop_box_url)
+    artefacts = load_artefacts()
     trained, worse = work / "trained.safetensors", work / "worse.safetensors"
     worse.write_bytes(build_random_parameters(artefacts.architecture, seed=3, scale=3.0))
 
@@ -110,9 +112,11 @@ async def run_demo(devnet: Devnet, progress: Progress, planning: Awaitable[Plan]
             for _ in range(3 + len(ENTRANTS))
         ]
 
+        stores = [site.store_url for site in devnet.sites]
+
         async def compete() -> Results:
             async with asyncio.timeout(COMPETITION_SECONDS):
-                return await hold_competition(await planning, host, entrants, progress)
+                return await hold_competition(await planning, host, entrants, progress, stores=stores)
 
         with progress.step("Owner publishes f(x) = x² and funds the project"):
             project_id = await publish_project(owner, artefacts, TERMS)
@@ -186,6 +190,7 @@ async def pay_and_check(
             gas=await fetch_gas(reader.rpc, reader.deployment),
             reports=await fetch_reports(reader, events),
             competition=competition,
+            traffic=[await fetch_traffic(devnet, site) for site in devnet.sites],
         )
     with progress.step("Anyone can check a verdict: seed, votes, report, scores and outcome of submission 1"):
         problems = check_evidence(await collect_evidence(reader, project_id, IMPROVED))
@@ -205,6 +210,8 @@ async def pay_and_check(
     expect("submission 3, the copy, improved nothing", submissions[COPY].outcome is Outcome.NOT_IMPROVED)
     expect("its contributor gets the bond back, less the fee", copied_credit == terms.bond - terms.fee)
     expect_liars_failed(devnet, outcomes)
+    if len(devnet.sites) > 1:
+        expect_gateways_crossed(devnet, outcomes)
     expect("both honest operators were paid", all(fees[number] > 0 for number in fees if number != LYING_ATTESTER))
     expect("the portal shows the same outcomes", await shows_outcomes(devnet.portal_url, project_id, submissions))
     for text, is_met in competition.expectations.items():
@@ -275,6 +282,16 @@ def expect_liars_failed(devnet: Devnet, outcomes: Outcomes) -> None:
         "the lying attester is in no approving certificate",
         len(settled) > len(outcomes.submissions) and not any(fact.bitmap & liar_bit for fact in settled),
     )
+
+
+def expect_gateways_crossed(devnet: Devnet, outcomes: Outcomes) -> None:
+    """Add checks to the demo's `outcomes` that the sites, which share no broker and no store, worked together."""
+    settled = [event.fact for event in outcomes.events if isinstance(event.fact, TaskSubmitted)]
+    outcomes.expect(
+        f"all {len(settled)} verdicts have votes from different Kafka brokers",
+        all(count_signing_sites(devnet.sites, fact) > 1 for fact in settled),
+    )
+    outcomes.expect("each gateway imported its peer's records", all(one.records for one in outcomes.traffic))
 
 
 async def claim_and_withdraw_fees(devnet: Devnet) -> dict[int, Wei]:

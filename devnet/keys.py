@@ -1,9 +1,13 @@
 """Generates development keys for one run. Their keystores use weak encryption, because they protect nothing."""
 
+import hashlib
 import secrets
+import shutil
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
+from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.types import Address, OperatorId
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import BlsSecretKey, EcdsaSecretKey
@@ -70,6 +74,32 @@ class AdministratorKey:
         return self.directory / "development-administrator.json"
 
 
+@dataclass(frozen=True)
+class RelayerFiles:
+    """The files of the relayer's key, which pays entrants' gas and bonds."""
+
+    directory: Path
+
+    @property
+    def password_file(self) -> Path:
+        return self.directory / "development-password"
+
+    @property
+    def key_file(self) -> Path:
+        return self.directory / "development-key.json"
+
+
+def create_relayer_key(directory: Path) -> Address:
+    """Store the relayer's key, unless the folder has it, and return its address."""
+    files, key = RelayerFiles(directory), derive_key("relayer")
+    if files.key_file.exists():
+        return compute_address(key)
+    shutil.rmtree(directory, ignore_errors=True)  # left by an interrupted run
+    password = _create_password(directory, files.password_file)
+    save_ecdsa_keystore(files.key_file, key, password, cost=KeystoreCost.DEVELOPMENT)
+    return compute_address(key)
+
+
 def create_administrator_key(directory: Path) -> AdministratorKey:
     """Generate and store the administrator's key."""
     administrator = AdministratorKey(directory, EcdsaSecretKey.generate())
@@ -93,6 +123,19 @@ def create_operator_keys(number: int, directory: Path) -> OperatorKeys:
     save_ecdsa_keystore(keys.keeper_file, keys.keeper, password, cost=KeystoreCost.DEVELOPMENT)
     save_bls_keystore(keys.voting_file, keys.voting, password, cost=KeystoreCost.DEVELOPMENT)
     return keys
+
+
+def derive_key(role: str) -> EcdsaSecretKey:
+    """Return the private key of one of a test network's fixed accounts (`role`).
+
+    It is public, like anvil's own keys: never use it on another chain.
+    """
+    return EcdsaSecretKey(hashlib.sha256(f"Zarathustra test network: {role}".encode()).digest())
+
+
+def format_operators(operators: Iterable[OperatorId]) -> str:
+    """Format operators' signing addresses for a gateway's OPERATORS setting."""
+    return ",".join(format_address(Address(operator)) for operator in operators)
 
 
 def _create_password(directory: Path, path: Path) -> str:

@@ -1,9 +1,8 @@
-"""The network: chain, Kafka, content store, contracts, operators, and their services in separate processes.
+"""The network: a chain with the contracts, the operators' sites, and their services in separate processes.
 
-chain ─┐
-Kafka ─┼─▶ topics ───────────────────────┐
-store ─┤                                 ├─▶ services ─▶ ready
-       └─▶ contracts ─▶ operators ─▶ set ┘
+chain ───▶ contracts ─▶ operators ─▶ set ─┐
+brokers ─▶ topics ────────────────────────┼─▶ services ─▶ ready
+stores ───────────────────────────────────┘
 """
 
 import asyncio
@@ -19,15 +18,25 @@ from devnet.bootstrap import (
     deploy_contracts,
     in_a_hurry,
     offer_tokens,
+    publish_gateways,
     register_operators,
 )
-from devnet.keys import AdministratorKey, OperatorKeys, create_administrator_key, create_operator_keys
+from devnet.keys import (
+    AdministratorKey,
+    OperatorKeys,
+    RelayerFiles,
+    create_administrator_key,
+    create_operator_keys,
+    create_relayer_key,
+    format_operators,
+)
 from devnet.parts.chain import DevelopmentChain
 from devnet.parts.chains import BLOCK_TIME_S, DEFAULT_CHAIN, build_chain
 from devnet.parts.kafka import KafkaBroker
 from devnet.parts.ports import find_free_port
 from devnet.running.processes import ProcessSpec, Supervisor, python_service
 from devnet.running.progress import Progress
+from devnet.sites import PATIENT_BROKER, Site, choose_url, create_sites, start_store  # noqa: F401  # released names
 from devnet.token import USDC, DevelopmentToken, DevelopmentUsdc
 from services.aggregator.settings import Settings as AggregatorSettings
 from services.evaluator.settings import Settings as EvaluatorSettings
@@ -36,8 +45,10 @@ from services.indexer.settings import Settings as IndexerSettings
 from services.notifier.settings import Settings as NotifierSettings
 from services.performer.settings import Settings as PerformerSettings
 from services.portal.settings import Settings as PortalSettings
+from services.relayer.settings import Settings as RelayerSettings
 from services.signer.settings import Settings as SignerSettings
 from services.validator.settings import Settings as ValidatorSettings
+from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deployment import DeploymentRecord, dump_record
 from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
 from zarathustra.core.types import Address, Wei
@@ -49,8 +60,7 @@ from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 
 READY_SECONDS = 300.0  # usually 15 s, but minutes on a busy machine
-# Kafka fences a broker whose heartbeat is late. With short sessions on a busy machine, it never manages to rejoin.
-PATIENT_BROKER = "broker.session.timeout.ms=18000\n"
+TAKEOVER_BLOCKS = 3  # how long one of several aggregators waits for another's turn
 SETTINGS: Mapping[str, type[object]] = {
     "indexer": IndexerSettings,
     "notifier": NotifierSettings,
@@ -61,6 +71,8 @@ SETTINGS: Mapping[str, type[object]] = {
     "aggregator": AggregatorSettings,
     "portal": PortalSettings,
     "dropbox": GatewaySettings,
+    "gateway": GatewaySettings,
+    "relayer": RelayerSettings,
 }
 
 
@@ -74,7 +86,11 @@ class Misbehaviour:
 
 @dataclass
 class Devnet:
-    """A running local network, with its processes, endpoints and development keys."""
+    """A running local network, with its processes, endpoints and development keys.
+
+    `broker` is that of the first site, which also has the indexer, the notifier and the portal. Without `sites`, all
+    operators share that broker and the network's store.
+    """
 
     directory: Path
     network: Network
@@ -89,23 +105,42 @@ class Devnet:
     broker: KafkaBroker
     aggregators: Sequence[int] = field(default=(1,))
     usdc: DevelopmentUsdc | None = None  # networks of earlier releases have none
+    sites: Sequence[Site] = ()
+
+    def __post_init__(self) -> None:
+        if not self.sites:
+            gateway_url = self.network.upload_url or choose_url()
+            self.sites = (Site(1, self.operators, self.broker, self.network.ipfs_api_url, gateway_url),)
 
     @property
     def portal_url(self) -> str:
         """The URL of the portal."""
-        return self._find_url("portal")
+        return self.find_url("portal")
 
     @property
     def drop_box_url(self) -> str:
-        """The URL of the upload service, for contributors without an IPFS node."""
-        return self._find_url("dropbox")
+        """The URL of the first site's gateway, which can serve as a project's own upload service."""
+        return self.sites[0].gateway_url
+
+    @property
+    def relayer_url(self) -> str:
+        """The URL of the relayer, on a network that has one."""
+        return self.find_url("relayer")
 
     @property
     def network_without_node(self) -> Network:
         """The network as seen by a contributor without an IPFS node, who can read the store but not write to it."""
+        if not self.network.ipfs_api_url:
+            return self.network
         return replace(self.network, ipfs_api_url="", ipfs_gateway_urls=(self.network.ipfs_api_url,))
 
-    def _find_url(self, service: str) -> str:
+    def get_site(self, keys: OperatorKeys) -> Site:
+        """Return the site on which an operator's services run."""
+        (site,) = (site for site in self.sites if keys in site.operators)
+        return site
+
+    def find_url(self, service: str) -> str:
+        """Return the URL at which a service has its health and metrics."""
         (spec,) = (process.spec for process in self.supervisor.processes if process.spec.name == service)
         return spec.ready_url.removesuffix("/readyz")
 
@@ -119,7 +154,7 @@ class Devnet:
 
 
 @asynccontextmanager
-async def run_devnet(
+async def run_devnet(  # noqa: PLR0913  # all but two are optional keywords
     directory: Path,
     progress: Progress,
     *,
@@ -128,41 +163,54 @@ async def run_devnet(
     block_time_s: int = BLOCK_TIME_S,
     period_s: int = PERIOD_SECONDS,
     choose_specs: Callable[[Devnet], Sequence[ProcessSpec]] | None = None,
+    site_count: int = 1,
+    has_relayer: bool = False,
 ) -> AsyncIterator[Devnet]:
     """Start a network in the existing, empty `directory`, yield it once it is ready, and stop it on exit.
 
     `choose_specs` returns the services to run, by default `build_specs`. In a competition, `period_s` is the number of
     seconds in which entrants can claim the prize, and also the time that each claimant gets to reveal a model.
+
+    With one site, operators and users share its store. With more, users have no IPFS node and reach only the gateways.
     """
     async with AsyncExitStack() as stack:
-        with progress.step(f"Chain ({chain_name}), Apache Kafka and content store; contracts, operators"):
+        with progress.step(f"Chain ({chain_name}), each site's Apache Kafka and content store; contracts, operators"):
             chain = await stack.enter_async_context(build_chain(chain_name, directory / "logs", block_time_s))
-            broker = KafkaBroker(directory / "kafka", extra_properties=PATIENT_BROKER)
-            stack.push_async_callback(broker.kill)  # its data is deleted, so it needs no clean shutdown
-            starting = asyncio.create_task(broker.start())
-            stack.callback(starting.cancel)
-            # Entered after chain and broker, so that the services stop before them.
+            brokers = await stack.enter_async_context(AsyncExitStack())
+            # Entered after chain and brokers, so that the services stop before them.
             supervisor = await stack.enter_async_context(Supervisor(directory / "logs"))
-            ipfs_url = start_store(supervisor, directory)
-            rpc = await stack.enter_async_context(HttpRpc([chain.url]))
-            treasury = compute_address(EcdsaSecretKey.generate())
             operators = [
                 create_operator_keys(number, directory / f"operator-{number}")
                 for number in range(1, operator_count + 1)
             ]
+            sites = create_sites(supervisor, directory, operators, site_count)
+            starting = [_start_broker(site.broker, brokers) for site in sites]
+            rpc = await stack.enter_async_context(HttpRpc([chain.url]))
+            treasury = compute_address(EcdsaSecretKey.generate())
             administrator = create_administrator_key(directory / "administrator")
             async with in_a_hurry(chain, rpc):
                 record = await deploy_contracts(chain, rpc, administrator, treasury, operator_count, period_s=period_s)
-                file = _build_network_file(chain.url, ipfs_url, record)
-                network = file.network
-                await supervisor.wait_until_ready(["store"], timeout_s=READY_SECONDS)
-                (token, usdc), _ = await asyncio.gather(
-                    offer_tokens(chain, rpc, file, administrator), register_operators(chain, rpc, network, operators)
+                file = _build_network_file(chain.url, sites, record)
+                await supervisor.wait_until_ready(
+                    [one.spec.name for one in supervisor.processes], timeout_s=READY_SECONDS
                 )
-            file = replace(file, tokens={USDC: usdc.address})
+                (token, usdc), _ = await asyncio.gather(
+                    offer_tokens(chain, rpc, file, administrator),
+                    register_operators(chain, rpc, file.network, operators),
+                )
+                await publish_gateways(
+                    file.network, [(keys, site.gateway_url) for site in sites for keys in site.operators]
+                )
+                if has_relayer:
+                    relayer = create_relayer_key(directory / "relayer")
+                    await chain.fund(rpc, relayer, FAUCET)
+                    await usdc.give(relayer)
+            file = replace(file, tokens={USDC: usdc.address}, relayers=(choose_url(),) if has_relayer else ())
             await chain.end_setup(rpc)
-            await starting
-            await create_all_topics(broker.bootstrap_servers, network.deployment, operators)
+            await asyncio.gather(*starting)
+            await asyncio.gather(
+                *(create_all_topics(site.broker.bootstrap_servers, record.deployment, site.operators) for site in sites)
+            )
             network_file = directory / "network.json"
             save_network(file, network_file)
             (directory / "deployment.json").write_text(dump_record(record))
@@ -179,7 +227,9 @@ async def run_devnet(
             chain=chain,
             token=token,
             usdc=usdc,
-            broker=broker,
+            broker=sites[0].broker,
+            sites=sites,
+            aggregators=[keys.number for keys in operators] if site_count == operator_count else (1,),
         )
         with progress.step("Services of the network and of its operators"):
             specs = (choose_specs or build_specs)(devnet)
@@ -189,27 +239,23 @@ async def run_devnet(
         yield devnet
 
 
-def _build_network_file(rpc_url: str, ipfs_url: str, record: DeploymentRecord) -> NetworkFile:
-    """Build the network file, which tells clients how to connect. Also picks the upload service's address."""
-    return NetworkFile(
-        (rpc_url,),
-        ipfs_url,
-        record,
-        engines=(*PROCESSOR_ENGINES, FLOAT32_LARGE, LARGE),
-        formats=OPT_IN_FORMATS,
-        upload_url=f"http://127.0.0.1:{find_free_port()}",
+def _start_broker(broker: KafkaBroker, stack: AsyncExitStack) -> asyncio.Task[None]:
+    """Start a broker in the background, and end it with `stack`."""
+    stack.push_async_callback(broker.kill)  # its data is deleted, so it needs no clean shutdown
+    starting = asyncio.create_task(broker.start())
+    stack.callback(starting.cancel)
+    return starting
+
+
+def _build_network_file(rpc_url: str, sites: Sequence[Site], record: DeploymentRecord) -> NetworkFile:
+    """Build the network file, which tells clients how to connect. They find several sites' gateways on chain."""
+    file = NetworkFile(
+        (rpc_url,), "", record, engines=(*PROCESSOR_ENGINES, FLOAT32_LARGE, LARGE), formats=OPT_IN_FORMATS
     )
+    return file if len(sites) > 1 else replace(file, ipfs_api_url=sites[0].store_url, upload_url=sites[0].gateway_url)
 
 
 # ---- services
-
-
-def start_store(supervisor: Supervisor, directory: Path) -> str:
-    """Start the embedded content store and return its address."""
-    listen = f"127.0.0.1:{find_free_port()}"
-    settings = {"DATA_DIR": str(directory / "store"), "HTTP_LISTEN": listen}
-    supervisor.start(ProcessSpec("store", python_service("services.store"), settings, f"http://{listen}/readyz"))
-    return f"http://{listen}"
 
 
 def build_specs(
@@ -224,8 +270,9 @@ def build_specs(
         build.indexer(),
         build.notifier(),
         build.service("evaluator", "services.evaluator", LARGE="true"),
-        build.service("dropbox", "services.dropbox"),
         build.portal(),
+        *map(build.gateway, devnet.sites),
+        *map(build.relayer, devnet.network.relayers),
     ]
     for keys in devnet.operators:
         specs += [
@@ -241,28 +288,68 @@ class SpecBuilder:
 
     def __init__(self, devnet: Devnet) -> None:
         self._devnet = devnet
-        self._listens = {  # fixed in advance, because other services connect to them
-            "evaluator": f"127.0.0.1:{find_free_port()}",
-            "dropbox": devnet.network.upload_url.removeprefix("http://"),
-        }
+        names = ("evaluator", *(site.gateway_name for site in devnet.sites))
+        self._listens = {name: f"127.0.0.1:{find_free_port()}" for name in names}  # other services connect to them
         self._shared = {  # each service gets only the settings that it declares
-            "KAFKA_BOOTSTRAP_SERVERS": devnet.broker.bootstrap_servers,
+            **self._site_settings(devnet.sites[0]),
             "ETH_RPC_URLS": ",".join(devnet.network.rpc_urls),
             "DEPLOYMENT_FILE": str(devnet.directory / "deployment.json"),
-            "IPFS_API_URL": devnet.network.ipfs_api_url,
             "EVALUATOR_URL": f"tcp:{self._listens['evaluator']}",
             "FORMATS": ",".join(devnet.network.formats),
+            "PEER_NETWORKS": "127.0.0.0/8",
             "NODE_API_LISTEN": "127.0.0.1:0",  # a free port, which the service logs
             "LOG_LEVEL": "INFO",
         }
 
     def service(self, name: str, module: str, **environment: str) -> ProcessSpec:
-        listen = self._listens.get(name) or f"127.0.0.1:{find_free_port()}"
+        return self._build(name, module, self._shared, environment)
+
+    def _service_at(self, site: Site, name: str, module: str, **environment: str) -> ProcessSpec:
+        return self._build(name, module, self._shared | self._site_settings(site), environment)
+
+    def _build(self, name: str, module: str, shared: Mapping[str, str], own: Mapping[str, str]) -> ProcessSpec:
+        listen = own.get("HTTP_LISTEN") or self._listens.get(name) or f"127.0.0.1:{find_free_port()}"
         known = list_variables(SETTINGS[name.partition("-")[0]])
-        shared = {name: text for name, text in self._shared.items() if name in known}
-        settings = {**shared, "HTTP_LISTEN": listen, **environment}
+        settings = {**{name: text for name, text in shared.items() if name in known}, "HTTP_LISTEN": listen, **own}
         prefixed = {PREFIX + name: text for name, text in settings.items()}  # services reject unknown prefixed settings
         return ProcessSpec(name, python_service(module), prefixed, f"http://{listen}/readyz")
+
+    def _site_settings(self, site: Site) -> dict[str, str]:
+        return {
+            "KAFKA_BOOTSTRAP_SERVERS": site.broker.bootstrap_servers,
+            "IPFS_API_URL": site.store_url,
+            "GATEWAY_URL": f"http://{self._listens[site.gateway_name]}",
+        }
+
+    def gateway(self, site: Site) -> ProcessSpec:
+        return self._service_at(
+            site,
+            site.gateway_name,
+            "services.gateway",
+            OPERATORS=format_operators(keys.operator_id for keys in site.operators),
+            PUBLIC_LISTEN=site.gateway_url.removeprefix("http://"),
+            POLL_SECONDS="0.2",
+            REQUESTS_PER_MINUTE="600",  # all users of the network have one IP address
+        )
+
+    def relayer(self, url: str) -> ProcessSpec:
+        files = RelayerFiles(self._devnet.directory / "relayer")
+        tokens = [f"{format_address(address)}=100000" for address in self._devnet.network.tokens.values()]
+        return self.service(
+            "relayer",
+            "services.relayer",
+            HTTP_LISTEN=url.removeprefix("http://"),
+            IPFS_API_URL="",  # it belongs to no site, and reads from the gateways
+            RELAYER_KEY_FILE=str(files.key_file),
+            RELAYER_KEY_PASSWORD_FILE=str(files.password_file),
+            DATA_DIR=str(files.directory / "data"),
+            EVALUATOR_ADDRESS=self._shared["EVALUATOR_URL"],
+            MAX_BONDS=",".join(["ETH=100", *tokens]),
+            DAILY_GAS_BUDGET="10 ETH",
+            BATCH_SECONDS="0",
+            DEADLINE_MARGIN_SECONDS="2",
+            POLL_SECONDS="0.5",
+        )
 
     def indexer(self) -> ProcessSpec:
         return self.service("indexer", "services.indexer", CONFIRMATIONS="0", POLL_INTERVAL_MS="200")
@@ -279,27 +366,30 @@ class SpecBuilder:
             "services.portal",
             DATABASE_URL=database,
             PUBLIC_RPC_URLS=",".join(network.rpc_urls),
-            PUBLIC_GATEWAY_URLS=network.ipfs_api_url,
-            PUBLIC_UPLOAD_URL=network.upload_url,
+            PUBLIC_GATEWAY_URLS=network.ipfs_api_url or ",".join(site.gateway_url for site in self._devnet.sites),
+            PUBLIC_UPLOAD_URL=self._devnet.drop_box_url,
+            PUBLIC_RELAYER_URLS=",".join(network.relayers),
             PUBLIC_FORMATS=",".join(network.formats),
             PUBLIC_TOKENS=",".join(f"{symbol}=0x{address.hex()}" for symbol, address in network.tokens.items()),
         )
 
     def performer(self, keys: OperatorKeys, lie_submission: int | None = None) -> ProcessSpec:
         lie = {} if lie_submission is None else {"LIE_SUBMISSION": str(lie_submission)}
-        return self.service(
+        return self._service_at(
+            self._devnet.get_site(keys),
             f"performer-{keys.number}",
             "services.performer" if lie_submission is None else "devnet.liars.performer",
             **self._operator_settings(keys),
             KEEPER_KEY_FILE=str(keys.keeper_file),
             KEEPER_KEY_PASSWORD_FILE=str(keys.password_file),
-            SWEEP_SECONDS="5",
+            SWEEP_SECONDS="1",  # the block time; a site without an indexer finds its tasks this way
             KEEPER_SWEEP_BLOCKS="5",
             **lie,
         )
 
     def validator(self, keys: OperatorKeys, *, is_lying: bool = False) -> ProcessSpec:
-        return self.service(
+        return self._service_at(
+            self._devnet.get_site(keys),
             f"validator-{keys.number}",
             "devnet.liars.validator" if is_lying else "services.validator",
             **self._operator_settings(keys),
@@ -307,7 +397,8 @@ class SpecBuilder:
         )
 
     def signer(self, keys: OperatorKeys, listen: str) -> ProcessSpec:
-        return self.service(
+        return self._service_at(
+            self._devnet.get_site(keys),
             f"signer-{keys.number}",
             "services.signer",
             **_signing_key_settings(keys),
@@ -316,12 +407,13 @@ class SpecBuilder:
         )
 
     def aggregator(self, keys: OperatorKeys, collect_blocks: int = 0) -> ProcessSpec:
-        return self.service(
+        return self._service_at(
+            self._devnet.get_site(keys),
             f"aggregator-{keys.number}",
             "services.aggregator",
             **self._operator_settings(keys),
             DATA_DIR=str(keys.directory / "aggregator"),
-            TAKEOVER_BLOCKS="0",  # the network has no other aggregator to wait for
+            TAKEOVER_BLOCKS=str(TAKEOVER_BLOCKS if len(self._devnet.aggregators) > 1 else 0),
             COLLECT_BLOCKS=str(collect_blocks),
         )
 

@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Sequence
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +25,7 @@ def print_closing(console: Console, outcomes: Outcomes, progress: Progress, devn
     """Print the tables of the run, and where logs, reports and summary are."""
     console.print(_build_submission_table(outcomes))
     console.print(_build_competition_table(outcomes.competition))
+    console.print(_build_site_table(outcomes))
     console.print(_build_gas_table(outcomes))
     console.print(_build_timing_table(progress, devnet, peak))
     console.print(build_expectations("Read back from the chain", outcomes.expectations))
@@ -62,6 +64,7 @@ def write_summary(outcomes: Outcomes, progress: Progress, devnet: Devnet, peak: 
             "reward": outcomes.competition.reward,
             "accuracy_on_new_rows": dict(zip(("baseline", "winner"), outcomes.competition.accuracies, strict=True)),
         },
+        "sites": [asdict(one) for one in outcomes.traffic],
         "gas": {use.function: {"count": use.count, "min": use.minimum, "max": use.maximum} for use in outcomes.gas},
         "seconds": progress.seconds,
         "restarts": {process.spec.name: process.restarts for process in devnet.supervisor.processes},
@@ -130,6 +133,15 @@ def count_blocks(outcomes: Outcomes, index: SubmissionIndex) -> int:
         if isinstance(event.fact, facts) and (event.fact.project_id, event.fact.index) == (outcomes.project_id, index)
     ]
     return max(blocks) - min(blocks)
+
+
+def _build_site_table(outcomes: Outcomes) -> Table:
+    table = Table(title="Sites, each with its own Kafka broker, store and gateway")
+    for name in ("site", "operators", "proposals and votes from peers", "files from peers"):
+        table.add_column(name, justify="right")
+    for one in outcomes.traffic:
+        table.add_row(str(one.site), ", ".join(map(str, one.operators)), str(one.records), str(one.files))
+    return table
 
 
 def _build_gas_table(outcomes: Outcomes) -> Table:

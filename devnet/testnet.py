@@ -1,32 +1,43 @@
-"""`python -m devnet.testnet` bootstraps a network whose chain, Kafka and content store run in other containers.
+"""`python -m devnet.testnet` bootstraps a network whose chain, brokers and content stores run in other containers.
 
-It writes `deployment.json` and each operator's development keys to `--directory`. With `--release`, it runs in a
-Kubernetes cluster and also stores them as Secrets and a ConfigMap of that Helm release. A network that has already been
-bootstrapped is left unchanged.
+It writes `deployment.json`, the development keys, and each site's list of operators to `--directory`. With
+`--release`, it runs in a Kubernetes cluster and also stores them as Secrets and ConfigMaps of that Helm release. A
+network that has already been bootstrapped is left unchanged.
 """
 
 import argparse
 import asyncio
 import shutil
 import sys
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Final
 
-from devnet.bootstrap import create_all_topics, deploy_contracts, in_a_hurry, register_operators
+from devnet.bootstrap import (
+    FAUCET,
+    create_all_topics,
+    deploy_contracts,
+    in_a_hurry,
+    publish_gateways,
+    register_operators,
+)
 from devnet.cluster import Cluster, in_cluster, read_files
-from devnet.keys import create_administrator_key, create_operator_keys
+from devnet.keys import create_administrator_key, create_operator_keys, create_relayer_key, format_operators
 from devnet.parts.anvil import Anvil
+from devnet.sites import assign_to_sites
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import fetch_broker_count
 from zarathustra.chain.abi import GOVERNANCE
 from zarathustra.chain.deployments.deployment import dump_record, load_record
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
+from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.core.types import SetVersion
 from zarathustra.formats.architecture import EXACT, FLOAT32
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.network.config import NetworkFile, save_network
@@ -36,32 +47,57 @@ START_SECONDS: Final = 300.0  # the time limit for the chain and Kafka to start,
 POLL_SECONDS: Final = 1.0
 DEPLOYMENT: Final = "deployment.json"  # written last, so it marks a completed bootstrap
 ENGINES: Final = (FLOAT32, EXACT)  # the default image has no torch, which the engine `cpu` needs
-LOST_CHAIN: Final = "the chain no longer has this network's contracts: see 'Start over' in docs/guides/test-networks.md"
+START_OVER: Final = "see 'Start over' in docs/guides/test-networks.md"
+LOST_CHAIN: Final = f"the chain no longer has this network's contracts: {START_OVER}"
+NO_GATEWAYS: Final = f"an earlier release founded this network, and its sites cannot find each other: {START_OVER}"
 
 
 @dataclass(frozen=True)
 class Parts:
-    """The endpoints of the external services, and the number of operators to register."""
+    """The endpoints of the external services, and the number of operators to register.
+
+    `bootstrap_servers` is the first site's Kafka, and `other_brokers` are those of further sites. `gateway_urls` is
+    empty, or has one URL for each site.
+    """
 
     rpc_url: str
     bootstrap_servers: str
     ipfs_url: str
     operators: int
     upload_url: str = ""
+    other_brokers: Sequence[str] = ()
+    gateway_urls: Sequence[str] = ()
+    relayer_url: str = ""
+
+    @property
+    def brokers(self) -> tuple[str, ...]:
+        return (self.bootstrap_servers, *self.other_brokers)
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m devnet.testnet", description=__doc__)
     parser.add_argument("--rpc-url", required=True, help="an anvil with the default chain id")
-    parser.add_argument("--bootstrap-servers", required=True, help="Kafka's brokers")
+    parser.add_argument("--bootstrap-servers", required=True, action="append", help="a site's Kafka; repeatable")
+    parser.add_argument("--gateway-url", default=[], action="append", help="each site's gateway, as its peers reach it")
+    parser.add_argument("--relayer-url", default="", help="the relayer, as contributors reach it")
     parser.add_argument("--ipfs-url", required=True, help="the content store, as contributors reach it")
     parser.add_argument("--upload-url", default="", help="the upload service; with it, the network offers competitions")
     parser.add_argument("--operators", type=int, default=3)
     parser.add_argument("--directory", type=Path, required=True, help="an existing folder")
     parser.add_argument("--release", help="also store the files in this cluster, for the named Helm release")
     arguments = parser.parse_args()
+    first, *others = arguments.bootstrap_servers
+    if (others or arguments.gateway_url) and len(arguments.gateway_url) != 1 + len(others):
+        parser.error("pass one --gateway-url for each --bootstrap-servers")
     parts = Parts(
-        arguments.rpc_url, arguments.bootstrap_servers, arguments.ipfs_url, arguments.operators, arguments.upload_url
+        arguments.rpc_url,
+        first,
+        arguments.ipfs_url,
+        arguments.operators,
+        arguments.upload_url,
+        other_brokers=others,
+        gateway_urls=arguments.gateway_url,
+        relayer_url=arguments.relayer_url,
     )
     configure_logging("testnet", stream=sys.stdout)
     try:
@@ -83,15 +119,32 @@ async def run(parts: Parts, directory: Path, release: str | None) -> None:
         async with HttpRpc([parts.rpc_url]) as rpc:
             async with asyncio.timeout(START_SECONDS):
                 await wait_until_answered(lambda: rpc.call("eth_chainId"))
-                await wait_until_answered(lambda: fetch_broker_count(BusAccess(parts.bootstrap_servers)))
-            if (directory / DEPLOYMENT).exists():
-                await require_contracts(rpc, directory / DEPLOYMENT)
-                get_logger().info("The network was founded before")
-                return
-            await found_network(parts, rpc, directory)
-        if cluster is not None:
-            await publish(cluster, parts, directory)
-    get_logger().info("The network is founded", operators=parts.operators)
+                for servers in parts.brokers:
+                    await wait_until_answered(partial(fetch_broker_count, BusAccess(servers)))
+            is_founded = (directory / DEPLOYMENT).exists()
+            await (
+                require_contracts(rpc, directory / DEPLOYMENT) if is_founded else found_network(parts, rpc, directory)
+            )
+            if cluster is not None and not is_founded:
+                await publish(cluster, parts, directory)
+            await equip_services(parts, rpc, directory, cluster)
+    get_logger().info("The network was founded before" if is_founded else "The network is founded")
+
+
+async def equip_services(parts: Parts, rpc: Rpc, directory: Path, cluster: Cluster | None) -> None:
+    """Write each gateway's list of operators, and fund the relayer. Every run does so, for upgrades."""
+    deployment = load_record(directory / DEPLOYMENT).deployment
+    if parts.other_brokers and deployment.gateways is None:
+        raise Invalid(Reason.WRONG_DEPLOYMENT, NO_GATEWAYS)
+    founders = (await ChainTaskReader(rpc, deployment).fetch_operator_set(SetVersion(1))).operators
+    files = {}
+    for number, operators in enumerate(assign_to_sites(founders, len(parts.brokers)), start=1):
+        files[f"site-{number}"] = directory / f"site-{number}"
+        files[f"site-{number}"].write_text(format_operators(one.operator_id for one in operators), encoding="utf-8")
+    await Anvil().fund(rpc, create_relayer_key(directory / "relayer"), FAUCET)
+    if cluster is not None:
+        await cluster.write("ConfigMap", "sites", files)
+        await cluster.write("Secret", "relayer", read_files(directory / "relayer"))
 
 
 async def require_contracts(rpc: Rpc, deployment_file: Path) -> None:
@@ -112,7 +165,13 @@ async def found_network(parts: Parts, rpc: Rpc, directory: Path) -> None:
         record = await deploy_contracts(chain, rpc, administrator, administrator.address, parts.operators)
         file = NetworkFile((parts.rpc_url,), parts.ipfs_url, record, engines=ENGINES)
         await register_operators(chain, rpc, file.network, operators)
-    await create_all_topics(parts.bootstrap_servers, file.network.deployment, operators)
+        sites = assign_to_sites(operators, len(parts.brokers))
+        urls = [(keys, url) for own, url in zip(sites, parts.gateway_urls, strict=False) for keys in own]
+        await publish_gateways(file.network, urls)
+    for servers, own in zip(parts.brokers, sites, strict=True):
+        await create_all_topics(servers, file.network.deployment, own)
+    if parts.relayer_url:
+        file = replace(file, relayers=(parts.relayer_url,))
     if parts.upload_url:
         file = replace(file, formats=OPT_IN_FORMATS, upload_url=parts.upload_url)
     save_network(file, directory / "network.json")

@@ -41,7 +41,7 @@ As an owner, with the same network and password:
 
   export ZARATHUSTRA_KEY_FILE={owner}
 
-  zarathustra project init my-project --drop-box {drop_box}
+  zarathustra project init my-project
   zarathustra project publish my-project
 
 For a competition on a table of yours, follow docs/tutorial.md. Here is one to try:
@@ -49,10 +49,11 @@ For a competition on a table of yours, follow docs/tutorial.md. Here is one to t
   zarathustra project init diamonds --data {table} \\
     --target cut --holdout 0.3 --deadline 15min --prize "5000 USDC"
 
-An account of yours gets ETH and USDC with `zarathustra devnet fund ADDRESS`. An operator of yours can take part,
-as docs/guides/operator.md says, with
+Entering a competition is free, through the relayer at {relayer}. An account of yours gets ETH and
+USDC with `zarathustra devnet fund ADDRESS`. An operator of yours can join the first site, as
+docs/guides/operator.md says, with
 
-  export KAFKA_BOOTSTRAP_SERVERS={kafka} POLL_SECONDS=0.2
+  export KAFKA_BOOTSTRAP_SERVERS={kafka} IPFS_API_URL={store} POLL_SECONDS=0.2
 
 Projects can pay in ETH, in a mock USDC, or in the development token
 {token}. Both accounts hold some of each.
@@ -68,7 +69,7 @@ async def stay_up(devnet: Devnet, console: Console) -> None:
     contributor, owner_file = [await create_account(devnet, name) for name in ("contributor", "owner")]
     async with contextlib.AsyncExitStack() as stack:
         owner = await stack.enter_async_context(open_account(devnet))
-        project_id = await publish_project(owner, load_artefacts(drop_box=devnet.drop_box_url), TERMS)
+        project_id = await publish_project(owner, load_artefacts(), TERMS)
         await wait_for_project_open(owner.reader, project_id)
     console.print(
         HINTS.format(
@@ -77,7 +78,6 @@ async def stay_up(devnet: Devnet, console: Console) -> None:
             network=devnet.network_file,
             contributor=contributor,
             owner=owner_file,
-            drop_box=devnet.drop_box_url,
             table=TABLE,
             password=password_file,
             python=sys.executable,
@@ -85,6 +85,8 @@ async def stay_up(devnet: Devnet, console: Console) -> None:
             architecture=FOLDER / "architecture.json",
             token=format_address(devnet.token.address),
             kafka=devnet.broker.bootstrap_servers,
+            store=devnet.sites[0].store_url,
+            relayer=devnet.network.relayers[0] if devnet.network.relayers else "(none)",
             logs=devnet.directory / "logs",
         ),
         highlight=False,

@@ -31,6 +31,7 @@ def build_fleet(devnet: Devnet) -> list[ProcessSpec]:
     """Return the process specification of each service."""
     build = SpecBuilder(devnet)
     specs = [build.indexer(), _as_replica(build.indexer()), build.notifier(), build.portal()]
+    specs += map(build.gateway, devnet.sites)
     for keys in devnet.operators:
         specs += _build_operator_specs(build, keys)
     return [_with_settings(spec, KAFKA_INSTANCE_ID=spec.name) if _uses_kafka(spec) else spec for spec in specs]
@@ -80,4 +81,4 @@ def _uses_evaluator(spec: ProcessSpec) -> bool:
 
 
 def _uses_kafka(spec: ProcessSpec) -> bool:
-    return not spec.name.startswith("evaluator")
+    return not spec.name.startswith(("evaluator", "gateway"))  # a gateway is in no consumer group

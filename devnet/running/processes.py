@@ -57,7 +57,7 @@ class Supervisor:
     def __init__(self, log_dir: Path) -> None:
         self._log_dir = log_dir
         self._processes: dict[str, Process] = {}
-        self._keepers: list[asyncio.Task[None]] = []
+        self._keepers: dict[str, asyncio.Task[None]] = {}
         self._is_stopping = False
 
     async def __aenter__(self) -> "Supervisor":
@@ -75,7 +75,7 @@ class Supervisor:
         """Start a service and keep it running."""
         process = Process(spec, self._log_dir / f"{spec.name}.log")
         self._processes[spec.name] = process
-        self._keepers.append(asyncio.create_task(self._keep_running(process), name=spec.name))
+        self._keepers[spec.name] = asyncio.create_task(self._keep_running(process), name=spec.name)
         return process
 
     def send(self, name: str, sent: signal.Signals) -> None:
@@ -83,6 +83,13 @@ class Supervisor:
         pid = self._processes[name].pid
         if pid is not None:
             os.kill(pid, sent)
+
+    async def remove(self, name: str) -> None:
+        """Kill a service, and do not start it again."""
+        keeper = self._keepers.pop(name)
+        keeper.cancel()
+        await asyncio.gather(keeper, return_exceptions=True)
+        await self._processes.pop(name).kill()
 
     async def wait_until_ready(self, names: Sequence[str], *, timeout_s: float) -> None:
         """Return once all the named services are ready. Raises ProcessError with the log of a service that fails."""
@@ -98,9 +105,9 @@ class Supervisor:
     async def stop(self) -> None:
         """Send SIGTERM to all services, then SIGKILL to those that still run after the deadline. Idempotent."""
         self._is_stopping = True
-        for keeper in self._keepers:
+        for keeper in self._keepers.values():
             keeper.cancel()
-        await asyncio.gather(*self._keepers, return_exceptions=True)
+        await asyncio.gather(*self._keepers.values(), return_exceptions=True)
         self._keepers.clear()
         await asyncio.gather(*(process.stop() for process in self._processes.values()))
 

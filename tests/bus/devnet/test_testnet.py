@@ -8,6 +8,7 @@ import pytest
 from devnet.parts.anvil import Anvil
 from devnet.testnet import Parts, run
 from zarathustra.chain.deployments.deployment import load_record
+from zarathustra.chain.gateways import GatewaysReader
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.core.errors import Invalid
@@ -24,13 +25,17 @@ async def test_interrupted_and_repeated_run_creates_only_one_network(kafka_boots
         parts = Parts(
             chain.url, kafka_bootstrap, "http://127.0.0.1:5001", operators=2, upload_url="http://127.0.0.1:9108"
         )
+        parts = replace(parts, gateway_urls=["http://gateway:9108"], relayer_url="http://127.0.0.1:9111")
         await run(parts, tmp_path, None)
         deployment = load_record(tmp_path / "deployment.json").deployment
         network = load_network(tmp_path / "network.json")
         assert (network.deployment, network.upload_url) == (deployment, parts.upload_url)
         assert {FORMAT, "float32"} <= set(network.required_formats)
         sealed = await ChainTaskReader(rpc, deployment).fetch_operator_set(SetVersion(1))
-        assert len(sealed.operators) == 2
+        operators = [one.operator_id for one in sealed.operators]
+        assert [*(await GatewaysReader(rpc, deployment).fetch_urls(operators)).values()] == 2 * ["http://gateway:9108"]
+        assert (tmp_path / "site-1").read_text().lower() == ",".join(f"0x{one.hex()}" for one in operators)
+        assert network.relayers == (parts.relayer_url,)
 
         password = (tmp_path / "operator-1" / "development-password").read_text()
         await run(parts, tmp_path, None)

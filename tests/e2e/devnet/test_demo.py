@@ -54,6 +54,7 @@ async def test_demo_reads_back_every_outcome_after_services_are_killed(tmp_path:
         }
         paid = [summary["competition"][name] for name in ("token", "guaranteed", "reward")]
         assert paid == ["ETH", ETHER, 2 * ETHER]
+        assert [site["operators"] for site in summary["sites"] if site["records"]] == [[1], [2, 3]]
         assert summary["memory"]["peak_pss_bytes"] < 3 * 2**30
         assert await wait_until_gone(family) == []
 
@@ -80,7 +81,7 @@ async def test_demo_explains_how_to_install_geth_if_it_is_missing(tmp_path: Path
 async def test_parallel_devnets_use_separate_ports_slash_nobody_and_leave_no_process(tmp_path: Path) -> None:
     async with start_demo("up", tmp_path / "one", "--separate-evaluators") as first:
         await first.read_until("✔ Chain", timeout_s=START_SECONDS)
-        async with start_demo("up", tmp_path / "two") as second:
+        async with start_demo("up", tmp_path / "two", "--sites", "1") as second:
             await first.read_until("The network runs", timeout_s=START_SECONDS)  # the evaluators agreed on project 1
             await survive_nondeterminism(first.directory)
             await second.read_until("✔ Services", timeout_s=START_SECONDS)
@@ -90,7 +91,11 @@ async def test_parallel_devnets_use_separate_ports_slash_nobody_and_leave_no_pro
             )
             assert deployments[0]["chain_id"] == deployments[1]["chain_id"]
             assert files[0]["rpc_urls"] != files[1]["rpc_urls"]
-            assert files[0]["ipfs_api_url"] != files[1]["ipfs_api_url"]
+            assert files[0]["relayers"] != files[1]["relayers"]
+            assert [file.keys() & {"ipfs_api_url", "upload_url"} for file in files] == [
+                set(),
+                {"ipfs_api_url", "upload_url"},
+            ]
             await end(first, signal.SIGINT, status=130)
             await end(second, signal.SIGKILL, status=-signal.SIGKILL)
 

@@ -1,0 +1,65 @@
+"""The sites of a local network. A site is a Kafka broker, a content store and a gateway, with the operators on them."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final, TypeVar
+
+from devnet.keys import OperatorKeys
+from devnet.parts.kafka import KafkaBroker
+from devnet.parts.ports import find_free_port
+from devnet.running.processes import ProcessSpec, Supervisor, python_service
+
+# Kafka fences a broker whose heartbeat is late. With short sessions on a busy machine, it never manages to rejoin.
+PATIENT_BROKER: Final = "broker.session.timeout.ms=18000\n"
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class Site:
+    """One site. `gateway_url` is its gateway's public port, which its operators publish on chain."""
+
+    number: int
+    operators: Sequence[OperatorKeys]
+    broker: KafkaBroker
+    store_url: str
+    gateway_url: str
+
+    @property
+    def gateway_name(self) -> str:
+        """The name of the gateway's process and log."""
+        return f"gateway-{self.number}"
+
+
+def assign_to_sites(operators: Sequence[T], site_count: int) -> list[Sequence[T]]:
+    """Give each site one operator, and the last site all that remain."""
+    if not 1 <= site_count <= len(operators):
+        raise ValueError(f"a network of {len(operators)} operators has 1 to {len(operators)} sites")
+    return [*([one] for one in operators[: site_count - 1]), operators[site_count - 1 :]]
+
+
+def create_sites(
+    supervisor: Supervisor, directory: Path, operators: Sequence[OperatorKeys], site_count: int
+) -> list[Site]:
+    """Start each site's store, and choose the ports of its broker and gateway, which the caller starts."""
+    sites = []
+    for number, own in enumerate(assign_to_sites(operators, site_count), start=1):
+        suffix = f"-{number}" if site_count > 1 else ""
+        broker = KafkaBroker(directory / f"kafka{suffix}", extra_properties=PATIENT_BROKER)
+        store_url = start_store(supervisor, directory, f"store{suffix}")
+        sites.append(Site(number, own, broker, store_url, choose_url()))
+    return sites
+
+
+def start_store(supervisor: Supervisor, directory: Path, name: str = "store") -> str:
+    """Start a content store and return its address."""
+    url = choose_url()
+    settings = {"DATA_DIR": str(directory / name), "HTTP_LISTEN": url.removeprefix("http://")}
+    supervisor.start(ProcessSpec(name, python_service("services.store"), settings, f"{url}/readyz"))
+    return url
+
+
+def choose_url() -> str:
+    """Return the URL of a free port on loopback."""
+    return f"http://127.0.0.1:{find_free_port()}"

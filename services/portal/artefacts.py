@@ -14,6 +14,7 @@ from services.portal.projection.database import Database
 from services.portal.projection.tables import (
     ARCHITECTURE,
     BOUND,
+    DATA_FILES,
     EVALUATOR,
     METADATA,
     NAMES,
@@ -24,7 +25,7 @@ from services.portal.projection.tables import (
     TOKEN,
     files,
 )
-from services.portal.schemas import About, ParametersForm
+from services.portal.schemas import About, DataFiles, ParametersForm
 from services.portal.tokens import fetch_token
 from zarathustra.chain.token_reader import TokenReader
 from zarathustra.core.errors import Invalid, Retry
@@ -38,7 +39,7 @@ from zarathustra.formats.open_architecture import (
     parse_open_architecture,
 )
 from zarathustra.formats.parameters import compute_max_parameters_bytes
-from zarathustra.formats.preprocessing import TextPreprocessing, parse_preprocessing
+from zarathustra.formats.preprocessing import PredictionFiles, TextPreprocessing, list_attachments, parse_preprocessing
 from zarathustra.formats.report import find_confidence_bound
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.runtime.lifecycle import Runtime
@@ -48,11 +49,13 @@ from zarathustra.store.cid import parse_cid
 from zarathustra.store.port import ArtefactReader
 
 POLL_SECONDS: Final = 2.0
-PATIENCE_SECONDS: Final = 300.0  # backoff before an unavailable file is requested again; doubles each time
-MAX_DOUBLINGS: Final = 8  # up to 21 hours
+PATIENCE_SECONDS: Final = 2.0  # backoff before an unavailable file is requested again; doubles each time
+MAX_DOUBLINGS: Final = 15  # up to 18 hours; the first tries come soon, because a new file takes seconds to replicate
 MAX_TOGETHER: Final = 32  # concurrent fetches; an unavailable file takes ten seconds
 FILE_SECONDS: Final = 30.0  # per file; otherwise a slow source could delay the next batch for minutes
-MAX_PREPROCESSING_BYTES: Final = 1024 * 1024  # at the format's own limit, an attacker's files could fill 512 MB at once
+MAX_PREPROCESSING_BYTES: Final = (
+    4 << 20
+)  # with a tokenizer; at the format's own limit, an attacker's files could fill 512 MB
 
 Find = Callable[[str], Awaitable[object]]
 """Fetch and parse a CID or token address. Raises Invalid for a permanent failure, and Retry for a temporary one."""
@@ -91,6 +94,7 @@ def build_finders(artefacts: ArtefactReader, tokens: TokenReader | None) -> Mapp
         EVALUATOR: build_fetcher(MAX_EVALUATOR_BYTES, describe_evaluator),
         PREPROCESSING: build_fetcher(MAX_PREPROCESSING_BYTES, find_target_scale),
         PROBLEM: build_fetcher(MAX_PREPROCESSING_BYTES, find_problem),
+        DATA_FILES: build_fetcher(MAX_PREPROCESSING_BYTES, find_data_files),
         REPORT: build_fetcher(MAX_REPORT_BYTES, find_reason),
         BOUND: build_fetcher(MAX_REPORT_BYTES, find_confidence_bound),
     }
@@ -114,9 +118,18 @@ def find_target_scale(raw: bytes) -> float | None:
 
 
 def find_problem(raw: bytes) -> str:
-    """Return a Markdown sentence on what a model predicts, and from what; empty for a language model."""
+    """Return a Markdown sentence on what a model predicts, and from what; empty if there is no such model."""
     found = parse_preprocessing(raw)
-    return "" if isinstance(found, TextPreprocessing) else describe_problem(found)
+    return "" if isinstance(found, TextPreprocessing | PredictionFiles) else describe_problem(found)
+
+
+def find_data_files(raw: bytes) -> DataFiles | None:
+    """Return the further files that a preprocessing file names; None if it names none."""
+    found = parse_preprocessing(raw)
+    attachments: dict[str, str] = dict(list_attachments(found))
+    if isinstance(found, PredictionFiles):
+        return DataFiles(attachments, found.links, is_predictions=True)
+    return DataFiles(attachments) if attachments else None
 
 
 def describe_architecture(raw: bytes) -> ParametersForm:

@@ -39,7 +39,7 @@ from zarathustra.store.cid import parse_cid
 from zarathustra.store.port import ArtefactSource
 from zarathustra.store.unixfs import Walk
 
-MAX_FILE_BYTES: Final = 64 * 1024 * 1024  # use `project pull` for larger files
+MAX_FILE_BYTES: Final = 288 * 1024 * 1024  # the largest file that gateways take
 MAX_FILES: Final = 4  # concurrent downloads per client
 MAX_RECEIPTS: Final = 500  # cached, because each one uses up requests of the RPC provider's quota
 NEW_RECEIPTS: Final = 30  # per client and minute, because failed receipts are not cached
@@ -70,6 +70,7 @@ class Downloads:
         *,
         record: DeploymentRecord | None,
         rpc: Rpc | None,
+        find_free_entry: Callable[[Project], str] | None = None,
     ) -> None:
         self._database = database
         self._artefacts = artefacts
@@ -81,7 +82,7 @@ class Downloads:
         self._receipts = SingleFlightCache[tuple[VerdictLocation, Outcome], bytes](MAX_RECEIPTS)
         chosen = record.parameters if record else None
         periods = Periods(chosen.release_delay_s, chosen.claim_time_s, chosen.turn_time_s) if chosen else None
-        self.briefs = Briefs(deployment, periods, settings.public_software_url or "", self.has_network)
+        self.briefs = Briefs(deployment, periods, settings.public_software_url or "", self.has_network, find_free_entry)
 
     def build_routes(self) -> list[web.RouteDef]:
         project = "/projects/{project}"
@@ -107,6 +108,7 @@ class Downloads:
         optional = {
             "formats": self._settings.public_formats,
             "upload_url": self._settings.public_upload_url,
+            "relayers": self._settings.public_relayer_urls,
             "tokens": {symbol: format_address(address) for symbol, address in self._settings.tokens.items()},
         }
         document |= {name: value for name, value in optional.items() if value}
@@ -185,7 +187,8 @@ class Downloads:
 
     async def _find_file(self, project: Project, name: str) -> str:
         """Return the CID of a project's file. Raises Invalid(NOT_FOUND)."""
-        cid = FILES[name](project) if name in FILES else None
+        attachments = project.data_files.attachments if project.data_files else {}
+        cid = FILES[name](project) if name in FILES else attachments.get(name)
         if name == "base.safetensors":
             architecture = await self._artefacts.fetch(project.terms.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
             cid = find_named_cid(architecture)

@@ -43,6 +43,7 @@ class Pages:
         self.renderer.share(
             restaking=restaking,
             software_url=downloads.briefs.software_url,
+            has_network_file=downloads.has_network,
             periods=downloads.briefs.periods,
             promise_of=lambda one: describe_promise(one, deployment.get_release(one.project_id)),
         )

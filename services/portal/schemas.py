@@ -11,6 +11,7 @@ from typing import Annotated, Any, Generic, TypeVar
 from msgspec import Meta
 
 from zarathustra.formats.measures import Ceilings, Measure
+from zarathustra.formats.preprocessing import DataLink
 
 T = TypeVar("T")
 
@@ -59,6 +60,15 @@ class About:
     preprocessing_cid: Annotated[CidText | None, Meta(description="How raw rows become the model's inputs.")] = None
     baseline_score: Annotated[Score | None, Meta(description="An estimate of the baseline's test score.")] = None
     margin: Annotated[Score | None, Meta(description="An estimate of the margin for luck in a proven gain.")] = None
+
+
+@dataclass(frozen=True)
+class DataFiles:
+    """A project's files beyond its training tensors, as its preprocessing file names them."""
+
+    attachments: Annotated[dict[str, CidText], Meta(description="By their name in /projects/{project}/files/.")]
+    links: Annotated[tuple[DataLink, ...], Meta(description="Data that the owner hosts elsewhere.")] = ()
+    is_predictions: Annotated[bool, Meta(description="Whether entries are files of predictions, not models.")] = False
 
 
 @dataclass(frozen=True)
@@ -161,6 +171,54 @@ class Claim:
         ),
     ] = None
     payer: Annotated[Account | None, Meta(description="Who paid the bond, if not the author.")] = None
+
+
+class ScoreSource(StrEnum):
+    """Who vouches for an entrant's score on the test set.
+
+    OPERATORS: operators scored the model, and their verdict is on chain.
+    CLAIM: the score follows from a claim on chain, which is backed by a bond but not verified.
+    RELAYER: a relayer says that it scored the model.
+    ENTRANT: a relayer says that the entrant reported this score. Nobody has checked it.
+    NONE: there is no score.
+    """
+
+    OPERATORS = "OPERATORS"
+    CLAIM = "CLAIM"
+    RELAYER = "RELAYER"
+    ENTRANT = "ENTRANT"
+    NONE = "NONE"
+
+
+@dataclass(frozen=True)
+class Standing:
+    """An entrant's place in a competition's final ranking. The winner comes first, and equal scores share a place."""
+
+    account: Account
+    place: Annotated[int | None, Meta(description="Null for an entrant without a score.")] = None
+    score: Annotated[
+        Score | None, Meta(description="On the test set. For a claim with a margin for luck, a lower bound.")
+    ] = None
+    source: ScoreSource = ScoreSource.NONE
+    gain: Annotated[Score | None, Meta(description="The verified or claimed gain, if it is on chain.")] = None
+    is_winner: bool = False
+    claim: Annotated[Claim | None, Meta(description="The entrant's best claim.")] = None
+    public_place: Annotated[int | None, Meta(description="On the public leaderboard.")] = None
+    move: Annotated[int | None, Meta(description="How many places it rose from the public leaderboard.")] = None
+    models: Annotated[int, Meta(description="Its registered models.")] = 0
+    name: Annotated[str, Meta(description="The display name that the account signed, or empty.")] = ""
+
+
+@dataclass(frozen=True)
+class PublicStanding:
+    """An entrant's place on a competition's public leaderboard, as a relayer reports it. No money depends on it."""
+
+    account: Account
+    place: Annotated[int | None, Meta(description="Null for an entrant without a score.")]
+    score: Annotated[Score | None, Meta(description="The best on the public rows, rounded.")]
+    uploads: Annotated[int, Meta(description="Its files of predictions for the public rows.")]
+    models: Annotated[int, Meta(description="Its registered models. Only those can win.")]
+    name: Annotated[str, Meta(description="The display name that the account signed, or empty.")] = ""
 
 
 @dataclass(frozen=True)
@@ -327,6 +385,12 @@ class Project:
     gate: Annotated[Account | None, Meta(description="The contract that says when submissions are revealed.")] = None
     competition: Annotated[Competition | None, Meta(description="Set if the project has a hidden test set.")] = None
     ceilings: Annotated[Ceilings | None, Meta(description="The model limits of an open-architecture project.")] = None
+    data_files: Annotated[DataFiles | None, Meta(description="Null if the project has no further files.")] = None
+
+    @property
+    def is_predictions(self) -> bool:
+        """Whether entries are files of predictions. The models on chain are then only lookup tables."""
+        return self.data_files is not None and self.data_files.is_predictions
 
 
 @dataclass(frozen=True)
@@ -438,7 +502,8 @@ class Participation:
     next_step: Annotated[str, Meta(description="What the account should do now; empty if nothing.")]
     token: Account
     unit: Token | None
-    rank: Annotated[int | None, Meta(description="On the leaderboard; null unless a claim stands or has won.")] = None
+    rank: Annotated[int | None, Meta(description="In the final ranking; null without a score.")] = None
+    public_rank: Annotated[int | None, Meta(description="On the public leaderboard.")] = None
     prize: Annotated[Amount, Meta(description="What the account won.")] = "0"
 
 

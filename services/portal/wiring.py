@@ -15,6 +15,7 @@ from services.portal.api.endpoints import ENDPOINTS, build_api, build_health
 from services.portal.api.feed import Feed
 from services.portal.api.responses import Bodies, build_middlewares, take_turns
 from services.portal.api.restaking import RestakingReader
+from services.portal.api.standings import build_standing_endpoints
 from services.portal.artefacts import FileFetcher, Find, build_finders
 from services.portal.derived.runner import Runner
 from services.portal.downloads import Downloads
@@ -24,6 +25,7 @@ from services.portal.pages.data import DataPages
 from services.portal.projection.database import Database, open_database
 from services.portal.projection.follow import TOPICS, Follower, read_offsets
 from services.portal.projection.tables import USAGE
+from services.portal.relayers import Relayers
 from services.portal.settings import Settings
 from zarathustra.bus.kafka.batches import skip_short_records
 from zarathustra.bus.kafka.member import KafkaConsumer
@@ -106,10 +108,14 @@ def build_portal(
     keeper = FileFetcher(database, finders, runtime, announce=announce)
     agreement = Agreement(database, deployment, rpc, runtime)
     health = build_health(runtime, deployment.chain_id, follower.count_behind, agreement)
-    downloads = Downloads(database, artefacts, settings, deployment, record=record, rpc=rpc)
+    relayers = Relayers(settings, deployment, database, runtime, bodies.clear)
+    downloads = Downloads(
+        database, artefacts, settings, deployment, record=record, rpc=rpc, find_free_entry=relayers.find_free_entry
+    )
     stake_token = record.parameters.stake_token if record else ZERO_ADDRESS
     restaking = RestakingReader(rpc, deployment, runtime, announce, token=stake_token)
     pages = Pages(database, bodies, deployment, agreement, downloads, restaking=restaking)
+    pages.renderer.share(relayers=relayers)
     rate_limiter, streams = RateLimiter(settings.requests_per_minute), ConcurrencyLimiter(MAX_STREAMS)
 
     def name_reader(request: web.Request) -> str:
@@ -120,8 +126,9 @@ def build_portal(
             return await feed.on_events(request)
 
     endpoints = [*ENDPOINTS, restaking.build_endpoint(), *build_account_endpoints(deployment), health]
+    endpoints += build_standing_endpoints(relayers)
     answers = [*build_api(database, bodies, endpoints), *pages.build_routes()]
-    data_pages = DataPages(database, pages.renderer, Runner(artefacts), name_reader)
+    data_pages = DataPages(database, pages.renderer, Runner(artefacts), name_reader, downloads.on_file)
     files = [*data_pages.build_routes(), *downloads.build_routes()]
     return Portal(
         jobs={
@@ -129,6 +136,7 @@ def build_portal(
             "files": lambda: keeper.run(runtime.stop),
             "agreement": lambda: agreement.run(runtime.stop),
             "restaking": restaking.run,
+            "relayers": relayers.run,
             "probes": lambda: run_probe_loop({"bus": probe_bus(consumer)}, runtime),
         },
         routes=[*take_turns(answers, name_reader), web.get("/v1/events", on_events), *files],

@@ -12,8 +12,10 @@ from typing import Any, Final
 import numpy as np
 from PIL import Image
 
+from services.portal.derived.archives import preview_prediction_files
 from services.portal.derived.columns import profile_numbers, profile_table, profile_target, shorten
 from services.portal.derived.schema import TILE, Column, Job, Preview
+from services.portal.derived.sentences import preview_sentences
 from services.portal.derived.texts import preview_text
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.evaluators.data_set import read_arrays
@@ -23,9 +25,11 @@ from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_arc
 from zarathustra.formats.preprocessing import (
     Array,
     ImagePreprocessing,
+    PredictionFiles,
     Preprocessing,
     RawColumn,
     RawPreprocessing,
+    SentencePreprocessing,
     Tabular,
     Target,
     list_features,
@@ -68,6 +72,8 @@ def build_preview(job: Job) -> Preview:
         preview = replace(
             _preview_json_evaluator(job, arrays), recipe=tuple(_describe_data_generation(json.loads(job.evaluator)))
         )
+    if preview.entry_columns:  # the training tensors have dummy targets
+        return preview
     return replace(preview, tensors=tuple(shapes[:MAX_TENSORS]), data_bytes=len(job.content))
 
 
@@ -79,6 +85,10 @@ def _preview_json_evaluator(job: Job, arrays: Arrays) -> Preview:
     if evaluator.data.is_stream and (name := next(iter(evaluator.data.changes))) in arrays:
         return preview_text(arrays[name], arrays.get(TOKENIZER), sequences=evaluator.data.rows)
     preprocessing = _parse_matching_preprocessing(job.preprocessing, arrays)
+    if isinstance(preprocessing, PredictionFiles):
+        return preview_prediction_files(job, preprocessing, evaluator)
+    if isinstance(preprocessing, SentencePreprocessing):
+        return preview_sentences(preprocessing, arrays, job.attachment)
     if isinstance(preprocessing, Tabular):
         return _preview_table(preprocessing, arrays, is_approximate=job.is_approximate)
     targets = {
@@ -95,7 +105,10 @@ def _parse_matching_preprocessing(raw: bytes, arrays: Arrays) -> Preprocessing |
     Nothing has checked earlier that the two files match.
     """
     with suppress(Invalid, KeyError):
-        found, inputs, targets = parse_preprocessing(raw), arrays[INPUT], arrays[TARGET]
+        found = parse_preprocessing(raw)
+        if isinstance(found, PredictionFiles):  # its data set is never shown
+            return found
+        inputs, targets = arrays[INPUT], arrays[TARGET]
         row = (len(list_features(found)),) if isinstance(found, Tabular) else inputs.shape[1:]
         if targets.ndim == 1 and inputs.shape == (len(targets), *row):
             return found

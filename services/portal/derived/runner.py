@@ -4,6 +4,7 @@ import asyncio
 import os
 import sys
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Final
@@ -20,6 +21,7 @@ from zarathustra.formats.evaluators.holdout import find_test_set_cid
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
+from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, SAMPLE_SUBMISSION, SENTENCE_TABLE
 from zarathustra.runtime.rate_limits.fair_semaphore import FairSemaphore
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, name_site
 from zarathustra.store.port import ArtefactSource
@@ -57,6 +59,8 @@ class _Request:
     content_cid: str | None
     test_set_digest: str | None
     recovered: bytes
+    attachment_cid: str | None = None
+    sample_cid: str | None = None
 
 
 class Runner:
@@ -78,6 +82,7 @@ class Runner:
 
         Raises Retry if a file cannot be fetched now, and Invalid(TOO_MANY_REQUESTS).
         """
+        attached = project.data_files.attachments if project.data_files and output is Output.PREVIEW else {}
         request = _Request(
             output,
             project.terms.architecture_cid,
@@ -86,6 +91,8 @@ class Runner:
             project.champion_cid if output is Output.ONNX else project.measure.data_cid if project.measure else None,
             project.competition.test_set_digest if project.competition and output is Output.TEST_CSV else None,
             recovered,
+            attached.get(DATA_ARCHIVE) or attached.get(SENTENCE_TABLE),
+            attached.get(SAMPLE_SUBMISSION),
         )
         cache = self._previews if output is Output.PREVIEW else self._files
         return await cache.get(request, partial(self._compute, request, client))
@@ -120,6 +127,9 @@ class Runner:
             for name, (cid, limit) in wanted.items()
             if cid
         }
+        for name, cid in (("attachment", request.attachment_cid), ("sample", request.sample_cid)):
+            with suppress(Invalid):  # the preview does without a file that is too large
+                files |= {name: (cid, await self._artefacts.prepare(cid, max_bytes=MAX_DATA_BYTES))} if cid else {}
         if request.output is Output.ONNX:
             architecture = await self._artefacts.fetch(request.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
             if base := find_named_cid(architecture):

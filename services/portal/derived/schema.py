@@ -33,6 +33,8 @@ class Job:
     content: bytes = b""
     base: bytes = b""
     is_approximate: bool = False
+    attachment: bytes = b""  # the raw sentences, or the owner's files in a competition on predictions
+    sample: bytes = b""  # the sample submission
 
 
 @dataclass(frozen=True)
@@ -62,6 +64,15 @@ class Column:
 
 
 @dataclass(frozen=True)
+class TableHead:
+    """The column names and first rows of one of the owner's tables."""
+
+    name: str
+    columns: tuple[str, ...]
+    rows: tuple[tuple[str, ...], ...]
+
+
+@dataclass(frozen=True)
 class Preview:
     """The preview of a project's data that the portal's Data tab shows. Every part is optional and limited in size.
 
@@ -80,3 +91,8 @@ class Preview:
     tensors: tuple[tuple[str, str], ...] = ()
     data_bytes: int = 0
     table_name: str = ""  # the file that `Output.TABLE` produces; empty if the data set is not a table
+    sentences: tuple[tuple[str, str], ...] = ()  # each with its label
+    files: tuple[tuple[str, int], ...] = ()  # the paths and sizes in the owner's archive
+    omitted_files: int = 0
+    heads: tuple[TableHead, ...] = ()
+    entry_columns: str = ""  # what a file of predictions must hold

@@ -25,17 +25,17 @@ def preview_text(stream: Array, tokenizer: Array | None, *, sequences: int) -> P
     tokens = stream.reshape(-1)
     distinct = np.unique(tokens)
     is_bytes = tokenizer is None and distinct[0] >= 0 and distinct[-1] < BYTES
-    decode = _load_decoder(tokenizer) if tokenizer is not None else _decode_bytes if is_bytes else _format_token_ids
+    decode = load_decoder(tokenizer) if tokenizer is not None else _decode_bytes if is_bytes else _format_token_ids
     starts = range(0, len(tokens), max(PASSAGE_LENGTH, -(-len(tokens) // PASSAGES)))
     passages = [decode(tokens[start : start + PASSAGE_LENGTH].astype(int).tolist()) for start in starts]
     labels = [repr(decode([int(token)])) for token in distinct]
     column = profile_categories("next token", np.searchsorted(distinct, tokens[1:]), labels, is_target=True)
     figures = {"Tokens": f"{len(tokens):,}", "Sequences": f"{sequences:,}"}
     figures["Tokenizer"] = "UTF-8 bytes" if is_bytes else "not included" if tokenizer is None else "included"
-    return Preview(figures, (column,), passages=tuple(_replace_unprintable(one[:PASSAGE_LENGTH]) for one in passages))
+    return Preview(figures, (column,), passages=tuple(replace_unprintable(one[:PASSAGE_LENGTH]) for one in passages))
 
 
-def _load_decoder(tokenizer: Array) -> Decode:
+def load_decoder(tokenizer: Array) -> Decode:
     """Build an approximate token decoder from a `tokenizer.json`. Without a vocabulary, it shows token ids."""
     try:
         document = json.loads(tokenizer.tobytes())
@@ -65,5 +65,5 @@ def _format_token_ids(tokens: Sequence[int]) -> str:
     return " ".join(map(str, tokens))
 
 
-def _replace_unprintable(text: str) -> str:
+def replace_unprintable(text: str) -> str:
     return "".join(one if one.isprintable() or one in "\n\t" else "�" for one in text.replace("\r\n", "\n"))

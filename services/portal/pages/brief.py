@@ -1,5 +1,6 @@
 """A project's step-by-step brief, which the portal serves as Markdown and as a page."""
 
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -19,6 +20,7 @@ from services.portal.tokens import COIN, format_token_amount
 from zarathustra.chain.port import Deployment
 from zarathustra.core.competition import CHECKED_VERSION, Periods
 from zarathustra.core.types import ProjectId
+from zarathustra.starter_kit import predictions
 from zarathustra.starter_kit.brief import Brief, write_brief
 
 
@@ -30,6 +32,7 @@ class Briefs:
     periods: Periods | None
     software_url: str
     has_network_file: bool
+    find_free_entry: Callable[[Project], str] | None = None
 
     def build_routes(self, server: PageServer) -> list[web.RouteDef]:
         return [web.get("/projects/{project}/brief", server.show("brief.html", self._load_page))]
@@ -69,6 +72,8 @@ class Briefs:
             prize=build_prize(project, competition),
             promise=describe_promise(project, self.deployment.get_release(brief.project_id)),
             has_check=competition.version >= CHECKED_VERSION,
+            has_relayer=bool(self.find_free_entry and self.find_free_entry(project)),
+            predictions=_describe_predictions(project),
         )
 
     async def _load_page(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
@@ -78,3 +83,17 @@ class Briefs:
             return render_document(self.write(project, portal_url).decode())
 
         return {"project": project, "render_brief": render}
+
+
+def _describe_predictions(project: Project) -> str:
+    """Say how to make an entry in a competition on predictions; empty for any other project."""
+    if project.data_files is None or not project.is_predictions:
+        return ""
+    elsewhere = "\nThe owner hosts more data elsewhere. The folder's `brief.md` has the links and their hashes.\n"
+    return predictions.FOLDER.format(
+        data=predictions.DATA_FOLDER,
+        predictions=predictions.PREDICTIONS,
+        columns="the ids and columns of sample_submission.csv",
+        links=elsewhere if project.data_files.links else "",
+        project_id=project.project_id,
+    )

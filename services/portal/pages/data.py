@@ -8,6 +8,7 @@ from typing import Any, Final
 
 import msgspec
 from aiohttp import web
+from aiohttp.typedefs import Handler
 
 from services.portal.api.endpoints import read_request
 from services.portal.api.responses import BINARY, HEADERS, respond
@@ -39,8 +40,14 @@ class DataPages:
     """
 
     def __init__(
-        self, database: Database, renderer: Renderer, runner: Runner, name_client: Callable[[web.Request], str]
+        self,
+        database: Database,
+        renderer: Renderer,
+        runner: Runner,
+        name_client: Callable[[web.Request], str],
+        send_attachment: Handler | None = None,
     ) -> None:
+        self._send_attachment = send_attachment  # serves a published file that has the name of a computed one
         self._database = database
         self._renderer = renderer
         self._runner = runner
@@ -88,6 +95,10 @@ class DataPages:
     async def on_file(self, output: Output, request: web.Request) -> web.StreamResponse:
         """Serve a computed file, or a page that says why the portal cannot compute it."""
         project, name = await self._find_project(request), request.match_info["name"]
+        if self._send_attachment and project.data_files and name in project.data_files.attachments:
+            return await self._send_attachment(request)
+        if output is Output.ONNX and project.is_predictions:
+            raise Invalid(Reason.NOT_FOUND, "the entries are files of predictions, so there is no model to export")
         if output is Output.ONNX and project.champion_cid is None:
             raise Invalid(Reason.NOT_FOUND, "the project has no champion yet")
         if output is not Output.ONNX and name not in list_tables(project, await self._find_preview(request, project)):

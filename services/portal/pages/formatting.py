@@ -128,6 +128,10 @@ def describe_test_data(project: Project) -> str:
                 f"Public. Each submission is scored on {samples} from the {measure.rows:,} rows that anyone can "
                 "download. Contributors can memorize them, so a good score does not prove that a model generalizes."
             )
+        case DataSource.HIDDEN if project.is_predictions:
+            is_released = project.competition and project.competition.test_set_digest
+            state = "were hidden until registration had closed" if is_released else "are known only to the owner"
+            return f"The inputs are public. The labels of the {measure.test_rows:,} test rows {state}."
         case DataSource.HIDDEN if project.competition and project.competition.test_set_digest:
             return (
                 f"Hidden until registration had closed. The owner has since released the {measure.test_rows:,} test "

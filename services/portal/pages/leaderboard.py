@@ -1,5 +1,6 @@
 """A project's Leaderboard tab, with its full lists of submissions and claims."""
 
+from collections.abc import Sequence
 from typing import Any, Final
 
 from aiohttp import web
@@ -8,14 +9,16 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 from services.portal.api.endpoints import Question
 from services.portal.pages.server import PageServer
 from services.portal.projection.reads import queries
-from services.portal.projection.reads.leaderboard import (
-    count_entrants,
-    count_entries,
-    list_best_claims,
-    list_failed_claims,
-    list_unranked,
-    read_usages,
+from services.portal.projection.reads.leaderboard import count_entries, list_failed_claims, read_usages
+from services.portal.projection.reads.queries import Part
+from services.portal.projection.reads.standings import (
+    get_offset,
+    list_public_standings,
+    list_standings,
+    paginate,
+    read_board,
 )
+from services.portal.schemas import Competition, Project, PublicStanding, Standing
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
@@ -24,28 +27,20 @@ MAX_FAILED: Final = 10
 
 def build_routes(server: PageServer) -> list[web.RouteDef]:
     pages = {"leaderboard": find_leaders, "submissions": find_submissions, "claims": find_claims}
-    return [
-        web.get(f"/projects/{{project}}/{name}", server.show(f"{name}.html", find, has_parts=True))
-        for name, find in pages.items()
-    ]
+    handlers = {name: server.show(f"{name}.html", find, has_parts=True) for name, find in pages.items()}
+    handlers["leaderboard/public"] = server.show("leaderboard.html", find_public_board, has_parts=True)
+    return [web.get(f"/projects/{{project}}/{name}", handler) for name, handler in handlers.items()]
 
 
 async def find_leaders(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
     """Load the data of a project's leaderboard: each contributor's best submission.
 
-    In a competition, the leaderboard shows each entrant's best claimed score instead, and then all other entrants.
+    A competition shows its public leaderboard until claims open, and its final ranking from then on.
     """
     project = await queries.find_project(connection, asked.get_number("project"))
     if project.competition is not None:
-        winner = project.competition.winner
-        return {
-            "project": project,
-            "claims": await list_best_claims(connection, project.project_id, asked.part.limit),
-            "failed": await list_failed_claims(connection, project.project_id, MAX_FAILED),
-            "unranked": await list_unranked(connection, project.project_id, asked.part.limit),
-            "entrants": await count_entrants(connection, project.project_id),
-            "usages": await read_usages(connection, project, [winner] if winner else []),
-        }
+        is_final = project.competition.claims_until is not None
+        return await _load_board(connection, project, project.competition, asked.part, is_final=is_final)
     leaders = await queries.list_leaders(connection, project, asked.part, has_copies=False)
     shown = [row.submission for row in leaders.items]
     return {
@@ -54,6 +49,43 @@ async def find_leaders(connection: AsyncConnection, asked: Question) -> dict[str
         "entries": await count_entries(connection, project.project_id, {one.contributor for one in shown}),
         "usages": await read_usages(connection, project, shown),
     }
+
+
+async def find_public_board(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+    project = await queries.find_project(connection, asked.get_number("project"))
+    if project.competition is None:
+        raise Invalid(Reason.NOT_FOUND, "the project is not a competition, so it has only one leaderboard")
+    return await _load_board(connection, project, project.competition, asked.part, is_final=False)
+
+
+async def _load_board(
+    connection: AsyncConnection, project: Project, competition: Competition, part: Part, *, is_final: bool
+) -> dict[str, Any]:
+    """Load one page of a competition's final ranking or public leaderboard."""
+    board = await read_board(connection, project.project_id)
+    rows: Sequence[Standing | PublicStanding]
+    if is_final:
+        rows, baseline = await list_standings(connection, project), competition.baseline_test_score
+    else:
+        rows = await list_public_standings(connection, project)
+        baseline = project.about.baseline_score if project.about and board else None
+    ahead = count_ahead(rows, baseline)
+    return {
+        "project": project,
+        "is_final": is_final,
+        "board": board,
+        "rows": paginate(rows, part),
+        "entrants": len(rows),
+        "baseline": baseline,
+        "baseline_at": None if ahead is None else ahead - get_offset(part),
+        "failed": await list_failed_claims(connection, project.project_id, MAX_FAILED) if is_final else (),
+        "usages": await read_usages(connection, project, [competition.winner] if competition.winner else []),
+    }
+
+
+def count_ahead(rows: Sequence[Standing | PublicStanding], baseline: int | None) -> int | None:
+    """Return the number of rows above the baseline's; None if the baseline has no score."""
+    return None if baseline is None else sum(row.score is not None and row.score > baseline for row in rows)
 
 
 async def find_submissions(connection: AsyncConnection, asked: Question) -> dict[str, Any]:

@@ -53,12 +53,14 @@ async def find_overview(connection: AsyncConnection, asked: Question) -> dict[st
     project = await queries.find_project(connection, asked.get_number("project"))
     form = await queries.read_parameters_form(connection, project.project_id)
     champions = await queries.list_champions(connection, project.project_id)
+    model = (await read_usages(connection, project, champions[-1:])).get(project.champion_index or 0)
+    size = model.size if model else form.parameters * SMALLEST_WEIGHT_BYTES if form else 0
     return {
         "project": project,
         "form": form,
         "problem": render_markdown(await queries.read_problem(connection, project)),
-        "model": (await read_usages(connection, project, champions[-1:])).get(project.champion_index or 0),
-        "is_exportable": form is None or form.parameters * SMALLEST_WEIGHT_BYTES <= MAX_MODEL_BYTES,
+        "model": model,
+        "is_exportable": size <= MAX_MODEL_BYTES,
         "description": await asyncio.to_thread(render_markdown, write_description(read_description(project))),
         "rewards": compute_reward_range(project.terms),
         "entrants": await count_entrants(connection, project.project_id) if project.competition else None,

@@ -15,6 +15,7 @@ from services.portal.projection.reads.story import explain_submission
 from services.portal.tokens import COIN, format_token_amount, shorten
 from zarathustra.core.competition import FREE_CLAIM_TASKS
 from zarathustra.core.formatting.sentences import capitalize
+from zarathustra.starter_kit.predictions import PROMISE
 from zarathustra.starter_kit.prize import OWN_ENTRY
 
 HERE: Final = Path(__file__).parent
@@ -62,6 +63,7 @@ class Renderer:
             coin=COIN,
             phases=formatting.PHASES,
             own_entry=OWN_ENTRY,
+            predictions_promise=PROMISE,
             list_dates=list_dates,
             next_date=find_next_date,
             free_claim_tasks=FREE_CLAIM_TASKS,

@@ -89,13 +89,14 @@ class WalletPages:
         return self.server.show(template, load_page_values, **options)
 
     def _allow_uploads(self, show: PageHandler, list_urls: ListUploadUrls, *, has_parts: bool = False) -> PageHandler:
-        """Let a page connect to the upload services that it needs, and to no other origin."""
+        """Let a page connect to the relayers and to the upload services that it needs, and to no other origin."""
 
         async def handle(request: web.Request) -> web.Response:
             response = await show(request)
             async with self.database.read() as connection:
                 urls = await list_urls(connection, read_request(request, has_parts=has_parts))
-            origins = {origin for url in (*urls, self.settings.public_upload_url or "") for origin in find_origin(url)}
+            trusted = (self.settings.public_upload_url or "", *self.settings.public_relayer_urls)
+            origins = {origin for url in (*urls, *trusted) for origin in find_origin(url)}
             response.headers["Content-Security-Policy"] = build_policy(*sorted(origins))
             return response
 

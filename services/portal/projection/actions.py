@@ -211,6 +211,11 @@ def _find_claim_action(project: Project, competition: Competition, claim: Claim,
         return _build_action(ActionKind.REFUND, project, text, RESUME) if is_owed else None
     if claim.submission_index is not None or claim.author != account:
         return None  # its submission, or its author, has the actions
+    if claim.payer not in (None, account):
+        text = "Another account paid your bond. If that is a relayer with your model, it reveals the model for you."
+        is_due = phase is Phase.TURN and competition.best_claim == claim
+        date = competition.turn_until if is_due else None
+        return _build_action(ActionKind.TAKE_TURN, project, text, RESUME, is_due=is_due, date=date)
     if phase is Phase.TURN and competition.best_claim == claim:
         text = "It is your turn: your claim is the highest. Reveal the model in time, or you lose the bond."
         return _build_action(ActionKind.TAKE_TURN, project, text, RESUME, date=competition.turn_until)

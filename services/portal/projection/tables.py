@@ -176,6 +176,16 @@ accounts = Table(
     Column("document", LargeBinary, nullable=False),  # its credits by token
 )
 
+# Copies of relayers' leaderboards and names. The chain cannot restore them, but a running relayer does.
+relayed = Table(
+    f"{PREFIX}relayed",
+    tables,
+    Column("path", String(64), primary_key=True),  # in the relayer's API
+    Column("relayer", String(255), primary_key=True),  # its public URL
+    Column("position", Integer, nullable=False),  # of the relayer in the settings
+    Column("document", LargeBinary, nullable=False),  # MessagePack
+)
+
 # The table `files` caches data about files by CID, and about tokens by address. Reorgs cannot affect it. Its kinds:
 METADATA: Final = "metadata"
 ARCHITECTURE: Final = "architecture"
@@ -183,6 +193,7 @@ OPEN_TERMS: Final = "open_terms"  # the small part of an architecture that every
 EVALUATOR: Final = "evaluator"
 PREPROCESSING: Final = "preprocessing"
 PROBLEM: Final = "problem"  # a sentence on the inputs and the target, by the CID of the preprocessing file
+DATA_FILES: Final = "data_files"  # the attachments that a preprocessing file names
 REPORT: Final = "report"
 BOUND: Final = "bound"  # the confidence bound of a plain gain, by the CID of its report
 USAGE: Final = "usage"  # a model's size, work and family, by "<architecture CID>/<model CID>"
@@ -213,6 +224,7 @@ NAMES: Final[Mapping[str, ColumnElement[str]]] = {
     EVALUATOR: projects.c.evaluator_cid,
     PREPROCESSING: files.c.preprocessing_cid,
     PROBLEM: files.c.preprocessing_cid,
+    DATA_FILES: files.c.preprocessing_cid,
     REPORT: submissions.c.report_cid,
     BOUND: _wins.c.report_cid,
     USAGE: _open_models.c.name,

@@ -17,12 +17,14 @@ import {
   estimateContractGas,
   estimateFeesPerGas,
   getBalance,
+  getBlock,
   getBlockNumber,
   getChainId,
   getContractEvents,
   getTransactionCount,
   readContract,
   requestAddresses,
+  signTypedData,
   simulateContract,
   waitForTransactionReceipt,
   writeContract,
@@ -173,6 +175,17 @@ class Wallet {
 
   fetchHead() {
     return getBlockNumber(this.client, { cacheTime: 0 });
+  }
+
+  // Return the time of the latest block, in Unix seconds.
+  async fetchTime() {
+    return Number((await getBlock(this.client)).timestamp);
+  }
+
+  // Sign an EIP-712 message for a contract or a relayer.
+  sign(typedData, verifyingContract) {
+    const domain = { name: "Zarathustra", version: "1", chainId: this.chainId, verifyingContract };
+    return signTypedData(this.client, { ...typedData, domain, account: this.account });
   }
 
   async requireChain() {

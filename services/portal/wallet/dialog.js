@@ -83,6 +83,25 @@ class Dialog {
     }
   }
 
+  // Ask for a line of text until `read(text)` accepts one, and return its result.
+  async askForText(label, { text, value, button }, read) {
+    for (let warning; ; ) {
+      value = await this.#prompt((resolve) => {
+        const input = create("input", "", { value, autocomplete: "off", spellcheck: false });
+        const submit = () => resolve(input.value.trim());
+        input.onkeydown = ({ key, isComposing }) => void (key === "Enter" && !isComposing && submit());
+        const field = create("label", label, { className: "field" });
+        field.append(input);
+        return { text, warning, field, controls: [create("button", button, { className: "main", onclick: submit })] };
+      });
+      try {
+        return await read(value);
+      } catch (error) {
+        warning = explain(error);
+      }
+    }
+  }
+
   #prompt(build) {
     this.throwIfClosed();
     return new Promise((resolve, reject) => {

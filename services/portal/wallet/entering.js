@@ -1,13 +1,17 @@
 // Entering a model into a project, and registering one for a competition. Both ask the chain what is already done,
 // so it is safe to repeat them.
+import { explain } from "./chain.js";
 import { computeCid, validateModelFile, validateParameters } from "./parameters.js";
 import { prepareValue, send } from "./payments.js";
+import { leaveModel, registerForFree } from "./relayer.js";
 import { EVALUATING, FINAL, fetchSubmission, finishSubmission } from "./submissions.js";
 import { createEntry, downloadEntry, findEntry, forgetEntry } from "./tickets.js";
 import { fetchJson, readBytes, UploadService } from "./uploads.js";
 
 const CID_PREFIX_LENGTH = 10; // about 13 bits of the hash: the portal must not learn the CID of a private model
 const UPLOAD_BYTES_PER_SECOND = 2 ** 18; // the slowest upload that the service allows
+const DOWNLOADS = "Your browser will download two files: the ticket and a copy of the model. You cannot win without both.";
+const PAYERS = [["Register for free", true], ["Pay the network fee myself", false]];
 
 export async function enter(session, options) {
   const { wallet, dialog } = session;
@@ -36,26 +40,38 @@ export async function register(session, options) {
   const project = await wallet.fetchProject(options.project);
   const { content, cid } = await readModel(dialog, options);
   await requireNewModel(project, cid);
-  await requireUpload(options, content);
+  if (!options.relayer) await requireUpload(options, content);
   const entry = findEntry(wallet, project, cid) ?? (await createEntry(wallet, project, cid));
   const args = [project.id, wallet.account, entry.commitment];
-  const [registeredAt] = await project.market.holdout.read("entryOf", ...args);
+  const isRegistered = async () => Boolean((await project.market.holdout.read("entryOf", ...args))[0]);
+  const wasRegistered = await isRegistered();
   const prepare = () => downloadEntry(entry, content);
-  if (registeredAt) prepare();
-  else {
+  if (wasRegistered) prepare();
+  else if (options.relayer && (await dialog.choose(`${options.promise} ${DOWNLOADS}`, PAYERS))) {
+    prepare();
+    await registerForFree(session, options.relayer, project, entry, isRegistered);
+  } else {
     await send(session, "Register the model", project.market.holdout.call("register", ...args), {
       text: options.promise,
       rows: { "Bond now": "none", "Bond if you claim a win later": project.currency.format(project.bond) },
-      warning: "Your browser will download two files: the ticket and a copy of the model. You cannot win without both.",
+      warning: DOWNLOADS,
       prepare,
     });
   }
+  const registered = wasRegistered ? "This model was already registered" : "Your model is registered";
+  const link = ["Go to my account", `/accounts/${entry.ticket.contributor}`];
+  if (options.trust) {
+    await leaveModel(session, options.relayer, project, entry, content).catch((error) => {
+      throw new Error(`${registered}, but the relayer cannot finish for you. ${explain(error)} Submit it again to retry.`);
+    });
+    return { text: `${registered}, and the relayer has it. If it wins, the prize arrives in your wallet.`, link };
+  }
   return {
     text:
-      `${registeredAt ? "This model was already registered" : "Your model is registered"}. Check that your downloads ` +
-      "have both the ticket (.json) and the model (.safetensors). To claim the prize after the deadline, run:",
+      `${registered}. Check that your downloads have both the ticket (.json) and the model (.safetensors). ` +
+      "To claim the prize after the deadline, run:",
     command: "zarathustra submission resume --wait --tickets ~/Downloads",
-    link: ["Go to my account", `/accounts/${entry.ticket.contributor}`],
+    link,
   };
 }
 

@@ -5,6 +5,7 @@ import { runInDialog } from "./dialog.js";
 import { enter, register } from "./entering.js";
 import * as owner from "./owner.js";
 import { fetchStakeCredit, withdraw } from "./payments.js";
+import { setName, withdrawForFree } from "./relayer.js";
 import * as submissions from "./submissions.js";
 
 export { computeCid, validateModelFile, validateParameters } from "./parameters.js"; // tests compare them with Python's
@@ -15,6 +16,8 @@ const ACTIONS = {
   enter,
   register,
   withdraw,
+  withdraw_for_free: withdrawForFree,
+  set_name: setName,
   reveal: submissions.finishSubmission,
   cancel: submissions.finishSubmission,
   upload: submissions.uploadAgain,

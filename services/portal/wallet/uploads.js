@@ -44,8 +44,8 @@ export async function fetchJson(url, options = {}) {
     throw new Error(`${new URL(url, location).host} cannot be reached. Reload the page, and try again.`);
   }
   if (response.ok) return response.json();
-  const { detail = `status ${response.status}`, reason } = await response.json().catch(() => ({}));
-  throw Object.assign(new Error(`${new URL(url, location).host} refused the request: ${detail}`), { reason });
+  const { message, detail = `status ${response.status}`, reason } = await response.json().catch(() => ({}));
+  throw Object.assign(new Error(`${new URL(url, location).host} refused the request: ${message || detail}`), { reason });
 }
 
 export async function readBytes(file) {

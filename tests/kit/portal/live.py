@@ -1,5 +1,6 @@
 """A portal that follows a real chain, and a fake browser wallet whose transactions the node signs."""
 
+import json
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
@@ -7,6 +8,7 @@ from pathlib import Path
 from typing import Any, Final
 
 import aiohttp
+from eth_account import Account
 from playwright.async_api import Page
 
 from services.indexer import wiring as indexer
@@ -19,6 +21,7 @@ from zarathustra.chain.port import Deployment
 from zarathustra.core.types import Address, Topic
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.settings import Secret
+from zarathustra.signing.keys import EcdsaSecretKey
 
 REJECTED: Final = {"code": 4001, "message": "User rejected the request."}  # EIP-1193
 UNKNOWN_CHAIN: Final = {"code": 4902, "message": "Unrecognized chain ID."}  # EIP-3085
@@ -49,6 +52,7 @@ class Wallet:
     is_willing: bool = True
     knows_chain: bool = True  # if not, it is on chain 1
     is_connected: bool = False
+    key: EcdsaSecretKey | None = None  # for messages, which the node cannot sign
     sent: list[dict[str, Any]] = field(default_factory=list)
     added: list[dict[str, Any]] = field(default_factory=list)
 
@@ -59,6 +63,9 @@ class Wallet:
 
     async def answer(self, request: dict[str, Any]) -> dict[str, Any]:
         """Handle an EIP-1193 request from the page."""
+        if request["method"] == "eth_signTypedData_v4" and self.key:
+            signed = Account.sign_typed_data(self.key.reveal(), full_message=json.loads(request["params"][1]))
+            return {"result": signed.signature.to_0x_hex()}
         match request["method"]:
             case "eth_accounts" if not self.is_connected:
                 return {"result": []}

@@ -11,7 +11,7 @@ from unittest.mock import patch
 import aiohttp
 
 from services.indexer.handlers import build_event_record
-from services.portal import artefacts
+from services.portal import artefacts, relayers
 from services.portal.projection import follow
 from services.portal.projection.database import open_database
 from services.portal.projection.follow import TOPICS
@@ -62,7 +62,11 @@ class Site:
             _, _, found = await self.ask(path)
             return text.encode() in found
 
-        await until(is_there)
+        try:
+            await until(is_there)
+        except TimeoutError:
+            content = found.decode(errors="replace").rpartition("<main")[2]
+            raise AssertionError(f"{path} never had {text!r}: {content}") from None
         return found
 
 
@@ -98,7 +102,11 @@ async def open_site(
         async with serve_http(app, "127.0.0.1:0") as port:
             site = Site(f"http://127.0.0.1:{port}", session, broker, store, runtime)
             site.publish(chain.records)
-            with patch.object(artefacts, "POLL_SECONDS", poll_s), patch.object(follow, "FETCH_SECONDS", SHORT_S):
+            with (
+                patch.object(artefacts, "POLL_SECONDS", poll_s),
+                patch.object(relayers, "POLL_SECONDS", 4 * SHORT_S),
+                patch.object(follow, "FETCH_SECONDS", SHORT_S),
+            ):
                 async with running(runtime, portal.jobs):
                     yield site
 

@@ -10,7 +10,6 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.actions import RESUME, get_title, list_entrant_actions
 from services.portal.projection.money import find_lost_bond
-from services.portal.projection.reads.leaderboard import find_rank
 from services.portal.projection.reads.owners import read_owner_record
 from services.portal.projection.reads.queries import (
     Part,
@@ -20,6 +19,7 @@ from services.portal.projection.reads.queries import (
     read_units,
     select_projects,
 )
+from services.portal.projection.reads.standings import list_standings, read_board
 from services.portal.projection.reads.story import explain, parse_reason
 from services.portal.projection.tables import (
     REPORT,
@@ -51,6 +51,7 @@ from zarathustra.core.types import Address, ProjectId
 
 MAX_ENTRIES: Final = 5_000  # per account; each one costs a bond, and only the newest are counted
 MAX_COMPETITIONS: Final = 50  # without a claim; anyone can register models in an account's name for the price of gas
+MAX_RANKED: Final = 20  # the latest competitions, because a rank takes a whole leaderboard
 BASELINE: Final = 0
 
 
@@ -161,8 +162,7 @@ async def _read_competitions(connection: AsyncConnection, account: bytes, name: 
     counted = select(facts.c.project_id, func.count()).where(is_own).group_by(facts.c.project_id)
     registered = {row[0]: row[1] for row in await connection.execute(counted)}
     named = await read_projects(connection, {*own, *sorted(registered)[-MAX_COMPETITIONS:]})
-    recent = sorted(own)[-MAX_COMPETITIONS:]
-    ranks = {project_id: await find_rank(connection, project_id, name) for project_id in recent}
+    ranks = {number: await _read_ranks(connection, named[number], account) for number in sorted(named)[-MAX_RANKED:]}
     return tuple(
         Participation(
             project_id=project_id,
@@ -175,12 +175,21 @@ async def _read_competitions(connection: AsyncConnection, account: bytes, name: 
             ),
             token=project.token,
             unit=project.unit,
-            rank=ranks.get(project_id),
+            **ranks.get(project_id, {}),
             prize=project.paid if (winner := project.competition.winner) and winner.contributor == name else "0",
         )
         for project_id, project in sorted(named.items(), reverse=True)
         if project.competition is not None
     )
+
+
+async def _read_ranks(connection: AsyncConnection, project: Project, account: bytes) -> dict[str, Any]:
+    """Return an account's places on a competition's two leaderboards, as fields of `Participation`."""
+    name, board = format_address(Address(account)), await read_board(connection, project.project_id)
+    return {
+        "rank": next((row.place for row in await list_standings(connection, project) if row.account == name), None),
+        "public_rank": next((row.place for row in (board.rows if board else ()) if row.account == account), None),
+    }
 
 
 async def _read_balances(

@@ -41,14 +41,6 @@ async def list_best_claims(connection: AsyncConnection, project_id: int, limit: 
     return [msgspec.json.decode(document, type=Claim) for document in documents]
 
 
-async def find_rank(connection: AsyncConnection, project_id: int, author: str) -> int | None:
-    """Return an entrant's place on a competition's leaderboard; None if it has no claim that stands or has won."""
-    rank = func.row_number().over(order_by=CLAIM_RANKING).label("rank")
-    ranked = _select_best_claims(project_id).with_only_columns(claims.c.author, rank).subquery()
-    found: int | None = await connection.scalar(select(ranked.c.rank).where(ranked.c.author == author))
-    return found
-
-
 def _select_best_claims(project_id: int) -> Select[Any]:
     other = claims.alias()
     is_higher = tuple_(-other.c.gain, other.c.registered_s, other.c.number) < tuple_(
@@ -65,14 +57,11 @@ async def count_entrants(connection: AsyncConnection, project_id: int) -> int:
     return await connection.scalar(select(func.count(distinct(facts.c.account))).where(_is_entry(project_id))) or 0
 
 
-async def list_unranked(connection: AsyncConnection, project_id: int, limit: int) -> dict[str, int]:
-    """Return the entrants who have made no claim, the earliest first, each with its number of registered models."""
-    claimants = await connection.scalars(select(claims.c.author).distinct().where(claims.c.project_id == project_id))
-    ranked = set(claimants)
+async def count_models(connection: AsyncConnection, project_id: int, limit: int) -> dict[str, int]:
+    """Count the registered models of a competition's first `limit` entrants, in the order of their arrival."""
     counted = select(facts.c.account, func.count()).where(_is_entry(project_id)).group_by(facts.c.account)
-    rows = await connection.execute(counted.order_by(func.min(facts.c.sequence)).limit(limit + len(ranked)))
-    found = [(name, count) for account, count in rows if (name := format_address(account)) not in ranked]
-    return dict(found[:limit])
+    rows = await connection.execute(counted.order_by(func.min(facts.c.sequence)).limit(limit))
+    return {format_address(account): count for account, count in rows}
 
 
 def _is_entry(project_id: int) -> ColumnElement[bool]:

@@ -33,6 +33,7 @@ from services.portal.projection.tables import (
     ARCHITECTURE,
     BOUND,
     CLAIM_RANKING,
+    DATA_FILES,
     METADATA,
     NAMES,
     PREPROCESSING,
@@ -51,6 +52,7 @@ from services.portal.schemas import (
     About,
     Claim,
     Competition,
+    DataFiles,
     DataSource,
     LeaderboardRow,
     Operator,
@@ -347,7 +349,7 @@ def select_projects() -> Any:
     query = select(projects.c.document, *(select(column).scalar_subquery().label(column.name) for column in tip))
     source: FromClause = projects
     joined = {kind: files.alias(kind) for kind in _Files._fields}
-    cids = {**NAMES, PREPROCESSING: joined[METADATA].c.preprocessing_cid}
+    cids = {**NAMES, **dict.fromkeys((PREPROCESSING, DATA_FILES), joined[METADATA].c.preprocessing_cid)}
     for kind, file in joined.items():
         source = source.join(file, and_(file.c.kind == kind, file.c.cid == cids[kind]), isouter=True)
         query = query.add_columns(file.c.document.label(kind))
@@ -370,6 +372,7 @@ class _Files(NamedTuple):
     preprocessing: bytes | None
     open_terms: bytes | None
     token: bytes | None
+    data_files: bytes | None
 
 
 def read_project(row: RowMapping) -> Project:
@@ -383,12 +386,16 @@ def _build_project(document: bytes, tip: _Tip, fetched: _Files) -> Project:
     stored = msgspec.json.decode(document, type=Project)
     measure = msgspec.json.decode(fetched.evaluator or b"null", type=Measure | None)
     scale = msgspec.json.decode(fetched.preprocessing or b"null", type=float | None)
+    data_files = msgspec.json.decode(fetched.data_files or b"null", type=DataFiles | None)
+    if measure and data_files:
+        measure = replace(measure, is_predictions=data_files.is_predictions)
     ceilings = None
     if terms := msgspec.json.decode(fetched.open_terms or b"null", type=tuple[Ceilings, float] | None):
         ceilings, scale = terms[0], terms[1] * (scale or 1)
     project = replace(
         stored,
         ceilings=ceilings,
+        data_files=data_files,
         about=msgspec.json.decode(fetched.metadata or b"null", type=About | None),
         unit=msgspec.json.decode(fetched.token or b"null", type=Token | None),
         measure=measure.in_target_unit(scale) if measure and scale else measure,

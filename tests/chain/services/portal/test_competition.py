@@ -27,6 +27,7 @@ from services.portal.schemas import (
     OwnerRecord,
     Page,
     Project,
+    Standing,
     Submission,
 )
 from tests.kit.chain.anvil import mine, reorganise
@@ -194,8 +195,18 @@ async def test_portal_matches_the_contract_through_silent_false_and_true_claims(
     page = await portal.read("/projects/1/leaderboard")
     assert "1,260" in page  # the winner's RMSE: a score of −0.63, on a target that was divided by 2,000
     assert re.findall(r'<span class="badge (?:won|standing|failed)">([^<]+)', page) == [
-        *("won", "verified winner", "unverified"),
+        *("won", "verified winner"),
         *("not revealed", "false"),
+    ]
+    standings = (await portal.get("/v1/projects/1/ranking", Page[Standing])).items
+    assert [(row.account, row.place, row.source) for row in standings] == [
+        (f"0x{author.address.hex()}", place, source)
+        for author, place, source in (
+            (winner, 1, "OPERATORS"),
+            (liar, 2, "OPERATORS"),
+            (tied, 3, "CLAIM"),
+            (silent, None, "NONE"),
+        )
     ]
     assert "champion.onnx" in await portal.read("/models")
     bonds = [await portal.read_bonds(author) for author in (silent, liar, winner, tied)]
@@ -280,7 +291,8 @@ async def test_portal_follows_a_guaranteed_prize_through_a_failed_check_a_broken
     assert [one.index for one in listed.items] == [4, 3, 0]
     board = (await portal.read("/projects/1/leaderboard")).partition("<tbody>")[2].partition("</tbody>")[0]
     rows = [" ".join(re.sub(r"<[^>]*>|0x\w+…\w+", " ", row).split()) for row in board.split("</tr>")[:-1]]
-    assert rows == ["1 1,300 100 verified winner Claim 2", "Baseline 1,400 – verified", "– – No claim 1 model"]
+    assert rows[:2] == ["1 1,300 100 verified winner Claim 2", "Baseline 1,400 – verified"]
+    assert sorted(rows[2:]) == ["– – No score 1 model", "– – No score claim failed Claim 1"]
     (entry,) = (await portal.get(f"/v1/accounts/0x{winner.address.hex()}", AccountSummary)).competitions
     assert (entry.rank, entry.prize) == (1, project.paid)
     record = await portal.read_record()

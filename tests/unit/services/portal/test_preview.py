@@ -1,10 +1,13 @@
 """Tests for the data previews on a project's Data tab."""
 
+import json
 from io import BytesIO
 
 import numpy as np
+import pyarrow as pa
 import pytest
 from PIL import Image
+from pyarrow import parquet
 from safetensors.numpy import save
 
 from services.portal.derived.columns import MAX_LABEL
@@ -17,6 +20,7 @@ from zarathustra.formats.preprocessing import (
     Preprocessing,
     RawColumn,
     RawPreprocessing,
+    SentencePreprocessing,
     Target,
     encode_preprocessing,
 )
@@ -24,14 +28,13 @@ from zarathustra.formats.preprocessing import (
 PETS = Target("pet", ("cat", "dog"))
 
 
-def preview(inputs: Array, preprocessing: Preprocessing | None = None) -> Preview:
+def preview(inputs: Array, preprocessing: Preprocessing | None = None, attachment: bytes = b"") -> Preview:
     """Preview 1,000 rows whose target is 1 in every fourth row."""
     data = save({"x": inputs.astype(np.float32, order="C"), "target": (np.arange(1_000) % 4 == 3).astype(np.uint8)})
     declared = {"cid": "bafkdata", "rows": 1_000, "labels": {"target": 1}}
     scoring = data_evaluator(data, data=declared, target="target")
-    return build_preview(
-        Job(Output.PREVIEW, SQUARE, scoring, encode_preprocessing(preprocessing) if preprocessing else b"", data)
-    )
+    encoded = encode_preprocessing(preprocessing) if preprocessing else b""
+    return build_preview(Job(Output.PREVIEW, SQUARE, scoring, encoded, data, attachment=attachment))
 
 
 def test_table_preview_shows_types_distributions_and_missing_values() -> None:
@@ -52,6 +55,17 @@ def test_image_preview_shows_images_with_their_classes() -> None:
     sprite = Image.open(BytesIO(found.sprite))
     assert [sprite.getpixel((TILE * tile, 0)) for tile in range(3)] == [(0, 0, 0), (255, 255, 255), (0, 0, 0)]
     assert found.captions[:4] == ("cat", "cat", "cat", "dog")
+
+
+@pytest.mark.parametrize("has_text", [True, False])
+def test_sentence_preview_shows_the_raw_text_or_else_the_decoded_tokens(has_text: bool) -> None:
+    tokenizer = json.dumps({"model": {"vocab": {"[PAD]": 0, "it": 1, "bark": 2, "##s": 3}}})
+    file = BytesIO()
+    parquet.write_table(pa.table({"note": ["It barks!\x1b"], "pet": ["cat"]}), file)
+    setup = SentencePreprocessing("note", 4, 4, 0, tokenizer, PETS, "")
+    found = preview(np.tile([1, 2, 3, 0], (1_000, 1)), setup, file.getvalue() if has_text else b"damaged")
+    assert found.sentences[0] == ("It barks!\ufffd" if has_text else "it barks", "cat")
+    assert [column.bars for column in found.columns] == [(Bar("cat", 750), Bar("dog", 250)), (Bar("3", 1_000),)]
 
 
 def test_generated_data_preview_shows_the_recipe_and_examples() -> None:

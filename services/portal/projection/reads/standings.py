@@ -1,0 +1,78 @@
+"""Queries behind a competition's two leaderboards, which combine the chain's results with relayers' stored reports."""
+
+from collections.abc import Sequence
+from functools import lru_cache
+from typing import Any, Final, TypeVar
+
+import msgspec
+from sqlalchemy import select
+from sqlalchemy.ext.asyncio import AsyncConnection
+
+from services.portal.projection.reads.leaderboard import count_models, list_best_claims, list_failed_claims
+from services.portal.projection.reads.queries import Part
+from services.portal.projection.standings import ChainResults, build_public_standings, build_standings
+from services.portal.projection.tables import relayed, submissions
+from services.portal.schemas import Page, Project, PublicStanding, Standing, Submission
+from zarathustra.relaying.responses import Board, Ranking
+
+T = TypeVar("T")
+
+BOARD_PATH: Final = "projects/{}/leaderboard"
+RANKING_PATH: Final = "projects/{}/ranking"
+MAX_ENTRANTS: Final = 10_000  # anyone can register a model for any address, for the price of gas
+MAX_CLAIMS: Final = 2_000
+MAX_DECODED: Final = 32  # cached reports, each up to a few megabytes
+
+
+async def read_board(connection: AsyncConnection, project_id: int) -> Board | None:
+    """Return a competition's public leaderboard, from the first relayer that keeps one."""
+    return next(iter(await _read_reports(connection, BOARD_PATH.format(project_id), Board)), None)
+
+
+async def list_public_standings(connection: AsyncConnection, project: Project) -> list[PublicStanding]:
+    """Return the public leaderboard of a competition, followed by its other entrants."""
+    board = await read_board(connection, project.project_id)
+    models = await count_models(connection, project.project_id, MAX_ENTRANTS)
+    return build_public_standings(board.rows if board else (), models)
+
+
+async def list_standings(connection: AsyncConnection, project: Project) -> list[Standing]:
+    """Return the final ranking of a competition. It is empty until claims have opened."""
+    number, competition = project.project_id, project.competition
+    if competition is None or competition.claims_until is None:
+        return []
+    is_scored = submissions.c.is_claim & submissions.c.score.is_not(None) & ~submissions.c.is_overturned
+    scored = select(submissions.c.document).where(submissions.c.project_id == number, is_scored)
+    chain = ChainResults(
+        models=await count_models(connection, number, MAX_ENTRANTS),
+        claims=[
+            *await list_best_claims(connection, number, MAX_CLAIMS),
+            *await list_failed_claims(connection, number, MAX_CLAIMS),
+        ],
+        scored=[msgspec.json.decode(one, type=Submission) for one in await connection.scalars(scored)],
+        baseline=competition.baseline_test_score,
+    )
+    board = await read_board(connection, number)
+    rankings = await _read_reports(connection, RANKING_PATH.format(number), Ranking)
+    return build_standings(chain, board.rows if board else (), (row for one in rankings for row in one.rows))
+
+
+def paginate(rows: Sequence[T], part: Part) -> Page[T]:
+    """Return one page of a list whose cursor is an offset. Raises Invalid(BAD_ARGUMENT)."""
+    start = get_offset(part)
+    end = start + part.limit
+    return Page(tuple(rows[start:end]), str(end) if end < len(rows) else None)
+
+
+def get_offset(part: Part) -> int:
+    return max(0, *(part.parse(1) or (0,)))
+
+
+async def _read_reports(connection: AsyncConnection, path: str, kind: Any) -> list[Any]:
+    query = select(relayed.c.document).where(relayed.c.path == path).order_by(relayed.c.position)
+    return [_decode(document, kind) for document in await connection.scalars(query)]
+
+
+@lru_cache(MAX_DECODED)
+def _decode(document: bytes, kind: Any) -> Any:
+    return msgspec.msgpack.decode(document, type=kind)

@@ -1,0 +1,267 @@
+"""Background job that copies leaderboards and display names from the network's relayers.
+
+No request waits for a relayer: pages read the copies, which outlast its outages. A relayer is untrusted, so its
+responses are bounded, names must carry their account's signature, and implausible scores are dropped.
+"""
+
+import asyncio
+import hashlib
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from functools import lru_cache, partial
+from typing import Final
+
+import msgspec
+from sqlalchemy import delete, insert, select
+
+from services.portal.projection.database import Database
+from services.portal.projection.reads.queries import read_project, select_projects
+from services.portal.projection.reads.standings import BOARD_PATH, RANKING_PATH
+from services.portal.projection.tables import projects, relayed
+from services.portal.schemas import Project
+from services.portal.settings import Settings
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.port import Deployment
+from zarathustra.core.competition import CHECKED_VERSION, Phase
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.types import MAX_SCORE_MICRO, Micro, ProjectId
+from zarathustra.relaying.client import RelayerClient, is_genuine_name, verify_code
+from zarathustra.relaying.codec import decode
+from zarathustra.relaying.messages import Digests
+from zarathustra.relaying.ranking import rank_board
+from zarathustra.relaying.responses import Board, Names, Offer, Ranking, RankingRow
+from zarathustra.runtime.lifecycle import Runtime
+from zarathustra.runtime.stopping import finishes_before, pause, watch
+
+POLL_SECONDS: Final = 10.0
+TIMEOUT_SECONDS: Final = 10.0
+# Competitions in each round. With up to three requests for each, this stays within a relayer's default rate limit.
+RUNNING_PER_ROUND, FINISHED_PER_ROUND = 10, 3
+MAX_COMPETITIONS: Final = 500  # the newest; anyone can publish any number
+MAX_RESPONSE_BYTES: Final = 8 << 20
+MAX_ROWS: Final = 10_000  # of a leaderboard
+MAX_NAMES: Final = 30_000  # of each relayer
+MAX_COUNT: Final = 2**40  # of uploads, rows and seconds
+MAX_LINKS: Final = 100  # to code, from the top of a ranking; only the winner's is shown
+NAMES_PATH: Final = "names"
+CODE_PATH: Final = "projects/{}/code"
+
+Copies = Mapping[str, object]
+"""The documents to store for one response, by path."""
+
+_is_genuine_name: Final = lru_cache(MAX_NAMES)(is_genuine_name)  # every new name changes the whole list
+
+
+@dataclass
+class _Relayer:
+    """One relayer, and what the portal remembers of it."""
+
+    position: int  # in the settings
+    public_url: str
+    client: RelayerClient
+    is_up: bool | None = None  # None before the first round
+    texts: dict[str, Mapping[str, str]] = field(default_factory=dict)  # names and links to code, by path and account
+    offers: dict[int, Offer] = field(default_factory=dict)
+    projects: frozenset[int] = frozenset()  # that it has entrants or labels for
+    failing: set[int] = field(default_factory=set)  # competitions whose last poll failed
+    polled: dict[int, int] = field(default_factory=dict)  # the last round of each competition
+    hashes: dict[str, bytes] = field(default_factory=dict)  # of the last response, by path
+
+
+class Relayers:
+    """Polls each relayer separately, so that a slow one delays no other. `announce` is called after each change."""
+
+    def __init__(
+        self,
+        settings: Settings,
+        deployment: Deployment,
+        database: Database,
+        runtime: Runtime,
+        announce: Callable[[], None],
+    ) -> None:
+        urls = zip(settings.public_relayer_urls, settings.relayer_urls or settings.public_relayer_urls, strict=True)
+        self._relayers = [
+            _Relayer(position, public.rstrip("/"), RelayerClient(url, deployment, True, TIMEOUT_SECONDS))
+            for position, (public, url) in enumerate(urls)
+        ]
+        self._database = database
+        self._runtime = runtime
+        self._announce = announce
+
+    @property
+    def url(self) -> str:
+        """The public URL of the first relayer that responds; empty if none does."""
+        return next((one.public_url for one in self._relayers if one.is_up), "")
+
+    def get_name(self, account: str) -> str:
+        """Return an account's display name; empty if it has none."""
+        return self._get_text(NAMES_PATH, account)
+
+    def is_stale(self, project_id: int) -> bool:
+        """Return whether a relayer does not respond, so that a competition's copied scores may be out of date."""
+        return any(one.is_up is False or project_id in one.failing for one in self._relayers)
+
+    def find_free_entry(self, project: Project) -> str:
+        """Return the public URL of a relayer that pays a competition's gas and bond now; empty if none does."""
+        has_closed = bool(project.obstacle)
+        for one in self._relayers:
+            offer = one.offers.get(project.project_id)
+            if one.is_up and offer and offer.lends and (offer.registers or has_closed):
+                return one.public_url
+        return ""
+
+    def has_board(self, project_id: int) -> bool:
+        """Return whether a relayer keeps a public leaderboard for a running competition."""
+        return any(project_id in one.offers and one.offers[project_id].has_leaderboard for one in self._relayers)
+
+    def get_code_url(self, project_id: int, account: str) -> str:
+        """Return the link to an entrant's code, which it has signed; empty if it has delivered none."""
+        return self._get_text(CODE_PATH.format(project_id), account)
+
+    def find_sender(self, project_id: int) -> str:
+        """Return the public URL of a relayer that knows a competition, and can send its prize; empty if none does."""
+        return next((one.public_url for one in self._relayers if one.is_up and project_id in one.projects), "")
+
+    def _get_text(self, path: str, account: str) -> str:
+        return next(filter(None, (one.texts.get(path, {}).get(account) for one in self._relayers)), "")
+
+    async def run(self) -> None:
+        """Poll all relayers until the service stops."""
+        async with watch(self._runtime.stop) as stopping:
+            await finishes_before(stopping, self._follow_all())
+            await stopping
+
+    async def _follow_all(self) -> None:
+        with suppress(Retry):
+            await self._restore()
+        async with asyncio.TaskGroup() as group:
+            for relayer in self._relayers:
+                group.create_task(self._follow(relayer))
+
+    async def _restore(self) -> None:
+        """Load the stored names and links, and delete the reports of relayers that are no longer in the settings."""
+        by_url = {one.public_url: one for one in self._relayers}
+        async with self._database.write() as connection:
+            await connection.execute(delete(relayed).where(relayed.c.relayer.not_in(by_url)))
+            is_text = (relayed.c.path == NAMES_PATH) | relayed.c.path.like(CODE_PATH.format("%"))
+            for row in await connection.execute(select(relayed).where(is_text)):
+                by_url[row.relayer].texts[row.path] = msgspec.msgpack.decode(row.document, type=dict[str, str])
+        self._announce()
+
+    async def _follow(self, relayer: _Relayer) -> None:
+        number = 0
+        while True:
+            number += 1
+            before = relayer.is_up, dict(relayer.offers), relayer.projects, set(relayer.failing)
+            try:
+                await self._poll(relayer, number)
+                relayer.is_up = True
+            except (Retry, Invalid) as error:
+                if relayer.is_up is not False:
+                    self._runtime.log.warning("Relayer not read", relayer=relayer.public_url, error=str(error))
+                relayer.is_up = False
+            if before != (relayer.is_up, relayer.offers, relayer.projects, relayer.failing):
+                self._announce()
+            await pause(self._runtime.stop, POLL_SECONDS)
+
+    async def _poll(self, relayer: _Relayer, number: int) -> None:
+        """Copy the names, and the competitions whose turn it is. Raises Retry or Invalid if the relayer fails."""
+        info = await relayer.client.fetch_info()
+        relayer.projects, digests = frozenset(info.projects), Digests(relayer.client.deployment, info.address)
+        query = select_projects().where(projects.c.host.is_not(None)).order_by(projects.c.project_id.desc())
+        async with self._database.read() as connection:
+            found = [read_project(row) for row in (await connection.execute(query.limit(MAX_COMPETITIONS))).mappings()]
+        for project in choose_due(found, relayer.projects, relayer.polled):
+            relayer.polled[project.project_id] = number
+            try:
+                await self._poll_competition(relayer, digests, project)
+                relayer.failing.discard(project.project_id)
+            except Retry:
+                relayer.failing.add(project.project_id)
+        await self._copy(relayer, NAMES_PATH, partial(parse_names, digests))
+
+    async def _poll_competition(self, relayer: _Relayer, digests: Digests, project: Project) -> None:
+        number = ProjectId(project.project_id)
+        if _is_running(project):
+            try:
+                relayer.offers[number] = replace(await relayer.client.fetch_offer(number), detail="")
+            except Invalid:
+                relayer.offers.pop(number, None)
+        else:
+            relayer.offers.pop(number, None)
+        if number in relayer.projects:
+            await self._copy(relayer, BOARD_PATH.format(number), partial(parse_board, number))
+            if project.competition and project.competition.claims_until:
+                await self._copy(relayer, RANKING_PATH.format(number), partial(parse_ranking, digests, number))
+
+    async def _copy(self, relayer: _Relayer, path: str, parse: Callable[[bytes], Copies]) -> None:
+        """Store a response if it has changed. If the relayer has none, or a malformed one, the last copy stays."""
+        with suppress(Invalid):
+            content = await relayer.client.request("GET", path, max_bytes=MAX_RESPONSE_BYTES)
+            digest = hashlib.sha256(content).digest()
+            if relayer.hashes.get(path) != digest:
+                await self._store(relayer, await asyncio.to_thread(parse, content))
+                relayer.hashes[path] = digest
+
+    async def _store(self, relayer: _Relayer, copies: Copies) -> None:
+        async with self._database.write() as connection:
+            for path, copy in copies.items():
+                key, document = {"path": path, "relayer": relayer.public_url}, msgspec.msgpack.encode(copy)
+                await connection.execute(delete(relayed).filter_by(**key))
+                await connection.execute(insert(relayed).values(**key, position=relayer.position, document=document))
+        relayer.texts |= {path: copy for path, copy in copies.items() if isinstance(copy, dict)}
+        self._announce()
+
+
+def choose_due(competitions: Sequence[Project], known: frozenset[int], polled: Mapping[int, int]) -> list[Project]:
+    """Return the competitions of the next round: those polled longest ago, with most slots for running ones."""
+    served = [one for one in competitions if one.competition and one.competition.version >= CHECKED_VERSION]
+    waiting = sorted(served, key=lambda one: polled.get(one.project_id, 0))
+    finished = [one for one in waiting if not _is_running(one) and one.project_id in known]
+    return [*[one for one in waiting if _is_running(one)][:RUNNING_PER_ROUND], *finished[:FINISHED_PER_ROUND]]
+
+
+def parse_names(digests: Digests, content: bytes) -> Copies:
+    """Parse the display names, and keep those that their accounts have signed. Raises Invalid."""
+    signed = (one for one in decode(Names, content).names[:MAX_NAMES] if _is_genuine_name(digests, one))
+    return {NAMES_PATH: {format_address(one.account): one.name for one in signed}}
+
+
+def parse_board(project_id: ProjectId, content: bytes) -> Copies:
+    """Parse a public leaderboard, and rank it again with one row for each account. Raises Invalid."""
+    board = decode(Board, content)
+    rows = {
+        row.account: replace(row, name="", uploads=_limit(row.uploads), uploaded_at=_limit(row.uploaded_at))
+        for row in reversed(board.rows[:MAX_ROWS])
+        if abs(row.score) <= MAX_SCORE_MICRO
+    }
+    ranked = replace(board, split_rows=_limit(board.split_rows), rows=rank_board(rows.values()))
+    return {BOARD_PATH.format(project_id): ranked}
+
+
+def parse_ranking(digests: Digests, project_id: ProjectId, content: bytes) -> Copies:
+    """Parse a final ranking, and keep its scores and its signed links to code. Raises Invalid.
+
+    Places, names and the winner have better sources.
+    """
+    rows = decode(Ranking, content).rows[:MAX_ROWS]
+    scores = tuple(
+        RankingRow(0, row.account, "", row.score, row.evidence, False, None, None)
+        for row in rows
+        if row.score is not None and abs(row.score) <= MAX_SCORE_MICRO
+    )
+    links = {
+        format_address(row.account): code.url
+        for row in rows[:MAX_LINKS]
+        if (code := verify_code(digests, project_id, row))
+    }
+    return {RANKING_PATH.format(project_id): Ranking(Micro(0), False, scores), CODE_PATH.format(project_id): links}
+
+
+def _is_running(project: Project) -> bool:
+    return project.competition is not None and not Phase[project.competition.phase].is_over
+
+
+def _limit(count: int) -> int:
+    return min(max(count, 0), MAX_COUNT)

@@ -1,0 +1,121 @@
+// Actions that a relayer (services/relayer) pays for: the wallet only signs messages. The relayer is untrusted, so every
+// value that moves money comes from the chain, and the chain confirms the result.
+import { getAddress, isAddress, zeroAddress } from "viem";
+
+import { sleep } from "./chain.js";
+import { fetchJson } from "./uploads.js";
+
+// EIP-712 types, as in zarathustra/relaying/messages.py and zarathustra/core/digests.py.
+const TYPES = {
+  Registration: "uint256 projectId,bytes32 commitment",
+  DisplayName: "string name,uint40 time",
+  Claim: "bytes32 commitment,uint32 minGain,address payer",
+  Withdrawal: "address account,address token,address to,uint256 nonce,uint40 expiry",
+};
+const WITHDRAWAL_SECONDS = 365 * 86_400; // a withdrawal can be signed long before the prize is paid
+const POLL_MS = 2_000;
+const MAX_POLLS = 90;
+const TIMEOUT_MS = 30_000;
+const UPLOAD_BYTES_PER_MS = 2 ** 18 / 1_000;
+
+class Relayer {
+  static async connect(session, url) {
+    session.dialog.say("Asking the relayer…");
+    const relayer = Object.assign(new Relayer(), session, { url: `${url}/v1` });
+    relayer.address = getAddress((await relayer.request("relayer")).address);
+    return relayer;
+  }
+
+  request(path, options = {}) {
+    const signal = AbortSignal.timeout(Math.ceil(TIMEOUT_MS + (options.body?.size ?? 0) / UPLOAD_BYTES_PER_MS));
+    return fetchJson(`${this.url}/${path}`, { ...options, signal });
+  }
+
+  // Send a signed message, in a header if there is a file too.
+  post(path, fields, file) {
+    const text = JSON.stringify({ account: this.wallet.account, ...fields });
+    const content = file ? { headers: { "X-Signed-Message": text }, body: new Blob([file]) } : { body: text };
+    return this.request(path, { method: "POST", ...content });
+  }
+
+  sign(primaryType, message, verifyingContract = this.address) {
+    this.dialog.throwIfClosed();
+    this.dialog.say("Sign the message in your wallet. It costs nothing.");
+    const fields = TYPES[primaryType].split(",").map((field) => field.split(" "));
+    const types = { [primaryType]: fields.map(([type, name]) => ({ type, name })) };
+    return this.wallet.sign({ primaryType, types, message }, verifyingContract);
+  }
+
+  // Poll until `isDone` confirms on chain what the relayer has promised.
+  async waitFor(text, isDone) {
+    for (let poll = 0; poll < MAX_POLLS; poll++) {
+      if (await isDone()) return;
+      this.dialog.say(text);
+      await sleep(POLL_MS);
+      this.dialog.throwIfClosed();
+    }
+    throw new Error("The relayer has not sent the transaction yet. Try again later, or pay the network fee yourself.");
+  }
+
+  // Authorize one withdrawal of the account's credit in a project's token.
+  async authorizeWithdrawal({ id, market, token }, to) {
+    const { account } = this.wallet;
+    const [nonce, expiry] = [await market.read("nonceOf", account), (await this.wallet.fetchTime()) + WITHDRAWAL_SECONDS];
+    const signature = await this.sign("Withdrawal", { account, token, to, nonce, expiry }, market.address);
+    await this.post(`projects/${id}/withdrawals`, { to, nonce: Number(nonce), expiry, signature });
+  }
+}
+
+// Have the relayer register a commitment, and return once `isRegistered` finds it on chain.
+export async function registerForFree(session, url, { id }, { commitment }, isRegistered) {
+  const relayer = await Relayer.connect(session, url);
+  const signature = await relayer.sign("Registration", { projectId: id, commitment });
+  await relayer.post(`projects/${id}/entries`, { commitment, signature });
+  await relayer.waitFor("Waiting for the relayer's transaction…", isRegistered);
+}
+
+// Give the relayer a registered model, with the signatures that let it claim with it and send the prize to this account.
+export async function leaveModel(session, url, project, { ticket, commitment }, content) {
+  const relayer = await Relayer.connect(session, url);
+  const claim = { commitment, minGain: project.minGain, payer: relayer.address };
+  const signature = await relayer.sign("Claim", claim, project.market.holdout.address);
+  session.dialog.say("Uploading the model. Keep this page open.");
+  const fields = { parameters_cid: ticket.parameters_cid, salt: ticket.salt, min_gain: Number(project.minGain), signature };
+  await relayer.post(`projects/${project.id}/claims`, fields, content);
+  await relayer.authorizeWithdrawal(project, session.wallet.account);
+}
+
+export async function withdrawForFree(session, options) {
+  const { wallet, dialog } = session;
+  const project = await wallet.fetchProject(options.project);
+  const fetchCredit = () => project.market.read("creditOf", wallet.account, project.token);
+  const credit = await fetchCredit();
+  if (!credit) throw new Error("There is nothing left to withdraw.");
+  const amount = project.currency.format(credit);
+  const details = { text: `A relayer sends ${amount}, and pays the network fee.`, value: wallet.account, button: "Withdraw" };
+  const to = await dialog.askForText("Send to", details, parseRecipient);
+  const relayer = await Relayer.connect(session, options.relayer);
+  await relayer.authorizeWithdrawal(project, to);
+  await relayer.waitFor("Waiting for the relayer's transaction…", async () => {
+    if ((await fetchCredit()) < credit) return true;
+    const status = await relayer.request(`projects/${project.id}/accounts/${wallet.account.toLowerCase()}`);
+    if (status.withdrawal === "failed") throw new Error(`The relayer could not send it: ${status.withdrawal_detail}`);
+  });
+  return { text: `${amount} was sent to ${to}.` };
+}
+
+function parseRecipient(text) {
+  if (!isAddress(text) || text === zeroAddress) throw new Error("This is not an address, or it has a typing error.");
+  return getAddress(text);
+}
+
+export async function setName(session, options) {
+  const text = "Leaderboards show this name beside your address. Leave it empty to remove your name.";
+  const name = await session.dialog.askForText("Name", { text, value: options.name, button: "Save the name" }, async (name) => {
+    const relayer = await Relayer.connect(session, options.relayer);
+    const message = { name, time: Math.floor(Date.now() / 1_000) };
+    await relayer.post("names", { ...message, signature: await relayer.sign("DisplayName", message) });
+    return name;
+  });
+  return { text: `${name ? `Your name is now ${name}` : "Your name is removed"}. The portal shows that within a minute.` };
+}

@@ -1,4 +1,4 @@
-"""The five Grafana dashboards: operator overview, Kafka records, evaluation, aggregation and market.
+"""The Grafana dashboards: operator overview, Kafka records, evaluation, aggregation, gateway, relayer and market.
 
 `any_service("lag_records")` selects that metric from every service that has it.
 """
@@ -11,6 +11,11 @@ def any_service(metric: str, labels: str = "") -> str:
     return f'{{__name__=~"zarathustra_.+_{metric}"{labels and ", "}{labels}}}'
 
 
+def or_zero(query: str, service: str) -> str:
+    """Build a query that returns 0 while `service` is up and `query` has no series."""
+    return f"{query} or on () 0 * max(zarathustra_{service}_ready)"
+
+
 def hourly(title: str, counter: str, by: str, description: str, *, zero_for: str = "") -> Panel:
     """Build a panel of a counter's growth in the last hour, including a new series' first event, which `increase`
     misses.
@@ -20,7 +25,7 @@ def hourly(title: str, counter: str, by: str, description: str, *, zero_for: str
     """
     query = f"sum by ({by}) (({counter} unless {counter} offset 1h) or increase({counter}[1h]))"
     if zero_for:
-        query += f" or on () 0 * max(zarathustra_{zero_for}_ready)"
+        query = or_zero(query, zero_for)
     legend = " ".join(f"{{{{{label}}}}}" for label in by.split(", "))
     return Panel(f"{title} in the last hour", description, {legend: query})
 
@@ -264,6 +269,133 @@ AGGREGATION = Dashboard(
     },
 )
 
+GATEWAY = Dashboard(
+    "gateway",
+    "Gateway",
+    {
+        "Peers": [
+            Panel(
+                "Connected stake",
+                "Share of the stake that is not behind a failing gateway. A verdict needs more than 66 %.",
+                {
+                    "{{instance}} connected": "zarathustra_gateway_connected_stake_ratio",
+                    "{{instance}} without a gateway": "zarathustra_gateway_unlisted_stake_ratio",
+                },
+                "percentunit",
+            ),
+            Panel(
+                "Peers up",
+                "1: the peer's gateway responds, 0: it does not.",
+                {"{{url}}": or_zero("min by (url) (zarathustra_gateway_peer_up)", "gateway")},
+            ),
+            hourly(
+                "Failed requests to peers",
+                "zarathustra_gateway_peer_failures_total",
+                "instance, reason",
+                "By reason. `wrong_gateway`: the URL belongs to another network or operator.",
+                zero_for="gateway",
+            ),
+        ],
+        "Records": [
+            hourly(
+                "Proposals and votes",
+                "zarathustra_gateway_records_total",
+                "source, result",
+                "From the operator's own broker and from peers. Duplicates are normal, since peers relay for others.",
+                zero_for="gateway",
+            ),
+            Panel(
+                "Delay of peers' records",
+                "The 95th percentile, from signing to our broker. It includes the difference between the clocks.",
+                {
+                    "{{instance}}": or_zero(
+                        p95("zarathustra_gateway_record_delay_seconds_bucket", "instance") + " >= 0", "gateway"
+                    )
+                },
+                "s",
+            ),
+            Panel(
+                "Traffic",
+                "Bytes per second to and from peers and users.",
+                {
+                    f"{kind}s {{{{direction}}}}": or_zero(
+                        f"sum by (direction) (rate(zarathustra_gateway_{kind}_bytes_total[$__rate_interval]))",
+                        "gateway",
+                    )
+                    for kind in ("record", "file")
+                },
+                "Bps",
+            ),
+        ],
+        "Files": [
+            Panel(
+                "Storage budgets",
+                "The used share of each budget. When that for competitions is full, the gateway refuses new ones.",
+                {"{{instance}} {{tier}}": "zarathustra_gateway_kept_bytes / zarathustra_gateway_budget_bytes"},
+                "percentunit",
+            ),
+            hourly(
+                "Files pulled from peers",
+                "zarathustra_gateway_file_pulls_total",
+                "instance, result",
+                "By result. `absent`: over two thirds of the stake said that they do not have the file.",
+                zero_for="gateway",
+            ),
+            Panel(
+                "Missing files",
+                "Files that the chain names and the store lacks. A leaderboard's labels are missing until the release.",
+                {"{{instance}}": "zarathustra_gateway_missing_files"},
+            ),
+        ],
+    },
+)
+
+RELAYER = Dashboard(
+    "relayer",
+    "Relayer",
+    {
+        "Money": [
+            Panel(
+                "Gas budget",
+                "ETH spent in the last 24 hours. Free registrations stop at half of the budget.",
+                {"spent": "zarathustra_relayer_gas_spent_ether", "budget": "zarathustra_relayer_gas_budget_ether"},
+            ),
+            Panel("Balance", "ETH in the relayer's account.", {"{{instance}}": "zarathustra_relayer_balance_ether"}),
+            Panel(
+                "Bonds at risk",
+                "The share of MAX_BONDS that is lent, by token.",
+                {"{{token}}": or_zero("zarathustra_relayer_bonds_at_risk_ratio", "relayer")},
+                "percentunit",
+            ),
+        ],
+        "Entrants": [
+            Panel(
+                "Waiting work",
+                "Registrations that are not on chain yet, models that are not scored yet, and late reveals.",
+                {
+                    "registrations": "zarathustra_relayer_queued_registrations",
+                    "models": "zarathustra_relayer_unscored_models",
+                    "late reveals": "zarathustra_relayer_overdue_reveals",
+                },
+            ),
+            hourly(
+                "Sent transactions",
+                "zarathustra_relayer_transactions_total",
+                "function",
+                "By function.",
+                zero_for="relayer",
+            ),
+            hourly(
+                "Refused requests",
+                "zarathustra_relayer_refused_requests_total",
+                "reason",
+                "By reason.",
+                zero_for="relayer",
+            ),
+        ],
+    },
+)
+
 MARKET = Dashboard(
     "market",
     "Market",
@@ -288,7 +420,7 @@ MARKET = Dashboard(
     },
 )
 
-DASHBOARDS = (OPERATOR, PIPELINE, EVALUATION, AGGREGATION, MARKET)
+DASHBOARDS = (OPERATOR, PIPELINE, EVALUATION, AGGREGATION, GATEWAY, RELAYER, MARKET)
 
 
 def list_queries() -> dict[str, str]:

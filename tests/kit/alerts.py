@@ -25,6 +25,11 @@ VOTES = "zarathustra_validator_votes_total"
 PROOFS = 'zarathustra_validator_evaluation_proofs_total{instance="a", operator="01", result='
 KEEPER = 'zarathustra_performer_keeper_failures_total{instance="a", reason='
 TIP = 'zarathustra_indexer_tip_block{instance="'
+JOB = 'job="zarathustra"'
+COMPETITIONS, ARCHIVE = (f'{{instance="a", tier="{tier}"}}' for tier in ("competition", "archive"))
+SPENT, BUDGET, BALANCE = (
+    f'zarathustra_relayer_{name}_ether{{instance="a"}}' for name in ("gas_spent", "gas_budget", "balance")
+)
 
 
 @dataclass(frozen=True)
@@ -111,6 +116,22 @@ HISTORIES: Mapping[str, History] = {
     ),
     "ChampionsUnpinned": count("zarathustra_performer_unpinned_tasks_total", 'job="zarathustra"'),
     "PortalDiffers": count("zarathustra_portal_differences", 'job="zarathustra"', many="2x90", few="0x90"),
+    "QuorumUnreachable": count("zarathustra_gateway_connected_stake_ratio", JOB, many="0.34x90", few="0.6667x90"),
+    "PeerDown": count("zarathustra_gateway_peer_up", 'url="https://peer.example.org"', many="0x90", few="1x50 0x40"),
+    "GatewayUnpublished": count("zarathustra_gateway_published", JOB, many="0x90", few="0x40 1x50"),
+    "CompetitionBudgetUsed": History(
+        {
+            f"zarathustra_gateway_kept_bytes{COMPETITIONS}": "95x90",
+            f"zarathustra_gateway_budget_bytes{COMPETITIONS}": "100x90",
+        },
+        {f"zarathustra_gateway_kept_bytes{ARCHIVE}": "100x90", f"zarathustra_gateway_budget_bytes{ARCHIVE}": "100x90"},
+    ),
+    "GatewayStoreFull": count("zarathustra_gateway_full_store_skips_total", JOB),
+    "VotingKeyInUse": count("zarathustra_validator_key_in_use", JOB, many="0x85 1x5", few="0x90"),
+    "RelayerBudgetUsed": History({SPENT: "0.05x90", BUDGET: "0.1x90"}, {SPENT: "0.04x90", BUDGET: "0.1x90"}),
+    "RelayerBalanceLow": History({BALANCE: "0.05x90", BUDGET: "0.1x90"}, {BALANCE: "2x90", BUDGET: "0.1x90"}),
+    "RelayerRevealLate": count("zarathustra_relayer_overdue_reveals", JOB, many="0x80 1x10", few="0x87 1x3"),
+    "RelayerLostBond": count("zarathustra_relayer_bonds_lost_total", JOB, many="0x80 1x10"),
 }
 
 

@@ -80,5 +80,5 @@ def test_every_alert_has_test_scenarios() -> None:
 
 def test_every_panel_has_a_unit_and_a_description() -> None:
     panels = [panel for board in DASHBOARDS for row in board.rows.values() for panel in row]
-    assert len(DASHBOARDS) == 5
+    assert len(DASHBOARDS) == 7
     assert [panel.title for panel in panels if not (panel.unit and panel.description.endswith("."))] == []

@@ -323,3 +323,79 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} shows {{ $value }} values that differ from the contracts"
           runbook: docs/guides/runbooks.md#portaldiffers
+
+  - name: zarathustra-gateway
+    rules:
+      - alert: QuorumUnreachable
+        expr: zarathustra_gateway_connected_stake_ratio <= 0.66
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reaches only {{ $value | humanizePercentage }} of the stake"
+          runbook: docs/guides/runbooks.md#quorumunreachable
+      - alert: PeerDown
+        expr: zarathustra_gateway_peer_up == 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "the gateway {{ $labels.url }} has not responded for an hour"
+          runbook: docs/guides/runbooks.md#peerdown
+      - alert: GatewayUnpublished
+        expr: zarathustra_gateway_published == 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "no operator of {{ $labels.instance }} has published its URL"
+          runbook: docs/guides/runbooks.md#gatewayunpublished
+      - alert: CompetitionBudgetUsed
+        expr: zarathustra_gateway_kept_bytes{tier="competition"} > 0.9 * zarathustra_gateway_budget_bytes
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "competitions take {{ $value | humanize1024 }}B at {{ $labels.instance }}, nearly their whole budget"
+          runbook: docs/guides/runbooks.md#competitionbudgetused
+      - alert: GatewayStoreFull
+        expr: increase(zarathustra_gateway_full_store_skips_total[1h]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} skips files, because its store is smaller than its budgets"
+          runbook: docs/guides/runbooks.md#gatewaystorefull
+      - alert: VotingKeyInUse
+        expr: zarathustra_validator_key_in_use > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} stopped voting, because another process votes with its key"
+          runbook: docs/guides/runbooks.md#votingkeyinuse
+
+  - name: zarathustra-relayer
+    rules:
+      - alert: RelayerBudgetUsed
+        expr: zarathustra_relayer_gas_spent_ether >= 0.45 * zarathustra_relayer_gas_budget_ether
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} spent {{ $value }} ETH in a day, and is about to refuse free entries"
+          runbook: docs/guides/runbooks.md#relayerbudgetused
+      - alert: RelayerBalanceLow
+        expr: zarathustra_relayer_balance_ether < zarathustra_relayer_gas_budget_ether
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value }} ETH, less than one day of gas"
+          runbook: docs/guides/runbooks.md#relayerbalancelow
+      - alert: RelayerRevealLate
+        expr: zarathustra_relayer_overdue_reveals > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has not revealed a claimed model whose turn has come"
+          runbook: docs/guides/runbooks.md#relayerreveallate
+      - alert: RelayerLostBond
+        expr: increase(zarathustra_relayer_bonds_lost_total[1h]) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} lost a bond"
+          runbook: docs/guides/runbooks.md#relayerlostbond

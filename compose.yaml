@@ -14,12 +14,20 @@ services:
   image: {<<: *quiet, extends: {<<: *shared, service: image}, profiles: !reset []}
   chain: {<<: *quiet, extends: {<<: *shared, service: chain}, profiles: !reset []}
   kafka: {<<: *quiet, extends: {<<: *shared, service: kafka}, profiles: !reset []}
+  kafka-2: {<<: *quiet, extends: {<<: *shared, service: kafka-2}, profiles: !reset []}
+  kafka-3: {<<: *quiet, extends: {<<: *shared, service: kafka-3}, profiles: !reset []}
   ipfs: {<<: *quiet, extends: {<<: *shared, service: ipfs}, profiles: !reset []}
+  store-2: {<<: *ours, extends: {<<: *shared, service: store-2}, profiles: !reset []}
+  store-3: {<<: *ours, extends: {<<: *shared, service: store-3}, profiles: !reset []}
   founding: {pull_policy: never, extends: {<<: *shared, service: founding}, profiles: !reset []}
   indexer: {<<: *ours, extends: {<<: *shared, service: indexer}, profiles: !reset []}
   notifier: {<<: *ours, extends: {<<: *shared, service: notifier}, profiles: !reset []}
   portal: {<<: *ours, extends: {<<: *shared, service: portal}, profiles: !reset []}
-  dropbox: {<<: *ours, extends: {<<: *shared, service: dropbox}, profiles: !reset []}
+  demo-relayer: {<<: *ours, extends: {<<: *shared, service: demo-relayer}, profiles: !reset []}
+  relayer-evaluator: {<<: *ours, extends: {<<: *shared, service: relayer-evaluator}, profiles: !reset []}
+  gateway-1: {<<: *ours, extends: {<<: *shared, service: gateway-1}, profiles: !reset []}
+  gateway-2: {<<: *ours, extends: {<<: *shared, service: gateway-2}, profiles: !reset []}
+  gateway-3: {<<: *ours, extends: {<<: *shared, service: gateway-3}, profiles: !reset []}
   demo-evaluator: {<<: *ours, extends: {<<: *shared, service: demo-evaluator}, profiles: !reset []}
   performer-1: {<<: *ours, extends: {<<: *shared, service: performer-1}, profiles: !reset []}
   performer-2: {<<: *ours, extends: {<<: *shared, service: performer-2}, profiles: !reset []}
@@ -28,6 +36,8 @@ services:
   validator-2: {<<: *ours, extends: {<<: *shared, service: validator-2}, profiles: !reset []}
   validator-3: {<<: *ours, extends: {<<: *shared, service: validator-3}, profiles: !reset []}
   aggregator-1: {<<: *ours, extends: {<<: *shared, service: aggregator-1}, profiles: !reset []}
+  aggregator-2: {<<: *ours, extends: {<<: *shared, service: aggregator-2}, profiles: !reset []}
+  aggregator-3: {<<: *ours, extends: {<<: *shared, service: aggregator-3}, profiles: !reset []}
 
   contributor: # publishes the example project, wins its first reward, and prints the next steps
     extends: {<<: *shared, service: founding}
@@ -47,10 +57,16 @@ services:
 networks:
   default:
   scoring: {internal: true}
+  relaying:
+  relayer-scoring: {internal: true}
 
 volumes:
   network:
   chain:
   kafka:
+  kafka-2:
+  kafka-3:
   ipfs:
+  store-2:
+  store-3:
   prometheus:

@@ -1,11 +1,13 @@
 # An operator's compose project. Its profiles can be combined:
 #   operator    your operator on an existing network; first fill in .env (docs/guides/operator.md)
+#   site        its own Kafka broker, content store and gateway; leave it out on a shared Kafka cluster
+#   relayer     a relayer, which lets people enter competitions for free (docs/guides/relayer.md)
 #   monitoring  Prometheus and Grafana
 #   torch       builds the 4 GB image for the engines `cpu` and `cuda`; select it with EVALUATOR_IMAGE
 #   demo        a whole test network. Prefer compose.yaml at the repository's root, which runs these services as a
 #               separate project: here, `down --volumes` can also delete your slashing-protection database.
 #
-#   docker compose --profile operator --profile monitoring up --build --detach
+#   docker compose --profile operator --profile site --profile monitoring up --build --detach
 name: zarathustra
 
 x-logs: &logs {driver: json-file, options: {max-size: 20m, max-file: "5"}} # Docker's default fills the disk
@@ -54,6 +56,35 @@ x-evaluator: &evaluator
     LOG_LEVEL: ${LOG_LEVEL:-}
   networks: [scoring]
 
+x-kafka: &kafka
+  image: apache/kafka:4.3.1
+  restart: unless-stopped
+  logging: *logs
+
+x-kafka-settings: &kafka-settings # one broker without logins; each also needs KAFKA_ADVERTISED_LISTENERS
+  KAFKA_NODE_ID: "1"
+  KAFKA_PROCESS_ROLES: broker,controller
+  KAFKA_CONTROLLER_QUORUM_VOTERS: 1@localhost:9093
+  KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
+  KAFKA_LISTENERS: PLAINTEXT://:9092,CONTROLLER://:9093
+  KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT
+  KAFKA_LOG_DIRS: /var/lib/kafka/data
+  KAFKA_HEAP_OPTS: -Xms128m -Xmx512m
+  KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: "1"
+  KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR: "1" # leases need it: without one, nobody votes or posts
+  KAFKA_TRANSACTION_STATE_LOG_MIN_ISR: "1"
+  KAFKA_AUTO_CREATE_TOPICS_ENABLE: "false"
+
+x-store: &store
+  <<: *own
+  depends_on: *built
+  command: [services.store]
+  networks: [default]
+  environment:
+    HTTP_LISTEN: "0.0.0.0:9100"
+    DATA_DIR: /var/lib/zarathustra/store
+    QUOTA_BYTES: ${QUOTA_BYTES:-}
+
 x-demo: &demo # services of the demo start once its contracts are deployed
   <<: *own
   profiles: [demo]
@@ -63,13 +94,43 @@ x-demo: &demo # services of the demo start once its contracts are deployed
 x-demo-settings: &demo-settings
   HTTP_LISTEN: "0.0.0.0:9100"
   NODE_API_LISTEN: "0.0.0.0:9110"
-  KAFKA_BOOTSTRAP_SERVERS: kafka:9092
   ETH_RPC_URLS: http://chain:8545
   DEPLOYMENT_FILE: /run/zarathustra/deployment.json
-  IPFS_API_URL: http://ipfs:5001
   EVALUATOR_URL: tcp:demo-evaluator:9100
   OPERATOR_KEY_FILE: /run/operator/development-signing.json
   OPERATOR_KEY_PASSWORD_FILE: /run/operator/development-password
+
+# Each operator of the demo has its own site: a Kafka broker, a store and a gateway. The first site's store is Kubo.
+x-site-1: &site-1
+  <<: *demo-settings
+  KAFKA_BOOTSTRAP_SERVERS: kafka:9092
+  IPFS_API_URL: http://ipfs:5001
+  GATEWAY_URL: http://gateway-1:9100
+x-site-2: &site-2
+  <<: *demo-settings
+  KAFKA_BOOTSTRAP_SERVERS: kafka-2:9092
+  IPFS_API_URL: http://store-2:9100
+  GATEWAY_URL: http://gateway-2:9100
+x-site-3: &site-3
+  <<: *demo-settings
+  KAFKA_BOOTSTRAP_SERVERS: kafka-3:9092
+  IPFS_API_URL: http://store-3:9100
+  GATEWAY_URL: http://gateway-3:9100
+
+x-demo-gateway: &demo-gateway
+  PUBLIC_LISTEN: "0.0.0.0:9108"
+  PEER_NETWORKS: &private 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16 # Docker's networks
+x-demo-performer: &demo-performer
+  FORMATS: evaluator/2,evaluator/3,evaluator/4,float32,architecture/2
+  KEEPER_KEY_FILE: /run/operator/development-keeper.json
+  KEEPER_KEY_PASSWORD_FILE: /run/operator/development-password
+  KEEPER_SWEEP_BLOCKS: "5"
+  SWEEP_SECONDS: "1" # the block time: only the first site has an indexer
+x-demo-validator: &demo-validator
+  BLS_KEY_FILE: /run/operator/development-voting.json
+  BLS_KEY_PASSWORD_FILE: /run/operator/development-password
+  VOTE_LOG_FILE: /run/operator/votes.sqlite
+x-demo-aggregator: &demo-aggregator {DATA_DIR: /run/operator/aggregator, TAKEOVER_BLOCKS: "3", COLLECT_BLOCKS: "0"}
 
 # Each operator of the demo has a folder for its keys, votes and data.
 x-operator-1: &operator-1
@@ -87,7 +148,9 @@ x-operator: &operator
   profiles: [operator]
   user: "${KEYS_UID:-10001}:10001" # the owner of the files in KEYS
   env_file: [{path: "${ENV_FILE:-.env}", required: false}] # the other profiles need none
-  depends_on: [evaluator]
+  depends_on:
+    evaluator: {condition: service_started}
+    topics: {condition: service_completed_successfully, required: false} # with the profile `site`
   volumes: ["${KEYS:-./keys}:/run/zarathustra:ro,z"] # z: lets containers read it under SELinux
 
 x-operator-settings: &operator-settings
@@ -103,7 +166,7 @@ services:
 
   image:
     <<: *job
-    profiles: [demo, operator]
+    profiles: [demo, operator, site, relayer]
     build: {context: ../.., dockerfile: deploy/docker/Dockerfile, target: runtime}
     command: [zarathustra.cli, --version]
 
@@ -114,7 +177,7 @@ services:
     build: {context: ../.., dockerfile: deploy/docker/Dockerfile, target: evaluator}
     command: [zarathustra.cli, --version]
 
-  # ---- demo: chain, Kafka and IPFS
+  # ---- demo: chain, brokers and stores
 
   chain:
     profiles: [demo]
@@ -131,30 +194,29 @@ services:
       - --state-interval=10
       - --prune-history=256 # by default, it writes gigabytes of old states to disk
       - --quiet
+    networks: [default, relaying]
     ports: ["127.0.0.1:8545:8545"]
     volumes: ["chain:/tmp"] # a volume takes the mode of its folder, and the image's user can write to this one
 
   kafka:
+    <<: *kafka
     profiles: [demo]
-    image: apache/kafka:4.3.1
-    restart: unless-stopped
-    logging: *logs
     environment:
-      KAFKA_NODE_ID: "1"
-      KAFKA_PROCESS_ROLES: broker,controller
-      KAFKA_CONTROLLER_QUORUM_VOTERS: 1@localhost:9093
-      KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
+      <<: *kafka-settings
       KAFKA_LISTENERS: PLAINTEXT://:9092,CONTROLLER://:9093,HOST://:9094
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka:9092,HOST://127.0.0.1:9094
-      KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT
-      KAFKA_LOG_DIRS: /var/lib/kafka/data
-      KAFKA_HEAP_OPTS: -Xms128m -Xmx512m
-      KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: "1"
-      KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR: "1" # leases need it: without one, nobody votes or posts
-      KAFKA_TRANSACTION_STATE_LOG_MIN_ISR: "1"
-      KAFKA_AUTO_CREATE_TOPICS_ENABLE: "false"
     ports: ["127.0.0.1:9094:9094"]
     volumes: ["kafka:/var/lib/kafka/data"]
+  kafka-2:
+    <<: *kafka
+    profiles: [demo]
+    environment: {<<: *kafka-settings, KAFKA_ADVERTISED_LISTENERS: "PLAINTEXT://kafka-2:9092"}
+    volumes: ["kafka-2:/var/lib/kafka/data"]
+  kafka-3:
+    <<: *kafka
+    profiles: [demo]
+    environment: {<<: *kafka-settings, KAFKA_ADVERTISED_LISTENERS: "PLAINTEXT://kafka-3:9092"}
+    volumes: ["kafka-3:/var/lib/kafka/data"]
 
   ipfs:
     profiles: [demo]
@@ -164,6 +226,8 @@ services:
     command: [daemon, --migrate=true, --offline] # it joins no network
     ports: ["127.0.0.1:5001:5001"]
     volumes: ["ipfs:/data/ipfs"]
+  store-2: {<<: *store, profiles: [demo], volumes: ["store-2:/var/lib/zarathustra"]}
+  store-3: {<<: *store, profiles: [demo], volumes: ["store-3:/var/lib/zarathustra"]}
 
   founding: # contracts, operators, topics; does nothing if they exist
     <<: *job
@@ -172,11 +236,19 @@ services:
       <<: *built
       chain: {condition: service_started}
       kafka: {condition: service_started}
+      kafka-2: {condition: service_started}
+      kafka-3: {condition: service_started}
       ipfs: {condition: service_started}
     command:
       - devnet.testnet
       - --rpc-url=http://chain:8545
       - --bootstrap-servers=kafka:9092
+      - --bootstrap-servers=kafka-2:9092
+      - --bootstrap-servers=kafka-3:9092
+      - --gateway-url=http://gateway-1:9108
+      - --gateway-url=http://gateway-2:9108
+      - --gateway-url=http://gateway-3:9108
+      - --relayer-url=http://127.0.0.1:9111
       - --ipfs-url=http://127.0.0.1:5001
       - --upload-url=http://127.0.0.1:9108
       - --directory=/var/lib/zarathustra
@@ -187,63 +259,84 @@ services:
   indexer:
     <<: *demo
     command: [services.indexer]
-    environment: {<<: *demo-settings, CONFIRMATIONS: "0"}
+    environment: {<<: *site-1, CONFIRMATIONS: "0"}
 
   notifier: # it has no receivers; the dashboard "Market" shows its metrics
     <<: *demo
     command: [services.notifier]
-    environment: *demo-settings
+    environment: *site-1
 
   portal:
     <<: *demo
     command: [services.portal]
     environment:
-      <<: *demo-settings
+      <<: *site-1
       DATABASE_URL: sqlite:////tmp/portal.sqlite # it reads the bus again after a start
       PUBLIC_UPLOAD_URL: http://127.0.0.1:9108
+      PUBLIC_RELAYER_URLS: http://127.0.0.1:9111
+      RELAYER_URLS: http://demo-relayer:9100
+    networks: [default, relaying]
     ports: ["127.0.0.1:9107:9100"]
 
-  dropbox: # the upload service, for competitions and for contributors who have no IPFS node
+  demo-relayer:
     <<: *demo
-    command: [services.dropbox]
-    environment: *demo-settings
-    ports: ["127.0.0.1:9108:9100"]
+    command: [services.relayer]
+    networks: [relaying, relayer-scoring]
+    environment:
+      HTTP_LISTEN: "0.0.0.0:9100"
+      ETH_RPC_URLS: http://chain:8545
+      DEPLOYMENT_FILE: /run/zarathustra/deployment.json
+      RELAYER_KEY_FILE: /run/relayer/development-key.json
+      RELAYER_KEY_PASSWORD_FILE: /run/relayer/development-password
+      DATA_DIR: /run/relayer/data
+      EVALUATOR_ADDRESS: tcp:relayer-evaluator:9100
+      PEER_NETWORKS: *private
+      MAX_BONDS: ETH=100
+      DAILY_GAS_BUDGET: 10 ETH
+    ports: ["127.0.0.1:9111:9100"]
+    volumes:
+      - network:/run/zarathustra:ro
+      - {type: volume, source: network, target: /run/relayer, volume: {subpath: relayer}}
+
+  # ---- demo: the operators' services
 
   demo-evaluator:
     <<: *evaluator
     profiles: [demo]
 
+  gateway-1: &gateway # its operator's address is known only once the network is founded
+    <<: *demo
+    entrypoint: [sh, -c, 'OPERATORS=$$(cat /run/zarathustra/site-$$1) exec python -m "$$0"']
+    command: [services.gateway, "1"]
+    networks: [default, relaying]
+    environment: {<<: [*site-1, *demo-gateway]}
+    ports: ["127.0.0.1:9108:9108"]
+  gateway-2: {<<: *gateway, command: [services.gateway, "2"], environment: {<<: [*site-2, *demo-gateway]}, ports: []}
+  gateway-3: {<<: *gateway, command: [services.gateway, "3"], environment: {<<: [*site-3, *demo-gateway]}, ports: []}
+
   performer-1: &performer
     <<: *demo
     command: [services.performer]
-    environment:
-      <<: *demo-settings
-      FORMATS: evaluator/2,evaluator/3,evaluator/4,float32,architecture/2
-      KEEPER_KEY_FILE: /run/operator/development-keeper.json
-      KEEPER_KEY_PASSWORD_FILE: /run/operator/development-password
-      KEEPER_SWEEP_BLOCKS: "5"
-      SWEEP_SECONDS: "5"
+    environment: {<<: [*site-1, *demo-performer]}
     volumes: *operator-1
-  performer-2: {<<: *performer, volumes: *operator-2}
-  performer-3: {<<: *performer, volumes: *operator-3}
+  performer-2: {<<: *performer, environment: {<<: [*site-2, *demo-performer]}, volumes: *operator-2}
+  performer-3: {<<: *performer, environment: {<<: [*site-3, *demo-performer]}, volumes: *operator-3}
 
   validator-1: &validator
     <<: *demo
     command: [services.validator]
-    environment:
-      <<: *demo-settings
-      BLS_KEY_FILE: /run/operator/development-voting.json
-      BLS_KEY_PASSWORD_FILE: /run/operator/development-password
-      VOTE_LOG_FILE: /run/operator/votes.sqlite
+    environment: {<<: [*site-1, *demo-validator]}
     volumes: *operator-1
-  validator-2: {<<: *validator, volumes: *operator-2}
-  validator-3: {<<: *validator, volumes: *operator-3}
+  validator-2: {<<: *validator, environment: {<<: [*site-2, *demo-validator]}, volumes: *operator-2}
+  validator-3: {<<: *validator, environment: {<<: [*site-3, *demo-validator]}, volumes: *operator-3}
 
-  aggregator-1: # one is enough, and need not wait for another's turn
+  aggregator-1: &aggregator
     <<: *demo
     command: [services.aggregator]
-    environment: {<<: *demo-settings, DATA_DIR: /run/operator/aggregator, TAKEOVER_BLOCKS: "0", COLLECT_BLOCKS: "0"}
+    environment: {<<: [*site-1, *demo-aggregator]}
     volumes: *operator-1
+  aggregator-2: {<<: *aggregator, environment: {<<: [*site-2, *demo-aggregator]}, volumes: *operator-2}
+  aggregator-3: {<<: *aggregator, environment: {<<: [*site-3, *demo-aggregator]}, volumes: *operator-3}
 
   # ---- operator
 
@@ -272,6 +365,68 @@ services:
     environment: {<<: *operator-settings, DATA_DIR: /var/lib/zarathustra/table}
     volumes: ["${KEYS:-./keys}:/run/zarathustra:ro,z", "table:/var/lib/zarathustra"]
 
+  # ---- site
+
+  broker:
+    <<: *kafka
+    profiles: [site]
+    environment: {<<: *kafka-settings, KAFKA_ADVERTISED_LISTENERS: "PLAINTEXT://broker:9092"}
+    volumes: ["broker:/var/lib/kafka/data"]
+
+  topics:
+    <<: *job
+    profiles: [site]
+    depends_on: {<<: *built, broker: {condition: service_started}}
+    entrypoint: [timeout, "600", sh, -c, 'until python -m "$$@"; do sleep 5; done', sh] # while the broker starts
+    command: [zarathustra.cli, topics, --profile=single, "--operator=${OPERATORS:-}"]
+    environment: {KAFKA_BOOTSTRAP_SERVERS: "broker:9092"}
+
+  store:
+    <<: *store
+    profiles: [site]
+    volumes: ["store:/var/lib/zarathustra"]
+
+  gateway:
+    <<: *operator
+    profiles: [site]
+    depends_on: {topics: {condition: service_completed_successfully}, store: {condition: service_started}}
+    command: [services.gateway]
+    networks: [default]
+    environment:
+      HTTP_LISTEN: "0.0.0.0:9100"
+      PUBLIC_LISTEN: "0.0.0.0:9108"
+      DEPLOYMENT_FILE: /run/zarathustra/deployment.json
+      CLIENT_ADDRESS_HEADER: ${CLIENT_ADDRESS_HEADER:-X-Forwarded-For}
+    ports: ["${GATEWAY_PORT:-127.0.0.1:9108}:9108"] # for your reverse proxy, which adds TLS
+    volumes: ["${KEYS:-./keys}/gateway:/run/zarathustra:ro,z"] # it faces the internet, so it never sees a key
+
+  # ---- relayer. Its networks reach neither Kafka nor an operator's services.
+
+  relayer:
+    <<: *own
+    profiles: [relayer]
+    user: "${KEYS_UID:-10001}:10001"
+    depends_on: [relayer-evaluator]
+    command: [services.relayer]
+    networks: [relaying, relayer-scoring]
+    env_file: [{path: "${RELAYER_FOLDER:-./relayer}/relayer.env", required: false}]
+    environment:
+      HTTP_LISTEN: "0.0.0.0:9100"
+      DEPLOYMENT_FILE: /run/zarathustra/deployment.json
+      RELAYER_KEY_FILE: /run/zarathustra/key.json
+      RELAYER_KEY_PASSWORD_FILE: /run/zarathustra/password
+      DATA_DIR: /var/lib/zarathustra/data
+      EVALUATOR_ADDRESS: tcp:relayer-evaluator:9100
+      CLIENT_ADDRESS_HEADER: ${CLIENT_ADDRESS_HEADER:-X-Forwarded-For}
+    ports: ["${RELAYER_PORT:-127.0.0.1:9111}:9100"]
+    volumes: ["${RELAYER_FOLDER:-./relayer}:/run/zarathustra:ro,z", "relayer:/var/lib/zarathustra"]
+
+  relayer-evaluator:
+    <<: *evaluator
+    profiles: [relayer, demo]
+    image: ${RUNTIME_IMAGE:-zarathustra:0.4.0.dev0}
+    networks: [relayer-scoring]
+
   # ---- monitoring
 
   prometheus:
@@ -279,7 +434,7 @@ services:
     image: prom/prometheus:v3.9.1
     restart: unless-stopped
     logging: *logs
-    networks: [default, scoring]
+    networks: [default, scoring, relayer-scoring]
     ports: ["127.0.0.1:9090:9090"]
     volumes:
       - ./prometheus.yaml:/etc/prometheus/prometheus.yml:ro,z
@@ -300,12 +455,21 @@ services:
 networks:
   default:
   scoring: {internal: true} # the evaluators' only network, with no route to the outside
+  relaying:
+  relayer-scoring: {internal: true}
 
 volumes:
   network: # of the demo: deployment, keys, votes
   chain:
   kafka:
+  kafka-2:
+  kafka-3:
   ipfs:
+  store-2:
+  store-3:
+  broker:
+  store: # the files of competitions that your operator has promised to keep
+  relayer: # entrants' unrevealed models: never delete it during a competition
   votes: # your validator's slashing-protection database: never delete it
   table:
   prometheus:

@@ -1,4 +1,4 @@
-# The services of both profiles: a name that does not resolve has no target.
+# The services of all profiles: a name that does not resolve has no target.
 global: {scrape_interval: 15s, evaluation_interval: 15s}
 rule_files: [alerts.yaml]
 alerting: # sent to your own container named `alertmanager`
@@ -12,7 +12,12 @@ scrape_configs:
           - indexer
           - notifier
           - portal
-          - dropbox
+          - demo-relayer
+          - gateway-1
+          - gateway-2
+          - gateway-3
+          - store-2
+          - store-3
           - demo-evaluator
           - performer-1
           - performer-2
@@ -21,8 +26,14 @@ scrape_configs:
           - validator-2
           - validator-3
           - aggregator-1
+          - aggregator-2
+          - aggregator-3
           - evaluator
           - performer
           - validator
           - aggregator
+          - store
+          - gateway
+          - relayer
+          - relayer-evaluator
     relabel_configs: [{source_labels: [__meta_dns_name], target_label: instance}]

@@ -6,11 +6,17 @@ from typing import get_type_hints
 
 from tools.pages.settings import KINDS, SERVICES
 
+# The settings of `dropbox`, the gateway's former name. With OPERATORS, its public port would become the private one.
+UPLOAD_SERVICE = (
+    *("ETH_RPC_URLS", "DEPLOYMENT_FILE", "IPFS_API_URL", "OWNERS", "HTTP_LISTEN", "REQUESTS_PER_MINUTE"),
+    *("ADDRESS_BYTES", "PROJECT_BYTES", "CLIENT_ADDRESS_HEADER", "LOG_LEVEL"),
+)
+
 
 def build_chart_settings() -> str:
     """Build the chart's `settings.json`, which its templates use to validate values and to mount files and secrets."""
     document = {service: _describe(settings_class) for service, settings_class in SERVICES.items()}
-    document["dropbox"] = document["gateway"]  # its former name, which released values files use
+    document["dropbox"] = {name: document["gateway"][name] for name in UPLOAD_SERVICE}
     return json.dumps(document, indent=1) + "\n"
 
 

@@ -8,7 +8,7 @@ import yaml
 from tools.pages.settings import SERVICES, describe_default
 from zarathustra.runtime.settings import MEANING
 
-OPERATOR = ("evaluator", "performer", "validator", "aggregator")
+OPERATOR = ("evaluator", "performer", "validator", "aggregator", "gateway")
 INTRODUCTION = """\
 # Written by `make generate` from the `Settings` classes. Copy it to .env, which the profile `operator` reads.
 # docs/reference/settings.md says how variables are read. compose.yaml sets paths and addresses inside containers.
@@ -16,6 +16,12 @@ INTRODUCTION = """\
 
 # the folder of your keystores and deployment.json (docs/guides/operator.md)
 KEYS=./keys
+
+# With the profile `site`, set OPERATORS to the address in signing.json, and:
+#   KAFKA_BOOTSTRAP_SERVERS=broker:9092  IPFS_API_URL=http://store:9100  GATEWAY_URL=http://gateway:9100
+
+# the local address of the gateway's public port, for your reverse proxy
+#GATEWAY_PORT=127.0.0.1:9108
 """
 
 
@@ -28,7 +34,7 @@ def build_environment(compose: str) -> str:
         for field in dataclasses.fields(SERVICES[service]):
             name = field.name.upper()
             if is_set.isdisjoint({name, f"{name}_FILE"}):
-                fields[name] = field
+                fields.setdefault(name, field)
     required = [name for name, field in fields.items() if _is_required(field)]
     optional = [name for name in fields if name not in required]
     parts = [INTRODUCTION, "# ---- required\n", *(_describe(fields[name]) for name in required)]

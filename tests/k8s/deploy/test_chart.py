@@ -32,6 +32,16 @@ TOGGLES = sorted((CHART / "ci").glob("*.yaml"))
 CASES = {"operator": (OPERATOR,), "testnet": (TESTNET,), **{file.stem: (OPERATOR, file) for file in TOGGLES}}
 KUBERNETES = ("1.27", "1.37")  # the oldest supported version, and the newest with schemas
 CUSTOM = frozenset({"ServiceMonitor", "PrometheusRule", "ScaledObject"})  # from optional CRDs
+RELEASED_VALUES = """
+operators: {main: {existingSecret: operator-main}}
+services: {dropbox: {enabled: true}}
+settings:
+  KAFKA_BOOTSTRAP_SERVERS: kafka.example.org:9092
+  ETH_RPC_URLS: {secret: chain-nodes, key: urls}
+  DEPLOYMENT_FILE: {configMap: zarathustra-deployment, key: deployment.json}
+  IPFS_API_URL: http://ipfs.example.org:5001
+  EVALUATOR_URL: "tcp:{{ .Release.Name }}-evaluator:9100"
+"""
 
 
 @pytest.fixture(scope="module")
@@ -177,7 +187,7 @@ def test_portal_and_store_receive_traffic_while_not_ready(rendered: dict[str, li
     """A store with a full disk can still be read, and the portal can still serve its data while Kafka is down."""
     services = [each for each in rendered["every-service"] if each["kind"] == "Service"]
     asked = {each["metadata"]["name"] for each in services if each["spec"].get("publishNotReadyAddresses")}
-    assert asked == {"net-portal", "net-store"}
+    assert asked == {"net-portal", "net-store", "net-gateway"}
 
 
 def test_image_tag_of_an_operator_applies_only_to_its_services(rendered: dict[str, list[Object]]) -> None:
@@ -189,7 +199,7 @@ def test_image_tag_of_an_operator_applies_only_to_its_services(rendered: dict[st
 def test_network_policy_denies_all_egress_from_the_evaluator(rendered: dict[str, list[Object]]) -> None:
     egress = find(rendered["operator"], "NetworkPolicy", "net-egress")["spec"]
     (excepted,) = egress["podSelector"]["matchExpressions"]
-    assert (excepted["operator"], excepted["values"]) == ("NotIn", ["", "evaluator"])
+    assert (excepted["operator"], excepted["values"]) == ("NotIn", ["", "evaluator", "store"])
     assert "egress" not in find(rendered["operator"], "NetworkPolicy", "net-default")["spec"]
 
 
@@ -207,7 +217,7 @@ def test_queue_scaled_evaluator_discovers_and_reaches_only_its_replicas(rendered
 
 def test_public_services_behind_an_ingress_use_the_forwarded_client_address(rendered: dict[str, list[Object]]) -> None:
     pods = dict(list_pods(rendered["every-service"]))
-    for name in ("net-portal", "net-dropbox"):
+    for name in ("net-portal", "net-dropbox", "net-gateway"):
         assert {"name": "CLIENT_ADDRESS_HEADER", "value": "X-Forwarded-For"} in pods[name]["containers"][0]["env"]
 
 
@@ -215,7 +225,62 @@ def test_network_policy_admits_external_traffic_to_public_services(rendered: dic
     """A cloud load balancer is not a pod, so a namespace selector would not admit its traffic."""
     spec = find(rendered["closed-network"], "NetworkPolicy", "net-public")["spec"]
     assert spec["ingress"] == [{"ports": [{"port": 9100}]}]
-    assert spec["podSelector"]["matchExpressions"][0]["values"] == ["portal", "dropbox"]
+    assert spec["podSelector"]["matchExpressions"][0]["values"] == ["portal", "dropbox", "relayer"]
+
+
+def test_released_values_start_no_broker_store_or_gateway(tmp_path: Path) -> None:
+    values = tmp_path / "values.yaml"
+    values.write_text(RELEASED_VALUES)
+    pods = dict(list_pods(render(values)))
+    services = {"evaluator", "performer-main", "validator-main", "aggregator-main", "dropbox", "doctor-main", "test"}
+    assert {name.removeprefix("net-") for name in pods} == services
+    assert not [one for one in pods["net-dropbox"]["containers"][0]["env"] if one["name"].startswith("KAFKA")]
+
+
+def test_upload_service_stays_one_beside_a_gateway(rendered: dict[str, list[Object]]) -> None:
+    """With OPERATORS, the port that its Ingress exposes would be a gateway's private one."""
+    environment = dict(list_pods(rendered["every-service"]))["net-dropbox"]["containers"][0]["env"]
+    assert "OPERATORS" not in {one["name"] for one in environment}
+
+
+def test_gateway_has_no_key_and_only_its_public_port_is_open(rendered: dict[str, list[Object]]) -> None:
+    pod = dict(list_pods(rendered["operator"]))["net-gateway"]
+    assert "operator-main" not in yaml.safe_dump(pod)
+    assert {"name": "PUBLIC_LISTEN", "value": "0.0.0.0:9108"} in pod["containers"][0]["env"]
+    assert find(rendered["operator"], "NetworkPolicy", "net-gateway")["spec"]["ingress"] == [
+        {"ports": [{"port": 9108}]}
+    ]
+
+
+@pytest.mark.parametrize("case", ["relayer", "testnet"])
+def test_relayer_has_its_own_evaluator_and_cannot_reach_the_broker(
+    rendered: dict[str, list[Object]], case: str
+) -> None:
+    pods = dict(list_pods(rendered[case]))
+    address = {"name": "EVALUATOR_ADDRESS", "value": "tcp:net-relayer-evaluator:9100"}
+    assert address in pods["net-relayer"]["containers"][0]["env"]
+    assert pods["net-relayer-evaluator"]["containers"][0]["args"] == ["services.evaluator"]
+    policies = [each["spec"] for each in rendered[case] if each["kind"] == "NetworkPolicy"]
+    (rule,) = (rule for spec in policies for rule in spec.get("ingress", []) if {"port": 9092} in rule["ports"])
+    (excepted,) = rule["from"][0]["podSelector"]["matchExpressions"]
+    assert (excepted["operator"], "relayer" in excepted["values"]) == ("NotIn", True)
+
+
+@pytest.mark.parametrize(
+    ("values", "expected"),
+    [
+        ("services: {gateway: {enabled: false}}", "kafka.enabled needs services.gateway.enabled"),
+        (
+            "{settings: {OPERATORS: ''}, services: {gateway: {replicas: 2}}}",
+            "(?s)needs the setting OPERATORS.*runs once",
+        ),
+    ],
+)
+def test_site_that_would_be_cut_off_is_rejected(values: str, expected: str, tmp_path: Path) -> None:
+    wrong = tmp_path / "wrong.yaml"
+    wrong.write_text(values)
+    with pytest.raises(HelmError, match=expected):
+        render(OPERATOR, wrong)
 
 
 def test_all_invalid_values_are_listed_in_one_error(tmp_path: Path) -> None:

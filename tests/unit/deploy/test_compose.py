@@ -12,11 +12,14 @@ from tools.pages.settings import SERVICES
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.runtime.settings import list_variables
 from zarathustra.runtime.version import VERSION
+from zarathustra.sdk.operators.compose import GATEWAY_FOLDER, SITE_ADDRESSES
 
 COMPOSE = ROOT / "deploy" / "compose"
 CONTAINERS: dict[str, Any] = yaml.safe_load((COMPOSE / "compose.yaml").read_text())["services"]
 DEMO: dict[str, Any] = yaml.safe_load((ROOT / "compose.yaml").read_text().replace("!reset ", ""))
-JOBS = {"image", "torch-image", "founding"}
+JOBS = {"image", "torch-image", "founding", "topics"}
+BROKERS = ("kafka", "kafka-2", "kafka-3", "broker")
+SITE_SERVICES = ("performer", "validator", "aggregator", "gateway")
 OWN = {  # container → service
     name: container["command"][0].removeprefix("services.")
     for name, container in CONTAINERS.items()
@@ -30,6 +33,8 @@ def list_given(container: str) -> set[str]:
     if "env_file" in CONTAINERS[container]:
         lines = (COMPOSE / ".env.example").read_text().splitlines()
         given |= {line.partition("=")[0] for line in lines if "=" in line and not line.startswith("#")}
+    if container == "relayer":
+        given.add("ETH_RPC_URLS")  # in its own env file
     return given | {name.removesuffix("_FILE") for name in given}
 
 
@@ -95,19 +100,49 @@ def test_container_logs_are_limited_in_size() -> None:
 
 def test_evaluators_get_their_settings_but_no_secrets_or_outbound_access() -> None:
     settings = {field.name.upper() for field in dataclasses.fields(SERVICES["evaluator"])}
-    for name in ("evaluator", "demo-evaluator"):
+    for name, network in (
+        ("evaluator", "scoring"),
+        ("demo-evaluator", "scoring"),
+        ("relayer-evaluator", "relayer-scoring"),
+    ):
         assert CONTAINERS[name]["environment"].keys() == settings
         assert "env_file" not in CONTAINERS[name]
-        assert CONTAINERS[name]["networks"] == ["scoring"]
+        assert CONTAINERS[name]["networks"] == [network]
 
 
-def test_single_kafka_broker_uses_replication_factor_one() -> None:
+@pytest.mark.parametrize("relayer", ["relayer", "demo-relayer"])
+def test_relayer_shares_no_network_with_a_broker(relayer: str) -> None:
+    reached = {network for name in BROKERS for network in CONTAINERS[name].get("networks", ["default"])}
+    assert reached.isdisjoint(CONTAINERS[relayer]["networks"])
+
+
+def test_gateway_mounts_no_key_and_publishes_only_its_public_port() -> None:
+    gateway = CONTAINERS["gateway"]
+    assert [volume.partition("}")[2] for volume in gateway["volumes"]] == [f"/{GATEWAY_FOLDER}:/run/zarathustra:ro,z"]
+    assert [port.rpartition(":")[2] for port in gateway["ports"]] == [gateway["environment"]["PUBLIC_LISTEN"][-4:]]
+
+
+def test_operator_profile_alone_starts_no_broker_store_or_gateway() -> None:
+    """Released env files select only this profile, and name a shared Kafka cluster."""
+    started = {name for name, one in CONTAINERS.items() if "operator" in one["profiles"]}
+    assert started == {"image", "evaluator", "performer", "validator", "aggregator"}
+
+
+@pytest.mark.parametrize("setting", SITE_ADDRESSES)
+def test_demo_operators_share_no_broker_store_or_gateway(setting: str) -> None:
+    sites = [{CONTAINERS[f"{name}-{n}"]["environment"][setting] for name in SITE_SERVICES} for n in (1, 2, 3)]
+    assert [len(site) for site in sites] == [1, 1, 1]
+    assert len(set().union(*sites)) == 3
+
+
+@pytest.mark.parametrize("broker", BROKERS)
+def test_single_kafka_broker_uses_replication_factor_one(broker: str) -> None:
     names = (
         "OFFSETS_TOPIC_REPLICATION_FACTOR",
         "TRANSACTION_STATE_LOG_REPLICATION_FACTOR",
         "TRANSACTION_STATE_LOG_MIN_ISR",
     )
-    assert [CONTAINERS["kafka"]["environment"][f"KAFKA_{name}"] for name in names] == ["1", "1", "1"]
+    assert [CONTAINERS[broker]["environment"][f"KAFKA_{name}"] for name in names] == ["1", "1", "1"]
 
 
 def test_prometheus_scrapes_every_service() -> None:

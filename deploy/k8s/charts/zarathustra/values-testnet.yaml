@@ -13,6 +13,9 @@ settings:
   ETH_RPC_URLS: "http://{{ .Release.Name }}-chain:8545"
   DEPLOYMENT_FILE: {configMap: "{{ .Release.Name }}-deployment", key: deployment.json}
   IPFS_API_URL: "http://{{ .Release.Name }}-store:9100"
+  GATEWAY_URL: "http://{{ .Release.Name }}-gateway:9100"
+  OPERATORS: {configMap: "{{ .Release.Name }}-sites", key: site-1}
+  PEER_NETWORKS: 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16 # operators that join run in the same cluster
   EVALUATOR_URL: "tcp:{{ .Release.Name }}-evaluator:9100"
 
 serviceDefaults:
@@ -21,8 +24,24 @@ serviceDefaults:
 services:
   indexer: {enabled: true, settings: {CONFIRMATIONS: "0"}}
   notifier: {enabled: true}
-  portal: {enabled: true, settings: {PUBLIC_UPLOAD_URL: "http://127.0.0.1:9108"}} # the port that the notes forward
-  dropbox: {enabled: true, resources: *small}
+  portal:
+    enabled: true
+    resources: *small
+    settings: # the public ports are those that the notes forward
+      PUBLIC_UPLOAD_URL: http://127.0.0.1:9108
+      PUBLIC_RELAYER_URLS: http://127.0.0.1:9111
+      RELAYER_URLS: "http://{{ .Release.Name }}-relayer:9100"
+  gateway: {enabled: true, resources: *small}
+  relayer:
+    enabled: true
+    resources: *small
+    disk: {size: 1Gi}
+    settings:
+      RELAYER_KEY_FILE: {secret: "{{ .Release.Name }}-relayer", key: key.json}
+      RELAYER_KEY_PASSWORD: {secret: "{{ .Release.Name }}-relayer", key: password}
+      MAX_BONDS: ETH=100
+      DAILY_GAS_BUDGET: 10 ETH
+  relayer-evaluator: {resources: *small}
   store: {enabled: true, disk: {size: 4Gi}}
   evaluator: {resources: {requests: {cpu: 100m, memory: 256Mi}}}
   performer:

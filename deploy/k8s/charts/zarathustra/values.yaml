@@ -65,7 +65,7 @@ serviceDefaults:
   podAnnotations: {}
 
 services:
-  indexer: {enabled: false} # one per network: whoever runs the network's Kafka runs it
+  indexer: {enabled: false} # only for a portal or a notifier on the same broker
   notifier: {enabled: false} # for people who want webhooks
   portal: # pages and an API for readers; give it an Ingress of your own
     enabled: false
@@ -74,11 +74,24 @@ services:
       DATABASE_URL: "sqlite:////var/lib/zarathustra/portal.sqlite"
       CLIENT_ADDRESS_HEADER: X-Forwarded-For # otherwise all clients share the Ingress's rate limit
     resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1536Mi}} # data previews and ONNX exports
-  dropbox: # the upload service, for competitions and contributors without an IPFS node; give it an Ingress
+  gateway: # exchanges records and files with other operators, and takes uploads; give its port 9108 an Ingress
+    enabled: false
+    settings: {CLIENT_ADDRESS_HEADER: X-Forwarded-For}
+    resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1536Mi}} # the largest artefact has 256 MiB
+  relayer: # pays the gas and bonds of competitions' entrants (docs/guides/relayer.md); give it an Ingress
+    enabled: false
+    disk: {setting: DATA_DIR, file: data, size: 24Gi} # entrants' unrevealed models: never delete it during a competition
+    settings: {CLIENT_ADDRESS_HEADER: X-Forwarded-For}
+    resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1536Mi}}
+  relayer-evaluator: # runs with the relayer, so that entrants' models never delay an operator's tasks
+    image: runtime
+    egress: false
+    resources: {requests: {cpu: "1", memory: 1Gi}, limits: {memory: 4Gi}}
+  dropbox: # only the upload service, for networks whose operators have no gateways; give it an Ingress
     enabled: false
     settings: {CLIENT_ADDRESS_HEADER: X-Forwarded-For}
     resources: {requests: {cpu: 100m, memory: 192Mi}, limits: {memory: 1Gi}} # the largest artefact has 256 MiB
-  store: # where the operator has no IPFS node
+  store: # the operator's files, unless it has an IPFS node
     enabled: false
     disk: {setting: DATA_DIR, size: 40Gi}
     egress: false
@@ -102,6 +115,10 @@ services:
     perOperator: true
     disk: {setting: DATA_DIR, file: table, size: 1Gi, perReplica: true}
 
+# The operator's own Apache Kafka broker, at RELEASE-kafka:9092, with a Job that creates its topics. It needs the
+# gateway. It has no logins and relies on the network policy, so use a cluster that enforces policies.
+kafka: {enabled: false, image: "apache/kafka:4.3.1", size: 10Gi}
+
 storageClassName: "" # of all disks; empty: the cluster's default
 terminationGracePeriodSeconds: 30 # a service drains for 8 seconds
 
@@ -109,9 +126,11 @@ terminationGracePeriodSeconds: 30 # a service drains for 8 seconds
 
 networkPolicy:
   enabled: true
-  # Allowed egress, besides other services and DNS. List your RPC nodes, Kafka and IPFS to block everything else.
+  # Allowed egress, besides other services and DNS. List your RPC nodes, and port 443 for the gateways of other
+  # operators, to block everything else.
   egress: [{}]
-  # Allowed readers of the metrics, besides the release's own pods. The portal and the upload service are public.
+  # Allowed readers of the metrics, besides the release's own pods. That port is also the API of the store and the
+  # gateway's private one, so narrow this on a shared cluster. The portal, the relayer and the gateway's 9108 are public.
   metricsFrom: [{namespaceSelector: {}}]
 podDisruptionBudget: {enabled: true, maxUnavailable: 1}
 

@@ -1,6 +1,6 @@
 {{- /* Fails with one message that lists every missing or contradictory value, one per line. */ -}}
 {{- define "zarathustra.check" -}}
-{{- $wrong := printf "%s\n%s" (include "zarathustra.wrongNames" .) (include "zarathustra.wrongWorkloads" .) -}}
+{{- $wrong := printf "%s\n%s\n%s" (include "zarathustra.wrongNames" .) (include "zarathustra.wrongWorkloads" .) (include "zarathustra.wrongSite" .) -}}
 {{- $wrong = regexReplaceAll "\\s*\n\\s*" $wrong "\n" | trim -}}
 {{- if $wrong -}}
 {{- fail (printf "these values are wrong:\n%s\n" $wrong) -}}
@@ -13,11 +13,12 @@
 {{- $all := dict }}
 {{- range $known }}{{ $_ := merge $all . }}{{ end }}
 {{- range $service, $own := .Values.services }}
-  {{- if not (hasKey $known $service) }}
+  {{- $program := include "zarathustra.program" $service }}
+  {{- if not (hasKey $known $program) }}
     - services.{{ $service }}: there is no such service
   {{- else }}
     {{- range $setting, $_ := ($own | default dict).settings }}
-      {{- if not (hasKey (index $known $service) $setting) }}
+      {{- if not (hasKey (index $known $program) $setting) }}
         - services.{{ $service }}.settings: {{ $service }} has no setting {{ $setting }}
       {{- end }}
     {{- end }}

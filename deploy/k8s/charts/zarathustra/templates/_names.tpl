@@ -84,3 +84,9 @@ what it has; docs/guides/operator.md says how to make it anew.
 {{- $existing := lookup "apps/v1" "StatefulSet" .root.Release.Namespace (include "zarathustra.name" .) -}}
 {{- $existing | dig "spec" "podManagementPolicy" "Parallel" -}}
 {{- end }}
+
+{{- /* JSON {image, size} of the release's Kafka broker, or {} if it has none. Reused values may lack `kafka`. */ -}}
+{{- define "zarathustra.broker" -}}
+{{- $own := .Values.kafka | default dict -}}
+{{- .Values.testnet.enabled | ternary .Values.testnet.kafka ($own.enabled | default false | ternary $own dict) | toJson -}}
+{{- end }}

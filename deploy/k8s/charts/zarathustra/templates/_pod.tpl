@@ -45,6 +45,9 @@ spec:
         {{- if hasKey .workload.settings "SIGNER_LISTEN" }}
         - {name: signer, containerPort: 9600}
         {{- end }}
+        {{- if hasKey .workload.settings "PUBLIC_LISTEN" }}
+        - {name: public, containerPort: 9108}
+        {{- end }}
       startupProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 150}
       livenessProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 12}
       readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 5, timeoutSeconds: 5}

@@ -14,14 +14,20 @@ From values to workloads:
 {{- $known := .Files.Get "settings.json" | fromJson -}}
 {{- $host := .Values.listen | default "0.0.0.0" -}}
 {{- $list := list -}}
-{{- range $service, $own := .Values.services -}}
+{{- range $entry, $own := .Values.services -}}
+  {{- $service := include "zarathustra.program" $entry -}}
   {{- $spec := mustMergeOverwrite (deepCopy $root.Values.serviceDefaults) (deepCopy ($own | default dict)) -}}
+  {{- if eq $entry "relayer-evaluator" -}}
+    {{- $_ := set $spec "enabled" ($root.Values.services.relayer | default dict).enabled -}}
+  {{- end -}}
   {{- if $spec.enabled -}}
     {{- $operators := ternary $root.Values.operators (dict "" dict) $spec.perOperator -}}
     {{- range $operator, $keys := $operators -}}
-      {{- $name := ternary (printf "%s-%s" $service $operator) $service (ne $operator "") -}}
+      {{- $name := ternary (printf "%s-%s" $entry $operator) $entry (ne $operator "") -}}
       {{- $builtIn := dict "HTTP_LISTEN" (printf "%s:9100" $host) "NODE_API_LISTEN" (printf "%s:9110" $host) -}}
       {{- $_ := set $builtIn "SIGNER_LISTEN" (printf "tcp:%s:9600" $host) -}}
+      {{- $_ := set $builtIn "PUBLIC_LISTEN" (printf "%s:9108" $host) -}}
+      {{- $_ := set $builtIn "EVALUATOR_ADDRESS" (printf "tcp:%s-relayer-evaluator:9100" $root.Release.Name) -}}
       {{- if and (eq $service "evaluator") (or (gt (int $spec.replicas) 1) $spec.autoscaling) -}}
         {{- $_ := set $builtIn "PEERS" (printf "%s-peers:9100" (include "zarathustra.name" (dict "root" $root "name" $name))) -}}
       {{- end -}}
@@ -53,6 +59,11 @@ From values to workloads:
   {{- end -}}
 {{- end -}}
 {{- dict "list" $list | toJson -}}
+{{- end }}
+
+{{- /* The service that an entry of `services` runs. The relayer has an evaluator of its own. */ -}}
+{{- define "zarathustra.program" -}}
+{{ eq . "relayer-evaluator" | ternary "evaluator" . }}
 {{- end }}
 
 {{- /* A setting's file path in its pod. Renewable credentials are read per connection, and track their Secret. */ -}}

@@ -16,7 +16,7 @@ spec:
     {{- if .Values.testnet.enabled }}
     - from: # other releases in the namespace can join the test network
         - podSelector: {matchLabels: {app.kubernetes.io/name: zarathustra}}
-      ports: [{port: 8545}, {port: 9092}, {port: 9100}]
+      ports: [{port: 8545}, {port: 9100}]
     {{- end }}
     {{- with .Values.networkPolicy.metricsFrom }}
     - from: {{- toYaml . | nindent 8 }}
@@ -31,9 +31,49 @@ metadata:
 spec:
   podSelector:
     matchLabels: {app.kubernetes.io/name: zarathustra, app.kubernetes.io/instance: {{ .Release.Name }}}
-    matchExpressions: [{key: app.kubernetes.io/component, operator: In, values: [portal, dropbox]}]
+    matchExpressions: [{key: app.kubernetes.io/component, operator: In, values: [portal, dropbox, relayer]}]
   policyTypes: [Ingress]
   ingress: [{ports: [{port: 9100}]}] # from anywhere: a cloud load balancer or a node's Ingress is not a pod
+{{- if (.Values.services.gateway | default dict).enabled }}
+{{- $part := dict "root" . "name" "gateway" }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "zarathustra.name" $part }}
+  labels: {{- include "zarathustra.labels" $part | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "zarathustra.selector" $part | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress: [{ports: [{port: 9108}]}] # only its public port
+{{- end }}
+{{- if include "zarathustra.broker" . | fromJson }}
+{{- $part := dict "root" . "name" "kafka" }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "zarathustra.name" $part }}
+  labels: {{- include "zarathustra.labels" $part | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "zarathustra.selector" $part | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress: # the broker has no logins, so this policy alone keeps other pods out
+    - from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: zarathustra
+              {{- if not .Values.testnet.enabled }}
+              app.kubernetes.io/instance: {{ .Release.Name }}
+              {{- end }}
+            matchExpressions:
+              - key: app.kubernetes.io/component
+                operator: NotIn
+                values: [relayer, relayer-evaluator, evaluator, store, dropbox]
+      ports: [{port: 9092}]
+{{- end }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

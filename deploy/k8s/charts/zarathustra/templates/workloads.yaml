@@ -18,7 +18,9 @@ spec:
   serviceName: {{ include "zarathustra.name" $part }}
   podManagementPolicy: {{ include "zarathustra.podManagement" $part }}
   {{- end }}
-  {{- if and (eq $kind "Deployment") (omit (.spec.resources.limits | default dict) "cpu" "memory" "ephemeral-storage") }}
+  {{- if eq .service "gateway" }}
+  strategy: {type: Recreate} # two gateways would both manage the store's pins
+  {{- else if and (eq $kind "Deployment") (omit (.spec.resources.limits | default dict) "cpu" "memory" "ephemeral-storage") }}
   strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 1}} # a new pod would wait for the old one's GPU
   {{- end }}
   selector:
@@ -34,7 +36,7 @@ metadata:
   name: {{ include "zarathustra.name" $part }}
   labels: {{- include "zarathustra.labels" $part | nindent 4 }}
 spec:
-  {{- if and .spec.disk (not .spec.disk.perReplica) }}
+  {{- if or (eq .service "gateway") (and .spec.disk (not .spec.disk.perReplica)) }}
   publishNotReadyAddresses: true # no other pod could answer: a full store is still read, and a portal without Kafka too
   {{- end }}
   selector: {{- $selector | nindent 4 }}
@@ -45,6 +47,9 @@ spec:
     {{- end }}
     {{- if hasKey .settings "SIGNER_LISTEN" }}
     - {name: signer, port: 9600, targetPort: signer}
+    {{- end }}
+    {{- if hasKey .settings "PUBLIC_LISTEN" }}
+    - {name: public, port: 9108, targetPort: public}
     {{- end }}
 {{- if .settings.PEERS }}
 ---

@@ -29,7 +29,13 @@ spec:
             - --rpc-url=http://{{ .Release.Name }}-chain:8545
             - --bootstrap-servers={{ .Release.Name }}-kafka:9092
             - --ipfs-url=http://{{ .Release.Name }}-store:9100
-            {{- if .Values.services.dropbox.enabled }}
+            {{- if (.Values.services.relayer | default dict).enabled }}
+            - --relayer-url=http://{{ .Release.Name }}-relayer:9100
+            {{- end }}
+            {{- if (.Values.services.gateway | default dict).enabled }}
+            - --gateway-url=http://{{ .Release.Name }}-gateway:9108
+            - --upload-url=http://{{ .Release.Name }}-gateway:9108
+            {{- else if .Values.services.dropbox.enabled }}
             - --upload-url=http://{{ .Release.Name }}-dropbox:9100
             {{- end }}
             - --operators={{ .Values.testnet.operators }}

@@ -1,4 +1,6 @@
-{{- if .Values.testnet.enabled }}
+{{- /* One Apache Kafka broker: an operator's own, or a test network's. `network.yaml` says who may connect. */ -}}
+{{- $broker := include "zarathustra.broker" . | fromJson }}
+{{- if $broker }}
 {{- $part := dict "root" . "name" "kafka" }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -19,7 +21,7 @@ spec:
       {{- include "zarathustra.podCommon" . | nindent 6 }}
       containers:
         - name: kafka
-          image: {{ .Values.testnet.kafka.image }}
+          image: {{ $broker.image }}
           command: [sh, -ec]
           args:
             - |
@@ -34,7 +36,8 @@ spec:
           ports: [{name: kafka, containerPort: 9092}]
           readinessProbe: {tcpSocket: {port: kafka}, periodSeconds: 2}
           {{- include "zarathustra.containerSecurity" . | nindent 10 }}
-          resources: {requests: {cpu: 200m, memory: 512Mi}, limits: {memory: 1Gi}}
+          {{- $resources := dict "requests" (dict "cpu" "200m" "memory" "512Mi") "limits" (dict "memory" "1Gi") }}
+          resources: {{- mustMergeOverwrite (deepCopy .Values.serviceDefaults.resources) $resources | toYaml | nindent 12 }}
           volumeMounts:
             - {name: tmp, mountPath: /tmp}
             - {name: configuration, mountPath: /run/kafka}
@@ -43,7 +46,7 @@ spec:
         - {name: tmp, emptyDir: {}}
         - {name: configuration, configMap: {name: {{ include "zarathustra.name" $part }}}}
   volumeClaimTemplates:
-    {{- include "zarathustra.disk" (dict "root" . "size" .Values.testnet.kafka.size) | nindent 4 }}
+    {{- include "zarathustra.disk" (dict "root" . "size" $broker.size) | nindent 4 }}
 ---
 apiVersion: v1
 kind: ConfigMap

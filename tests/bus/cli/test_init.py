@@ -62,7 +62,7 @@ async def test_repeated_init_lists_missing_steps_then_prompts_and_pays_once(
 
     init = ["operator", "init", "keys", "--for=compose", "--stake=2 ETH"]
     missing = (await asyncio.to_thread(run, *init, "--yes", status=1))["error"]["details"]
-    assert missing.keys() == {"ETH_RPC_URLS", "kafka", "admission", "funds"}
+    assert missing.keys() == {"ETH_RPC_URLS", "admission", "funds"}  # an operator needs no Kafka login
     owner = format_address(compute_address(ACCOUNT))
     assert missing["funds"].startswith(f"send 2.11 ETH to {owner}")
 
@@ -88,3 +88,10 @@ async def test_repeated_init_lists_missing_steps_then_prompts_and_pays_once(
 
     (tmp_path / "keys" / "compose.env").rename(tmp_path / "keys" / "values.yaml")
     assert (await asyncio.to_thread(run, *init, node, status=1))["error"]["details"].keys() == {"move"}
+
+    (tmp_path / "keys" / "values.yaml").unlink()
+    own = await asyncio.to_thread(run, *init[:5], node)
+    lines = {*(tmp_path / "keys" / "compose.env").read_text().split()}
+    assert {"COMPOSE_PROFILES='operator,site'", "KAFKA_BOOTSTRAP_SERVERS='broker:9092'"} <= lines
+    assert f"OPERATORS='{own['operator']}'" in lines
+    assert {path.name for path in (tmp_path / "keys" / "gateway").glob("*")} == {"deployment.json", "eth-rpc-urls"}

@@ -8,6 +8,7 @@ from tests.kit.helm import CHART
 from tests.kit.paths import ROOT
 
 PREVIOUS_COMMIT, PREVIOUS_TAG = "c10bc50", f"{IMAGE_TAG}-previous"
+NO_RELAYER = "--set=services.relayer.enabled=false"  # those contracts have no competitions
 # By default, that chart uses the image with torch and requests more than two cores.
 PREVIOUS_VALUES = (
     f"--set=images.runtime.tag={PREVIOUS_TAG}",
@@ -30,5 +31,9 @@ async def test_upgrade_from_the_previous_release_loses_no_vote(tmp_path: Path) -
 
 def upgrade_in_turn() -> None:
     for waiting in ((1, 2, 3), (2, 3), (3,)):
-        deploy("--set=testnet.contributor=false", *(f"--set=operators.{one}.tag={PREVIOUS_TAG}" for one in waiting))
-    deploy("--wait-for-jobs")
+        deploy(
+            NO_RELAYER,
+            "--set=testnet.contributor=false",
+            *(f"--set=operators.{one}.tag={PREVIOUS_TAG}" for one in waiting),
+        )
+    deploy(NO_RELAYER, "--wait-for-jobs")

@@ -22,7 +22,7 @@ JOBS = {"image", "founding", "contributor"}
 AUDIT = (
     "devnet.audit",
     "--rpc-url=http://chain:8545",
-    "--bootstrap-servers=kafka:9092",
+    *(f"--bootstrap-servers={broker}:9092" for broker in ("kafka", "kafka-2", "kafka-3")),
     "--deployment-file=/run/zarathustra/deployment.json",
 )
 

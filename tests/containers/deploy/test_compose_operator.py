@@ -1,4 +1,4 @@
-"""Tests that a new operator can join the compose demo with `operator init` and `docker compose up`."""
+"""Tests that a new operator with its own broker joins the compose demo by `operator init` and `docker compose up`."""
 
 import json
 from contextlib import ExitStack
@@ -13,8 +13,9 @@ from tools.containers.packages import WORK
 from zarathustra.sdk.network.config import parse_network_file
 
 DEMO = "zarathustra-containers-test-network"
-SERVICES = ("indexer", "demo-evaluator", *(f"{name}-{n}" for name in ("performer", "validator") for n in (1, 2, 3)))
-INSIDE = ("ETH_RPC_URLS=http://chain:8545", "IPFS_API_URL=http://ipfs:5001", "KAFKA_BOOTSTRAP_SERVERS=kafka:9092")
+ROLES = ("gateway", "performer", "validator")
+SERVICES = ("indexer", "demo-evaluator", "store-2", "store-3", *(f"{role}-{n}" for role in ROLES for n in (1, 2, 3)))
+INSIDE = ("ETH_RPC_URLS=http://chain:8545", "GATEWAY_PORT=127.0.0.1:9118")
 
 
 async def test_operator_started_with_init_and_compose_votes_and_is_paid(tmp_path: Path) -> None:
@@ -35,5 +36,5 @@ async def test_operator_started_with_init_and_compose_votes_and_is_paid(tmp_path
         printed = await newcomer.init("--for=compose", *(f"--set={setting}" for setting in INSIDE))
         stack.callback(run, *adapt([*printed["start"][:6], "down", "--volumes"]))
         run(*adapt(printed["start"]))
-        await newcomer.earn()  # the only aggregator is the newcomer's
+        await newcomer.earn("http://gateway:9108")  # the only aggregator is the newcomer's
         run(*adapt(printed["check"]))

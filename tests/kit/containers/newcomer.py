@@ -21,6 +21,7 @@ from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.sdk.network.polling import wait_for_project_open
 
 STAKE = "100 ETH"  # the three founders have 96 together, so no quorum forms without the newcomer
+ON_A_TEST_NETWORK = ("--set=PEER_NETWORKS=10.0.0.0/8,172.16.0.0/12,192.168.0.0/16", "--set=SWEEP_SECONDS=1")
 
 
 @dataclass(frozen=True)
@@ -36,15 +37,16 @@ class Newcomer:
         (self.folder / "password").write_text("correct horse")
         files = (f"--network={self.folder}/network.json", f"--password-file={self.folder}/password")
         image = f"--image={IMAGE_REPOSITORY}:{IMAGE_TAG}"
-        init = ("operator", "init", self.keys, *files, image, "--kafka=127.0.0.1:9094", f"--stake={STAKE}", *options)
+        init = ("operator", "init", self.keys, *files, image, *ON_A_TEST_NETWORK, f"--stake={STAKE}", *options)
         with pytest.raises(CommandError, match=r"missing funds\."):
             self.run(*init)
         async with HttpRpc(self.network.rpc_urls) as rpc:
             await Anvil().fund(rpc, parse_address(self.run("config", "show")["address"]), FAUCET)
         return self.run(*init, "--yes")
 
-    async def earn(self) -> None:
-        """Wait until a keeper has sealed the operator into the set, open a task, and claim the fee for its vote."""
+    async def earn(self, gateway_url: str) -> None:
+        """Publish the gateway, wait until the operator is in the set, open a task, and claim the fee for its vote."""
+        self.run("operator", "set-gateway", self.keys, gateway_url, "--no-check")
         wait_until_empty(lambda: self.run("operator", "status", self.keys)["sealed_stake"] is None)
         async with asyncio.timeout(DEADLINE_S), open_account(self.network.network, "owner") as owner:
             project_id = await publish_example(owner, self.network.network, attempt_blocks=ATTEMPT_BLOCKS)

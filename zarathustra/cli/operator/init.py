@@ -30,7 +30,7 @@ from zarathustra.core.formatting.amounts import Token, format_ether
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Topic, Wei
 from zarathustra.runtime.bus_settings import BusSettings
-from zarathustra.runtime.settings import load_settings
+from zarathustra.runtime.settings import PREFIX, load_settings
 from zarathustra.runtime.version import VERSION
 from zarathustra.sdk.files.user_files import write_file
 from zarathustra.sdk.network.client import Client, Reader
@@ -40,10 +40,11 @@ from zarathustra.sdk.operators.joining import Costs, add_restaking, fetch_costs,
 from zarathustra.sdk.operators.key_folder import KeyFolder, create_keys
 from zarathustra.sdk.operators.kubernetes import VALUES_FILE, Kubernetes
 from zarathustra.sdk.operators.restaking import Restaking, fetch_restaking, restake
-from zarathustra.sdk.operators.service_settings import ServiceSettings, build_settings
+from zarathustra.sdk.operators.service_settings import ServiceSettings, build_settings, build_site_settings
 from zarathustra.sdk.operators.transactions import fetch_operator_set_entry
 
 POLL_SECONDS: Final = 3.0
+BROKERS: Final = "KAFKA_BOOTSTRAP_SERVERS"
 
 
 def _parse_overrides(_context: click.Context, _parameter: click.Parameter, texts: tuple[str, ...]) -> dict[str, str]:
@@ -64,7 +65,10 @@ def _parse_image(_context: click.Context, _parameter: click.Parameter, text: str
     "--for", "platform", type=click.Choice(["compose", "kubernetes"]), required=True, help="Where the services run."
 )
 @click.option("--network", envvar="ZARATHUSTRA_NETWORK", type=FILE, help="The network file.")
-@click.option("--kafka", help="The network's brokers, host:port, comma-separated. Default: KAFKA_BOOTSTRAP_SERVERS.")
+@click.option(
+    "--kafka",
+    help="Shared brokers, host:port, comma-separated. Default: KAFKA_BOOTSTRAP_SERVERS, or a broker of your own.",
+)
 @click.option("--stake", metavar="AMOUNT", help="Your deposit, such as '32 ETH'. Default: the network's minimum.")
 @restake_option
 @click.option(
@@ -88,7 +92,7 @@ def _parse_image(_context: click.Context, _parameter: click.Parameter, text: str
     metavar="NAME=VALUE",
     multiple=True,
     callback=_parse_overrides,
-    help="A setting of the services, such as your own ETH_RPC_URLS and IPFS_API_URL. Can be repeated.",
+    help="A setting of the services, such as your own ETH_RPC_URLS. Can be repeated.",
 )
 @click.option("--wait", is_flag=True, help="Wait until your account is funded and admitted.")
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation. Required without a terminal.")
@@ -96,11 +100,13 @@ def _parse_image(_context: click.Context, _parameter: click.Parameter, text: str
 @click.option("--password-file", type=PASSWORD_FILE, help="The file with its password. If omitted, you are prompted.")
 @json_option
 def init(folder: Path, wait: bool, yes: bool, as_json: bool, **options: Any) -> None:
-    """Set up an operator in FOLDER: keys, Kafka topics, gas, registration, and the files for compose or Helm.
+    """Set up an operator in FOLDER: keys, gas, registration, and the files for compose or Helm.
 
     It lists what is missing, asks before it pays or copies keys to a cluster, and prints the command that starts the
-    services. It is safe to run again: finished steps are skipped, and keys are never overwritten. The Kafka login is
-    read from the KAFKA_… variables of docs/reference/settings.md.
+    services. It is safe to run again: finished steps are skipped, and keys are never overwritten.
+
+    The operator gets its own Kafka broker, store and gateway. With --kafka, it joins a shared cluster instead, with the
+    login in the KAFKA_… variables of docs/reference/settings.md.
     """
     require_package("aiokafka")
     setup = _open_setup(folder, Steps(as_json=as_json), options)
@@ -120,14 +126,15 @@ def init(folder: Path, wait: bool, yes: bool, as_json: bool, **options: Any) -> 
 class Setup:
     """The steps of `operator init`: check prerequisites, write the configuration, pay, and print what to do next.
 
-    `bus` holds the Kafka credentials, or the error if the Kafka settings are invalid.
+    `bus` holds the credentials for a shared Kafka cluster, or the error if the Kafka settings are invalid. It is None
+    if the operator runs its own broker, which does not exist yet.
     """
 
     steps: Steps
     network: NetworkFile
     account: Account
     platform: Compose | Kubernetes
-    bus: BusAccess | Invalid
+    bus: BusAccess | Invalid | None
     settings: ServiceSettings
     token: Token  # of the stake
     stake: Wei
@@ -186,6 +193,8 @@ class Setup:
     def _check_kafka(self) -> dict[str, str]:
         from zarathustra.bus.kafka.admin import fetch_missing_topics
 
+        if self.bus is None:
+            return {}
         if isinstance(self.bus, Invalid):
             return {"kafka": f"{self.bus.message}: pass --kafka, and set the KAFKA_… variables of your login"}
         try:
@@ -197,6 +206,8 @@ class Setup:
         return {"kafka": f"you cannot see the network's topics: {grant}"} if is_hidden else {}
 
     def show_plan(self, costs: Costs, upload: str | None) -> None:
+        if self.bus is None and not self.platform.file.exists():
+            self.steps.add("site", "its own Kafka broker, store and gateway")
         if costs.stake:
             stake = self.token.format(costs.stake)
             self.steps.add("stake", f"{stake} on chain {self.network.record.chain_id}", stake=costs.stake)
@@ -262,6 +273,9 @@ class Setup:
             self._show_restaking()
         run, check = self.platform.list_commands(start.FOLDER / "deploy")
         self.steps.add("start it with", shlex.join(run), start=run)
+        if self.bus is None:
+            publish = ["zarathustra", "operator", "set-gateway", str(self.keys.path), "https://YOUR-GATEWAY"]
+            self.steps.add("publish it with", shlex.join(publish), publish=publish)
         self.steps.add("check it with", shlex.join(check), check=check)
         self.steps.finish()
 
@@ -282,28 +296,41 @@ def _open_setup(folder: Path, steps: Steps, options: Mapping[str, Any]) -> Setup
     network = load_network_file(network_file)
     token = read_stake_token(network)
     stake = network.record.parameters.min_stake if options["stake"] is None else parse_stake(options["stake"], token)
-    try:
-        brokers = {"KAFKA_BOOTSTRAP_SERVERS": options["kafka"]} if options["kafka"] else {}
-        bus: BusAccess | Invalid = load_settings(BusSettings, {**os.environ, **brokers}).bus_access
-    except Invalid as error:
-        bus = error
+    bus = _load_shared_bus(network, options)
     keys = _open_keys(folder, steps)
     steps.add("account", f"{format_address(account.address)} (owns the stake)", account=account.address)
     steps.add("its keystore", f"{account.key_file} (back it up)")
     (repository, tag), namespace = options["image"], options["namespace"]
     is_compose = options["platform"] == "compose"
+    platform = Compose(keys, repository, tag) if is_compose else Kubernetes(keys, repository, tag, namespace)
+    if bus is None:
+        settings = build_site_settings(network, keys.operator_id, platform.site_addresses, options["overrides"])
+    else:
+        settings = build_settings(network, bus if isinstance(bus, BusAccess) else None, options["overrides"])
     return Setup(
         steps=steps,
         network=network,
         account=account,
-        platform=Compose(keys, repository, tag) if is_compose else Kubernetes(keys, repository, tag, namespace),
+        platform=platform,
         bus=bus,
-        settings=build_settings(network, bus if isinstance(bus, BusAccess) else None, options["overrides"]),
+        settings=settings,
         token=token,
         stake=stake,
         gas=options["gas"],
         percent=options["percent"],
     )
+
+
+def _load_shared_bus(network: NetworkFile, options: Mapping[str, Any]) -> BusAccess | Invalid | None:
+    """Return the login for a shared Kafka cluster, or its error. None if the operator can have a broker of its own."""
+    variables = {**os.environ, **({BROKERS: options["kafka"]} if options["kafka"] else {})}
+    is_shared = variables.get(BROKERS) or variables.get(PREFIX + BROKERS) or BROKERS in options["overrides"]
+    if not is_shared and network.record.gateways is not None:
+        return None
+    try:
+        return load_settings(BusSettings, variables).bus_access
+    except Invalid as error:
+        return error
 
 
 def _open_keys(folder: Path, steps: Steps) -> KeyFolder:

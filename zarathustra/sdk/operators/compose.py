@@ -2,6 +2,7 @@
 
 import os
 import sys
+from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -13,6 +14,12 @@ from zarathustra.system.atomic_files import PRIVATE, replace_file
 ENV_FILE: Final = "compose.env"
 MOUNT: Final = "/run/zarathustra"
 IMAGE_UID: Final = 10001
+GATEWAY_FOLDER: Final = "gateway"  # the gateway faces the internet, so it mounts only this folder, which has no keys
+SITE_ADDRESSES: Final = {
+    "KAFKA_BOOTSTRAP_SERVERS": "broker:9092",
+    "IPFS_API_URL": "http://store:9100",
+    "GATEWAY_URL": "http://gateway:9100",
+}
 HEADER: Final = "# Written by `zarathustra operator init`. Add any setting of docs/reference/settings.md.\n"
 
 
@@ -28,6 +35,11 @@ class Compose:
     def file(self) -> Path:
         return self.keys.path / ENV_FILE
 
+    @property
+    def site_addresses(self) -> Mapping[str, str]:
+        """The settings that name the operator's own broker, store and gateway."""
+        return SITE_ADDRESSES
+
     def find_upload(self) -> str | None:
         """Return where the keys would be uploaded: always None, because Compose mounts them from their folder."""
         return None
@@ -35,16 +47,18 @@ class Compose:
     def install(self, settings: ServiceSettings) -> None:
         """Write the deployment file and the secrets next to the keys, where the containers can read them."""
         contents = {_get_secret_file_name(name): content for name, content in settings.files.items()}
-        for name, content in {**contents, "deployment.json": settings.deployment.encode()}.items():
-            replace_file(self.keys.path / name, content, mode=PRIVATE)
+        for folder in (self.keys.path, *([self.keys.path / GATEWAY_FOLDER] if settings.has_site else [])):
+            folder.mkdir(mode=0o700, exist_ok=True)
+            for name, content in {**contents, "deployment.json": settings.deployment.encode()}.items():
+                replace_file(folder / name, content, mode=PRIVATE)
         if sys.platform != "win32" and os.getuid() == 0:
-            for path in (self.keys.path, *self.keys.path.iterdir()):
+            for path in (self.keys.path, *self.keys.path.iterdir(), *self.keys.path.glob(f"{GATEWAY_FOLDER}/*")):
                 os.chown(path, IMAGE_UID, -1, follow_symlinks=False)
 
     def format_file(self, settings: ServiceSettings) -> str:
         """Return the content of the Compose env file. It has no secrets, only the paths of their files."""
         variables = {
-            "COMPOSE_PROFILES": "operator",
+            "COMPOSE_PROFILES": "operator,site" if settings.has_site else "operator",
             "ENV_FILE": str(self.file.absolute()),
             "KEYS": str(self.keys.path.absolute()),
             "KEYS_UID": str(_find_uid()),

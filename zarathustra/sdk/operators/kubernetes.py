@@ -20,6 +20,11 @@ DEPLOYMENT: Final = "zarathustra-deployment"
 SETTINGS: Final = "operator-settings"
 RELEASE: Final = "operator"
 KUBECTL_SECONDS: Final = 120  # a cloud's login plugin may open a browser
+SITE_ADDRESSES: Final = {
+    "KAFKA_BOOTSTRAP_SERVERS": "{{ .Release.Name }}-kafka:9092",
+    "IPFS_API_URL": "http://{{ .Release.Name }}-store:9100",
+    "GATEWAY_URL": "http://{{ .Release.Name }}-gateway:9100",
+}
 HEADER: Final = "# Written by `zarathustra operator init`. Add any value of the chart's values.yaml.\n"
 
 
@@ -35,6 +40,11 @@ class Kubernetes:
     @property
     def file(self) -> Path:
         return self.keys.path / VALUES_FILE
+
+    @property
+    def site_addresses(self) -> Mapping[str, str]:
+        """The settings that name the operator's own broker, store and gateway."""
+        return SITE_ADDRESSES
 
     @cached_property
     def context(self) -> str:
@@ -85,6 +95,10 @@ class Kubernetes:
         }
         if settings.plain.get("LARGE") == "true":
             values["services"] = {"evaluator": {"resources": {"limits": {"memory": "5Gi"}}}}
+        if settings.has_site:
+            has_store = settings.plain.get("IPFS_API_URL") == SITE_ADDRESSES["IPFS_API_URL"]
+            values["kafka"] = {"enabled": True}
+            values.setdefault("services", {}).update(store={"enabled": has_store}, gateway={"enabled": True})
         if not self.keys.keeper_file.exists():
             values["operatorFiles"] = {"KEEPER_KEY_FILE": None, "KEEPER_KEY_PASSWORD": None}
         return HEADER + yaml.safe_dump(values, sort_keys=False)

@@ -1,13 +1,15 @@
 """Builds the settings of an operator's containers from the network file and Kafka login, separating secrets."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Final
 from urllib.parse import urlsplit
 
 from zarathustra.bus.kafka.access import BusAccess
+from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deployment import dump_record
+from zarathustra.core.types import Address, OperatorId
 from zarathustra.formats.architecture import CPU, CUDA, LARGE_ENGINES
 from zarathustra.sdk.files.user_files import read_file
 from zarathustra.sdk.network.config import NetworkFile
@@ -20,12 +22,16 @@ MAX_FILE_BYTES: Final = 512 * 1024  # enough for a certificate bundle; a Kuberne
 
 @dataclass(frozen=True)
 class ServiceSettings:
-    """The services' settings by variable name. `files` holds those that are passed as private files."""
+    """The services' settings by variable name. `files` holds those that are passed as private files.
+
+    `has_site` is true if the operator runs its own Kafka broker, store and gateway.
+    """
 
     plain: Mapping[str, str]
     files: Mapping[str, bytes] = field(repr=False)
     deployment: str
     engines: tuple[str, ...]
+    has_site: bool = False
 
     def get_evaluator_repository(self, repository: str) -> str:
         """Return the Docker image repository for the evaluator service.
@@ -67,6 +73,14 @@ def build_settings(network: NetworkFile, bus: BusAccess | None, overrides: Mappi
         secret = name.removesuffix("_FILE")
         files[secret if secret in SECRETS else name] = read_file(Path(given.pop(name)), max_bytes=MAX_FILE_BYTES)
     return ServiceSettings(given, files, dump_record(network.record), network.engines)
+
+
+def build_site_settings(
+    network: NetworkFile, operator: OperatorId, addresses: Mapping[str, str], overrides: Mapping[str, str]
+) -> ServiceSettings:
+    """Build the settings of an operator with its own broker, store and gateway, which are at `addresses`."""
+    own = {**addresses, "OPERATORS": format_address(Address(operator)), **overrides}
+    return replace(build_settings(network, None, own), has_site=True)
 
 
 def _list_kafka_settings(bus: BusAccess) -> dict[str, object]:

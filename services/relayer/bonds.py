@@ -1,10 +1,12 @@
 """The ledger of the bonds that the relayer has lent.
 
     SENDING ─ on chain ─→ PAID ─→ RETURNED or LOST
-       └─ reverted ─→ ABANDONED ─ claims close ─→ UNUSED
+       ├─ rejected ─→ UNUSED
+       └─ rejected on a retry ─→ ABANDONED ─ claims close ─→ UNUSED
 
 A bond is recorded before its transaction is sent. An abandoned one is still watched until claims close, because its
-transaction could yet be mined. Every state is derived from the chain again, so a reorg or a crash cannot strand one.
+first transaction could yet be mined. Every state is derived from the chain again, so that neither a reorg nor a crash
+can strand a bond.
 """
 
 from dataclasses import dataclass

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from services.relayer.policy import Terms, decline
-from zarathustra.chain.calls import ViewCall, fetch_head, fetch_view, fetch_views
+from zarathustra.chain.calls import ViewCall, fetch_code, fetch_head, fetch_view, fetch_views
 from zarathustra.chain.holdout import HoldoutReader, require_holdout
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
@@ -103,6 +103,9 @@ class Competitions:
         views = [ViewCall(holdout, "entryOf", (snapshot.project_id, *entry)) for entry in entries]
         answers = await fetch_views(self._rpc, snapshot.block_hash, views)
         return [view.parse(answer)[0] != 0 for view, answer in zip(views, answers, strict=True)]
+
+    async def has_code(self, account: Address) -> bool:
+        return bool(await fetch_code(self._rpc, account))
 
     async def fetch_baseline_score(self, snapshot: Snapshot) -> Micro:
         """Return the baseline's score that operators certified in their check of the test set."""

@@ -42,10 +42,14 @@ class Lender:
         async with self._lock:
             for bond in self._bonds.list_bonds(snapshot.project_id):
                 if bond.state is BondState.SENDING:  # interrupted by a crash, a timeout or a reorg
-                    await self._claim(snapshot, self._get_model(bond), bond)
+                    await self._claim(snapshot, self._get_model(bond), bond, if_rejected=BondState.ABANDONED)
             while (model := await self._choose(snapshot)) is not None:
+                if await self._context.chain.has_code(model.account):
+                    # The contract would run that code, which could pass the simulation and then burn our gas.
+                    self._models.set_problem(model, "its author's account has code, such as a smart wallet's")
+                    continue
                 bond = self._bonds.add(model, snapshot.params.token, snapshot.params.bond)
-                await self._claim(snapshot, model, bond)
+                await self._claim(snapshot, model, bond, if_rejected=BondState.UNUSED)
 
     async def _choose(self, snapshot: Snapshot) -> Model | None:
         """Return the model that should get a bond now, if any."""
@@ -83,14 +87,17 @@ class Lender:
             snapshot.project_id, Purpose.PRIZE, GAS["approve"] + GAS["claimFor"] + DUTY_GAS, funds
         )
 
-    async def _claim(self, snapshot: Snapshot, model: Model, bond: Bond) -> None:
-        """Send a claim. If its author makes it fail, give it up, so that the next model gets the bond."""
+    async def _claim(self, snapshot: Snapshot, model: Model, bond: Bond, *, if_rejected: BondState) -> None:
+        """Send a claim. If its author makes it fail, give it up, so that the next model gets the bond.
+
+        The bond then gets the state `if_rejected`. It stays at risk if an earlier transaction may still be pending.
+        """
         chain, wallet, project_id = self._context.chain, self._context.wallet, snapshot.project_id
         if number := (await chain.holdout.fetch_entry(project_id, model.account, model.commitment)).number:
             if await chain.holdout.fetch_payer(project_id, number) == wallet.address:
                 self._bonds.set_state(bond, BondState.PAID)
             else:
-                self._abandon(model, bond, "its author has claimed with it, and must reveal it too")
+                self._give_up(model, bond, if_rejected, "its author has claimed with it, and must reveal it too")
             return
         holdout = require_holdout(chain.deployment, project_id)
         value = await wallet.prepare_payment(
@@ -108,14 +115,19 @@ class Lender:
                 or error.details.get("error") in AUTHORS_FAULTS
             ):
                 raise
-            self._abandon(model, bond, f"the contract rejected the claim: {error.details.get('error', 'too much gas')}")
+            self._give_up(
+                model,
+                bond,
+                if_rejected,
+                f"the contract rejected the claim: {error.details.get('error', 'too much gas')}",
+            )
         else:
             self._bonds.set_state(bond, BondState.PAID)
 
-    def _abandon(self, model: Model, bond: Bond, problem: str) -> None:
+    def _give_up(self, model: Model, bond: Bond, state: BondState, problem: str) -> None:
         with self._context.database.transaction():
             self._models.set_problem(model, problem)
-            self._bonds.set_state(bond, BondState.ABANDONED)
+            self._bonds.set_state(bond, state)
 
     def _get_model(self, bond: Bond) -> Model:
         return self._models.select(bond.project_id, "commitment = ?", bond.commitment)[0]

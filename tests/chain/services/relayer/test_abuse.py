@@ -63,6 +63,7 @@ async def test_false_slow_and_revoked_claims_get_no_bond_and_the_next_model_does
         await running.work()
 
         assert await list_states(entrants) == [*[EntryState.DECLINED] * 4, EntryState.LOST, EntryState.CLAIMED]
+        assert running.relayer.bonds.compute_exposure(ZERO_ADDRESS) == PRIZE_TERMS.bond
         assert "less than the 5000000 claimed" in (await entrants[1].fetch_entry()).detail
         assert [claim.author for claim in await contest.reader.holdout.fetch_claims(1)] == [
             entrants[0].address,

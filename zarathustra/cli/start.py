@@ -27,6 +27,7 @@ SERVICES: Final = (
     "notifier",
     "performer",
     "portal",
+    "relayer",
     "signer",
     "store",
     "validator",

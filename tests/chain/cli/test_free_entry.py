@@ -23,6 +23,7 @@ from tests.kit.command_line import PASSWORD
 from tests.kit.relayer import RELAYER, run_relayer
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import until
+from zarathustra import Zarathustra
 from zarathustra.chain.abi import MODEL_SUBMISSION
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.tokens import fetch_token_balance
@@ -91,7 +92,9 @@ def train(file: str, trees: int) -> None:
     model.booster_.save_model(file)
 
 
-async def test_entrant_without_a_key_or_coins_sees_its_place_and_receives_the_prize(network: Network) -> None:
+async def test_entrant_without_a_key_or_coins_sees_its_place_and_receives_the_prize(
+    network: Network, monkeypatch
+) -> None:
     run, contest = network.run, network.contest
     assert "leaderboard 200 more rows" in await run("owner", INIT)
     assert "leaderboard kept by http" in await run("owner", "project publish waves --yes")
@@ -104,12 +107,16 @@ async def test_entrant_without_a_key_or_coins_sees_its_place_and_receives_the_pr
     assert "You need no key and no ETH" in (contest.folder / "entry" / "brief.md").read_text()
     train("good.txt", 60)
     train("poor.txt", 1)
-    first = json.loads(await run("bob", "submission submit 1 poor.txt --force --json"))
-    assert (first["stage"], first["leaderboard"]["place"]) == ("registered", 1)
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(contest.folder / "bob"))
+    monkeypatch.setenv("ZARATHUSTRA_NETWORK", "network.json")
+    first = await asyncio.to_thread(Zarathustra.from_profile().project(1).submit, "poor.txt", force=True)
+    assert (first.stage, first.is_free, first.placement.place) == ("registered", True, 1)
     entered = await run("ada", "submission submit 1 good.txt --name Ada")
     assert "account created 0x" in entered
     assert "on the public rows: place 1 of 2 registered Your model is registered" in entered
     assert "warning" not in entered
+    public = json.loads(await run("bob", "project leaderboard 1 --json"))["public"]
+    assert [row["name"] for row in public["rows"]] == ["Ada", ""]
     assert "labels are secret" in await run("bob", "project leaderboard 1 --verify", status=1)
 
     await contest.warp((await contest.fetch()).release_from)

@@ -138,6 +138,16 @@ async def test_model_left_with_the_relayer_wins_while_its_author_is_away(contest
 
 
 @pytest.mark.slow
+async def test_webhook_gets_a_secret_and_a_rejected_address_does_not_undo_the_entry(contest):
+    async with run_relayer(contest, webhook_networks=("127.0.0.0/8",), in_background=True) as relayer:
+        entrants = await open_entrants(contest, relayer)
+        assert (await entrants.enter(0, GOOD, contact=f"{relayer.url}/hook")).subscribed.webhook_secret
+        entry = await entrants.enter(1, BEST, contact="not an address")
+    assert (entry.subscribed, entry.placement.place) == (None, 1)
+    assert "You will get no reminders" in entrants.warnings
+
+
+@pytest.mark.slow
 async def test_refused_entrant_is_told_to_pay_and_does_so_by_default_once_it_has_eth(contest):
     async with run_relayer(contest, entries_per_competition=1, in_background=True) as relayer:
         entrants = await open_entrants(contest, relayer)

@@ -12,7 +12,9 @@ from safetensors.numpy import load
 from tests.kit.table_competitions import create
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.metadata import parse_metadata
+from zarathustra.relaying.public_split import load_public_split
 from zarathustra.sdk.competitions.drafts import Options
+from zarathustra.sdk.competitions.leaderboard_rows import predict_rows
 from zarathustra.sdk.competitions.splitting import split_rows
 from zarathustra.sdk.datasets.splits import MAX_HIDDEN_ROWS, Split
 from zarathustra.sdk.publishing.folders import load_project
@@ -82,3 +84,18 @@ def test_folder_has_the_inputs_and_only_a_private_file_beside_it_has_the_labels(
 def test_malformed_leaderboard_entry_counts_as_none(entry: object) -> None:
     document = {"format": "metadata/1", "title": "Houses", "leaderboard": entry}
     assert parse_metadata(json.dumps(document).encode()).leaderboard is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["images", "fixed architecture"])
+def test_baseline_predicts_the_leaderboard_rows_far_better_than_chance(kind: str, tmp_path: Path) -> None:
+    rng = np.random.default_rng(0)
+    classes = rng.integers(0, 3, 2_000)
+    pixels = (rng.integers(0, 80, (2_000, 8, 8)) + 80 * classes[:, None, None]).astype(np.uint8)
+    np.savez(tmp_path / "images.npz", image=pixels, y=classes)
+    data = tmp_path / "images.npz" if kind == "images" else pd.DataFrame({"a": pixels[:, 0, 0], "y": classes})
+    draft = create(tmp_path, data, prize="1 ETH", metric="accuracy", has_classes=True, is_fixed=True).draft
+    files = draft.artefacts
+    predictions = predict_rows(files.architecture, files.evaluator, files.parameters, files.leaderboard, rows=200)
+    public = load_public_split(files.architecture, files.evaluator, draft.leaderboard_labels, 200)
+    assert public.score(predictions) > 700_000

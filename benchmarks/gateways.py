@@ -54,7 +54,7 @@ from zarathustra.gateways.directory import fetch_directory
 from zarathustra.gateways.handshake import HANDSHAKE_PATH, Handshake
 from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.runtime.http import serve_http
-from zarathustra.runtime.lifecycle import Runtime, now_ms
+from zarathustra.runtime.lifecycle import Job, Runtime, now_ms
 from zarathustra.store.memory import MemoryStore
 from zarathustra.telemetry.log import configure_logging
 
@@ -140,7 +140,10 @@ async def run_gateway(
         await peers.refresh()
         consumer = KafkaConsumer(access, group=None, topics={*TOPICS.values()})
         ports = Ports(consumer, KafkaProducer(access, client_id="gateway"), store, store)
-        jobs = {"clock": partial(clock.run, runtime.stop), **build_record_jobs(site, peers, clock, ports)}
+        jobs: dict[str, Job] = {
+            "clock": partial(clock.run, runtime.stop),
+            **build_record_jobs(site, peers, clock, ports),
+        }
         running = asyncio.create_task(runtime.run_jobs(jobs))
         try:
             yield runtime

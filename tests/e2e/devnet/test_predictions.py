@@ -45,12 +45,13 @@ def test_file_of_predictions_wins_without_gas_and_is_verified(tmp_path: Path, mo
     expected = roc_auc_score(both["late_x"], both["late_y"])
 
     with run_network("zarathustra devnet up --directory network"):
+        run("network add contributor network/network.json")
         keys = "--key-file network/development-owner.json --password-file network/development-password"
         run(f"config init owner --network network/network.json {keys}")
         data = "--predictions --data files --solution solution.csv --metric auc --model by-hour.csv"
         run(f"project init delays {data} --deadline 1h --prize '2 ETH'")
         run("project publish delays --yes")
-        run("network add contributor network/network.json")
+        run("config use contributor")
         run("project pull 2")
         assert Path("project-2/data/test.csv").read_bytes() == Path("files/test.csv").read_bytes()
         assert "place 1 of 1" in run("submission submit 2 predictions.csv")

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
+from typing import TypeVar
 
 from devnet.keys import AdministratorKey, OperatorKeys
 from devnet.parts.chain import DevelopmentChain
@@ -42,6 +43,8 @@ PERIOD_SECONDS = 120  # a competition's claim period and each turn; long enough 
 RELEASE_SECONDS = 3_600  # the minimum time in which an owner can release a test set
 ATTEMPT_BLOCKS, ATTEMPTS = 50, 8  # of a competition's task, so a withheld file gets its verdict within four minutes
 HURRY_SECONDS = 0.05  # the block interval during setup
+
+T = TypeVar("T")
 
 
 @asynccontextmanager
@@ -148,6 +151,13 @@ async def register_operators(
             )
     async with open_client(network, operators[0].owner, poll_seconds=HURRY_SECONDS) as client:
         await seal_operator_set(client)
+
+
+def assign_to_sites(operators: Sequence[T], site_count: int) -> list[Sequence[T]]:
+    """Give each site one operator, and the last site all that remain."""
+    if not 1 <= site_count <= len(operators):
+        raise ValueError(f"a network of {len(operators)} operators has 1 to {len(operators)} sites")
+    return [*([one] for one in operators[: site_count - 1]), operators[site_count - 1 :]]
 
 
 async def publish_gateways(network: Network, urls: Sequence[tuple[OperatorKeys, str]]) -> None:

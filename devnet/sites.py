@@ -3,8 +3,9 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
+from devnet.bootstrap import assign_to_sites
 from devnet.keys import OperatorKeys
 from devnet.parts.kafka import KafkaBroker
 from devnet.parts.ports import find_free_port
@@ -12,8 +13,6 @@ from devnet.running.processes import ProcessSpec, Supervisor, python_service
 
 # Kafka fences a broker whose heartbeat is late. With short sessions on a busy machine, it never manages to rejoin.
 PATIENT_BROKER: Final = "broker.session.timeout.ms=18000\n"
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -30,13 +29,6 @@ class Site:
     def gateway_name(self) -> str:
         """The name of the gateway's process and log."""
         return f"gateway-{self.number}"
-
-
-def assign_to_sites(operators: Sequence[T], site_count: int) -> list[Sequence[T]]:
-    """Give each site one operator, and the last site all that remain."""
-    if not 1 <= site_count <= len(operators):
-        raise ValueError(f"a network of {len(operators)} operators has 1 to {len(operators)} sites")
-    return [*([one] for one in operators[: site_count - 1]), operators[site_count - 1 :]]
 
 
 def create_sites(

@@ -18,6 +18,7 @@ from typing import Final
 
 from devnet.bootstrap import (
     FAUCET,
+    assign_to_sites,
     create_all_topics,
     deploy_contracts,
     in_a_hurry,
@@ -27,7 +28,6 @@ from devnet.bootstrap import (
 from devnet.cluster import Cluster, in_cluster, read_files
 from devnet.keys import create_administrator_key, create_operator_keys, create_relayer_key, format_operators
 from devnet.parts.anvil import Anvil
-from devnet.sites import assign_to_sites
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import fetch_broker_count
 from zarathustra.chain.abi import GOVERNANCE

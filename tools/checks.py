@@ -144,7 +144,12 @@ def build_nightly_checks() -> list[Check]:
             cores=os.cpu_count() or 1,
             deadline_s=NIGHTLY_DEADLINE_S,
         ),
-        Check("models that others published", "unit", (sys.executable, "-m", "tools.models")),
+        Check(
+            "models that others published",
+            "unit",
+            (sys.executable, "-m", "tools.models"),
+            deadline_s=NIGHTLY_DEADLINE_S,
+        ),
         Check(
             "everything fails in turn, under load",
             "e2e",

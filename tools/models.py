@@ -1,13 +1,14 @@
-"""Tests that Hugging Face models keep their outputs as projects: `python -m tools.models`, part of the nightly run.
+"""Tests that Hugging Face models keep their outputs, and win competitions: `python -m tools.models`, run nightly.
 
-The models and their libraries are downloaded into `.cache`, apart from the project's own packages. If huggingface.co is
-unreachable, the tests are skipped.
+The models, their libraries and a set of labelled sentences are downloaded into `.cache`, apart from the project's own
+packages. If huggingface.co is unreachable, the tests are skipped.
 """
 
 import os
 import subprocess
 import sys
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Final
 
 from tools.contracts.solidity import BIN
@@ -20,8 +21,13 @@ SUITES: Final = (
     "tests/unit/sdk/converters/test_public_models.py",
     "tests/unit/sdk/converters/test_torch_language.py",
     "tests/unit/sdk/converters/test_onnx_public.py",
+    "tests/unit/sdk/converters/test_pretrained.py",
     "tests/e2e/devnet/test_examples.py",
+    "tests/e2e/devnet/test_pretrained.py",
 )
+# The source distribution of VADER has sentences that people rated for sentiment. It is not installed.
+SENTENCES: Final = ROOT / ".cache" / "hub" / "vaderSentiment-3.3.2.tar.gz"
+VADER: Final = "vaderSentiment==3.3.2 --hash=sha256:5d7c06e027fc8b99238edb0d53d970cf97066ef97654009890b83703849632f9"
 
 FETCH: Final = (
     "from huggingface_hub import snapshot_download as fetch; fetch({0!r}, revision={1!r}, allow_patterns={2!r})"
@@ -30,6 +36,11 @@ FETCH: Final = (
 # The models that the tests load, each with its pinned revision and the files that it needs.
 MODELS: Final = {
     "timm/resnet18.a1_in1k": ("491b427b45c94c7fb0e78b5474cc919aff584bbf", "config.json", "model.safetensors"),
+    "timm/mobilenetv3_small_100.lamb_in1k": (
+        "76b303ec28c466e9df37f4745dfb7aef20ab87ae",
+        "config.json",
+        "model.safetensors",
+    ),
     "sentence-transformers/all-MiniLM-L6-v2": (
         "1110a243fdf4706b3f48f1d95db1a4f5529b4d41",
         *("config.json", "model.safetensors", "tokenizer.json", "tokenizer_config.json"),
@@ -58,7 +69,27 @@ def prepare_hub() -> dict[str, str]:
     environment = {**os.environ, "PYTHONPATH": str(PACKAGES), "HF_HOME": str(HOME), "HF_HUB_DISABLE_PROGRESS_BARS": "1"}
     if all(fetch(name, revision, files, environment) for name, (revision, *files) in MODELS.items()):
         environment |= {"PUBLIC_MODELS": "1", "HF_HUB_OFFLINE": "1", "EXAMPLES": "smollm2"}
+        environment["RATED_SENTENCES"] = str(fetch_sentences())
     return environment
+
+
+def fetch_sentences() -> Path:
+    """Download the archive with the labelled sentences, unless it is there, and return its path."""
+    if not SENTENCES.exists():
+        requirements = SENTENCES.with_name("sentences.txt")
+        requirements.write_text(VADER)
+        download = (
+            sys.executable,
+            "-m",
+            "pip",
+            "download",
+            "-q",
+            "--no-deps",
+            "--no-build-isolation",
+            "--no-binary=:all:",
+        )
+        subprocess.run([*download, "--dest", SENTENCES.parent, "-r", requirements], check=True)
+    return SENTENCES
 
 
 def fetch(name: str, revision: str, files: list[str], environment: Mapping[str, str]) -> bool:

@@ -101,7 +101,7 @@ class Ceilings:
 
     def describe(self) -> str:
         """Describe the size and compute limits in one phrase."""
-        work = f"{self.max_work:,} work per sample (about {self.milliseconds:.2g} ms on one core)"
+        work = f"{self.max_work:,} work per sample (about {float(f'{self.milliseconds:.2g}'):,g} ms on one core)"
         return f"any architecture, up to {self.max_bytes / 2**20:.3g} MiB and {work}"
 
 

@@ -14,7 +14,7 @@ MIN_PHOTO_SIDE: Final = 32  # a ResNet halves an image five times
 
 SETTINGS: Final = """\
 FOLDER = {{folder}}  # the project's files
-PRETRAINED = "{pretrained}"  # from Hugging Face; any model within the project's ceilings will do
+PRETRAINED = "{pretrained}"  # any model within the project's ceilings will do
 EPOCHS = {epochs}
 SECONDS = 600  # the time limit for training
 LEARNING_RATE = {rate:g}
@@ -36,8 +36,9 @@ while (share := max(step / steps, (time.monotonic() - start) / SECONDS)) < 1:
         print(f"{{share:.0%}} of the training is done", flush=True)
 model.cpu().eval()
 {finish}
-print(f"on {{held_out:,}} validation rows: {{project.score(model, slice(-held_out, None))}}")
-print(f"the model is in {{project.save(model)}}")
+path = project.save(model)
+print(f"on {{held_out:,}} validation rows: {{project.score(path, slice(-held_out, None))}}")
+print(f"the model is in {{path}}")
 """
 
 SENTENCE_IMPORTS: Final = """

@@ -5,7 +5,7 @@ labels show that it is clearly more accurate with another common scaling.
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Final
 
@@ -17,7 +17,7 @@ from zarathustra.sdk.converters.builder import Array, declare_input, replace_inp
 from zarathustra.sdk.converters.onnx.conversion import Conversion, Run
 from zarathustra.sdk.converters.shaping import broadcast
 
-CHOICE_ROWS: Final = 256
+SCREENING_ROWS, CHOICE_ROWS = 64, 256  # for all scalings, and then for the best one against the usual one
 CLEAR_LEAD: Final = 3  # standard deviations, in a sign test on the rows that only one of two scalings gets right
 
 
@@ -25,7 +25,7 @@ CLEAR_LEAD: Final = 3  # standard deviations, in a sign test on the rows that on
 class Scaling:
     """The input `(pixel / 255 − mean) / std`, with a mean and a standard deviation for each channel or for all."""
 
-    name: str
+    name: str = field(compare=False)
     mean: tuple[float, ...] = (0.0,)
     std: tuple[float, ...] = (1.0,)
 
@@ -56,17 +56,19 @@ def choose_scaling(
 ) -> Scaling:
     """Return the usual scaling, or one that classifies these images clearly better. That one is added to `notes`."""
     rows = np.random.default_rng(0).permutation(len(images))[:CHOICE_ROWS]
-    check = partial(_find_correct_rows, found, channels, images[rows], targets[rows].reshape(len(rows)))
-    is_right = check(usual)
-    if (~is_right).sum() <= CLEAR_LEAD**2:  # too few mistakes for any lead to be clear
+
+    def check(scaling: Scaling, count: int) -> Array:
+        return _find_correct_rows(found, channels, images[rows[:count]], targets[rows[:count]].ravel(), scaling)
+
+    best = max(dict.fromkeys((usual, *COMMON)), key=lambda one: check(one, SCREENING_ROWS).sum())
+    if best is usual:  # the first of equally good ones
         return usual
-    others = {one: check(one) for one in COMMON if (one.mean, one.std) != (usual.mean, usual.std)}
-    best = max(others, key=lambda one: others[one].sum())
-    wins, losses = (others[best] & ~is_right).sum(), (is_right & ~others[best]).sum()
+    is_right, is_better = check(usual, CHOICE_ROWS), check(best, CHOICE_ROWS)
+    wins, losses = (is_better & ~is_right).sum(), (is_right & ~is_better).sum()
     if wins - losses <= CLEAR_LEAD * np.sqrt(wins + losses):
         return usual
     notes.append(
-        f"the model gets pixels {best.name}, on which its accuracy is {others[best].mean():.0%}, and not pixels "
+        f"the model gets pixels {best.name}, on which its accuracy is {is_better.mean():.0%}, and not pixels "
         f"{usual.name} ({is_right.mean():.0%}). If it needs yet another scaling, make that its first layer"
     )
     return best

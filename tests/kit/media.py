@@ -1,4 +1,4 @@
-"""Labelled sentences and photos for tests, and small models that learn them."""
+"""Labelled sentences and photos for tests."""
 
 from itertools import product
 from pathlib import Path

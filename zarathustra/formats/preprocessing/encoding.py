@@ -33,7 +33,7 @@ from zarathustra.formats.preprocessing.schema import (
 from zarathustra.formats.preprocessing.sentences import tokenize_sentences
 
 
-def apply_preprocessing(preprocessing: Preprocessing, columns: Columns) -> Array:
+def apply_preprocessing(preprocessing: Supervised | TextPreprocessing, columns: Columns) -> Array:
     """Turn raw columns into model inputs. Columns that the model does not use are ignored.
 
     A column holds floats with NaN for missing values, strings with None, or arrays. A table gives float32 rows ×

@@ -14,6 +14,7 @@ from numpy.typing import NDArray
 from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.work import HEADER_BYTES
 from zarathustra.sdk.datasets.class_folders import describe_skipped, find_classes, list_empty_classes, list_files
 from zarathustra.sdk.datasets.tables.table import Table, import_optional, refuse, sample_row_mask
 
@@ -44,8 +45,8 @@ class PhotoSize:
         """Return the width and height for `count` images of this median size. Only `side` can enlarge them."""
         if self.side is not None:
             return self.side, self.side
-        room = MAX_DATA_BYTES // max(1, round(self.holdout * count))
-        side = next((one for one in PHOTO_SIDES if 3 * one * one + 16 <= room), PHOTO_SIDES[-1])  # 16: for the label
+        room = (MAX_DATA_BYTES - HEADER_BYTES) // max(1, round(self.holdout * count))
+        side = next((one for one in PHOTO_SIDES if 3 * one * one + 8 <= room), PHOTO_SIDES[-1])  # 8: for the label
         return min(side, round(median[0])), min(side, round(median[1]))
 
 

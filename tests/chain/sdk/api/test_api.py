@@ -1,7 +1,9 @@
-"""Tests of the synchronous API on a continuous project. The tutorial's test covers a competition."""
+"""Tests of the synchronous API on a continuous project, and of pulled media. The tutorial covers a competition."""
 
+from dataclasses import replace
 from pathlib import Path
 
+import pandas as pd
 import pytest
 from safetensors.numpy import load
 
@@ -9,7 +11,9 @@ import zarathustra
 from devnet.parts.anvil import Anvil
 from tests.kit.chain.live_network import run_network
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, OWNER
+from tests.kit.media import build_reviews, write_stripes
 from zarathustra.core.project import SubmissionStatus
+from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.accounts.profiles import Profile
 from zarathustra.sdk.network.config import NetworkFile
 from zarathustra.sdk.projects.defaults import build_random_parameters
@@ -57,3 +61,25 @@ async def test_api_publishes_commits_reveals_and_pays_inside_a_running_event_loo
         assert owner.withdraw() > 0
         with pytest.raises(zarathustra.Invalid, match="not open"):
             project.wait_until_open()
+
+
+def test_pull_gives_the_raw_sentences_and_the_images_as_files(
+    anvil: Anvil, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "home"))
+    sentences = {"data": build_reviews(720), "target": "label"}
+    with run_network(anvil.url, tmp_path / "store") as started:
+        file = replace(started, formats=OPT_IN_FORMATS, upload_url=started.ipfs_api_url)
+        owner, contributor = open_account(file, OWNER), open_account(file, CONTRIBUTOR)
+        for name, data in {
+            "sentences": sentences,
+            "photos": {"data": write_stripes(Path("data"), 720, (8, 8))},
+        }.items():
+            zarathustra.create_competition(name, **data, deadline="30d", holdout=0.7, prize="2 ETH", network=owner)
+            contributor.project(owner.publish(name).project_id).pull_to(f"pulled-{name}")
+
+    assert len(pd.read_parquet("pulled-sentences/train.parquet").review) == 216
+    assert Path("pulled-sentences/tokenizer.json").read_bytes() == Path("sentences/tokenizer.json").read_bytes()
+    assert '[torch]" transformers' in Path("pulled-sentences/brief.md").read_text()
+    assert [len(list(one.glob("*.png"))) for one in Path("pulled-photos/train").iterdir()] == [108, 108]

@@ -1,5 +1,6 @@
 """Loads sentences from text files: a file for each row, or a line for each row."""
 
+import re
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
@@ -55,7 +56,8 @@ def load_text_files(folder: Path) -> tuple[Array, list[str]]:
 
 def load_lines(path: Path) -> Array:
     """Read a text file with a sentence on each line. Only blank lines at the end are left out."""
-    return _to_column(read_text_file(path, {}).rstrip().replace("\r\n", "\n").replace("\r", "\n").split("\n"))
+    text = read_text_file(path, {}).rstrip()
+    return _to_column(re.split(r"\r\n?|\n", text) if text else [])
 
 
 def read_text_file(path: Path, notes: dict[str, str]) -> str:

@@ -54,7 +54,7 @@ class Predictions:
         unseen: For each column, how many values were not among the training categories. They count as missing.
             This includes missing values where pandas may have replaced a category such as "None".
         other_targets: The names of the further columns of `values`.
-        warnings: A sentence for each column in `unseen`.
+        warnings: A sentence for each column in `unseen`, and one if texts are empty.
     """
 
     target: str
@@ -134,6 +134,7 @@ class Predictor:
             unseen, remarks = _check_categories(preprocessing, columns, source)
         elif isinstance(preprocessing, SentencePreprocessing):
             columns, files = read_sentences(preprocessing, rows)
+            remarks = _check_texts(preprocessing.name, columns[preprocessing.name])
         else:
             columns, files = _read_images(preprocessing, source)
 
@@ -190,6 +191,11 @@ def _check_categories(table: Tabular, columns: Columns, source: Any) -> tuple[Ma
         if not isinstance(source, Path):  # the command line prints its own warnings
             warnings.warn(remarks[-1], stacklevel=3)
     return unseen, remarks
+
+
+def _check_texts(name: str, texts: NDArray[Any]) -> Sequence[str]:
+    empty = sum(not text for text in texts.tolist())
+    return [f"{name}: {empty} of {len(texts)} rows have no text"] if empty else []
 
 
 def _validate_preprocessing_shape(architecture: Architecture, preprocessing: Supervised) -> None:

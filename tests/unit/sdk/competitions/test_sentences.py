@@ -1,5 +1,6 @@
 """Tests for competitions on labelled sentences: reading, tokens, the baseline, entering a model, and using it."""
 
+import csv
 import json
 from dataclasses import replace
 from io import BytesIO
@@ -74,7 +75,7 @@ def test_baseline_reads_new_sentences_in_any_form(folder: Path, tmp_path: Path) 
     for source in (NEW, NEW.review, list(NEW.review), *(tmp_path / one for one in ("lines.txt", "table.txt", "files"))):
         assert list(model.predict(source).values) == list(NEW.label)
     assert list(model.predict("What a LOVELY tea.").values) == ["good"]
-    assert len(model.predict(["", None, "茶 " * 500]).values) == 3
+    assert model.predict(["", None, "茶 " * 500]).warnings == ["review: 2 of 3 rows have no text"]
     with pytest.raises(Invalid, match="not a file"):
         model.predict("missing.csv")
 
@@ -127,6 +128,21 @@ def test_regression_predicts_in_the_targets_unit(metric: str, tmp_path: Path) ->
     assert np.median(np.abs(found - np.where(NEW.label == "good", 903, 103))) < 80
     assert parse_preprocessing(draft.artefacts.preprocessing).padding == 1
     assert 'fee = "0.05 ETH"' in draft.terms.decode()
+
+
+@pytest.mark.parametrize("quoting", [csv.QUOTE_NONE, csv.QUOTE_MINIMAL])
+def test_tab_separated_sentences_keep_their_quotes(quoting: int, tmp_path: Path) -> None:
+    texts = ['"I loved it, he said', "fine", 'and so did I."', '"Jaws" is better', '"']
+    rows = pd.DataFrame({"review": texts, "label": list("ababa")})
+    rows.to_csv(
+        tmp_path / "rows.tsv",
+        sep="\t",
+        index=False,
+        quoting=quoting,
+        quotechar='"' if quoting != csv.QUOTE_NONE else "|",
+    )
+
+    assert list(load_table(tmp_path / "rows.tsv", "label").columns["review"]) == texts
 
 
 def test_folder_of_text_files_is_read_in_any_encoding(tmp_path: Path) -> None:

@@ -40,6 +40,7 @@ BLOCK_BYTES: Final = 1 << 20
 BATCH_ROWS: Final = 1 << 14
 MAX_CELL_BYTES: Final = 1 << 30
 _LINE_END: Final = re.compile(rb"\r\n|\r|\n")
+_QUOTED_CELL: Final = re.compile(rb'(?<![^\t\r\n])"[^\t\r\n]*')  # in a tab-separated file
 
 
 @dataclass(frozen=True)
@@ -68,6 +69,9 @@ def split_csv(content: bytes, request: Request) -> RawTable:
     csv.field_size_limit(max(csv.field_size_limit(), MAX_CELL_BYTES))
     content, notes = convert_to_utf8(content)
     sheet = _find_sheet(content, request.needed)
+    if sheet.delimiter == "\t" and _has_literal_quotes(content, len(sheet.names)):
+        content = _QUOTED_CELL.sub(lambda cell: b'"%b"' % cell[0].replace(b'"', b'""'), content)
+        sheet = replace(_find_sheet(content, request.needed), notes={"quotes": "read as part of the text"})
     content = _check_quotes(content, sheet)
     raw = _split_with_arrow(content, sheet, request) or _split_with_python(content, sheet, request)
     if not len(raw.lines):
@@ -132,6 +136,19 @@ def _read_rows(content: bytes, delimiter: str, skipped: int) -> Iterator[Row]:
     reader = csv.reader(lines, delimiter=delimiter, skipinitialspace=True)
     for cells in reader:
         yield reader.line_num + skipped, cells
+
+
+def _has_literal_quotes(content: bytes, width: int) -> bool:
+    """Return whether a tab-separated file is written without quoting, as data sets of sentences often are.
+
+    Each of its lines is then a whole row, although a cell begins with a quote that the cell does not close.
+    """
+    if width < 2 or b'"' not in content:
+        return False
+    cells = (cell[0].rstrip() for cell in _QUOTED_CELL.finditer(content))
+    if all(cell.count(b'"') % 2 == 0 for cell in cells):
+        return False
+    return all(line.count(b"\t") == width - 1 for line in content.splitlines() if line.strip())
 
 
 def _check_quotes(content: bytes, sheet: Sheet) -> bytes:

@@ -1,12 +1,12 @@
 """Generates the training script of a competition on sentences or photos, which fine-tunes a pretrained model."""
 
-from contextlib import suppress
+from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Final
 
-from zarathustra.core.errors import Invalid
 from zarathustra.formats.metrics import Metric
-from zarathustra.formats.preprocessing import ImagePreprocessing, SentencePreprocessing, parse_preprocessing
+from zarathustra.formats.preprocessing import ImagePreprocessing, SentencePreprocessing
+from zarathustra.formats.preprocessing.attachments import IMAGE_ARCHIVE, SENTENCE_TABLE
 from zarathustra.starter_kit.scripts import VALIDATE, Script, Step, build_import_step, write_loss
 
 ENCODER: Final = "sentence-transformers/all-MiniLM-L6-v2"
@@ -153,15 +153,9 @@ usual normalization, and any other gets pixels from 0 to 1. Each conversion is c
 )
 
 
-def find_guide(preprocessing: bytes) -> Guide | None:
-    """Return the guide for a project of sentences or photos, and None for any other."""
-    with suppress(Invalid):
-        parsed = parse_preprocessing(preprocessing)
-        if isinstance(parsed, SentencePreprocessing):
-            return SENTENCE_GUIDE
-        if isinstance(parsed, ImagePreprocessing) and parsed.rows:
-            return PHOTO_GUIDE
-    return None
+def find_guide(attachments: Collection[str]) -> Guide | None:
+    """Return the guide for a project of sentences or photos, by the names of its attachments; None for any other."""
+    return SENTENCE_GUIDE if SENTENCE_TABLE in attachments else PHOTO_GUIDE if IMAGE_ARCHIVE in attachments else None
 
 
 def build_sentence_script(sentences: SentencePreprocessing, metric: Metric, input_id: str) -> Script:

@@ -22,6 +22,7 @@ from zarathustra.core.competition import CHECKED_VERSION, Periods
 from zarathustra.core.types import ProjectId
 from zarathustra.starter_kit import predictions
 from zarathustra.starter_kit.brief import Brief, write_brief
+from zarathustra.starter_kit.pretrained_training import find_guide
 
 
 @dataclass(frozen=True)
@@ -74,6 +75,7 @@ class Briefs:
             has_check=competition.version >= CHECKED_VERSION,
             has_relayer=bool(self.find_free_entry and self.find_free_entry(project)),
             predictions=_describe_predictions(project),
+            guide=find_guide(project.data_files.attachments if project.data_files else ()),
         )
 
     async def _load_page(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:

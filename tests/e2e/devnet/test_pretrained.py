@@ -48,8 +48,8 @@ SETTINGS = {
     "resnet": {"EPOCHS": 2},
     "mobilenet": {"EPOCHS": 8, "PRETRAINED": "mobilenetv3_small_100.lamb_in1k"},
 }
-BLOCK_SECONDS, PERIOD_SECONDS = 3, 240  # all operators and entrants share this machine
-PLAY_SECONDS = 1_800
+BLOCK_SECONDS, PERIOD_SECONDS = 3, 180  # all operators and entrants share this machine
+REGISTRATION_SECONDS, PLAY_SECONDS = 120, 1_800
 
 
 async def test_fine_tuned_models_are_verified_and_paid(tmp_path: Path) -> None:
@@ -109,4 +109,4 @@ async def play(devnet: Devnet, folder: Path) -> Predictor:
 
 
 async def _choose_deadline(client: Client) -> int:
-    return (await fetch_head(client.reader.rpc)).timestamp_s + PERIOD_SECONDS
+    return (await fetch_head(client.reader.rpc)).timestamp_s + REGISTRATION_SECONDS

@@ -22,7 +22,7 @@ from zarathustra.formats.measures import Ceilings, Measure, describe_evaluator
 from zarathustra.formats.metadata import Metadata, parse_metadata
 from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
-from zarathustra.formats.preprocessing import find_prediction_files
+from zarathustra.formats.preprocessing import find_attachments, find_prediction_files
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, IMAGE_ARCHIVE
 from zarathustra.formats.python_evaluator import is_python
 from zarathustra.sdk.files.user_files import write_file
@@ -112,7 +112,11 @@ async def build_kit(
     brief = _build_brief(project_id, project, about, measure, token)
     if is_open_architecture(architecture):
         limits = parse_open_architecture(architecture)
-        brief = replace(brief, ceilings=Ceilings(limits.max_bytes, limits.max_work), guide=find_guide(preprocessing))
+        brief = replace(
+            brief,
+            ceilings=Ceilings(limits.max_bytes, limits.max_work),
+            guide=find_guide(find_attachments(preprocessing)),
+        )
     if (setup := find_prediction_files(preprocessing)) and measure.metric in METRICS:
         brief = replace(brief, predictions=describe_folder(project_id, setup, METRICS[measure.metric]))
     if measure.test_rows is None:

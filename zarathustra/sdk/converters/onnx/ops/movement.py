@@ -126,7 +126,9 @@ def convert_one_hot(indices: Value, depth: Array, values: Array, *, axis: int = 
 @converts(*TRACED_OPS)
 def convert_traced(*inputs: Tensor, call: Call, **attributes: object) -> Value:
     require(attributes.get("reduction", "none") == "none", "a reduction is not supported")
-    like = find_value(*inputs)
+    like, data = find_value(*inputs), inputs[0]
+    if call.op == "GatherElements" and not isinstance(data, Value) and (data == data.flat[0]).all():
+        return to_value(np.full(like.shape, data.flat[0]), like)  # RoBERTa looks up its token types, which are all 0
     sources: list[Value] = []
     traced = []
     for position, given in enumerate(inputs):

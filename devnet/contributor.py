@@ -81,11 +81,13 @@ async def run(file: NetworkFile, guest: Path, release: str | None) -> None:
     if release is not None:
         async with in_cluster(release) as cluster:
             await cluster.write("Secret", "guest", read_files(guest))
-    async with open_account(file.network, "owner") as owner:
-        project_id = await find_project(owner) or await publish_example(owner, file.network)
+    # Clients refuse gateways at private addresses. This one writes to the first site's store, and the others pull.
+    network = replace(file, record=replace(file.record, gateways=None), upload_url="").network
+    async with open_account(network, "owner") as owner:
+        project_id = await find_project(owner) or await publish_example(owner, network)
         print(f"Project {project_id} is f(x) = x². The operators evaluate its initial weights.")
         await wait_for_project_open(owner.reader, project_id)
-    async with open_account(file.network, "contributor") as contributor:
+    async with open_account(network, "contributor") as contributor:
         index = await find_submission(contributor, project_id) or await submit_model(contributor, project_id)
         await collect_reward(contributor, project_id, index)
     if release is None:

@@ -1,4 +1,4 @@
-"""Takes the screenshots in `docs/pictures` from a running portal: the home page, a project and a submission.
+"""Takes the screenshots in `docs/pictures` from a running portal: home, project, leaderboard and submission.
 
 python -m tests.kit.portal.pictures http://127.0.0.1:9107/projects/1 3
 """
@@ -19,6 +19,7 @@ async def main(project: str, submission: str) -> None:
     async with open_tab(viewport=SCREEN) as tab:
         start = project.partition("/projects/")[0]
         pages = {"start": start, "project": project, "submission": f"{project}/submissions/{submission}"}
+        pages["leaderboard"] = f"{project}/leaderboard/public"
         for name, page in pages.items():
             await tab.goto(page)
             await tab.screenshot(path=FOLDER / f"{name}.png")

@@ -86,6 +86,8 @@ async def test_every_endpoint_matches_the_openapi_document(site: Site) -> None:
         *(f"/v1/{one.path}" for one in build_account_endpoints(DEPLOYMENT)),
         "/v1/health",
         "/v1/restaking",
+        "/v1/projects/{project}/ranking",
+        "/v1/projects/{project}/public-leaderboard",
         "/v1/events",
     }
     _, _, health = await site.ask("/v1/health")

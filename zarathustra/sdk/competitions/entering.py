@@ -48,7 +48,7 @@ from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 GRACE_BLOCKS: Final = 10  # for the command that has just saved a ticket to register it
 WARNING_BLOCKS: Final = 300  # between searches for problems while nothing changes; about an hour
 # A waiting entrant outlasts these errors, because its user can fix them meanwhile.
-FIXABLE: Final = frozenset({Reason.LOW_BALANCE, Reason.NOT_APPROVED, Reason.BAD_TICKET})
+FIXABLE: Final = frozenset({Reason.LOW_BALANCE, Reason.NOT_APPROVED, Reason.BAD_TICKET, Reason.RELAYER_DECLINED})
 
 Tell = Callable[[Position | Retry], None]
 

@@ -45,7 +45,7 @@ class Relay:
         self._notify = notify
         self._file = ChoiceFile(client, tickets, project_id)
         self._held: dict[Ticket, tuple[RelayerClient, float]] = {}  # by whom, and since when
-        self._refusals: dict[tuple[Ticket, str], Invalid] = {}  # by the relayer's URL
+        self._refusals: set[tuple[Ticket, str]] = set()  # with the relayer's URL
         self._next_request = 0.0
         self._pause = POLL_SECONDS
 
@@ -133,10 +133,10 @@ class Relay:
         """After the release, send a model with its salt and a signed claim to the first relayer that takes it."""
 
         async def request(relayer: RelayerClient) -> None:
-            if refusal := self._refusals.get((ticket, relayer.url)):
-                raise refusal
             entry = await self._fetch_entry(relayer, ticket)
             if entry is None or entry.state not in HELD:
+                if (ticket, relayer.url) in self._refusals:  # it has the model, and may yet find the funds
+                    raise _build_refusal(relayer, entry)
                 await self._send_model(relayer, ticket, model, gain)
             self._held[ticket] = relayer, asyncio.get_running_loop().time()
             self._pause = POLL_SECONDS
@@ -159,7 +159,7 @@ class Relay:
             with suppress(Retry):  # only a missing claim matters, and claims are read from the chain
                 entry = await self._fetch_entry(relayer, ticket)
                 if entry is None or entry.state not in HELD:
-                    self._refusals[ticket, relayer.url] = _build_refusal(relayer, entry)
+                    self._refusals.add((ticket, relayer.url))
                     del self._held[ticket]
                     return True
         if position.stage is Stage.RELAYED and not self.expects_claim(position):
@@ -204,6 +204,7 @@ class Relay:
         account = await sign_in(self._client, relayer)
         entry = await account.put_claim(self._project_id, model, ticket.parameters_cid, ticket.salt, min_gain)
         if entry.state not in HELD:
+            self._refusals.add((ticket, relayer.url))
             raise _build_refusal(relayer, entry)
 
     async def _fetch_entry(self, relayer: RelayerClient, ticket: Ticket) -> Entry | None:

@@ -10,7 +10,7 @@ import pytest_asyncio
 
 from tests.kit.chain.competition import BAD, BEST, ENTRANTS, GOOD, PRIZE_TERMS, Contest, prepare_contest
 from tests.kit.chain.market import ETHER, TestMarket
-from tests.kit.relayer import BOARD_ARTEFACTS, LABELS, RunningRelayer, release_with_real_check, run_relayer
+from tests.kit.relayer import BOARD_ARTEFACTS, LABELS, RELAYER, RunningRelayer, release_with_real_check, run_relayer
 from tests.kit.waiting import until
 from zarathustra.core.competition import Phase
 from zarathustra.core.entrant import Stage
@@ -157,6 +157,18 @@ async def test_refused_entrant_is_told_to_pay_and_does_so_by_default_once_it_has
         assert "add --pay" in refused.value.__notes__[0]
         await entrants.fund(1, ETHER)
         assert (await entrants.enter(1, BEST)).relayer == ""
+
+
+@pytest.mark.slow
+async def test_entrant_is_told_at_once_if_the_relayer_cannot_lend_the_bond(contest):
+    async with run_relayer(contest, in_background=True) as relayer:
+        entrants = await open_entrants(contest, relayer)
+        await entrants.enter(0, BEST)
+        await release_with_real_check(contest)
+        await contest.market.rpc.call("anvil_setBalance", "0x" + RELAYER.hex(), hex(PRIZE_TERMS.bond // 2))
+        with pytest.raises(Invalid, match="will not claim with your model"):
+            await entrants.resume(0, seconds=60)
+    assert "resume --pay" in entrants.warnings
 
 
 @pytest.mark.slow

@@ -244,7 +244,9 @@ def serve_handshake(handshake: Handshake) -> Iterator[str]:
             server.shutdown()
 
 
-def test_gateway_is_published_only_if_it_names_the_operator_and_doctor_keeps_checking_it(shell: Shell) -> None:
+def test_gateway_is_published_only_if_it_names_the_operator_and_doctor_keeps_checking_it(
+    shell: Shell, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def diagnose(status: int) -> dict[str, str]:
         skipped = [word for one in CHECKS if one.name not in {"gateway", "peers"} for word in ("--skip", one.name)]
         findings = shell.run("doctor", "keys", *skipped, status=status)
@@ -269,7 +271,11 @@ def test_gateway_is_published_only_if_it_names_the_operator_and_doctor_keeps_che
     for operator in (second, third):
         shell.run("set-gateway", operator, f"{url}/other", "--no-check")
     assert diagnose(TRY_LATER) == {"gateway": "gateway_failed", "peers": "gateway_failed"}
+    monkeypatch.setenv("PEER_NETWORKS", "10.0.0.0/8")
+    assert all("not checked" in text for text in diagnose(0).values())
     shell.run("set-gateway", "keys", "--remove")
+    assert diagnose(0)["gateway"] == "not used"  # as on a shared cluster
+    monkeypatch.setenv("GATEWAY_URL", "http://gateway:9100")
     assert diagnose(FAILED)["gateway"] == "bad_setting"
 
 

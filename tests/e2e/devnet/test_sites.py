@@ -58,7 +58,7 @@ async def test_free_entrant_is_paid_and_the_winner_predicts_after_a_site_is_dest
         project_id = await publish_project(owner, plan.project.artefacts, terms, test_set=plan.project.test_set)
         assert await share_labels(owner.reader, plan.project, project_id, log_notice) == devnet.relayer_url
         entry = await enter_competition(entrant, tickets, project_id, plan.models[LIGHTGBM], EntryOptions(), log_notice)
-        assert (entry.relayer, entry.placement.place) == (devnet.relayer_url, 1)
+        assert (entry.relayer, entry.placement and entry.placement.place) == (devnet.relayer_url, 1)
         await register(rival, tickets, project_id, plan.models[XGBOOST])
         await wait_for_project_open(owner.reader, project_id)
 

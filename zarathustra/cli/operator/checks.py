@@ -38,6 +38,7 @@ MAX_HEAD_SECONDS: Final = 300  # same as the services' MAX_HEAD_SECONDS
 MAX_AHEAD_SECONDS: Final = 120  # deadlines count blocks; only logins and TLS certificates need the clock
 MIN_FREE_BYTES: Final = 1 << 30  # room for years of votes, and the aggregator's table
 ANSWER_SECONDS: Final = 10.0
+PRIVATE: Final = "not checked, because PEER_NETWORKS is set"
 
 
 @dataclass(frozen=True)
@@ -51,6 +52,8 @@ class Setup:
     evaluator_url: str
     formats: tuple[str, ...] = ()
     ipfs_api_url: str = ""
+    has_gateway: bool = False
+    has_private_peers: bool = False  # as on a test network; this command connects only to public addresses
 
     @property
     def store_url(self) -> str:
@@ -169,11 +172,13 @@ async def check_store(setup: Setup) -> str:
 
 
 async def check_gateway(setup: Setup) -> str:
-    """Check the published gateway from outside. An operator on a shared cluster and upload service needs none."""
+    """Check the published gateway from outside. An operator on a shared cluster needs none."""
     if url := await fetch_gateway_url(setup.reader, setup.keys.operator_id):
+        if setup.has_private_peers:
+            return f"{url}, {PRIVATE}"
         await probe_gateway(setup.reader, setup.keys.operator_id, url)
         return url
-    if await setup.reader.find_gateways() and not setup.network.upload_url:
+    if setup.has_gateway:
         raise Invalid(Reason.BAD_SETTING, "you have published no gateway, so other operators cannot read your votes")
     return "not used"
 
@@ -183,6 +188,8 @@ async def check_peers(setup: Setup) -> str:
     pool = await setup.reader.find_gateways()
     if pool is None:
         return "not used"
+    if setup.has_private_peers:
+        return PRIVATE
     directory = await pool.fetch_directory()
     peers = directory.without([setup.keys.operator_id]).peers
 

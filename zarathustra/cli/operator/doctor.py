@@ -24,6 +24,8 @@ class DoctorSettings(BusSettings):
 
     formats: tuple[str, ...] = setting("as for the performer", default=())
     ipfs_api_url: str = setting("the operator's own store, if the network file names none", default="")
+    gateway_url: str = setting("as for the performer; unset on a shared cluster", default="")
+    peer_networks: tuple[str, ...] = setting("as for the gateway", default=())
 
 
 @dataclass(frozen=True)
@@ -64,7 +66,17 @@ def doctor(network: NetworkFile, folder: Path, evaluator: str, skip: tuple[str, 
     async def run_checks() -> list[Finding]:
         async with open_reader(network.network) as reader:
             keys, bus = KeyFolder(folder), settings.bus_access
-            setup = Setup(keys, network, reader, bus, evaluator, settings.formats, settings.ipfs_api_url)
+            setup = Setup(
+                keys,
+                network,
+                reader,
+                bus,
+                evaluator,
+                settings.formats,
+                settings.ipfs_api_url,
+                has_gateway=bool(settings.gateway_url),
+                has_private_peers=bool(settings.peer_networks),
+            )
             return [await _run_check(check, setup) for check in CHECKS if check.name not in skip]
 
     findings = asyncio.run(run_checks())

@@ -26,6 +26,9 @@ spec:
       args: [zarathustra.cli, operator, doctor, /run/zarathustra, --skip=disk]
       env: {{- include "zarathustra.environment" $pod | trim | nindent 8 }}
         - {name: NETWORK_ENGINES, value: {{ $root.Values.engines | default list | join "," | quote }}}
+        {{- if kindIs "string" $root.Values.settings.PEER_NETWORKS }}
+        - {name: PEER_NETWORKS, value: {{ $root.Values.settings.PEER_NETWORKS | quote }}}
+        {{- end }}
       {{- include "zarathustra.containerSecurity" $root | nindent 6 }}
       resources: {{- toYaml $root.Values.serviceDefaults.resources | nindent 8 }}
       volumeMounts:

@@ -36,13 +36,18 @@ class BondState(StrEnum):
 
 @dataclass(frozen=True)
 class Bond:
-    """One bond. `fees` is what the relayer has paid to extend its claim, which it never gets back."""
+    """One bond.
+
+    `fees` is what the relayer has paid to extend its claim, which it never gets back. `extended_in` is the number of
+    the claim's task during which it paid the latest fee.
+    """
 
     project_id: ProjectId
     commitment: bytes
     amount: Wei
     fees: Wei
     state: BondState
+    extended_in: int = 0
 
 
 class Bonds:
@@ -57,10 +62,10 @@ class Bonds:
         return [row[0] for row in self._database.read(query)]
 
     def list_bonds(self, project_id: ProjectId) -> list[Bond]:
-        rows = self._database.read("SELECT commitment, amount, fees, state FROM bonds WHERE project = ?", project_id)
+        query = "SELECT commitment, amount, fees, state, extended_in FROM bonds WHERE project = ?"
         return [
-            Bond(project_id, one, Wei(int(amount)), Wei(int(fees)), BondState(state))
-            for one, amount, fees, state in rows
+            Bond(project_id, one, Wei(int(amount)), Wei(int(fees)), BondState(state), extended_in)
+            for one, amount, fees, state, extended_in in self._database.read(query, project_id)
         ]
 
     def compute_exposure(self, token: Address) -> Wei:
@@ -86,6 +91,6 @@ class Bonds:
                 *(state, self._context.now if state.is_final else None, bond.project_id, bond.commitment),
             )
 
-    def add_fee(self, bond: Bond, fee: Wei) -> None:
-        statement = "UPDATE bonds SET fees = ? WHERE project = ? AND commitment = ?"
-        self._database.write(statement, str(bond.fees + fee), bond.project_id, bond.commitment)
+    def add_fee(self, bond: Bond, fee: Wei, task: int) -> None:
+        statement = "UPDATE bonds SET fees = ?, extended_in = ? WHERE project = ? AND commitment = ?"
+        self._database.write(statement, str(bond.fees + fee), task, bond.project_id, bond.commitment)

@@ -118,12 +118,9 @@ class Competitions:
         return (await self.holdout.fetch_claim(snapshot.project_id, snapshot.competition.best)).author
 
     async def fetch_withdrawal_nonce(self, snapshot: Snapshot, account: Address) -> int:
-        return await self._fetch_number(snapshot, "nonceOf", account)
+        return await self.market.fetch_withdrawal_nonce(snapshot.project_id, account)
 
     async def fetch_credit(self, snapshot: Snapshot, account: Address) -> Wei:
         """Return an account's credit in a competition's own market and token."""
-        return Wei(await self._fetch_number(snapshot, "creditOf", account, snapshot.params.token))
-
-    async def _fetch_number(self, snapshot: Snapshot, function: str, *arguments: object) -> int:
-        view = ViewCall(self.deployment.get_market(snapshot.project_id), function, arguments)
-        return int(view.parse(await fetch_view(self._rpc, view))[0])
+        view = ViewCall(self.deployment.get_market(snapshot.project_id), "creditOf", (account, snapshot.params.token))
+        return Wei(view.parse(await fetch_view(self._rpc, view))[0])

@@ -41,10 +41,11 @@ CREATE TABLE IF NOT EXISTS models (
     project INTEGER, commitment BLOB, account BLOB NOT NULL, cid TEXT NOT NULL, salt BLOB NOT NULL,
     min_gain INTEGER NOT NULL, signature BLOB NOT NULL, is_early INTEGER NOT NULL,
     registered_at INTEGER, score INTEGER, gain INTEGER, problem TEXT NOT NULL DEFAULT '',
-    obstacle TEXT NOT NULL DEFAULT '', PRIMARY KEY (project, commitment));
+    obstacle TEXT NOT NULL DEFAULT '', sender BLOB NOT NULL, attempts INTEGER NOT NULL DEFAULT 0,
+    PRIMARY KEY (project, commitment));
 CREATE TABLE IF NOT EXISTS bonds (
     project INTEGER, commitment BLOB, token BLOB NOT NULL, amount TEXT NOT NULL, fees TEXT NOT NULL DEFAULT '0',
-    state TEXT NOT NULL, ended_at INTEGER, PRIMARY KEY (project, commitment));
+    extended_in INTEGER NOT NULL DEFAULT 0, state TEXT NOT NULL, ended_at INTEGER, PRIMARY KEY (project, commitment));
 CREATE TABLE IF NOT EXISTS reports (
     project INTEGER, account BLOB, commitment BLOB, score INTEGER NOT NULL, PRIMARY KEY (project, account, commitment));
 CREATE TABLE IF NOT EXISTS code_links (
@@ -144,12 +145,13 @@ class Database:
 
     # ---- files
 
-    def validate_room(self, project_id: ProjectId, size: int, *, is_model: bool) -> None:
+    def validate_room(self, project_id: ProjectId, size: int, *, is_claim: bool) -> None:
         """Raise Invalid(RELAYER_DECLINED) unless a file fits.
 
-        One competition gets a quarter of the space. Leaderboards stop at half, so that they cannot crowd out claims.
+        One competition gets a quarter of the space. Leaderboards and models that are left early stop at half of that,
+        so that they cannot crowd out the claims that arrive after the release.
         """
-        limit = self._max_stored_bytes if is_model else self._max_stored_bytes // 2
+        limit = self._max_stored_bytes if is_claim else self._max_stored_bytes // 2
         of_project = self.read_value("SELECT coalesce(sum(size), 0) FROM files WHERE project = ?", project_id)
         if self.count_stored_bytes() + size > limit or of_project + size > limit // 4:
             raise decline("the relayer has no room for more files of this competition")

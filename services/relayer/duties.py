@@ -18,6 +18,7 @@ from zarathustra.chain.holdout import require_holdout
 from zarathustra.core.competition import Claim, ClaimStatus, Phase
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.outcomes import Outcome
+from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 
@@ -102,20 +103,29 @@ class Duties:
 
     async def _support(self, snapshot: Snapshot, bond: Bond, model: Model) -> None:
         """Keep a revealed claim from failing. Its author may have revealed it first, without uploading the model."""
-        place, params = (snapshot.project_id, snapshot.competition.index), snapshot.params
+        place = snapshot.project_id, snapshot.competition.index
         if (await self._chain.market.fetch_stored_submission(*place)).outcome is not Outcome.NONE:
             await self._send_if_due(snapshot, "settle")
             return
         try:
             await self._upload_if_due(snapshot, model, MAX_UPLOAD_SECONDS)
         finally:
-            if bond.fees + params.fee <= bond.amount and await self._chain.market.fetch_is_extension_due(*place):
-                market = self._chain.deployment.get_market(place[0])
-                value = await self._wallet.prepare_payment(
-                    place[0], Purpose.DUTY, params.token, market.address, params.fee
-                )
-                await self._wallet.send(place[0], Purpose.DUTY, market, "extend", *place, 1, value=value)
-                self._bonds.add_fee(bond, params.fee)
+            if await self._chain.market.fetch_is_extension_due(*place):
+                await self._extend(snapshot, bond)
+
+    async def _extend(self, snapshot: Snapshot, bond: Bond) -> None:
+        """Prepay one more task, for at most the bond's value in all. The fee is recorded first, once for each task."""
+        project_id, index, params = snapshot.project_id, snapshot.competition.index, snapshot.params
+        submission = await self._chain.market.fetch_stored_submission(project_id, index)
+        task = submission.opening + (submission.status is SubmissionStatus.REVEALED)  # that one is about to open
+        if task != bond.extended_in:
+            if bond.fees + params.fee > bond.amount:
+                return
+            with suppress(Retry):  # a full disk must not cost a bond
+                self._bonds.add_fee(bond, params.fee, task)
+        market = self._chain.deployment.get_market(project_id)
+        value = await self._wallet.prepare_payment(project_id, Purpose.DUTY, params.token, market.address, params.fee)
+        await self._wallet.send(project_id, Purpose.DUTY, market, "extend", project_id, index, 1, value=value)
 
     async def _upload_if_due(self, snapshot: Snapshot, model: Model, seconds: float) -> None:
         """Upload a model, and repeat that now and then, because a gateway may accept a file and then drop it."""

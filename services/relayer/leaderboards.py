@@ -61,7 +61,7 @@ class Leaderboards:
             if self.count_rows(project_id):
                 return
             await asyncio.to_thread(load_public_split, *definition, labels, declared.rows)
-            self._database.validate_room(project_id, len(labels), is_model=False)
+            self._database.validate_room(project_id, len(labels), is_claim=False)
             with self._database.transaction():
                 self._database.track(project_id)
                 self._database.write_file(project_id, LABELS, labels)
@@ -136,7 +136,7 @@ class Leaderboards:
         uploads = self._database.read_value("SELECT count(*) FROM uploads WHERE project = ?", project_id)
         if max(rows, uploads // UPLOADS_PER_ROW) >= self._settings.entries_per_competition:
             raise decline("the leaderboard is full, which does not affect the prize")
-        self._database.validate_room(project_id, size, is_model=False)
+        self._database.validate_room(project_id, size, is_claim=False)
 
     def _count_uploads_left(self, project_id: ProjectId, account: Address) -> int:
         used: int = self._database.read_value(

@@ -9,6 +9,7 @@ from services.relayer.context import Context, DailyQuota, Receive
 from services.relayer.policy import Standing, decline
 from zarathustra.core.competition import ClaimStatus, Phase
 from zarathustra.core.errors import Invalid
+from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Cid, EcdsaSignature, Micro, ProjectId
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
@@ -18,10 +19,12 @@ from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_arc
 from zarathustra.formats.parameters import compute_max_parameters_bytes
 from zarathustra.relaying.messages import ClaimRequest, require_signer
 from zarathustra.relaying.responses import Entry, EntryState
+from zarathustra.runtime.rate_limits.per_client import name_site
 from zarathustra.store.unixfs import compute_cid
 
 ACCEPTING: Final = (Phase.REGISTRATION, Phase.AWAITING_TEST_SET, Phase.CHECKING, Phase.CLAIMS)
 ALL_MODEL_FILES: Final = "models/*"
+SENDER_BYTES: Final = 3  # too few to recover an IP address from
 
 
 @dataclass(frozen=True)
@@ -30,7 +33,8 @@ class Model:
 
     `is_early` means that it arrived before the release, so `min_gain` says nothing about its quality. `score` and
     `gain` are None until it is scored. A `problem` says why it will never be claimed, and an `obstacle` why the
-    relayer cannot pay its bond for now.
+    relayer cannot pay its bond for now. `sender` is a hash of the IP address that uploaded it, and `attempts` counts
+    its turns at the evaluator.
     """
 
     project: ProjectId
@@ -46,6 +50,8 @@ class Model:
     gain: Micro | None
     problem: str
     obstacle: str
+    sender: bytes
+    attempts: int
 
     @property
     def standing(self) -> Standing:
@@ -107,7 +113,7 @@ class Models:
             raise Invalid(Reason.WRONG_PHASE, "too late: claims are closed")
         if objection := self.find_objection(snapshot):
             raise decline(objection)
-        self._validate_limits(snapshot.project_id, account, 0)
+        self._validate_limits(snapshot, account, 0)
         is_queued = self._database.read_row(
             "SELECT 1 FROM entries WHERE (project, account, commitment, state) = (?, ?, ?, 'queued')",
             *(snapshot.project_id, account, commitment),
@@ -126,26 +132,30 @@ class Models:
             if await asyncio.to_thread(compute_cid, content) != request.parameters_cid:
                 raise Invalid(Reason.CID_MISMATCH, "the file is not the model that was registered")
             await asyncio.to_thread(validate_submission, architecture, content)
-            self._validate_limits(project_id, request.account, len(content))
+            self._validate_limits(snapshot, request.account, len(content))
             self._quota.take(client)
             with self._database.transaction():
                 self._database.track(project_id)
                 self._database.write_file(project_id, name_model_file(commitment), content)
                 self._database.write(
-                    "INSERT OR IGNORE INTO models VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, '', '')",
+                    "INSERT OR IGNORE INTO models VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, '', '', ?, 0)",
                     *(project_id, commitment, request.account, request.parameters_cid, request.salt),
                     *(request.min_gain, request.signature, not snapshot.competition.is_released),
+                    keccak(f"{project_id} {name_site(client)}".encode())[:SENDER_BYTES],
                 )
 
-    def _validate_limits(self, project_id: ProjectId, account: Address, size: int) -> None:
+    def _validate_limits(self, snapshot: Snapshot, account: Address, size: int) -> None:
+        """Raise Invalid(RELAYER_DECLINED) at a limit. Models that were left early cannot use up later ones' share."""
+        project_id, is_released = snapshot.project_id, snapshot.competition.is_released
         ((total, own),) = self._database.read(
-            "SELECT count(*), coalesce(sum(account = ?), 0) FROM models WHERE project = ?", account, project_id
+            "SELECT total(is_early != ?), total(account = ?) FROM models WHERE project = ?",
+            *(is_released, account, project_id),
         )
         if own >= self._settings.entries_per_account:
             raise decline(f"the relayer takes {self._settings.entries_per_account} models per account")
         if total >= self._settings.entries_per_competition:
             raise decline("the relayer takes no more models in this competition")
-        self._database.validate_room(project_id, size, is_model=True)
+        self._database.validate_room(project_id, size, is_claim=is_released)
 
     async def list_entries(self, snapshot: Snapshot, account: Address) -> tuple[Entry, ...]:
         """Return the state of each of an account's registrations and models."""

@@ -24,12 +24,18 @@ from zarathustra.operator.assessment import Evaluate
 from zarathustra.wire.evaluator import EvaluateRequest
 
 UNSCORED: Final = "gain IS NULL AND problem = ''"
-# The highest stated gain comes first. A model that was left early states none, so its public score stands in.
-NEXT: Final = f"""{UNSCORED} ORDER BY min_gain DESC,
-    (SELECT score FROM board WHERE board.project = models.project AND board.account = models.account) DESC,
-    rowid LIMIT 1"""  # noqa: S608
+# Keys and stated gains cost nothing, so IP addresses take turns. Within a round, the highest stated gain comes first.
+# A model that was left early states none, so its public score stands in.
+NEXT: Final = f"""commitment = (
+    SELECT commitment FROM (
+        SELECT *, rowid AS arrival, sum(attempts) OVER (PARTITION BY sender) AS turns FROM models WHERE project = ?1
+    ) LEFT JOIN (SELECT account, score AS public_score FROM board WHERE project = ?1) USING (account)
+    WHERE {UNSCORED} ORDER BY turns, attempts, min_gain DESC, public_score DESC, arrival LIMIT 1)"""  # noqa: S608
 MAX_LOADED: Final = 2  # competitions whose test set and baseline stay in memory
 DOWNLOAD_SECONDS: Final = 300.0
+# After a failure, a competition waits for this multiple of the time that it has wasted, while others are scored.
+BACKOFF_FACTOR: Final = 10
+MIN_BACKOFF_SECONDS: Final = 60.0
 
 
 class Scorer:
@@ -44,13 +50,17 @@ class Scorer:
 
     async def step(self) -> None:
         """Score models until none is left that can be scored now."""
-        failed = set[ProjectId]()
-        while not self._context.runtime.stop.is_set() and (due := await self._list_due(failed)):
+        clock, retry_at = asyncio.get_running_loop().time, dict[ProjectId, float]()
+        while not self._context.runtime.stop.is_set() and (
+            due := await self._list_due({one for one, time in retry_at.items() if time > clock()})
+        ):
             for snapshot in due:
+                start = clock()
                 try:
                     await self._score_next(snapshot)
                 except ZarathustraError as error:
-                    failed.add(snapshot.project_id)
+                    backoff = max(MIN_BACKOFF_SECONDS, BACKOFF_FACTOR * (clock() - start))
+                    retry_at[snapshot.project_id] = clock() + backoff
                     self._context.runtime.log.warning(
                         "Scoring failed", project_id=snapshot.project_id, error=str(error)
                     )
@@ -72,14 +82,18 @@ class Scorer:
         (model,) = self._models.select(snapshot.project_id, NEXT)
         entry = await self._context.chain.holdout.fetch_entry(model.project, model.account, model.commitment)
         if not entry.registered_at:
-            self._models.set_problem(model, "the model was not registered before the deadline")
+            self._discard(model, "the model was not registered before the deadline")
             return
         request, baseline_score = await self._load(snapshot)
+        self._database.write(  # in advance, so that a model that crashes the evaluator or the relayer uses its turn too
+            "UPDATE models SET attempts = attempts + 1 WHERE project = ? AND commitment = ?",
+            *(model.project, model.commitment),
+        )
         try:
             scores = await self._run(request, model)
             self._require_agreement(model, scores, baseline_score)
         except Invalid as error:
-            self._models.set_problem(model, error.message)
+            self._discard(model, error.message)
             return
         with self._database.transaction():
             self._database.write(
@@ -94,6 +108,11 @@ class Scorer:
             )
             if scores.gain_lower_bound < snapshot.params.min_gain:
                 self._database.delete_files(model.project, model.file_name)
+
+    def _discard(self, model: Model, problem: str) -> None:
+        with self._database.transaction():
+            self._models.set_problem(model, problem)
+            self._database.delete_files(model.project, model.file_name)
 
     async def _run(self, request: EvaluateRequest, model: Model) -> Scores:
         """Score a model. Raises Invalid if operators might not confirm the result, and Retry if the service is down."""

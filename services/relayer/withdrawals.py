@@ -92,7 +92,8 @@ class Withdrawals:
         if not await self._chain.fetch_credit(snapshot, account):
             if nonce > request.nonce:  # our transaction was mined just before a crash
                 return WithdrawalState.SENT, "", False
-            return WithdrawalState.FAILED, "the prize has already been paid to the account itself", False
+            why = "the prize has already been paid to the account itself: move it with `zarathustra account send`"
+            return WithdrawalState.FAILED, why, False
         if nonce != request.nonce:
             return WithdrawalState.FAILED, "the account has used this nonce since: sign the withdrawal again", False
         arguments = account, snapshot.params.token, request.to, request.expiry, request.signature

@@ -299,6 +299,10 @@ class MarketReader:
         markets = self._deployment.markets.values()
         return Wei(sum([await self._fetch_value(market, "creditOf", account, token) for market in markets]))
 
+    async def fetch_withdrawal_nonce(self, project_id: ProjectId, account: Address) -> int:
+        """Return the nonce that an account's next signed withdrawal from a project's market must have."""
+        return int(await self._fetch_value(self._deployment.get_market(project_id), "nonceOf", account))
+
     async def fetch_stake_credit(self, account: Address) -> Wei:
         """Return the amount of the stake token that an account can withdraw from AvsGovernance."""
         return Wei(await self._fetch_value(self._governance, "creditOf", account))

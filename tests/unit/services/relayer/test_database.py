@@ -31,9 +31,9 @@ def test_failed_transaction_writes_nothing(tmp_path):
 def test_leaderboards_and_other_competitions_leave_room_for_models(tmp_path):
     with open_database(tmp_path) as database:
         for project_id in range(4):
-            database.validate_room(project_id, 100, is_model=False)
+            database.validate_room(project_id, 100, is_claim=False)
             database.write_file(project_id, "labels", bytes(100))
-        database.validate_room(0, 100, is_model=True)
-        for project_id, size, is_model in ((9, 1, False), (0, 101, True)):
+        database.validate_room(0, 100, is_claim=True)
+        for project_id, size, is_claim in ((9, 1, False), (0, 101, True)):
             with pytest.raises(Invalid, match="no room"):
-                database.validate_room(project_id, size, is_model=is_model)
+                database.validate_room(project_id, size, is_claim=is_claim)

@@ -1,6 +1,7 @@
 """Zip archives of a project's files: reproducible to write, and safe to read when they come from an untrusted owner."""
 
 import io
+import re
 import zipfile
 import zlib
 from collections.abc import Iterable, Iterator
@@ -14,6 +15,7 @@ MAX_MEMBERS: Final = 200_000
 MAX_UNPACKED_BYTES: Final = 2 * 2**30
 MAX_NAME: Final = 255  # bytes in one part of a path
 CHUNK_BYTES: Final = 2**20
+_GIT_FOLDER: Final = re.compile(r"(?i)(\.git|git~[0-9])[. ]*")  # in any of Windows' spellings; its config runs commands
 _METHODS: Final = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)  # the others cannot be unpacked in bounded steps
 
 
@@ -51,7 +53,7 @@ def iter_members(content: bytes) -> Iterator[tuple[str, bytes]]:
 def is_safe_path(name: str) -> bool:
     """Return whether a path stays inside the folder that it is unpacked to, on every operating system."""
     parts = name.split("/")
-    has_plain_parts = all(part.strip(". ") and part.casefold() != ".git" for part in parts)
+    has_plain_parts = all(part.strip(". ") and not _GIT_FOLDER.fullmatch(part) for part in parts)
     is_printable = name.isprintable() and not {"\\", ":"} & set(name)
     return has_plain_parts and is_printable and all(len(part.encode()) <= MAX_NAME for part in parts)
 

@@ -101,10 +101,19 @@ from zarathustra import OpenFolder
 
 PHOTO_DATA: Final = """
 project = OpenFolder(FOLDER)
+
+
+def read_image(file):
+    image = Image.open(file, formats=("PNG", "JPEG"))  # the files are the owner's, and some formats run other programs
+    if image.size != {size}:
+        raise SystemExit(f"{{file.name}} does not have the size of the project's images")
+    return image.convert("RGB")
+
+
 with zipfile.ZipFile(FOLDER / "train.zip") as archive:  # train/<class>/<row>.png, with the classes in sorted order
     paths = sorted(map(Path, archive.namelist()), key=lambda path: path.name)
-    pixels = np.stack([Image.open(archive.open(path.as_posix())).convert("RGB") for path in paths])
-classes = sorted({path.parent.name for path in paths})
+    pixels = np.stack([read_image(archive.open(path.as_posix())) for path in paths])
+classes = sorted({{path.parent.name for path in paths}})
 images = torch.from_numpy(pixels).permute(0, 3, 1, 2)
 targets = torch.tensor([[classes.index(path.parent.name)] for path in paths])
 held_out = min(len(images) // 5, len(project.targets), 1_000)  # `project` has the last images
@@ -189,7 +198,10 @@ def build_photo_script(images: ImagePreprocessing, metric: Metric) -> Script | N
     loss = write_loss(metric.name, len(images.target.classes), "predict(images[batch])", "targets[batch]")
     steps = (
         build_import_step("torch, onnxscript and timm", "torch", PHOTO_IMPORTS, also="timm"),
-        Step("The archive has all public images, at the size at which models are scored.", PHOTO_DATA),
+        Step(
+            "The archive has all public images, at the size at which models are scored.",
+            PHOTO_DATA.format(size=(images.shape[2], images.shape[1])),
+        ),
         Step("When you submit a timm or torchvision model, it gets its usual normalization.", PHOTO_MODEL),
         _build_training_step(loss),
     )

@@ -17,7 +17,13 @@ def test_files_come_back_as_they_were_packed():
     assert read_member(archive, "b.bin", 3) == bytes(3)
 
 
-@pytest.mark.parametrize("name", ["../a", "/a", "a/../../b", "a\\b", "C:a", "a/.git/config", "a//b", "a\nb", ".. /a"])
+@pytest.mark.parametrize(
+    "name",
+    [
+        *("../a", "/a", "a/../../b", "a\\b", "C:a", "a/.git/config", "a//b", "a\nb", ".. /a"),
+        *(".git./config", ".GIT /config", "git~1/config"),  # Windows' other names for .git
+    ],
+)
 def test_path_that_could_leave_the_folder_is_rejected(name):
     with pytest.raises(Invalid, match="cannot be unpacked"):
         list(iter_members(build_archive([(name, b"")])))

@@ -82,7 +82,7 @@ def read_originals(fitted: Media, content: bytes) -> Columns:
     members = sorted(iter_members(content), key=lambda member: member[0].rpartition("/")[2])
     try:
         codes = np.array([classes[name.split("/")[1]] for name, _ in members])
-        pixels = np.stack([np.atleast_3d(pillow.open(BytesIO(file))) for _, file in members])
+        pixels = np.stack([np.atleast_3d(pillow.open(BytesIO(file), formats=("PNG", "JPEG"))) for _, file in members])
     except (LookupError, OSError, ValueError) as error:
         raise refuse("the project's archive of images is damaged") from error
     return decode_rows(fitted, pixels.transpose(0, 3, 1, 2), codes)

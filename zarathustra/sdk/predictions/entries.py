@@ -109,6 +109,8 @@ def _read_values(raw: RawTable, template: Template) -> Array:
     if by_class and (form is Form.PROBABILITIES or not _has_columns(others, setup.target_names)):
         return _read_class_probabilities(raw, by_class, form)
     names = _find_target_columns(others, setup.target_names)
+    if form in (Form.SCORE, Form.PROBABILITY) and not _has_columns(names, setup.target_names):
+        _require_second_class(names[0], setup.target.classes)
     if form is Form.CLASS:
         return np.column_stack([_read_classes(raw, name, setup.target.classes) for name in names])
     return _read_numbers(raw, names, *_find_range(template))
@@ -119,6 +121,12 @@ def _find_class_columns(names: Sequence[str], classes: Sequence[str]) -> list[st
     codes = match_categories(classes, np.array(names, object)).tolist()
     is_complete = all(codes.count(code) == 1 for code in range(len(classes)))
     return [names[codes.index(code)] for code in range(len(classes))] if is_complete else []
+
+
+def _require_second_class(name: str, classes: Sequence[str]) -> None:
+    """Raise Invalid(BAD_DATA) if a column's name says that it has the other probability. pandas names any column 0."""
+    if name != "0" and match_categories(classes, np.array([name], object))[0] == 0:
+        raise refuse(f"the column is named after the class {classes[0]!r}, but must predict {classes[1]!r}")
 
 
 def _has_columns(names: Sequence[str], wanted: Sequence[str]) -> bool:

@@ -72,6 +72,8 @@ def test_classes_are_read_as_libraries_write_them(tmp_path):
         ("id,y\n100000,1\n007,-3\nAb,1", "rmsle", (), "line 3: 'y' is -3"),
         ("id,y\n100000,a\n007,b\nAb,c", "log-loss", ("a", "b", "c"), "one column for each class"),
         ("id,a,b,c\n100000,1,0,0\n007,1,1,0\nAb,1,0,0", "log-loss", ("a", "b", "c"), "line 3: .* add up to 2"),
+        ("id,stays\n100000,0.1\n007,0.2\nAb,1", "auc", ("stays", "leaves"), "named after the class 'stays'"),
+        ("id,No\n100000,0.1\n007,0.2\nAb,1", "log-loss", ("no", "yes"), "named after the class 'no'"),
         ("id,p,q\n100000,1,0\n007,1,1\nAb,1,0", "auc", ("0", "1"), "no column 'y'"),
     ],
 )

@@ -18,7 +18,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.keccak import keccak
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, Cid, Digest, EcdsaSignature, Micro, ProjectId
+from zarathustra.core.types import ZERO_ADDRESS, Address, Cid, Digest, EcdsaSignature, Micro, ProjectId
 from zarathustra.formats.metadata import clean_text
 from zarathustra.relaying import messages
 from zarathustra.relaying.codec import MAX_JSON_BYTES, decode, encode
@@ -241,14 +241,17 @@ class RelayedAccount:
         request = messages.CodeRequest(self.account, url, now, self.sign(self.digests.code(project_id, url, now)))
         await self.client.request("POST", f"projects/{project_id}/code", body=encode(request).encode())
 
-    async def withdraw(self, project_id: ProjectId, to: Address, *, now: int) -> None:
-        """Have the prize sent to `to`, now or as soon as it is paid. `now` is the chain's time.
+    async def withdraw(
+        self, project_id: ProjectId, to: Address, *, now: int, token: Address = ZERO_ADDRESS, nonce: int = 0
+    ) -> None:
+        """Have the prize sent to `to`, now or as soon as it is paid.
 
-        The account must be the winner, or have left a model with the relayer. `fetch_status` shows the progress.
+        Read `now`, the prize's `token` and the account's `nonce` from the chain, and never from the relayer. The
+        account must be the winner, or have left a model with the relayer. `fetch_status` shows the progress.
         """
-        status, expiry = await self.client.fetch_status(project_id, self.account), now + WITHDRAWAL_SECONDS
-        digest = self.digests.withdrawal(project_id, self.account, status.token, to, status.withdrawal_nonce, expiry)
-        request = messages.WithdrawalRequest(self.account, to, status.withdrawal_nonce, expiry, self.sign(digest))
+        expiry = now + WITHDRAWAL_SECONDS
+        digest = self.digests.withdrawal(project_id, self.account, token, to, nonce, expiry)
+        request = messages.WithdrawalRequest(self.account, to, nonce, expiry, self.sign(digest))
         await self.client.request("POST", f"projects/{project_id}/withdrawals", body=encode(request).encode())
 
     async def set_name(self, name: str) -> None:

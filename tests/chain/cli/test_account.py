@@ -51,6 +51,7 @@ async def test_credit_in_every_token_is_listed_and_withdrawn(anvil: Anvil, marke
         assert f"withdraw --token 0x{unlisted.address.hex()}" in shown
         assert "withdraw --token USDC" in await run("withdraw", status=1)
         assert json.loads(await run("withdraw", "--token", "usdc", "--json"))["withdrawn"] == 4_999_750_000
+        assert "sent 999.75 USDC to 0x7777" in await run("send", "999.75 USDC", "--to", "0x" + "77" * 20)
 
         prize = Token(usdc.address, "USDC", 6), 5 * 10**9
         for text in ("5000 USDC", f"5000 0x{usdc.address.hex()}"):

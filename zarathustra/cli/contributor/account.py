@@ -22,9 +22,9 @@ from zarathustra.core.events import Credited, Withdrawn
 from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.timeline import Seen
 from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
-from zarathustra.sdk.accounts.amounts import fetch_balances
+from zarathustra.sdk.accounts.amounts import fetch_balances, resolve_amount
 from zarathustra.sdk.accounts.credits import fetch_credits, find_credited_tokens
-from zarathustra.sdk.accounts.gasless import set_display_name, withdraw_to
+from zarathustra.sdk.accounts.gasless import send_funds, set_display_name, withdraw_to
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
 
@@ -115,6 +115,22 @@ def withdraw_command(network: Network, account: Account, token: str, as_json: bo
         echo_command_result({"withdrawn": amount, "token": chosen.address}, rows, as_json=as_json)
 
     act(network, account.unlock(), withdraw_and_print)
+
+
+@account.command()
+@click.argument("amount")
+@click.option("--to", type=ADDRESS, required=True, help="The address that receives the money.")
+@signing_options
+def send(network: Network, account: Account, amount: str, as_json: bool, to: Address) -> None:
+    """Send an AMOUNT such as "5000 USDC" from your account's balance to another address. This needs ETH for gas."""
+
+    async def send_and_print(client: Client) -> None:
+        token, value = await resolve_amount(amount, network)
+        await send_funds(client, token.address, value, to)
+        rows = {"sent": token.format(value), "to": format_address(to)}
+        echo_command_result({"sent": value, "token": token.address, "to": to}, rows, as_json=as_json)
+
+    act(network, account.unlock(), send_and_print)
 
 
 @account.command("set-name")

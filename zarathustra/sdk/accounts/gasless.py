@@ -1,17 +1,23 @@
-"""An account's requests that need no ETH, because a relayer sends them: withdrawing a prize, and setting a name."""
+"""The requests of an account that may have no ETH: withdrawing a prize, moving it to a wallet, and setting a name."""
 
 import asyncio
 from typing import Final
 
 from zarathustra.chain.calls import fetch_head
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.port import Receipt
 from zarathustra.chain.sending.pool import AccountView
+from zarathustra.chain.sending.transactions import Transaction
+from zarathustra.chain.tokens import TokenContract
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.formatting.amounts import ETH
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.messages import validate_name
 from zarathustra.relaying.responses import WithdrawalState
+from zarathustra.sdk.accounts.amounts import fetch_balances
 from zarathustra.sdk.accounts.credits import withdraw_credit
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.polling import POLL_SECONDS
@@ -62,9 +68,7 @@ async def withdraw_to(client: Client, token: Address, to: Address | None) -> Wei
     if not await needs_relayer(client):
         return await withdraw_credit(client, token, to or client.address)
     if not (credit := await client.reader.market.fetch_credit(client.address, token)):
-        raise Invalid(
-            Reason.NOT_FOUND, "you have no credit in this token; a prize is credited after its dispute period"
-        )
+        raise await _explain_missing_credit(client, token)
     if to is None and token != ZERO_ADDRESS:
         why = "this account has no ETH, so it could not move the tokens on: name your wallet's address with --to"
         raise Invalid(Reason.BAD_ARGUMENT, why)
@@ -77,12 +81,51 @@ async def withdraw_to(client: Client, token: Address, to: Address | None) -> Wei
         raise
 
 
+async def authorize_withdrawal(client: Client, relayer: RelayerClient, project_id: ProjectId, to: Address) -> None:
+    """Sign the withdrawal of a competition's prize to `to`, and give it to a relayer."""
+    market = client.reader.market
+    token, now = (
+        (await market.fetch_stored_project(project_id)).token,
+        (await fetch_head(client.reader.rpc)).timestamp_s,
+    )
+    nonce = await market.fetch_withdrawal_nonce(project_id, client.address)
+    await (await sign_in(client, relayer)).withdraw(project_id, to, now=now, token=token, nonce=nonce)
+
+
+async def send_funds(client: Client, token: Address, amount: Wei, to: Address) -> Receipt:
+    """Transfer ETH or a token from the account's own balance. Raises Invalid(LOW_BALANCE) if that or gas is short."""
+    reader = client.reader
+    validate_recipient(reader, to)
+    currency, balances = await reader.tokens.fetch(token), await fetch_balances(reader, client.address, [token])
+    if amount > (balance := balances.get(currency, Wei(0))):
+        raise Invalid(Reason.LOW_BALANCE, f"the account has only {currency.format(balance)}")
+    is_coin, price = token == ZERO_ADDRESS, (await AccountView(reader.rpc, client.address).fetch_fees()).max_fee
+    if balances[ETH] - amount * is_coin < (cost := Wei(TRANSACTION_GAS * price)):
+        advice = "send less" if is_coin else f"first send that to {format_address(client.address)}"
+        raise Invalid(Reason.LOW_BALANCE, f"the account needs up to {ETH.format(cost)} for gas: {advice}")
+    if is_coin:
+        return (await client.sender.send(Transaction(to, b"", amount))).receipt
+    return await TokenContract(reader.rpc, client.sender, token).transfer(to, amount)
+
+
+async def _explain_missing_credit(client: Client, token: Address) -> Invalid:
+    """Build the error for an account without credit. Anybody may have paid its prize out to it, with `withdrawFor`."""
+    error = Invalid(Reason.NOT_FOUND, "you have no credit in this token; a prize is credited after its dispute period")
+    currency = await client.reader.tokens.fetch(token)
+    if token != ZERO_ADDRESS and (held := (await fetch_balances(client.reader, client.address, [token])).get(currency)):
+        error.add_note(
+            f"The account itself holds {currency.format(held)}. To move that to your wallet, send a little ETH for gas "
+            f"to {format_address(client.address)}, and run `zarathustra account send`."
+        )
+    return error
+
+
 async def _withdraw_prize(client: Client, token: Address, to: Address, credit: Wei) -> Wei:
     reader = client.reader
     project_id = await _find_won_competition(reader, client.address, token)
 
     async def request(relayer: RelayerClient) -> RelayerClient:
-        await (await sign_in(client, relayer)).withdraw(project_id, to, now=(await fetch_head(reader.rpc)).timestamp_s)
+        await authorize_withdrawal(client, relayer, project_id, to)
         return relayer
 
     relayer = await try_relayers(await list_relayers_of(reader.network, project_id), request)

@@ -21,7 +21,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.responses import Entry, EntryState, Subscribed
-from zarathustra.sdk.accounts.gasless import CONFIRMATION_SECONDS, needs_relayer
+from zarathustra.sdk.accounts.gasless import CONFIRMATION_SECONDS, authorize_withdrawal, needs_relayer
 from zarathustra.sdk.competitions.positions import Entries, Position, fetch_registration
 from zarathustra.sdk.competitions.relayer_choice import ChoiceFile, RelayerChoice
 from zarathustra.sdk.network.client import Client
@@ -95,8 +95,7 @@ class Relay:
         async def request(relayer: RelayerClient) -> str:
             await self._send_model(relayer, ticket, model, min_gain)
             left = tuple(dict.fromkeys((*self.choice.left, ticket.commitment)))
-            now = await self._fetch_time()
-            await (await sign_in(self._client, relayer)).withdraw(self._project_id, pay_to, now=now)
+            await authorize_withdrawal(self._client, relayer, self._project_id, pay_to)
             self.choose(replace(self.choice, url=relayer.url, left=left))
             return relayer.url
 

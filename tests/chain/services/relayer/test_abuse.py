@@ -154,7 +154,7 @@ async def test_token_bond_returns_although_the_author_reveals_without_uploading(
         await running.work()
         await contest.verify()
         await contest.keep("settle")
-        await author.account.withdraw(1, payee := Address(b"\x77" * 20), now=2**33)
+        await author.account.withdraw(1, payee := Address(b"\x77" * 20), now=2**33, token=token.address)
         await running.work()
         assert await held.fetch_balance(RELAYER) == PRIZE_TERMS.bond
         assert await held.fetch_balance(payee) > 0

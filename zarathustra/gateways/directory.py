@@ -110,7 +110,9 @@ def normalize_url(text: str) -> str:
         raise Invalid(Reason.BAD_ARGUMENT, f"a gateway's URL has at most {MAX_URL_LENGTH} ASCII characters, no spaces")
     try:
         url = URL(text)
-    except ValueError as error:
+        if URL(str(url)).raw_host != url.raw_host:  # yarl accepts some hosts in brackets, and prints them without
+            raise ValueError("the host does not survive normalization")
+    except (ValueError, IndexError) as error:  # yarl raises the latter for "https://[]@"
         raise Invalid(Reason.BAD_ARGUMENT, "the gateway's URL is malformed", url=text) from error
     if url.scheme not in {"https", "http"} or not url.raw_host:
         raise Invalid(Reason.BAD_ARGUMENT, "a gateway's URL starts with https:// and a host name", url=text)

@@ -57,12 +57,20 @@ def test_host_that_serves_several_operators_counts_once() -> None:
     [
         *("", "a.test", "ftp://a.test", "https://", "https://u:p@a.test", "https://a.test?x=1", "https://a.test/#x"),
         *("https://a.test:99999", "https://[", "https://a.test/\n", "https://ä.test", "https://a.test/" + "x" * 256),
+        *("https://[]@", "https://[:]", "https://[:v]", "https://[...::1]"),
     ],
 )
 def test_malformed_url_is_rejected_and_left_out_of_the_directory(url: str) -> None:
     with pytest.raises(Invalid):
         normalize_url(url)
     assert build_directory([build_set({A: 1})], {A: url}).peers == ()
+
+
+def test_no_published_text_breaks_the_directory() -> None:
+    random, pieces = Random(1), [*"[[]]::@/?#%.\\-0v", "a", "xn--", "::1", "%25", "%00", "443", "99999"]
+    for _ in range(5_000):
+        url = "https://" + "".join(random.choices(pieces, k=random.randint(1, 6)))
+        assert count_hosts(build_directory([build_set({A: 1})], {A: url}).peers) <= 1
 
 
 def test_peers_are_sampled_by_stake() -> None:

@@ -18,8 +18,9 @@ class ProjectUploads:
     """Uploads for one project. The caller decides when a file may leave this machine. Every method is safe to repeat.
 
     `service` is an upload service that operators without a gateway read from. It gets a copy while there are such
-    operators, and it is sufficient if too few gateways accept a file. Methods raise Retry(DROP_BOX_FAILED) on failure,
-    and Invalid(NO_DROP_BOX) if there is neither a gateway nor a service.
+    operators, and must accept it if no quorum can form without them. It is sufficient if too few gateways accept a
+    file. Methods raise Retry(DROP_BOX_FAILED) on failure, and Invalid(NO_DROP_BOX) if there is neither a gateway nor a
+    service.
     """
 
     def __init__(self, pool: GatewayPool | None, project_id: ProjectId, service: UploadService | None = None) -> None:
@@ -71,11 +72,12 @@ class ProjectUploads:
             await to_service(self._service)
             return
         replicas = await to_gateways(GatewayUploader(self._pool))
+        unlisted = directory.total_stake - sum(peer.stake for peer in directory.peers)
         if self._service is None:
             replicas.require_enough(what)
-        elif not replicas.is_enough:
+        elif not replicas.is_enough or 3 * unlisted > directory.total_stake:
             await to_service(self._service)
-        elif sum(peer.stake for peer in directory.peers) < directory.total_stake:
+        elif unlisted:
             with suppress(Retry):
                 await to_service(self._service)
 

@@ -122,6 +122,11 @@ def test_upload_service_gets_a_copy_only_while_somebody_depends_on_it() -> None:
         put_model(build_gateways(""), FakeService(is_up=False), other_stake=2)
 
 
+def test_five_gateways_do_not_replace_the_upload_service_while_a_quorum_needs_its_readers() -> None:
+    with pytest.raises(Retry, match="the upload service failed"):
+        put_model(build_gateways(*[""] * 5), FakeService(is_up=False), other_stake=3)
+
+
 def test_large_files_are_uploaded_one_at_a_time() -> None:
     gateways, busy = build_gateways(*[""] * 20), [0]
 

@@ -17,7 +17,7 @@ from zarathustra.core.types import Attempt, OperatorId, TaskId
 
 # Limits for each signer and type of record. They count only verified records, so nobody can use up another's.
 MAX_IN_ATTEMPT: Final = 4  # one, or more after reorgs; two conflicting votes must pass, because they are evidence
-MAX_IN_TASK: Final = 32
+MAX_IN_TASK: Final = 288  # a task has up to 255 attempts, and an operator may vote in each before a quorum is back
 # Beyond this, a signer's oldest records are no longer offered, but are still recognized as duplicates. Refusing its
 # new ones instead would let an attacker stop all votes by opening many tasks.
 MAX_SIGNER_BYTES: Final = 2 << 20

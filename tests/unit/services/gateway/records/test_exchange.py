@@ -11,7 +11,7 @@ from typing import Any, ParamSpec
 import pytest
 
 from services.gateway.records.feed import BURST_SECONDS, INVALID_RECORD_BYTES, RATES
-from services.gateway.records.log import MAX_IN_ATTEMPT, MAX_IN_TASK
+from services.gateway.records.log import MAX_IN_ATTEMPT
 from services.gateway.records.pages import MAX_PAGE_RECORDS, Scope, SignedRecord, encode_page
 from services.gateway.records.polling import RELAYS, ROTATION_SECONDS
 from services.gateway.records.tasks import GRACE_BLOCKS
@@ -292,7 +292,7 @@ async def test_flooding_signer_is_limited_and_delays_no_vote() -> None:
         await asyncio.sleep(INSTANT_S)
 
         assert vote.value in ours.list_values()
-        assert len(ours.list_values()) == MAX_IN_TASK + 1
+        assert len(ours.list_values()) == 12 * MAX_IN_ATTEMPT + 1
         assert sum(one.value in ours.list_values() for one in flood[:5]) == MAX_IN_ATTEMPT
 
 

@@ -18,7 +18,9 @@ from tests.kit.chain.fake import FakeChain
 from tests.kit.chain.tasks import build_task, name_task
 from tests.kit.record_sites import build_members, build_vote
 from tests.kit.waiting import let_others_run, within
+from zarathustra.chain.deployments.deploy_parameters import MAX_ATTEMPTS
 from zarathustra.core.errors import Invalid
+from zarathustra.core.types import Attempt
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.settings import load_settings
 
@@ -54,6 +56,17 @@ async def test_pages_list_every_record_once_and_in_order(report: bytes) -> None:
         cursor, read = page[0], read + page[1]
 
     assert read == added
+
+
+def test_signer_may_vote_in_every_attempt_of_the_longest_task_but_not_without_limit() -> None:
+    def add(attempt: int) -> None:
+        log.add(replace(VOTE, signed=replace(VOTE.signed, value=attempt.to_bytes(2)), attempt=Attempt(attempt)))
+
+    log = record_log.RecordLog()
+    for attempt in range(max(MAX_ATTEMPTS, record_log.MAX_IN_TASK)):
+        add(attempt)
+    with pytest.raises(Invalid, match="too many records"):
+        add(1_000)
 
 
 async def test_local_scope_leaves_out_imported_records() -> None:

@@ -14,7 +14,7 @@ same way as operators do. Rejected files are not kept.
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import asdict, dataclass
 from functools import partial
 from tempfile import TemporaryFile
@@ -24,6 +24,7 @@ from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
 from services.gateway.competitions import Competitions
+from services.gateway.slots import Slots
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.project import MAX_PROJECT, Project
@@ -92,8 +93,8 @@ class Receiver:
 
     def __init__(self, quotas: Quotas) -> None:
         self.quotas = quotas
-        self._arriving = asyncio.Semaphore(MAX_ARRIVING)
-        self._reserved = asyncio.Semaphore(MAX_RESERVED)
+        # An address's only upload is never displaced, because it may have taken minutes.
+        self._arriving, self._reserved = Slots(MAX_ARRIVING, min_lead=2), Slots(MAX_RESERVED, min_lead=2)
         self._client_slots = ConcurrencyLimiter(MAX_OF_CLIENT)
         self._checking = asyncio.Lock()  # a file can be 288 MiB, so only one is in memory at a time
 
@@ -102,16 +103,20 @@ class Receiver:
         self, request: web.Request, client: str, length: int, *, is_claimant: bool = False
     ) -> AsyncIterator[bytes]:
         """Buffer a request body on disk, then yield its bytes. Only one body is in memory at a time."""
-        slots = self._reserved if is_claimant and self._arriving.locked() else self._arriving
+        slots = self._reserved if is_claimant and not self._arriving.has_room(client) else self._arriving
         with self._client_slots.hold(client), translate_disk_full_errors(), TemporaryFile() as file:
             self.quotas.address_bytes.validate(client, length)
-            if slots.locked():
+            if not slots.has_room(client):
                 raise Retry(Reason.TOO_MANY_REQUESTS, "too many uploads are in progress")
-            async with slots:
-                await receive(request, file, length, partial(self.quotas.address_bytes.take, client))
-                async with self._checking:
-                    file.seek(0)
-                    yield await asyncio.to_thread(file.read)
+            async with AsyncExitStack() as checking:
+                try:
+                    async with slots.hold(client):
+                        await receive(request, file, length, partial(self.quotas.address_bytes.take, client))
+                        await checking.enter_async_context(self._checking)
+                except TimeoutError as error:
+                    raise Retry(Reason.TOO_MANY_REQUESTS, "this address has too many uploads in progress") from error
+                file.seek(0)
+                yield await asyncio.to_thread(file.read)
 
 
 class UploadService:

@@ -5,7 +5,7 @@ import json
 from collections import Counter
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 
 from services.gateway.files.inventory import Inventory
@@ -103,7 +103,8 @@ class FakePeer:
             return Response(404, b"<html>") if self.conduct is Conduct.PROXY else Response(200, b"{}")
         await asyncio.sleep(self.lookup_seconds if is_lookup else self.block_seconds)
         if is_lookup:
-            return Response(200, b"{}") if self.store.has(block_id) else NOT_FOUND
+            status = 200 if self.store.has(block_id) else 206
+            return Response(status, b"{}") if block_id in self.store.blocks else NOT_FOUND
         return Response(200, self.store.blocks[block_id]) if block_id in self.store.blocks else NOT_FOUND
 
 
@@ -156,15 +157,15 @@ class FakeCatalog:
     def weigh_fee(self, history: History) -> float:
         return history.params.fee
 
-    def create(self, baseline: BlockId, *, metadata: BlockId | None = None, fee: int = 1) -> ProjectId:
+    def create(self, baseline: BlockId, *, metadata: BlockId | None = None, fee: int = 1, **cids: Cid) -> ProjectId:
         """Create a project whose baseline is not evaluated yet."""
         project_id, metadata_cid = ProjectId(len(self.projects) + 1), metadata.cid if metadata else Cid("")
         params = build_params(parameters_cid=baseline.cid, metadata_cid=metadata_cid, fee=fee, open_until=OPEN_UNTIL)
-        self.projects = {**self.projects, project_id: start_history(params)}
+        self.projects = {**self.projects, project_id: start_history(replace(params, **cids))}  # type: ignore[arg-type]
         return project_id
 
-    def open(self, baseline: BlockId, *, fee: int = 1, is_competition: bool = False) -> ProjectId:
-        project_id = self.create(baseline, fee=fee)
+    def open(self, baseline: BlockId, *, fee: int = 1, is_competition: bool = False, **cids: Cid) -> ProjectId:
+        project_id = self.create(baseline, metadata=None, fee=fee, **cids)
         self.settle(project_id, 0)
         if is_competition:
             self.emit(project_id, events.CompetitionOpened(project_id, ZERO32, 0, 0))

@@ -49,6 +49,7 @@ class History:
         champions: The latest champions, oldest first.
         verdicts: The number of evaluations that operators were paid for.
         test_set: The digest of a competition's released test set.
+        has_check: Whether operators were asked to check that test set, and so to keep it and the other inputs.
         ended_at: The block in which the project was closed, or its competition was decided.
     """
 
@@ -59,6 +60,7 @@ class History:
     verdicts: int = 0
     is_competition: bool = False
     test_set: bytes = b""
+    has_check: bool = False
     ended_at: BlockNumber | None = None
 
     @property
@@ -113,8 +115,10 @@ def apply_event(history: History, fact: object, block: BlockNumber, *, report: s
         case events.CompetitionOpened():
             return replace(history, is_competition=True)
         case events.CheckStarted() | events.HoldoutReleased():
-            return replace(history, test_set=fact.data)
-        case events.ProjectClosed() if history.test_set:  # contracts 0.3.0 let the claims go on
+            return replace(
+                history, test_set=fact.data, has_check=history.has_check or isinstance(fact, events.CheckStarted)
+            )
+        case events.ProjectClosed() if history.test_set and not history.has_check:  # the claims may go on
             return history
         case events.ProjectClosed() | events.ProjectCancelled() | events.CompetitionEnded():
             return replace(history, ended_at=history.ended_at or block)

@@ -3,6 +3,9 @@
 A file is absent if nobody delivers it and two thirds of the stake say that they lack it. A transfer that makes progress
 is not absence until the second half of the task that needs the file. From then on it is, or an owner could drip its
 test set until the task expires, and so cancel its competition for free.
+
+The blocks of an open task's file are shared even if the file is incomplete or invalid. Otherwise an owner could show a
+malformed block to half of the operators, who would never agree with the half that finds the file absent.
 """
 
 import asyncio
@@ -27,6 +30,7 @@ ROUND_SECONDS: Final = 30.0  # the peers are asked again, because a faster one m
 STALL_SECONDS: Final = 60.0  # a file is making progress if a block arrived within this time
 MIN_DRIP_SECONDS: Final = 60.0  # a transfer that began in a task's second half gets this much time
 MAX_REMEMBERED: Final = 4_096
+MAX_SHARED_BLOCKS: Final = 100_000
 
 
 @dataclass
@@ -52,14 +56,25 @@ class _Transfer:
 
 
 class Downloads:
-    """Runs the gateway's transfers. `is_late` says whether a file's open tasks are all in their second half."""
+    """Runs the gateway's transfers.
+
+    `is_urgent` says whether an open task needs a file, and `is_late` whether that task is in its second half.
+    """
 
     def __init__(
-        self, inventory: Inventory, sources: Sources, metrics: Metrics, *, is_late: Callable[[BlockId], bool]
+        self,
+        inventory: Inventory,
+        sources: Sources,
+        metrics: Metrics,
+        *,
+        is_urgent: Callable[[BlockId], bool],
+        is_late: Callable[[BlockId], bool],
     ) -> None:
         self._inventory = inventory
         self._sources = sources
+        self._is_urgent = is_urgent
         self._is_late = is_late
+        self._shared = BoundedDict[BlockId, BlockId](MAX_SHARED_BLOCKS)  # with the root of each block's file
         self._transfers: dict[BlockId, _Transfer] = {}
         self._progress = BoundedDict[BlockId, _Progress](MAX_REMEMBERED)
         self._pulls = metrics.counter("file_pulls", "Finished transfers of files, by result.", ["result"])
@@ -79,6 +94,10 @@ class Downloads:
             state = PullState.UNAVAILABLE if transfer.task.cancelled() else transfer.task.result()
             if state is not PullState.INVALID or transfer.max_bytes >= max_bytes:
                 return state
+
+    def is_shared(self, block_id: BlockId) -> bool:
+        """Return whether a block is the root of an open task's file, or a transfer has reached it from there."""
+        return self._is_urgent(block_id) or self._is_urgent(self._shared.get(block_id, block_id))
 
     async def close(self) -> None:
         """Cancel all transfers."""
@@ -124,6 +143,8 @@ class Downloads:
 
     async def _find_block(self, root: BlockId, transfer: _Transfer, block_id: BlockId) -> bytes | None:
         store = self._inventory.store
+        if self._is_urgent(root):
+            self._shared[block_id] = root
         block = await store.find_block(block_id)
         if block is not None or _now() > transfer.wanted_until:
             return block

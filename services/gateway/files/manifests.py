@@ -17,7 +17,7 @@ from zarathustra.core.types import ZERO32, SubmissionIndex
 from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.named_file import find_named_cid, is_json_object, iter_linked_cids
-from zarathustra.store.cid import BlockId, Codec
+from zarathustra.store.cid import BlockId, Codec, parse_cid
 from zarathustra.store.node import find_block_id, read_blocks
 from zarathustra.store.unixfs import FileReader, Walk
 
@@ -34,7 +34,8 @@ class Manifest:
     """The files of one project.
 
     Attributes:
-        owners: The baseline, the architecture, the evaluator, the metadata, and the files that those link to.
+        inputs: The baseline, the architecture, the evaluator, and the base model and data set that those name.
+        owners: The inputs, the metadata, and the files that those link to.
         test_set: A competition's released test set, if there is one.
         models: The model, the report and any data from a gate, for each submission.
         sizes: The bytes that each file takes from a budget. A file is missing here until its first block has arrived.
@@ -42,6 +43,7 @@ class Manifest:
     """
 
     history: History
+    inputs: tuple[BlockId, ...]
     owners: tuple[BlockId, ...]
     test_set: tuple[BlockId, ...]
     models: Mapping[SubmissionIndex, tuple[BlockId, ...]]
@@ -63,9 +65,14 @@ class Manifest:
 
 @dataclass(frozen=True)
 class _Document:
-    """The CIDs inside a file. If it is an evaluator, `data_codec` completes the digests of its test data to CIDs."""
+    """The CIDs inside a file.
+
+    `needed` is the base model or data set without which no task can be evaluated. If the file is an evaluator,
+    `data_codec` completes the digests of its test data to CIDs.
+    """
 
     links: tuple[BlockId, ...] = ()
+    needed: tuple[BlockId, ...] = ()
     data_codec: Codec | None = None
 
 
@@ -79,7 +86,8 @@ class Surveyor:
     async def survey(self, history: History, previous: Manifest | None) -> Manifest:
         """Return a project's manifest. Sizes of evicted files come from the `previous` one. Raises Retry."""
         known: dict[BlockId, int | None] = {**previous.sizes, **dict.fromkeys(previous.invalid)} if previous else {}
-        owners = await self._follow_links(history, known)
+        inputs = await self._list_inputs(history, known)
+        owners = await self._follow_links(history, inputs, known)
         evaluator = find_block_id(history.params.evaluator_cid)
         codec = (await self._read_document(evaluator)).data_codec if evaluator else None
         test_set = _name_data(codec, history.test_set)
@@ -89,22 +97,32 @@ class Surveyor:
             await self._measure(root, known)
         sizes = {root: size for root in roots if (size := known.get(root)) is not None}
         invalid = frozenset(root for root in roots if root in known and root not in sizes)
-        return Manifest(history, owners, test_set, models, sizes, invalid)
+        return Manifest(history, inputs, owners, test_set, models, sizes, invalid)
 
-    async def _follow_links(self, history: History, sizes: dict[BlockId, int | None]) -> tuple[BlockId, ...]:
-        """List the owner's files breadth first, so that a base model and a data set come before any attachment.
+    async def _list_inputs(self, history: History, sizes: dict[BlockId, int | None]) -> tuple[BlockId, ...]:
+        documents = _parse(history.params.architecture_cid, history.params.evaluator_cid)
+        inputs = [*_parse(history.models[BASELINE].cid), *documents]
+        for root in documents:
+            await self._measure(root, sizes)
+            inputs += (await self._read_document(root)).needed
+        return tuple(dict.fromkeys(inputs))
 
+    async def _follow_links(
+        self, history: History, inputs: tuple[BlockId, ...], sizes: dict[BlockId, int | None]
+    ) -> tuple[BlockId, ...]:
+        """List the inputs, and then the owner's other files breadth first, as far as the limits allow.
+
+        An input is never left out. Gateways would hold it without serving it, so it would neither arrive nor be absent.
         The first metadata stays, because it commits to a competition's leaderboard.
         """
         params = history.params
         documents = _parse(params.architecture_cid, params.evaluator_cid, history.metadata_cid, params.metadata_cid)
-        queue = deque([*((root, MAX_DEPTH) for root in _parse(history.models[BASELINE].cid))])
-        queue += [(root, 0) for root in documents]
+        queue = deque((root, 0 if root in documents else MAX_DEPTH) for root in dict.fromkeys([*inputs, *documents]))
         seen, files, total = {root for root, _ in queue}, [], 0
         while queue:
             root, depth = queue.popleft()
             size = await self._measure(root, sizes) or 0
-            if total + size > MAX_OWNER_BYTES:
+            if total + size > MAX_OWNER_BYTES and root not in inputs:
                 continue
             files.append(root)
             total += size
@@ -113,7 +131,7 @@ class Surveyor:
                 for link in links[: MAX_OWNER_FILES - len(seen)]:
                     seen.add(link)
                     queue.append((link, depth + 1))
-        return tuple(dict.fromkeys(files))
+        return tuple(files)
 
     async def _measure(self, root: BlockId, sizes: dict[BlockId, int | None]) -> int | None:
         """Record a file's size in `sizes` if the store has its first block, or None if that block is invalid."""
@@ -158,8 +176,10 @@ def _parse_document(content: bytes) -> _Document:
     links = tuple(dict.fromkeys(_parse(*islice(iter_linked_cids(content), MAX_OWNER_FILES))))
     if len(content) > MAX_ARCHITECTURE_BYTES:
         return _Document(links)
-    data = _parse(find_test_set_cid(content, ZERO32) if find_holdout(content) else find_named_cid(content) or "")
-    return _Document(links, data[0].codec if data else None)
+    if find_holdout(content):  # its data set is only for training
+        return _Document(links, data_codec=parse_cid(find_test_set_cid(content, ZERO32)).codec)
+    needed = _parse(find_named_cid(content) or "")
+    return _Document(links, needed, needed[0].codec if needed else None)
 
 
 def _list_model_files(model: Model, data_codec: Codec | None) -> tuple[BlockId, ...]:

@@ -77,11 +77,13 @@ def _list_bundles(applicant: Applicant, head: BlockNumber) -> Iterator[Bundle[Bl
     reserved = RESERVED_BYTES if is_competing and not history.test_set else 0
     main = partial(Bundle, applicant.project_id, tiers=tiers, fees=applicant.fee * max(history.verdicts, bool(pending)))
     single = partial(Bundle, applicant.project_id, fees=applicant.fee)
-    if is_competing and applicant.admitted:
-        admitted = [root for root in manifest.owners if root in applicant.admitted]
+    # Entrants reveal their models because the check has shown that operators hold these, whatever the budgets.
+    promised = {*applicant.admitted, *(manifest.inputs if history.has_check else ())}
+    if is_competing and promised:
+        admitted = [root for root in manifest.owners if root in promised]
         entered = manifest.list_files(index for index in pending if index)
         yield main(manifest.get_sizes([*admitted, *results, *entered]), reserved=reserved, is_guaranteed=True)
-        if added := [root for root in manifest.owners if root not in applicant.admitted]:
+        if added := [root for root in manifest.owners if root not in promised]:
             yield main(manifest.get_sizes(added), overdraft=applicant.overdraft)
     else:
         overdraft = applicant.overdraft if is_competing else 0

@@ -2,14 +2,15 @@
 
 GET  /v1/files?bytes={n}[&competition=1]   200 if a project of that size would be accepted now
 POST /v1/files[?competition=1|?cid=…]      201 {"cid": …}; the body is one file of a project
-GET  /v1/files/{cid}                       200 {"bytes": …, "public": …} if the gateway holds the whole file
+GET  /v1/files/{cid}                       200 {"bytes": …, "public": …} if the gateway holds the whole file,
+                                           206 {} if it holds only some blocks of a file that an open task needs
 GET  /ipfs/{cid}?format=raw                one block of a file that the chain names
 """
 
 import asyncio
-from collections import Counter
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from http import HTTPStatus
 from typing import Final
 
 from aiohttp import web
@@ -18,6 +19,7 @@ from services.gateway.files.manifests import MAX_OWNER_BYTES
 from services.gateway.files.replication import Replicator
 from services.gateway.files.unpaid import KEEP_SECONDS
 from services.gateway.handlers import Receiver, parse_length, validate_length
+from services.gateway.slots import Slots
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
@@ -52,7 +54,7 @@ class Lane:
         self._address_bytes = RateLimiter(address_bytes, window_seconds=HOUR)
         self._total_bytes = None if total_bytes is None else RateLimiter(total_bytes, window_seconds=HOUR)
         self._client_slots = ConcurrencyLimiter(MAX_SENDING_TO_CLIENT)
-        self._sending: dict[asyncio.Timeout, str] = {}  # with their clients, oldest first
+        self._sending = Slots(MAX_SENDING, min_lead=1)
 
     @asynccontextmanager
     async def admit(self, client: str) -> AsyncIterator[None]:
@@ -64,27 +66,10 @@ class Lane:
         if self._total_bytes is not None:
             self._total_bytes.validate(EVERYBODY, MIN_CHARGE_BYTES)
         with self._client_slots.hold(client):
-            if len(self._sending) >= MAX_SENDING:
-                self._displace_for(client)
-            async with asyncio.timeout(SEND_SECONDS) as deadline:
-                self._sending[deadline] = client
-                try:
-                    yield
-                finally:
-                    self._sending.pop(deadline, None)
-
-    def _displace_for(self, client: str) -> None:
-        """End the oldest download of the client that has the most.
-
-        If newcomers were refused instead, a few slow readers could hide a claimant's model from the other operators.
-        """
-        held = Counter(self._sending.values())
-        oldest = max(self._sending, key=lambda deadline: held[self._sending[deadline]])
-        if held[self._sending[oldest]] <= held[client]:
-            raise Invalid(Reason.TOO_MANY_REQUESTS, "too many downloads are in progress")
-        del self._sending[oldest]
-        if not oldest.expired():
-            oldest.reschedule(0)
+            if not self._sending.has_room(client):
+                raise Invalid(Reason.TOO_MANY_REQUESTS, "too many downloads are in progress")
+            async with self._sending.hold(client, seconds=SEND_SECONDS):
+                yield
 
     def charge(self, client: str, size: int) -> None:
         self._address_bytes.take(client, max(size, MIN_CHARGE_BYTES))
@@ -144,13 +129,17 @@ class PublicFiles:
         return web.json_response({"cid": root.cid}, status=201)
 
     async def on_lookup(self, request: web.Request) -> web.Response:
-        """Say whether the gateway holds a file. Peers count a 404 towards the file's absence."""
+        """Say whether the gateway holds a file. Peers count a 404 and a 206 towards the file's absence."""
         root = parse_cid(request.match_info["cid"])
         lane = self._urgent if root in self._replicator.layout.urgent else self._ordinary
         client, inventory = self._admit(request, lane), self._inventory
         file = await inventory.add(root) if inventory.is_pinned(root) else inventory.files.get(root)
         if file is None:
-            raise Invalid(Reason.NOT_FOUND, "the gateway does not hold this file")
+            first = await inventory.store.find_block(root) if lane is self._urgent else None
+            if first is None:
+                raise Invalid(Reason.NOT_FOUND, "the gateway does not hold this file")
+            lane.requests.take(client, len(first) // BYTES_PER_REQUEST)
+            return web.json_response({}, status=HTTPStatus.PARTIAL_CONTENT)
         lane.requests.take(client, file.size // BYTES_PER_REQUEST if len(file.blocks) == 1 else 0)
         await self._read_block(root, [root])  # the store may have lost its data
         return web.json_response({"bytes": file.size, "public": inventory.is_public(root)})
@@ -162,12 +151,13 @@ class PublicFiles:
         block_id = parse_cid(request.match_info["cid"])
         if request.query.get("format") != "raw" and RAW_BLOCK not in request.headers.get("Accept", ""):
             raise Invalid(Reason.BAD_ARGUMENT, "only blocks are served: add ?format=raw")
-        roots = self._inventory.list_public_roots(block_id)
-        if not roots:
+        roots, is_shared = self._inventory.list_public_roots(block_id), self._replicator.downloads.is_shared(block_id)
+        if not roots and not is_shared:
             self._admit(request, self._ordinary)
             raise Invalid(Reason.NOT_FOUND, "the gateway does not serve this block")
-        lane = self._urgent if any(root in self._replicator.layout.urgent for root in roots) else self._ordinary
-        client = name_client(request, self._receiver.quotas.address_header)
+        is_urgent = is_shared or any(root in self._replicator.layout.urgent for root in roots)
+        lane = self._urgent if is_urgent else self._ordinary
+        client = name_client(request, self._receiver.quotas.address_header) if roots else self._admit(request, lane)
         response = web.StreamResponse(headers=BLOCK_HEADERS)
         try:
             async with lane.admit(client):
@@ -187,7 +177,7 @@ class PublicFiles:
         if block is None:
             for root in roots:
                 self._replicator.note_lost(root)
-            raise Invalid(Reason.NOT_FOUND, "the gateway no longer holds this file")
+            raise Invalid(Reason.NOT_FOUND, "the gateway's store lacks this block")
         return block
 
     def _admit(self, request: web.Request, lane: Lane, cost: int = 1) -> str:

@@ -17,6 +17,7 @@ from services.gateway.files.planning import RESERVED_BYTES, Applicant, Layout, p
 from services.gateway.files.sources import Sources
 from services.gateway.files.unpaid import UnpaidUploads
 from zarathustra.core.errors import Retry
+from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.retention import Tier
 from zarathustra.core.types import BlockNumber, ProjectId
@@ -60,7 +61,13 @@ class Replicator:
         self.site = site
         self.layout = Layout()
         self.is_ready = False  # until then, the gateway must not say that it lacks a file
-        self.downloads = Downloads(site.inventory, site.sources, runtime.metrics, is_late=self._is_late)
+        self.downloads = Downloads(
+            site.inventory,
+            site.sources,
+            runtime.metrics,
+            is_urgent=lambda root: root in self.layout.urgent,
+            is_late=self._is_late,
+        )
         self._runtime = runtime
         self._surveyor = Surveyor(site.inventory)
         self._manifests: dict[ProjectId, Manifest] = {}
@@ -122,10 +129,15 @@ class Replicator:
         self._woken.set()
 
     def _is_late(self, root: BlockId) -> bool:
-        """Return whether all tasks that need a file are in their second half. Anybody can name it in another task."""
-        catalog = self.site.catalog
-        histories = [catalog.projects.get(project_id) for project_id in self.layout.urgent.get(root, ())]
-        return bool(histories) and all(history and history.is_task_half_over(catalog.head) for history in histories)
+        """Return whether a competition's task that needs a file is in its second half, or all such tasks are.
+
+        Anybody can name the file in another task. A fresh one must not cover an owner that drips its test set, and an
+        old one must not cut a contributor's time. In a competition, operators wait for their own task's half anyway.
+        """
+        projects, head = self.site.catalog.projects, self.site.catalog.head
+        histories = [projects[one] for one in self.layout.urgent.get(root, ()) if one in projects]
+        late = [history for history in histories if history.is_task_half_over(head)]
+        return any(history.is_competition for history in late) or 0 < len(late) == len(histories)
 
     async def _try(self, failure: str, work: Callable[[], Awaitable[None]]) -> None:
         try:
@@ -210,7 +222,7 @@ class Replicator:
         """Read from the pins which competitions were admitted before a restart. Sharing one file is not enough."""
         inventory, admitted = self.site.inventory, {}
         for project_id, manifest in self._manifests.items():
-            essential = [root for root in manifest.owners[:3] if root in manifest.sizes]  # a task's own inputs
+            essential = [root for root in manifest.inputs if root in manifest.sizes]
             if all(inventory.get_label(root) == COMPETITION or inventory.is_foreign(root) for root in essential):
                 admitted[project_id] = {root for root in manifest.owners if inventory.get_label(root) == COMPETITION}
         return admitted
@@ -240,7 +252,7 @@ class Replicator:
     async def _pin(self, root: BlockId, label: str) -> bool:
         self._runtime.note_turn(CONDITION)
         inventory = self.site.inventory
-        may_pin = label == COMPETITION or inventory.is_pinned(root) or await self._has_room(inventory.files[root].size)
+        may_pin = inventory.is_pinned(root) or await self._has_room(inventory.files[root].size)
         return may_pin and await inventory.pin(root, label)
 
     async def _has_room(self, size: int) -> bool:
@@ -270,10 +282,13 @@ class Replicator:
         """Download a file. If its size is unknown and turns out to be large, the next plan decides on the rest."""
         manifests = [self._manifests[one] for one in self.layout.named.get(root, ()) if one in self._manifests]
         size = max((manifest.sizes.get(root, 0) for manifest in manifests), default=0)
+        # An input gets the limit that allows the most padding, because the services may accept it and peers need it.
+        is_input = any(root in (*manifest.inputs, *manifest.test_set) for manifest in manifests)
+        max_bytes = MAX_ARTEFACT_BYTES if size and is_input else size or MAX_BLOCK_BYTES
         state = PullState.UNAVAILABLE
         with suppress(Retry):
             if not size or await self._has_room(size):
-                state = await self.downloads.pull(root, max_bytes=size or MAX_BLOCK_BYTES, seconds=TURN_SECONDS)
+                state = await self.downloads.pull(root, max_bytes=max_bytes, seconds=TURN_SECONDS)
         # Also after a success, so that no mistake can make us download a file in a tight loop.
         delay = min(2 * self._retries.get(root, (0.5, 0.0))[0], MAX_BACKOFF_SECONDS)
         if state is PullState.STORED or (state is PullState.INVALID and not size):

@@ -152,7 +152,8 @@ class Search:
                 response = await client.request(peer, "GET", path, max_bytes=MAX_ANSWER_BYTES, seconds=LOOKUP_SECONDS)
             if response.is_success and peer not in self._candidates:
                 self._candidates.append(peer)
-            elif response.status == HTTPStatus.NOT_FOUND and response.reason is Reason.NOT_FOUND:  # not a proxy's page
+            is_unknown = response.status == HTTPStatus.NOT_FOUND and response.reason is Reason.NOT_FOUND  # no proxy's
+            if is_unknown or response.status == HTTPStatus.PARTIAL_CONTENT:
                 self._denied_stake += confirmed.stake
 
     async def _request(self, source: Source, block_id: BlockId) -> bytes | None:

@@ -52,6 +52,12 @@ def test_failed_claim_or_a_close_after_the_release_does_not_end_a_competition() 
     assert apply(COMPETITION, events.ProjectClosed(PROJECT)).list_tiers(11) == (Tier.ARCHIVE,)
 
 
+def test_close_ends_a_competition_with_a_check_in_which_nobody_won() -> None:
+    checked = apply(COMPETITION, events.CheckStarted(PROJECT, 1, b"set"), events.HoldoutReleased(PROJECT, b"set", 0, 0))
+    assert checked.list_tiers(11) == COMPETING
+    assert apply(checked, events.ProjectClosed(PROJECT)).list_tiers(11) == (Tier.ARCHIVE,)
+
+
 def test_overturned_win_puts_the_previous_two_champions_back_in_the_archive() -> None:
     history = apply(OPENED, *(fact for index in (1, 2, 3) for fact in evaluate(index, is_better=True)))
     assert history.archived == {0, 2, 3}

@@ -16,13 +16,17 @@ from tests.kit.chain.holdout import GUARANTEED, make_prize_params, open_competit
 from tests.kit.chain.market import IMPROVED, SALT, TestMarket, Verdict, make_params
 from tests.kit.gateway_sites import GatewaySite, open_sites
 from tests.kit.scoring.artefacts import SQUARE, square_parameters
+from tests.kit.simnet.evaluator import evaluate
 from tests.kit.waiting import until
 from zarathustra.chain.holdout import HoldoutContract
+from zarathustra.core.competition import Ending, Phase
 from zarathustra.core.errors import Retry
+from zarathustra.core.outcomes import Code
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.evaluators.holdout import FORMAT, MIN_ROWS
+from zarathustra.operator.assessment import Assessor, give_up, is_withheld
 from zarathustra.operator.own_gateway import OwnGateway
-from zarathustra.store.cid import parse_cid
+from zarathustra.store.cid import Codec, compute_block_id, parse_cid
 from zarathustra.store.endpoints import gateway_endpoint
 from zarathustra.store.fetch import Fetcher
 from zarathustra.store.node import Node
@@ -142,6 +146,62 @@ async def test_services_get_a_file_through_their_gateway_and_learn_of_absence_on
         for site in sites[1:]:
             await site.stop()
         assert await is_absent() is False
+
+
+async def judge(market: TestMarket, site: GatewaySite) -> Code:
+    """Return the result that a site's performer proposes for the open task, once it has looked for long enough."""
+    task, codes = await market.open_task(), list[Code]()
+    seed = market.deployment.derive_seed(task, await market.tasks.fetch_seed_header(task.seed_block))
+
+    async def has_result() -> bool:
+        try:
+            codes.append((await Assessor(source, evaluate).assess(task, seed, gives_up_on_challenger=True)).scores.code)
+        except Retry as error:
+            if is_withheld(task, error):
+                codes.append(give_up(task, seed, error.reason).scores.code)
+        return bool(codes)
+
+    async with Node(site.store_url) as store, OwnGateway(site.private_url, store) as source:
+        await until(has_result)
+    return codes[0]
+
+
+async def test_all_sites_agree_on_a_withheld_test_set_and_on_a_malformed_one_that_only_half_of_them_got(
+    market: TestMarket, anvil: Anvil, tmp_path: Path
+) -> None:
+    async def is_shared() -> bool:
+        return all([(await site.call(f"/v1/files/{test_set.cid}"))[0] == 206 for site in sites[:2]])
+
+    malformed = b"no dag-pb"  # a store finds a block by its hash, whatever the codec of the upload was
+    test_set = compute_block_id(Codec.DAG_PB, malformed)
+    async with open_sites(market, anvil.url, tmp_path) as sites:
+        cids = {"architecture_cid": SQUARE, "evaluator_cid": EVALUATOR, "parameters_cid": BASELINE}
+        for content in cids.values():
+            await sites[0].call("/v1/files?competition=1", content)
+        params = make_prize_params(**{name: compute_cid(content) for name, content in cids.items()})
+        competition = await open_competition(market, params, digest=test_set.digest, guaranteed=GUARANTEED)
+        await competition.register(market.contributor, compute_cid(MODEL))
+        for site in sites:
+            await wait_until_kept(site, cids.values())
+
+        await competition.release(passes_check=False)
+        projects, task = ChainCatalog(market.rpc, market.deployment), await market.open_task()
+        await projects.refresh()
+        history = projects.projects[competition.project_id]
+        assert [history.is_task_half_over(head) for head in (task.seed_block, task.deadline)] == [False, True]
+        assert {await judge(market, site) for site in sites} == {Code.UNAVAILABLE}
+        await market.certify(Verdict(Code.UNAVAILABLE, 0, 0))
+        await HoldoutContract(market.owner, market.deployment).send_if_due("settle", competition.project_id)
+        assert (await competition.fetch()).phase is Phase.AWAITING_TEST_SET
+
+        for site in sites[:2]:
+            await site.call("/v1/files", malformed)
+        await competition.release(passes_check=False)
+        await until(is_shared)
+        assert {await judge(market, site) for site in sites} == {Code.EVALUATOR_FAILED}
+        await market.certify(Verdict(Code.EVALUATOR_FAILED, 0, 0))
+        await HoldoutContract(market.owner, market.deployment).send_if_due("settle", competition.project_id)
+        assert (await competition.fetch()).details.ending is Ending.UNUSABLE
 
 
 async def test_catalog_forgets_a_reorged_reveal_and_reads_old_blocks_once(

@@ -13,7 +13,7 @@ import aiohttp
 import numpy as np
 import pytest
 
-from services.gateway.handlers import MAX_OF_CLIENT, Quotas
+from services.gateway.handlers import MAX_ARRIVING, MAX_OF_CLIENT, Quotas
 from services.gateway.pinning import NoSource
 from tests.kit.chain.contract_node import ContractNode
 from tests.kit.chain.deployment import DEPLOYMENT
@@ -212,6 +212,15 @@ async def test_many_slow_uploads_from_one_client_do_not_block_others(site: Site)
             )
         await until(lambda: count(site.metrics, "refused_requests_total", reason="too_many_requests") == 1)
         assert (await site.put(PARAMETERS, **{"X-Real-IP": "192.0.2.2"}))[0] == 201
+
+
+async def test_few_addresses_that_hold_every_upload_slot_give_way_to_another(site: Site) -> None:
+    async with AsyncExitStack() as slow:
+        for number in range(MAX_ARRIVING + 1):
+            head = f"X-Real-IP: 192.0.2.{number % (MAX_ARRIVING // MAX_OF_CLIENT)}"
+            await slow.enter_async_context(site.send_raw(f"{head}\r\nContent-Length: {len(PARAMETERS) + 1}"))
+        await until(lambda: count(site.metrics, "refused_requests_total", reason="too_many_requests") == 1)
+        assert (await site.put(PARAMETERS, **{"X-Real-IP": "192.0.2.200"}))[0] == 201
 
 
 @pytest.mark.parametrize(("path", "status"), [("/v1/project/1", 404), (f"/v1/projects/{PROJECT}", 405)])

@@ -16,6 +16,8 @@ from tests.kit.simulated_time import simulate
 from tests.kit.waiting import until
 from zarathustra.core.errors import Invalid
 from zarathustra.core.retention import Tier
+from zarathustra.store.cid import Codec, compute_block_id
+from zarathustra.store.dag_pb import Link, encode_branch
 from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
 from zarathustra.telemetry.metrics import Metrics
 
@@ -34,7 +36,7 @@ class Port:
 
     @asynccontextmanager
     async def open(self, *, download_bytes: int = 1 << 30, traffic_bytes: int = 1 << 30) -> AsyncIterator["Port"]:
-        catalog = FakeCatalog()
+        self.catalog = catalog = FakeCatalog()
         catalog.open(self.store.add(ARCHIVED))
         catalog.open(MemoryBlocks().add(LOST))
         catalog.create(self.store.add(PENDING))
@@ -79,6 +81,24 @@ async def test_block_in_the_store_is_not_served_unless_the_chain_names_its_file(
     async with Port().open() as port:
         port.store.add(b"an unrevealed model")
         assert [await port.download(content) for content in (b"an unrevealed model", ARCHIVED)] == ["not_found", 200]
+
+
+async def test_blocks_that_prove_the_file_of_an_open_task_malformed_are_served() -> None:
+    """Otherwise operators that have them would never agree with those that find the file absent."""
+    leaf = compute_block_id(Codec.DAG_PB, b"malformed")
+    branch = encode_branch([Link(leaf, 9)], [9], version=1)
+    root = compute_block_id(Codec.DAG_PB, branch)
+
+    async def is_served() -> bool:
+        return [await port.ask(f"/ipfs/{one.cid}?format=raw") for one in (root, leaf)] == [200, 200]
+
+    async with Port().open() as port:
+        port.store.blocks |= {root: branch, leaf: b"malformed"}
+        assert await port.ask(f"/v1/files/{root.cid}") == await port.ask(f"/ipfs/{root.cid}?format=raw") == "not_found"
+        port.catalog.create(root)
+        await port.replicator.note_stored(port.store.add(PENDING))  # wakes it up
+        await until(is_served)
+        assert await port.ask(f"/v1/files/{root.cid}") == 206
 
 
 async def test_named_file_can_be_uploaded_again_when_the_unpaid_budget_is_full() -> None:

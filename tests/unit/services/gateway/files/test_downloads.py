@@ -62,8 +62,8 @@ def pull_from(peers: Sequence[FakePeer], *fallbacks: FindBlock) -> tuple[PullSta
     return simulate(run())
 
 
-def open_task(catalog: FakeCatalog, model: BlockId, deadline: int) -> ProjectId:
-    project_id = catalog.open(model)
+def open_task(catalog: FakeCatalog, model: BlockId, deadline: int, *, is_competition: bool = False) -> ProjectId:
+    project_id = catalog.open(model, is_competition=is_competition)
     catalog.reveal(project_id, model)
     catalog.emit(project_id, TaskOpened(ZERO32, project_id, 1, 0, ZERO32, 1, 0, 1, 0, deadline))
     return project_id
@@ -108,6 +108,35 @@ def test_dripping_file_is_absent_only_once_every_task_that_needs_it_is_half_over
             assert await pull(root, max_bytes=64 * MIB, seconds=WAIT_SECONDS) is PullState.ABSENT
 
     simulate(run())
+
+
+def test_owner_cannot_cover_a_dripping_test_set_with_a_fresh_task_that_names_it() -> None:
+    async def run() -> PullState:
+        dripper, catalog = hold(make_file("test set", 48 * MIB), block_seconds=9), FakeCatalog()
+        root = MemoryBlocks().add(make_file("test set", 48 * MIB))
+        open_task(catalog, root, deadline=2, is_competition=True)
+        open_task(catalog, root, deadline=100)
+        async with run_replicator(MemoryBlocks(), catalog, FakePeers(dripper, *many(5))) as replicator:
+            await asyncio.sleep(2 * MIN_DRIP_SECONDS)
+            return await replicator.downloads.pull(root, max_bytes=64 * MIB, seconds=WAIT_SECONDS)
+
+    assert simulate(run()) is PullState.ABSENT
+
+
+def test_peers_that_hold_parts_of_a_file_deliver_them_but_do_not_prevent_its_absence() -> None:
+    holders = [hold(), hold()]
+    leaves = [block_id for block_id in holders[0].store.blocks if block_id != ROOT]
+    del holders[0].store.blocks[leaves[-1]], holders[1].store.blocks[leaves[-1]]
+
+    async def run() -> PullState:
+        store = MemoryBlocks()
+        async with run_replicator(store, FakeCatalog(), FakePeers(*holders)) as replicator:
+            await pull_to_end(replicator)
+            assert store.blocks == holders[0].store.blocks
+            await asyncio.sleep(MIN_DRIP_SECONDS)
+            return await pull_to_end(replicator)
+
+    assert simulate(run()) is PullState.ABSENT
 
 
 def test_transfer_that_begins_in_the_second_half_gets_time_to_finish() -> None:

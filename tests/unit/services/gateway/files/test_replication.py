@@ -8,6 +8,7 @@ from functools import wraps
 
 import pytest
 
+from services.gateway.files import manifests
 from services.gateway.files.manifests import MAX_DEPTH, MAX_OWNER_FILES
 from services.gateway.files.planning import RESERVED_BYTES
 from services.gateway.files.replication import MAX_HEAD_SECONDS, RELOAD_SECONDS, Replicator
@@ -25,9 +26,10 @@ from tests.kit.gateway_files import (
 )
 from tests.kit.simulated_time import simulate
 from zarathustra.core.errors import Retry
-from zarathustra.core.events import MetadataChanged, ProjectClosed
+from zarathustra.core.events import CheckStarted, MetadataChanged, ProjectClosed
 from zarathustra.core.project_history import KEPT_BLOCKS
 from zarathustra.core.retention import Tier
+from zarathustra.formats.evaluators.holdout import FORMAT, MIN_ROWS
 from zarathustra.store.cid import BlockId
 
 
@@ -44,6 +46,9 @@ class World:
 
     def link(self, *roots: BlockId) -> BlockId:
         return self.holder.store.add(json.dumps({"links": [f"ipfs://{root.cid}" for root in roots]}).encode())
+
+    def describe(self, **document: object) -> str:
+        return self.holder.store.add(json.dumps(document).encode()).cid
 
     def run(self, *others: FakePeer, **options: object):
         budgets = {tier: options.pop(tier.value) for tier in Tier if tier.value in options}
@@ -145,6 +150,48 @@ async def test_competition_whose_upload_was_accepted_is_kept_although_another_to
         await asyncio.sleep(KEEP_SECONDS)
         assert await world.keeps(ours, other) == [True, True]
         assert replicator.site.unpaid.used == 0
+
+
+@simulated
+async def test_owner_cannot_get_the_inputs_of_its_checked_competition_evicted(world: World) -> None:
+    catalog = world.catalog
+    baseline, base, test_set, training = (world.publish(number, MIB) for number in range(4))
+    holdout = {"rows": MIN_ROWS, "codec": "dag-pb"}
+    cids = {
+        "architecture_cid": world.describe(base={"cid": base.cid}),
+        "evaluator_cid": world.describe(format=FORMAT, holdout=holdout, data={"cid": training.cid}),
+    }
+    project_id = catalog.open(baseline, is_competition=True, **cids)
+    catalog.emit(project_id, CheckStarted(project_id, 1, test_set.digest))
+    async with world.run(competition=0, open=5 * MIB):  # the owner has filled the first budget
+        assert await world.keeps(baseline, base, test_set, training) == [True] * 4
+        catalog.open(world.publish("rich", 9 * MIB // 2), fee=1_000)
+        assert await world.keeps(baseline, base, test_set, training) == [True, True, True, False]
+
+
+@simulated
+async def test_winners_of_admitted_competitions_do_not_take_the_space_that_tasks_need(world: World) -> None:
+    project_id = world.catalog.open(world.publish("baseline"), is_competition=True)
+    async with world.run(quota=MIB) as replicator:
+        await asyncio.sleep(30)
+        world.catalog.reveal(project_id, model := world.store.add(make_file("model", 3 * MIB)))
+        await replicator.note_stored(model)
+        assert await world.keeps(model) == [False]
+
+
+def test_base_model_is_served_although_the_owner_has_used_up_its_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def run(world: World) -> None:
+        base, attachment = world.publish("base", MIB), world.publish("attachment", MIB)
+        architecture = world.describe(base={"cid": base.cid})
+        world.catalog.create(
+            world.publish("baseline", 2 * MIB), metadata=world.link(attachment), architecture_cid=architecture
+        )
+        async with world.run() as replicator:
+            await asyncio.sleep(30)
+            assert [replicator.site.inventory.list_public_roots(root) for root in (base, attachment)] == [[base], []]
+
+    monkeypatch.setattr(manifests, "MAX_OWNER_BYTES", 5 * MIB // 2)
+    simulate(run(World()))
 
 
 @simulated

@@ -7,6 +7,7 @@ import argparse
 import asyncio
 import os
 import sys
+from dataclasses import replace
 from datetime import UTC, datetime
 
 from tools.contracts.solidity import BIN, CONTRACTS, PACKAGES, environment, find_forge
@@ -53,7 +54,8 @@ def build_checks() -> list[Check]:
         Check("slither", LINT, (python, "-m", "tools.contracts.slither")),
         Check("types", LINT, (str(BIN / "mypy"),)),
         Check("contract tests", CONTRACT_TESTS, (forge, "test"), CONTRACTS, environment=QUICK),
-        *(_pytest(tier) for tier in ("chain", "simnet", "conformance", "e2e", "sandbox", "bus", "k8s")),
+        *_halve("chain", ("cli", "services")),
+        *(_pytest(tier) for tier in ("simnet", "conformance", "e2e", "sandbox", "bus", "k8s")),
         *(_pytest(tier, cores=every_core) for tier in ("unit", "property", "golden")),
     ]
 
@@ -218,6 +220,15 @@ def _pytest(tier: str, *, cores: int = 1) -> Check:
     parallel = ("-n", str(cores)) if cores > 1 else ()
     command = (sys.executable, "-m", "pytest", "-q", *parallel, f"tests/{tier}")
     return Check(f"{tier} tests", tier, command, cores=cores)
+
+
+def _halve(tier: str, folders: tuple[str, ...]) -> tuple[Check, Check]:
+    """Build two checks for a tier that would outlast all others: one for these folders, and one for the rest."""
+    whole, paths = _pytest(tier), [f"tests/{tier}/{folder}" for folder in folders]
+    return (
+        replace(whole, name=f"{tier} tests of {' and '.join(folders)}", command=(*whole.command[:-1], *paths)),
+        replace(whole, name=f"other {tier} tests", command=(*whole.command, *(f"--ignore={path}" for path in paths))),
+    )
 
 
 def _pytest_whole(name: str, path: str, environment: dict[str, str]) -> Check:

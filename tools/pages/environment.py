@@ -28,7 +28,7 @@ KEYS=./keys
 def build_environment(compose: str) -> str:
     """Build the example file, leaving out the settings that `compose`, the text of compose.yaml, sets itself."""
     services = yaml.safe_load(compose)["services"]
-    fields = {}
+    fields: dict[str, dataclasses.Field[object]] = {}
     for service in OPERATOR:
         is_set = {name for name, text in services[service]["environment"].items() if not text.startswith("${")}
         for field in dataclasses.fields(SERVICES[service]):

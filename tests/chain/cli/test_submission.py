@@ -78,7 +78,10 @@ async def shell(anvil: Anvil, market: TestMarket, tmp_path: Path) -> AsyncIterat
         yield Shell(market.rpc, network, tmp_path)
 
 
-@pytest.mark.parametrize("signal_number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
+@pytest.mark.parametrize(
+    "signal_number",
+    [signal.SIGINT, *(pytest.param(one, marks=pytest.mark.slow) for one in (signal.SIGTERM, signal.SIGKILL))],
+)
 async def test_resume_after_an_interrupted_commit_pays_one_bond(shell: Shell, signal_number: signal.Signals) -> None:
     before = await shell.fetch_paid()
     await shell.rpc.call("evm_setAutomine", False)
@@ -152,7 +155,10 @@ async def test_resume_reports_a_malformed_ticket_and_finishes_the_others(shell: 
 
 @pytest.mark.parametrize(
     ("signal_number", "command"),
-    [(signal.SIGINT, ("top-up", "1", "--pool", "7 wei")), (signal.SIGKILL, ("publish", "mine", "--yes"))],
+    [
+        (signal.SIGINT, ("top-up", "1", "--pool", "7 wei")),
+        pytest.param(signal.SIGKILL, ("publish", "mine", "--yes"), marks=pytest.mark.slow),
+    ],
 )
 async def test_payment_rerun_after_an_interrupted_broadcast_pays_once(
     shell: Shell, signal_number: signal.Signals, command: tuple[str, ...]

@@ -9,6 +9,8 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+import pytest
+
 from devnet.example import load_artefacts
 from devnet.parts.anvil import Anvil
 from tests.kit.chain.accounts import TERMS
@@ -74,6 +76,7 @@ async def open_network(market: TestMarket, anvil: Anvil, folder: Path) -> AsyncI
                 yield site
 
 
+@pytest.mark.slow
 async def test_following_the_brief_exactly_earns_the_reward(market: TestMarket, anvil: Anvil, tmp_path: Path) -> None:
     (tmp_path / "home").mkdir()
     newcomer = Newcomer(tmp_path / "home")

@@ -120,7 +120,8 @@ async def offer_usdc(market: TestMarket, terms: Terms) -> tuple[Terms, Developme
     return replace(terms, token=usdc.address, read_in=Token(usdc.address, "USDC", 6), **amounts), usdc
 
 
-@pytest.mark.parametrize("cast", [(1440, "ETH"), pytest.param((375, "USDC"), marks=nightly)], ids=str, indirect=True)
+@nightly
+@pytest.mark.parametrize("cast", [(1440, "ETH"), (375, "USDC")], ids=str, indirect=True)
 async def test_competition_owner_winner_and_loser_each_get_their_money(cast: Cast) -> None:
     await prepare(cast)
     await register(cast)

@@ -5,6 +5,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+import pytest
 import pytest_asyncio
 
 from devnet.example import load_artefacts
@@ -112,6 +113,7 @@ async def test_better_model_is_revealed_once_and_its_reward_withdrawn(scene: Sce
     assert len(user.wallet.sent) == 3
 
 
+@pytest.mark.slow
 async def test_wrong_wallet_or_file_is_explained_and_nothing_is_paid(scene: Scene) -> None:
     user, wallet = scene.user, scene.user.wallet
     wallet.knows_chain = wallet.is_willing = False
@@ -139,6 +141,7 @@ async def test_wrong_wallet_or_file_is_explained_and_nothing_is_paid(scene: Scen
     assert not wallet.sent
 
 
+@pytest.mark.slow
 async def test_downloaded_ticket_reveals_in_a_closed_project_with_a_blocked_queue(
     market: TestMarket, anvil: Anvil, tmp_path: Path
 ) -> None:

@@ -23,7 +23,7 @@ async def ask(replica: Replica, request: EvaluateRequest) -> EvaluateResult:
         return await client.evaluate(request)
 
 
-@pytest.mark.parametrize("killed", ["helper", "owner"])
+@pytest.mark.parametrize("killed", [pytest.param("helper", marks=pytest.mark.slow), "owner"])
 async def test_second_replica_gives_the_same_result_if_one_is_killed_mid_evaluation(killed: str) -> None:
     addresses = [f"127.0.0.1:{find_free_port()}" for _ in range(2)]
     async with AsyncExitStack() as stack:

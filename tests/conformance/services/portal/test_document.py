@@ -5,6 +5,8 @@ import sys
 from pathlib import Path
 from typing import Final
 
+import pytest
+
 from tests.kit.portal.market import MarketChain, enter, name_operator, publish, register
 from tests.kit.portal.site import open_site
 from zarathustra.core.outcomes import Outcome
@@ -17,6 +19,7 @@ OPTIONS: Final = (
 )
 
 
+@pytest.mark.slow
 async def test_responses_to_arbitrary_requests_match_the_openapi_document(tmp_path: Path) -> None:
     market = MarketChain()
     market.mine(register(name_operator(0)), *publish(), *enter(1, 1, Outcome.IMPROVED, 700_000))

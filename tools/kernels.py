@@ -69,8 +69,10 @@ def compile_kernels(flags: Sequence[str], output: Path, sources: Path = SOURCES)
 
 
 def _compute_fingerprint(flags: Sequence[str]) -> str:
-    files = [(path.name, path.read_bytes()) for path in sorted(SOURCES.glob("*.[ch]"))]
-    return hashlib.sha256(repr((version("ziglang"), flags, files)).encode()).hexdigest()
+    """Return a line for the sources, which `native` checks when it loads the library, and one for the compiler."""
+    sources = b"".join(path.read_bytes() for path in sorted(SOURCES.glob("*.[ch]")))
+    compiler = repr((version("ziglang"), flags)).encode()
+    return "\n".join(hashlib.sha256(part).hexdigest() for part in (sources, compiler))
 
 
 if __name__ == "__main__":

@@ -17,9 +17,11 @@ from numpy.lib.array_utils import byte_bounds
 from benchmarks.exact.networks import Family, build_network
 from tests.kit.paths import ROOT
 from tests.kit.scoring.forests import draw_forest, run_forest
+from tests.kit.scoring.fused_graphs import build_fused_graph
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import FLOAT32, Architecture
 from zarathustra.formats.evaluators.evaluator import Samples
+from zarathustra.scoring.float32.arena import Arena
 from zarathustra.scoring.float32.graph import Graph
 from zarathustra.scoring.float32.native import NativeKernels
 from zarathustra.scoring.float32.reference import Array, Kernels
@@ -33,6 +35,7 @@ FAMILIES = {
     # Large enough to span several blocks, and too slow for the NumPy reference.
     "large": Family(FLOAT32, max_elements=100_000, max_flops=30_000_000),
 }
+FUSED = {"fused": 1500, "large fused": 30_000}  # the families of `fused_graphs`, with their largest values
 FORESTS = "forests"  # one more family: tree ensembles
 WIDE_TILES = "-D__AVX512F__"  # builds the tile sizes of AVX-512 for any target
 PROCESS = ctypes.CDLL(None)
@@ -48,6 +51,12 @@ class GuardedKernels(NativeKernels):
         _mark("__asan_unpoison_memory_region", views)
         super()._call(name, *arguments)
         _mark("__asan_unpoison_memory_region", allocations)
+
+
+def allocate_separately(_: Arena, steps: Sequence[Mapping[object, int]]) -> list[tuple[list, dict]]:
+    """Replaces `Arena.divide`, so that AddressSanitizer sees the ends of each buffer."""
+    buffers = {key: np.empty(size, np.float32) for step in steps for key, size in step.items()}
+    return [([], buffers) for _ in steps]
 
 
 def _mark(function: str, arrays: Sequence[Array]) -> None:
@@ -67,7 +76,10 @@ def digest_network(seed: int, family: str, kernels: Kernels, batch: int = SAMPLE
     """Return the seed with a digest of the network's output and, if that could be logits, its token losses."""
     if family == FORESTS:
         return f"{seed}: {hashlib.sha256(run_forest(kernels, *draw_forest(seed)).tobytes()).hexdigest()[:16]}"
-    architecture, tensors, samples = build_network(seed, SAMPLES, FAMILIES[family])
+    if family in FUSED:
+        architecture, tensors, samples = build_fused_graph(seed, SAMPLES, FUSED[family])
+    else:
+        architecture, tensors, samples = build_network(seed, SAMPLES, FAMILIES[family])
     graph = Graph(architecture, tensors, kernels)
     parts = [{name: x[start : start + batch] for name, x in samples.items()} for start in range(0, SAMPLES, batch)]
     outputs = np.concatenate([compute_bits(graph, part) for part in parts])
@@ -93,6 +105,9 @@ def _compute_losses(architecture: Architecture, graph: Graph, parts: Sequence[Sa
 
 if __name__ == "__main__":
     path, chosen, first, end = sys.argv[1:]
-    loaded = (GuardedKernels if hasattr(PROCESS, "__asan_init") else NativeKernels)(Path(path))
+    is_sanitized = hasattr(PROCESS, "__asan_init")
+    loaded = (GuardedKernels if is_sanitized else NativeKernels)(Path(path))
+    if is_sanitized:
+        Arena.divide = allocate_separately
     for number in range(int(first), int(end)):
         print(digest_network(number, chosen, loaded))  # noqa: T201

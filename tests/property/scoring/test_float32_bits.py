@@ -51,9 +51,12 @@ def test_sampled_networks_cover_every_op() -> None:
     assert {node.op for architecture in architectures for node in architecture.nodes} == OPERATIONS.keys()
 
 
-@pytest.mark.parametrize(("family", "count"), [("small", NETWORKS), ("large", NETWORKS // 10)])
+@pytest.mark.parametrize(
+    ("family", "count"),
+    [("small", NETWORKS), ("large", NETWORKS // 10), ("fused", NETWORKS // 2), ("large fused", NETWORKS // 50)],
+)
 def test_graph_is_bit_identical_across_builds_and_batch_sizes(builds: list[Kernels], family: str, count: int) -> None:
-    reference = Kernels() if family == "small" else load_kernels()
+    reference = load_kernels() if family == "large" else Kernels()
 
     for seed in range(count):
         expected = digest_network(seed, family, reference)
@@ -91,7 +94,8 @@ def score_network(seed: int, *, workers: int) -> object:
 
 @pytest.mark.skipif(not IS_NIGHTLY, reason="nightly: it installs an emulator with micromamba")
 @pytest.mark.parametrize(
-    ("family", "count"), [("small", NETWORKS // 20), ("large", NETWORKS // 500), (FORESTS, NETWORKS // 20)]
+    ("family", "count"),
+    [("small", NETWORKS // 20), ("large", NETWORKS // 500), ("fused", NETWORKS // 20), (FORESTS, NETWORKS // 20)],
 )
 def test_graph_is_bit_identical_on_emulated_arm(family: str, count: int) -> None:
     if not arm.is_installed():

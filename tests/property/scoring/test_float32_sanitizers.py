@@ -33,7 +33,8 @@ def test_kernels_pass_sanitizers_and_stay_bit_identical_on_random_sizes(tmp_path
     """The sanitizer fills new memory with its own pattern, so the digests also reveal uninitialized reads."""
     compile_kernels((*FLAGS, *tiles), tmp_path / "sanitized.so")
 
-    for family, count in (("small", NETWORKS // 4), ("large", NETWORKS // 20), (FORESTS, NETWORKS // 4)):
+    for family, share in {"small": 4, "large": 20, "fused": 4, "large fused": 20, FORESTS: 4}.items():
+        count = NETWORKS // share
         run = fuzz(tmp_path / "sanitized.so", family, count)
 
         assert run.returncode == 0, f"{family} network {len(run.stdout.splitlines())}:\n{run.stderr}"
@@ -43,7 +44,7 @@ def test_kernels_pass_sanitizers_and_stay_bit_identical_on_random_sizes(tmp_path
 @pytest.mark.parametrize(
     ("file", "right", "wrong"),
     [
-        ("vector.h", "if (lane >= count) break;", "if (lane > count) break;"),
+        ("vector.h", "lanes < (int)count, Mask", "lanes <= (int)count, Mask"),
         ("attention.c", "QUERIES * shape->keys + LANES;", "QUERIES * shape->keys - 1;"),
     ],
     ids=["one float past a row", "one float past a padded workspace"],

@@ -9,11 +9,15 @@ from typing import Any, Final
 
 import numpy as np
 
+from zarathustra.formats.engines import FLOAT32
+from zarathustra.formats.nodes import GraphRules, Input, Node, parse_nodes
+from zarathustra.formats.ops.float32_prices import Layout
+from zarathustra.formats.ops.open_ops import OPEN_OPERATIONS
 from zarathustra.formats.ops.trees import CATEGORICAL, KINDS, LEAF
 from zarathustra.scoring.float32.graph import VOCABULARY_CHUNK, compute_cross_entropies
 from zarathustra.scoring.float32.native import load_kernels
-from zarathustra.scoring.float32.open_ops import OPEN_BUILDERS
-from zarathustra.scoring.float32.ops import Layer, prepare_input
+from zarathustra.scoring.float32.ops import prepare_input
+from zarathustra.scoring.float32.plan import Plan
 from zarathustra.scoring.float32.reference import Kernels
 from zarathustra.scoring.self_test import ALL_OPS, Case, Setup, digest_array, draw, iter_cases, validate_digests
 
@@ -30,6 +34,20 @@ OPEN_CASES: Final[Mapping[str, Setup | None]] = {
     "Clip": ({"low": -1.0, "high": 0.5}, ((5, 6),)),
     **dict.fromkeys(("Exp", "Log", "Sqrt", "Reciprocal", "Round", "Erf")),
 }
+_CHANNELS: Final = {"in_channels": 20, "out_channels": 20}
+# Ops that are fused into the products before them, and the elementwise ops that have no case of their own.
+FUSED_GRAPH: Final[Sequence[tuple[str, str, str, Mapping[str, object]]]] = (
+    ("mixed", "Conv2d", "x", {**_CHANNELS, "kernel_size": 1}),
+    ("clipped", "Clip", "mixed", {"low": 0, "high": 6}),
+    ("filtered", "Conv2d", "clipped", {**_CHANNELS, "kernel_size": 3, "padding": 1, "groups": 20}),
+    ("scaled", "Affine", "filtered", {"shape": [1, 1, 1]}),
+    ("quotient", "Div", "scaled clipped", {}),
+    ("filled", "FillNaN", "quotient", {"value": 1}),
+    ("chosen", "Where", "clipped filled scaled", {}),
+    ("looked_up", "Lookup", "clipped", {"keys": 2}),
+    ("found", "Reshape", "looked_up", {"shape": [20, 5, 11]}),
+    ("y", "Add", "chosen found x", {}),
+)
 
 
 def name_engine(kernels: Kernels | None = None) -> str:
@@ -49,6 +67,7 @@ def _run_cases(kernels: Kernels) -> Iterator[tuple[str, Any]]:
             yield prefix + case.op, _run_case(kernels, case)
     yield "Trees", _run_case(kernels, _build_forest_case(KINDS[1:]))
     yield "numeric Trees", _run_case(kernels, _build_forest_case(KINDS[1::2]))
+    yield "fused ops", _run_fused_graph(kernels)
 
     random = np.random.Generator(np.random.Philox(2))
     logits = prepare_input(kernels, 9 * draw(random, (8, VOCABULARY_CHUNK + 9)))
@@ -57,8 +76,23 @@ def _run_cases(kernels: Kernels) -> Iterator[tuple[str, Any]]:
 
 
 def _run_case(kernels: Kernels, case: Case) -> Any:
-    layer = Layer(kernels, case.op, case.arguments, case.tensors, shape=case.inputs[0].shape[1:])
-    return OPEN_BUILDERS[case.op](layer)(*(prepare_input(kernels, x) for x in case.inputs))
+    """Run an op as a graph of one node."""
+    inputs = [Input(f"x{number}", x.shape[1:], x.dtype == np.int64) for number, x in enumerate(case.inputs)]
+    names = tuple(item.id for item in inputs)
+    cost = OPEN_OPERATIONS[case.op].measure([item.shape for item in inputs], case.arguments)
+    node = Node("y", case.op, names, case.arguments, cost, 0, 0, owner="y", layout=Layout.UNKNOWN)
+    plan = Plan(kernels, inputs, [node], ["y"], {f"y.{name}": values for name, values in case.tensors.items()})
+    return plan.run(dict(zip(names, case.inputs, strict=True)))["y"]
+
+
+def _run_fused_graph(kernels: Kernels) -> Any:
+    random, inputs = np.random.Generator(np.random.Philox(4)), (Input("x", (20, 5, 11), False),)
+    described = [{"id": name, "op": op, "in": sources.split(), "args": args} for name, op, sources, args in FUSED_GRAPH]
+    nodes = parse_nodes(described, inputs, GraphRules(FLOAT32, OPEN_OPERATIONS, len(described)))
+    specs = {f"{node.id}.{spec.name}": spec for node in nodes for spec in node.cost.tensors}
+    tensors = {name: draw(random, spec.shape).astype(np.float32) for name, spec in specs.items()}
+    tensors["looked_up.key"] = np.array([0, 1], np.float32)
+    return Plan(kernels, inputs, nodes, ["y"], tensors).run({"x": draw(random, (2, 20, 5, 11))})["y"]
 
 
 def _build_forest_case(kinds: Sequence[int]) -> Case:
@@ -78,6 +112,7 @@ def _build_forest_case(kinds: Sequence[int]) -> Case:
     rows = np.rint(10 * draw(random, (50, 5))) / 2
     rows[rows < -8] = np.nan
     arguments = {"in_features": 5, "out_features": 2, "depth": 2, "steps": 80, "sets": sets}
+    arguments |= {"width": 1, "trees": 40, "splits": 120, "member_bytes": sets}
     return Case("Trees", arguments, tensors, [rows])
 
 
@@ -134,5 +169,6 @@ DIGESTS: Final[Mapping[str, str]] = {
     "Erf": "aff0a709",
     "Trees": "a58643c2",
     "numeric Trees": "5926b921",
+    "fused ops": "d3ce61d4",
     "next_token": "d5723550",
 }

@@ -5,16 +5,20 @@ with it, after checking that the shapes are consistent. A mismatch is a bug in t
 """
 
 import ctypes
+import hashlib
 import platform
-from functools import cache
-from math import prod
+from functools import cache, partial
+from itertools import chain
+from math import inf, prod
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeAlias
 
 import numpy as np
 from numpy._core._multiarray_umath import __cpu_features__  # type: ignore[import-not-found]
 
+from zarathustra.formats.ops.operations import MAX_RANK
 from zarathustra.formats.ops.trees import Forest
+from zarathustra.scoring.float32.arena import Call, allocate_aligned
 from zarathustra.scoring.float32.reference import (
     ACTIVATIONS,
     COMBINATIONS,
@@ -27,12 +31,15 @@ from zarathustra.scoring.float32.reference import (
     flush,
     to_category_codes,
 )
+from zarathustra.scoring.float32.values import get_strides, merge_axes
+
+Sizes: TypeAlias = "ctypes.Array[ctypes.c_int64]"
 
 LIBRARIES: Final = Path(__file__).with_name("lib")
+SOURCES: Final = Path(__file__).with_name("kernels")
 # Fastest first, each with the CPU features that it is compiled for, by numpy's names.
 TARGETS: Final = {"avx512": ("AVX512_SKX",), "avx2": ("AVX2", "FMA3", "F16C"), "neon": ("ASIMD",)}
 FLOAT_BYTES: Final = 4
-CACHE_LINE_BYTES: Final = 64
 WALKERS: Final = 8  # rows that traverse a tree at the same time
 WALKED_ELEMENTS: Final = 2**15  # elements of rows and sums per chunk; all trees process a chunk before the next
 
@@ -42,10 +49,13 @@ _COMBINATIONS: Final = {name: number for number, name in enumerate(COMBINATIONS)
 _TYPES: Final = {"p": ctypes.c_void_p, "s": ctypes.c_int64, "f": ctypes.c_float}
 _SIGNATURES: Final = {
     "pack_groups": "psssp",
-    "multiply_groups": "ppppssp",
-    "multiply_depthwise": "ppppsp",
+    "multiply_groups": "ppppspp",
+    "reduce_windows": "pspppppp",
     "multiply_matrices": "ppsssspp",
-    "find_maxima": "ppp",
+    "recur": "ppppppppp",
+    "run_chain": "psss",
+    "copy": "ppssp",
+    "average": "psssspp",
     "measure_attention": "p",
     "attend": "ppppfpp",
     "normalize": "pssppfsp",
@@ -56,6 +66,25 @@ _SIGNATURES: Final = {
     "combine": "sppssp",
     "sum_trees": "ppssppsppppssp",
 }
+
+
+class NativeInstruction(ctypes.Structure):
+    """The C struct `Instruction`."""
+
+    _fields_ = (
+        *(("op", ctypes.c_int64), ("operands", ctypes.c_int64 * 3), ("numbers", ctypes.c_float * 2)),
+        *(("memory", ctypes.c_void_p), ("rank", ctypes.c_int64)),
+        *(("size", ctypes.c_int64 * MAX_RANK), ("step", ctypes.c_int64 * MAX_RANK)),
+    )
+
+
+class Ending(ctypes.Structure):
+    """The C struct `Ending`: the ops that are fused into a product."""
+
+    _fields_ = (
+        *(("rectify", ctypes.c_int64), ("ceiling", ctypes.c_float)),
+        *(("chain", ctypes.POINTER(NativeInstruction)), ("length", ctypes.c_int64)),
+    )
 
 
 @cache
@@ -73,12 +102,21 @@ def find_libraries() -> list[Path]:
     return [path for target in targets if (path := LIBRARIES / f"kernels-{target}.so").exists()]
 
 
+def validate_library(library: Path, sources: Path = SOURCES) -> Path:
+    """Return the library. Raises RuntimeError if it was compiled from other sources, as happens after `git pull`."""
+    stamp, files = library.with_suffix(".stamp"), sorted(sources.glob("*.[ch]"))
+    digest = hashlib.sha256(b"".join(path.read_bytes() for path in files)).hexdigest()
+    if files and stamp.exists() and not stamp.read_text().startswith(digest):
+        raise RuntimeError(f"{library.name} is older than its C sources: run `python tools/kernels.py` to rebuild it")
+    return library
+
+
 class NativeKernels(Kernels):
     """The float32 kernels, implemented by a compiled C library."""
 
     def __init__(self, library: Path) -> None:
         self.name = library.stem.removeprefix("kernels-")
-        self._library = ctypes.CDLL(str(library))
+        self._library = ctypes.CDLL(str(validate_library(library)))
         for name, signature in _SIGNATURES.items():
             function = getattr(self._library, name)
             function.argtypes, function.restype = [_TYPES[letter] for letter in signature], ctypes.c_int64
@@ -90,17 +128,23 @@ class NativeKernels(Kernels):
             return self._build_depthwise(weight, bias, rectify)
         return self._build_packed_product(weight, bias, rectify)
 
-    def _build_packed_product(self, weight: Array, bias: Array, rectify: bool) -> Product:
+    def pack(self, weight: Array, bias: Array) -> tuple[Array, Array]:
+        """Convert the weights and biases of `build_product` to the layout that the C code reads."""
         groups, outputs, terms = weight.shape
+        _require(bias.shape == (groups, outputs))
         panels, biases = _allocate_padded(weight.size), _allocate_padded(bias.size)
         biases[: bias.size] = flush(bias).ravel()
         self._call("pack_groups", _c_array(weight), groups, outputs, terms, panels)
+        return panels, biases
+
+    def _build_packed_product(self, weight: Array, bias: Array, rectify: bool) -> Product:
+        (groups, outputs, terms), packed = weight.shape, self.pack(weight, bias)
 
         def run(windows: Windows) -> Array:
             _require(windows.shape[3] == groups and prod(windows.shape[4:]) == terms)
             windows = _contiguous_along(windows, 6)
             y = _allocate(prod(windows.shape[:3]), groups * outputs)
-            self._call("multiply_groups", windows, _to_layout(windows), panels, biases, outputs, rectify, y)
+            self._call("multiply_groups", windows, _to_layout(windows), *packed, outputs, Ending(rectify, inf), y)
             return y
 
         return run
@@ -113,12 +157,15 @@ class NativeKernels(Kernels):
             _require(windows.shape[3] == groups and prod(windows.shape[4:]) == terms)
             if windows.shape[6] > 1:  # rare: several channels feed each group's only output
                 windows = windows.reshape(*windows.shape[:4], 1, terms, 1)
-            windows = _contiguous_along(windows, 3)
-            y = _allocate(prod(windows.shape[:3]), groups)
-            self._call("multiply_depthwise", windows, _to_layout(windows), weights, biases, rectify, y)
-            return y
+            return self._reduce_windows(windows, weights, biases, Ending(rectify, inf))
 
         return run
+
+    def _reduce_windows(self, windows: Windows, weights: Array | None, biases: Array | None, ending: Ending) -> Array:
+        windows, no_borders = _contiguous_along(windows, 3), to_sizes(1, 0, 0, 0, 1, 0, 0, 0)
+        y = _allocate(prod(windows.shape[:3]), windows.shape[3])
+        self._call("reduce_windows", windows, 0, _to_layout(windows), no_borders, weights, biases, ending, y)
+        return y
 
     def multiply_matrices(self, left: Array, right: Array) -> Array:
         (count, rows, terms), columns = left.shape, right.shape[-1]
@@ -129,20 +176,21 @@ class NativeKernels(Kernels):
 
     def find_maxima(self, windows: Windows) -> Array:
         _require(windows.shape[6] == 1)
-        windows = _contiguous_along(windows, 3)
-        y = _allocate(prod(windows.shape[:3]), windows.shape[3])
-        self._call("find_maxima", windows, _to_layout(windows), y)
-        return y
+        return self._reduce_windows(windows, None, None, Ending(False, inf))
 
     def attend(self, query: Array, key: Array, value: Array, *, size: int, is_causal: bool) -> Array:
         (samples, length, width), (_, keys, key_width) = query.shape, key.shape
         _require(key.shape == value.shape and len(key) == samples and (keys == length or not is_causal))
         _require(size > 0 and key.size > 0 and width % key_width == 0 == key_width % size)
-        shape = (ctypes.c_int64 * 7)(samples, length, keys, width // size, key_width // size, size, is_causal)
-        workspace, y = _allocate_padded(self._library.measure_attention(shape)), _allocate(*query.shape)
+        shape = to_sizes(samples, length, keys, width // size, key_width // size, size, is_causal)
+        workspace, y = _allocate_padded(self.measure_attention(shape)), _allocate(*query.shape)
         scale = compute_attention_scale(size)
         self._call("attend", _c_array(query), _c_array(key), _c_array(value), shape, scale, workspace, y)
         return y
+
+    def measure_attention(self, shape: Sizes) -> int:
+        """Return the number of floats that attention needs as workspace."""
+        return int(self._library.measure_attention(shape))
 
     def normalize(self, rows: Array, weight: Array, bias: Array, *, epsilon: float, is_centered: bool) -> Array:
         count, width = rows.shape
@@ -199,9 +247,47 @@ class NativeKernels(Kernels):
             y[start : start + step] = sums[: len(part)]
         return self.activate("Identity", y)
 
+    def bind_copy(self, x: Array, y: Array) -> Call:
+        """Prepare to copy x to y. Both may have any layout, and x is broadcast."""
+        order = sorted(range(y.ndim), key=lambda axis: -y.strides[axis])
+        axes = _list_axes(np.broadcast_to(x, y.shape).transpose(order), y.transpose(order))
+        if axes[-1][1] > 1 or axes[-1][2] > 1:  # a transposition: tile it with the axis that is innermost in x
+            axes.insert(-1, axes.pop(min(range(len(axes) - 1), key=lambda axis: axes[axis][1] or inf)))
+        if (axes[-1][1] > 1 or axes[-1][0] <= 2) and axes[-1][0] < min(axes[-2][0], LANES // 2):
+            axes[-2:] = axes[-1], axes[-2]
+        return self.bind("copy", x, to_sizes(*chain(*axes)), len(axes), False, y)
+
+    def bind_addition(self, x: Array, y: Array) -> Call:
+        """Prepare to add x to y, element after element. Elements of y may overlap, if its last axis is contiguous."""
+        axes = _list_axes(x, y)
+        if y.shape[-1] == 1:  # the two innermost axes could overlap, and must not be tiled
+            axes.insert(-1, (1, 0, 0))
+        return self.bind("copy", x, to_sizes(*chain(*axes)), len(axes), True, y)
+
+    def bind(self, name: str, *arguments: object) -> Call:
+        """Prepare a call of a C function, with a pointer for each array and struct. The call keeps those alive."""
+        return partial(getattr(self._library, name), *map(_to_argument, arguments))
+
     def _call(self, name: str, *arguments: object) -> None:
-        """Call a C function, with a pointer for each array. `arguments` keeps temporary arrays alive meanwhile."""
-        getattr(self._library, name)(*[one.ctypes.data if isinstance(one, np.ndarray) else one for one in arguments])
+        self.bind(name, *arguments)()
+
+
+def _to_argument(value: object) -> object:
+    if isinstance(value, np.ndarray):
+        return value.ctypes.data_as(ctypes.c_void_p)
+    return ctypes.byref(value) if isinstance(value, ctypes.Structure) else value
+
+
+def _list_axes(x: Array, y: Array) -> list[tuple[int, ...]]:
+    """Return the size and both strides of each of at least two axes."""
+    _require(x.shape == y.shape and x.dtype == y.dtype == np.float32)
+    axes = merge_axes(y.shape, get_strides(x), get_strides(y))
+    return [(1, 0, 0)] * (2 - len(axes)) + axes
+
+
+def to_sizes(*sizes: int) -> Sizes:
+    """Return a C array, or a struct, of the type `Size`."""
+    return (ctypes.c_int64 * len(sizes))(*sizes)
 
 
 def _require(condition: bool) -> None:
@@ -223,9 +309,9 @@ def _contiguous_along(windows: Windows, axis: int) -> Windows:
     return windows.swapaxes(axis, -1).copy().swapaxes(axis, -1)
 
 
-def _to_layout(windows: Windows) -> "ctypes.Array[ctypes.c_int64]":
+def _to_layout(windows: Windows) -> Sizes:
     """Return the shape and strides of `windows` as the C struct `Layout`."""
-    return (ctypes.c_int64 * 14)(*windows.shape, *[stride // FLOAT_BYTES for stride in windows.strides])
+    return to_sizes(*windows.shape, *get_strides(windows))
 
 
 def _allocate(*shape: int) -> Array:
@@ -234,6 +320,4 @@ def _allocate(*shape: int) -> Array:
 
 def _allocate_padded(count: int) -> Array:
     """Allocate `count` cache-line-aligned zeros, plus LANES of padding that a vector load may read past the end."""
-    buffer = np.zeros(count + LANES + CACHE_LINE_BYTES // FLOAT_BYTES, np.float32)
-    start = -buffer.ctypes.data % CACHE_LINE_BYTES // FLOAT_BYTES
-    return buffer[start : start + count + LANES]
+    return allocate_aligned(count + LANES)

@@ -250,10 +250,15 @@ def compute_rotation_tables(length: int, *, size: int, base: float) -> tuple[Arr
 
 
 def build_batch_norm(layer: Layer) -> Run:
+    return _build_affine(layer, *fold_batch_norm(layer))
+
+
+def fold_batch_norm(layer: Layer) -> tuple[Array, Array]:
+    """Return the scale and the shift of each channel."""
     names = ("weight", "bias", "running_mean", "running_var")
     weight, bias, mean, variance = (layer.tensors[name].astype(np.float64) for name in names)
     scale = weight / np.sqrt(variance + EPSILON)
-    return _build_affine(layer, scale.astype(np.float32), (bias - mean * scale).astype(np.float32))
+    return scale.astype(np.float32), (bias - mean * scale).astype(np.float32)
 
 
 def _build_affine(layer: Layer, scale: Array, shift: Array) -> Run:

@@ -36,18 +36,19 @@ INLINE void finish_query(const float *weights, Size done, Size visible, const fl
 static void attend_block(Head head, const Shape *shape, Size first, Size count, float scale, float *scores) {
     Size step = shape->heads * shape->size, needed = shape->is_causal ? first + count : shape->keys;
     Layout queries = describe_matrix(count, step, shape->size);
-    multiply(head.query + first * step, &queries, head.keys, (Target){0, scores, needed, needed, FLUSH});
+    multiply(head.query + first * step, &queries, head.keys, describe_target(0, scores, needed, FLUSH));
 
-    for (Size tile = 0; tile < count; tile += TILE_ROWS) {
-        Size rows = min(TILE_ROWS, count - tile), common = shape->is_causal ? first + tile + 1 : shape->keys;
-        float totals[TILE_ROWS], *weights = scores + tile * needed, *y = head.y + (first + tile) * step;
+    Size together = shape->is_causal ? TILE_ROWS : QUERIES;
+    for (Size tile = 0; tile < count; tile += together) {
+        Size rows = min(together, count - tile), common = shape->is_causal ? first + tile + 1 : shape->keys;
+        float totals[QUERIES], *weights = scores + tile * needed, *y = head.y + (first + tile) * step;
         for (Size row = 0; row < rows; row++) {
             Size visible = common + shape->is_causal * row;
             float *own = weights + row * needed;
             totals[row] = exponentiate(own, visible, find_largest(own, visible), scale, own);
         }
         Layout layout = describe_matrix(rows, needed, common);
-        multiply(weights, &layout, head.values, (Target){0, y, step, shape->size, UNFINISHED});
+        multiply(weights, &layout, head.values, (Target){0, y, step, shape->size, UNFINISHED, INFINITE});
         for (Size row = 0; row < rows; row++) {
             Size visible = common + shape->is_causal * row;
             finish_query(weights + row * needed, common, visible, head.value, shape, totals[row], y + row * step);
@@ -62,6 +63,7 @@ void attend(const float *query, const float *key, const float *value, const Shap
     Size sharing = shape->heads / shape->key_heads;
     float *key_panels = workspace, *value_panels = key_panels + keys * size;
     float *scores = value_panels + keys * size + LANES;
+    store(scores - LANES, LANES, 0); // leftovers could be denormal, and slow down the unused lanes
     for (Size sample = 0; sample < shape->samples; sample++) {
         for (Size number = 0; number < shape->heads; number++) {
             Size own = (sample * shape->length * shape->heads + number) * size;

@@ -4,6 +4,8 @@
 
 // A block of rows is multiplied by a slab of terms at a time, so that both stay in the CPU's caches.
 enum { BLOCK_ROWS = 44 * TILE_ROWS, SLAB_TERMS = 1024, SLAB_RUNS = 32 };
+// A tile with fewer vectors has more rows, so that enough sums are independent to keep the CPU busy.
+enum { NARROW_ROWS = 8 };
 enum { PREFETCH_FLOATS = 384 }; // a prefetch past the end of a buffer is harmless
 
 // Terms that are contiguous in memory, relative to the start of a row.
@@ -17,7 +19,7 @@ typedef struct {
 } Slab;
 
 typedef struct {
-    const float *rows[BLOCK_ROWS];
+    const float *rows[BLOCK_ROWS + NARROW_ROWS];
     Size count;
 } Block;
 
@@ -52,7 +54,7 @@ static void fill_block(Block *block, const float *x, const Layout *layout, Size 
         line = 0;
         sample++;
     }
-    for (Size row = count; row % TILE_ROWS; row++)
+    for (Size row = count; row < count + NARROW_ROWS; row++)
         block->rows[row] = block->rows[count - 1];
     block->count = count;
 }
@@ -72,15 +74,14 @@ static void advance_slab(Slab *slab, const Layout *layout, Size terms) {
     slab->end_term = term;
 }
 
-// Adds a slab's terms to the sums of one tile, `vectors` wide. A term's weights lie `width` floats after the last
-// one's.
-INLINE void add_terms(Vector sums[TILE_ROWS][TILE_VECTORS], int vectors, const float *const *rows, const Slab *slab,
-                      const float *weights, Size width) {
+// Adds a slab's terms to the sums of one tile. A term's weights lie `width` floats after the last one's.
+INLINE void add_terms(Vector sums[NARROW_ROWS][TILE_VECTORS], int height, int vectors, const float *const *rows,
+                      const Slab *slab, const float *weights, Size width) {
     for (const Run *run = slab->runs; run < slab->runs + slab->run_count; run++) {
 #pragma clang loop unroll_count(4)
         for (Size term = run->offset; term < run->offset + run->length; term++, weights += width) {
-            __builtin_prefetch(weights + PREFETCH_FLOATS);
-            UNROLL for (int row = 0; row < TILE_ROWS; row++) {
+            if (vectors == TILE_VECTORS) __builtin_prefetch(weights + PREFETCH_FLOATS);
+            UNROLL for (int row = 0; row < height; row++) {
                 UNROLL for (int i = 0; i < vectors; i++) {
                     sums[row][i] = fused(rows[row][term], load(weights + i * LANES, LANES), sums[row][i]);
                 }
@@ -92,60 +93,77 @@ INLINE void add_terms(Vector sums[TILE_ROWS][TILE_VECTORS], int vectors, const f
 // Multiplies a block by one slab of a panel. `target` starts at the block's first row and the panel's first output.
 INLINE void multiply_tiles(int vectors, const Block *block, const Slab *slab, const float *weights, Size width,
                            Target target) {
-    for (Size first = 0; first < block->count; first += TILE_ROWS) {
-        Size last = min(TILE_ROWS, block->count - first) - 1;
-        Vector sums[TILE_ROWS][TILE_VECTORS];
-        UNROLL for (int row = 0; row < TILE_ROWS; row++) {
-            const float *y = target.y + (first + min(row, last)) * target.step;
-            UNROLL for (int i = 0; i < vectors; i++) {
-                sums[row][i] = slab->first_term ? load(y + i * LANES, target.outputs - i * LANES)
-                               : target.bias    ? load(target.bias + i * LANES, LANES)
-                                                : 0;
+    const int height = vectors == TILE_VECTORS ? TILE_ROWS : NARROW_ROWS;
+    Size counts[TILE_VECTORS];
+    UNROLL for (int i = 0; i < vectors; i++) counts[i] = i < vectors - 1 ? LANES : target.outputs - i * LANES;
+    for (Size first = 0; first < block->count; first += height) {
+        Size last = min(height, block->count - first) - 1;
+        Vector sums[NARROW_ROWS][TILE_VECTORS];
+        UNROLL for (int i = 0; i < vectors; i++) {
+            Vector bias = target.bias ? load(target.bias + i * LANES, LANES) : 0;
+            UNROLL for (int row = 0; row < height; row++) sums[row][i] = bias;
+        }
+        if (slab->first_term) {
+            UNROLL for (int row = 0; row < height; row++) {
+                const float *y = target.y + (first + min(row, last)) * target.step;
+                UNROLL for (int i = 0; i < vectors; i++) sums[row][i] = load(y + i * LANES, counts[i]);
             }
         }
-        add_terms(sums, vectors, block->rows + first, slab, weights, width);
-        UNROLL for (int row = 0; row < TILE_ROWS; row++) {
-            float *y = target.y + (first + min(row, last)) * target.step;
-            UNROLL for (int i = 0; i < vectors; i++) {
-                Vector sum =
-                    target.finish == UNFINISHED ? sums[row][i] : finish(sums[row][i], target.finish == RECTIFY);
-                store(y + i * LANES, target.outputs - i * LANES, sum);
+        add_terms(sums, height, vectors, block->rows + first, slab, weights, width);
+        if (target.finish != UNFINISHED) {
+            UNROLL for (int row = 0; row < height; row++) {
+                UNROLL for (int i = 0; i < vectors; i++) {
+                    sums[row][i] = finish_below(sums[row][i], target.finish == RECTIFY, target.ceiling);
+                }
             }
+        }
+        UNROLL for (int row = 0; row < height; row++) {
+            float *y = target.y + (first + min(row, last)) * target.step;
+            UNROLL for (int i = 0; i < vectors; i++) store(y + i * LANES, counts[i], sums[row][i]);
         }
     }
 }
 
 // Multiplies a block by one slab of all panels. `target` starts at the block's first row.
 static void multiply_slab(const Block *block, const Slab *slab, Packed weights, Target target) {
-    for (Size output = 0; output < target.outputs;) {
-        Size panel = output - output % PANEL, width = min(PANEL, weights.outputs - panel);
-        const float *start = weights.panels + panel * weights.terms + slab->first_term * width + output - panel;
-        Target part = {target.bias ? target.bias + output : 0, target.y + output, target.step, PANEL, target.finish};
-        if (target.outputs - output >= PANEL) {
+    for (Size panel = 0; panel < target.outputs; panel += PANEL) {
+        Size width = min(PANEL, weights.outputs - panel);
+        const float *start = weights.panels + panel * weights.terms + slab->first_term * width;
+        Target part = target;
+        part.bias = target.bias ? target.bias + panel : 0;
+        part.y += panel;
+        part.outputs = min(PANEL, target.outputs - panel);
+        if (part.outputs == PANEL) {
             multiply_tiles(TILE_VECTORS, block, slab, start, PANEL, part);
-        } else {
-            part.outputs = min(LANES, target.outputs - output);
-            multiply_tiles(1, block, slab, start, width, part);
+            continue;
         }
-        output += part.outputs;
+        UNROLL for (int vectors = 1; vectors <= TILE_VECTORS; vectors++) {
+            if ((part.outputs + LANES - 1) / LANES == vectors) multiply_tiles(vectors, block, slab, start, width, part);
+        }
+    }
+}
+
+// Multiplies up to BLOCK_ROWS rows of the windows, from `first` on.
+static void multiply_block(const float *x, const Layout *layout, Size first, Size count, Packed weights,
+                           Target target) {
+    Size terms = layout->size.kernel_height * layout->size.kernel_width * layout->size.channels;
+    Block block;
+    Slab slab;
+    fill_block(&block, x, layout, first, count);
+    for (slab.end_term = 0; slab.end_term < terms;) {
+        advance_slab(&slab, layout, terms);
+        Target part = target;
+        part.y += first * target.step;
+        if (slab.end_term < terms) part.finish = UNFINISHED;
+        multiply_slab(&block, &slab, weights, part);
     }
 }
 
 // Multiplies the windows of one group by the first terms and outputs of packed weights.
 void multiply(const float *x, const Layout *layout, Packed weights, Target target) {
-    const Axes size = layout->size;
-    Size rows = size.samples * size.height * size.width, terms = size.kernel_height * size.kernel_width * size.channels;
-    Block block;
-    Slab slab;
-    for (Size first = 0; first < rows; first += BLOCK_ROWS) {
-        fill_block(&block, x, layout, first, min(BLOCK_ROWS, rows - first));
-        for (slab.end_term = 0; slab.end_term < terms;) {
-            advance_slab(&slab, layout, terms);
-            Finish ending = slab.end_term < terms ? UNFINISHED : target.finish;
-            Target part = {target.bias, target.y + first * target.step, target.step, target.outputs, ending};
-            multiply_slab(&block, &slab, weights, part);
-        }
-    }
+    Size rows = layout->size.samples * layout->size.height * layout->size.width;
+    for (Size first = 0; first < rows; first += BLOCK_ROWS)
+        multiply_block(x, layout, first, min(BLOCK_ROWS, rows - first), weights, target);
 }
 
 // Packs the weights (groups, outputs, terms) of each group.
@@ -156,23 +174,31 @@ void pack_groups(const float *x, Size groups, Size outputs, Size terms, float *p
 
 // Multiplies each group of the windows by its own weights. y is rows × groups × outputs.
 void multiply_groups(const float *x, const Layout *layout, const float *panels, const float *bias, Size outputs,
-                     Size rectify, float *y) {
+                     const Ending *ending, float *y) {
     const Axes size = layout->size;
-    Size terms = size.kernel_height * size.kernel_width * size.channels;
-    for (Size group = 0; group < size.groups; group++) {
-        Size first = group * outputs;
-        Target target = {bias + first, y + first, size.groups * outputs, outputs, rectify ? RECTIFY : FLUSH};
-        multiply(x + group * layout->step.groups, layout, (Packed){panels + first * terms, terms, outputs}, target);
+    Size rows = size.samples * size.height * size.width, terms = size.kernel_height * size.kernel_width * size.channels;
+    Size step = size.groups * outputs;
+    for (Size row = 0; row < rows; row += BLOCK_ROWS) {
+        Size count = min(BLOCK_ROWS, rows - row);
+        for (Size group = 0; group < size.groups; group++) {
+            Size first = group * outputs;
+            Target target = {bias + first,   y + first, step, outputs, ending->rectify ? RECTIFY : FLUSH,
+                             ending->ceiling};
+            Packed weights = {panels + first * terms, terms, outputs};
+            multiply_block(x + group * layout->step.groups, layout, row, count, weights, target);
+        }
+        run_chain(ending->chain, ending->length, row * step, (row + count) * step);
     }
 }
 
-// Multiplies `count` pairs of matrices. `panels` is workspace for one right matrix.
+// Multiplies `count` pairs of matrices. `panels` is workspace for one right matrix, and LANES more floats.
 void multiply_matrices(const float *left, const float *right, Size count, Size rows, Size terms, Size columns,
                        float *panels, float *y) {
     Layout layout = describe_matrix(rows, terms, terms);
+    store(panels + terms * columns, LANES, 0); // leftovers could be denormal, and slow down the unused lanes
     for (Size i = 0; i < count; i++) {
         pack(right + i * terms * columns, terms, columns, columns, 1, panels);
-        Target target = {0, y + i * rows * columns, columns, columns, FLUSH};
+        Target target = describe_target(0, y + i * rows * columns, columns, FLUSH);
         multiply(left + i * rows * terms, &layout, (Packed){panels, terms, columns}, target);
     }
 }

@@ -1,7 +1,7 @@
 // Matrix products over strided windows, which serve linear layers, convolutions and attention.
 #pragma once
 
-#include "vector.h"
+#include "chain.h"
 
 // A tile is the block of outputs whose sums stay in registers. Its size changes no bit.
 #ifdef __AVX512F__
@@ -36,7 +36,12 @@ typedef struct {
     float *y;
     Size step, outputs;
     Finish finish;
+    float ceiling;
 } Target;
+
+INLINE Target describe_target(const float *bias, float *y, Size outputs, Finish finish) {
+    return (Target){bias, y, outputs, outputs, finish, INFINITE};
+}
 
 INLINE Layout describe_matrix(Size rows, Size row_step, Size terms) {
     return (Layout){{1, 1, rows, 1, 1, 1, terms}, {.width = row_step, .channels = 1}};

@@ -5,8 +5,6 @@
 
 _Static_assert(LANES == 16, "another number of partial sums would change the bits");
 
-typedef int Integers __attribute__((ext_vector_type(LANES)));
-
 // Keeps the first `count` lanes of x, and takes the others from `fill`.
 INLINE Vector keep(Vector x, Size count, Vector fill) {
     const Integers lanes = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15};

@@ -1,4 +1,4 @@
-// Kernels that reduce each row of a contiguous matrix: normalization and softmax.
+// Kernels over the rows of contiguous arrays: normalization, softmax, means and rotary position embeddings.
 #include "reductions.h"
 
 void normalize(const float *x, Size rows, Size count, const float *weight, const float *bias, float epsilon,
@@ -34,5 +34,44 @@ void sum_exponentials(const float *x, Size rows, Size count, float *y) {
         float largest = find_largest(x, count), total = exponentiate(x, count, largest, 1, 0);
         y[0] = largest;
         y[1] = total;
+    }
+}
+
+static void add(const float *first, const float *second, Size count, float *y) {
+    for (Size i = 0; i < count; i += LANES)
+        store(y + i, count - i, load(first + i, count - i) + load(second + i, count - i));
+}
+
+// Adaptive average pooling of outer × length × inner to outer × count × inner, with the pairwise sums of ops._average.
+// `sums` is workspace for half of the longest window.
+void average(const float *x, Size outer, Size length, Size count, Size inner, float *sums, float *y) {
+    for (Size block = 0; block < outer; block++, x += length * inner) {
+        for (Size window = 0; window < count; window++, y += inner) {
+            Size start = window * length / count, terms = ((window + 1) * length + count - 1) / count - start;
+            const float *rows = x + start * inner;
+            for (Size left = terms; left > 1; left /= 2, rows = sums) {
+                Size half = left / 2 * inner;
+                add(rows, rows + half, half, sums);
+                if (left % 2) add(sums, rows + 2 * half, inner, sums);
+            }
+            for (Size i = 0; i < inner; i += LANES)
+                store(y + i, inner - i, flush(load(rows + i, inner - i) / (float)terms));
+        }
+    }
+}
+
+// x and y are samples × length × heads × 2 × half; the tables are length × half.
+void rotate(const float *x, Size samples, Size length, Size heads, Size half, const float *cosines, const float *sines,
+            float *y) {
+    for (Size row = 0; row < samples * length; row++) {
+        Size angles = row % length * half;
+        for (Size head = 0; head < heads; head++, x += 2 * half, y += 2 * half) {
+            for (Size i = 0; i < half; i += LANES) {
+                Vector first = load(x + i, half - i), second = load(x + half + i, half - i);
+                Vector cosine = load(cosines + angles + i, half - i), sine = load(sines + angles + i, half - i);
+                store(y + i, half - i, flush(first * cosine - second * sine));
+                store(y + half + i, half - i, flush(second * cosine + first * sine));
+            }
+        }
     }
 }

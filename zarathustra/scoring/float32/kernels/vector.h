@@ -2,7 +2,7 @@
 //
 // The compiler maps a Vector of 16 floats to one AVX-512, two AVX2 or four NEON registers. Lanes never interact here,
 // so the width changes no bit. This needs -ffp-contract=off, and never -ffast-math.
-// No function checks a size: native.py derives every size from the arrays that it passes.
+// No function checks a size: native.py and steps.py derive every size from the arrays that they pass.
 #pragma once
 
 #define INLINE static inline __attribute__((always_inline))
@@ -15,32 +15,33 @@
 typedef long long Size;
 typedef float Vector __attribute__((ext_vector_type(LANES), aligned(4)));
 typedef unsigned Bits __attribute__((ext_vector_type(LANES)));
+typedef int Integers __attribute__((ext_vector_type(LANES)));
+typedef _Bool Mask __attribute__((ext_vector_type(LANES)));
 
-static const float TINY = 0x1p-40f;
+static const float TINY = 0x1p-40f, INFINITE = __builtin_inff();
 
 INLINE Size min(Size a, Size b) {
     return a < b ? a : b;
 }
 
+// Selects the first `count` lanes.
+INLINE Mask select_lanes(Size count) {
+    Integers lanes;
+    UNROLL for (int lane = 0; lane < LANES; lane++) lanes[lane] = lane;
+    return __builtin_convertvector(lanes < (int)count, Mask);
+}
+
 // Loads the `count` floats that are left in a row, at most LANES. The other lanes are zero.
 INLINE Vector load(const float *x, Size count) {
     if (__builtin_expect(count >= LANES, 1)) return *(const Vector *)x;
-    Vector part = 0;
-    UNROLL for (int lane = 0; lane < LANES - 1; lane++) {
-        if (lane >= count) break;
-        part[lane] = x[lane];
-    }
-    return part;
+    return __builtin_masked_load(select_lanes(count), x, (Vector)0);
 }
 
 INLINE void store(float *y, Size count, Vector x) {
     if (__builtin_expect(count >= LANES, 1)) {
         *(Vector *)y = x;
-        return;
-    }
-    UNROLL for (int lane = 0; lane < LANES - 1; lane++) {
-        if (lane >= count) break;
-        y[lane] = x[lane];
+    } else {
+        __builtin_masked_store(select_lanes(count), x, y);
     }
 }
 

@@ -1,5 +1,6 @@
-// Activation functions. Each is a long chain of dependent operations, so wider vectors are used to hide the latency.
-#define LANES 32
+// Activation functions. reference.py defines them.
+#pragma once
+
 #include "vector.h"
 
 // In the order of reference.ACTIVATIONS.
@@ -48,14 +49,5 @@ INLINE Vector apply(Activation activation, Vector x) {
         return flush(error_function(x));
     default:
         return finish(x, activation == RELU);
-    }
-}
-
-void activate(Size activation, const float *x, Size count, float *y) {
-    // Unrolling gives each activation a loop of its own, without a branch inside.
-    UNROLL for (Size known = IDENTITY; known <= ERF; known++) {
-        if (known != activation) continue;
-        for (Size i = 0; i < count; i += LANES)
-            store(y + i, count - i, apply((Activation)known, load(x + i, count - i)));
     }
 }

@@ -53,7 +53,7 @@ class Plan:
         with np.errstate(all="ignore"):  # huge weights may overflow
             for node in nodes:
                 sources = [values[source] for source in node.sources]
-                values[node.id] = _plan_node(planner, node, build_layer(kernels, node, tensors), sources)
+                values[node.id] = plan_node(planner, node, build_layer(kernels, node, tensors), sources)
         self._outputs = {name: planner.arrange(values[name], plain(len(values[name].shape))) for name in outputs}
         self._steps = planner.finish(self._outputs.values())
         self._programs: dict[int, Program] = {}
@@ -120,7 +120,7 @@ def _ensure_aligned(tensor: NDArray[Any]) -> NDArray[Any]:
     return tensor if tensor.flags.aligned else tensor.copy()
 
 
-def _plan_node(planner: Planner, node: Node, layer: Layer, inputs: Sequence[Value]) -> Value:
+def plan_node(planner: Planner, node: Node, layer: Layer, inputs: Sequence[Value]) -> Value:
     priced = PRICED_ORDERS[node.layout](len(layer.shape)) if node.layout in PRICED_ORDERS else None
     if isinstance(layer.kernels, NativeKernels):
         if is_elementwise(layer):

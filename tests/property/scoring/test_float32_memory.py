@@ -1,0 +1,100 @@
+"""Property tests that the float32 engine's memory and layouts are those that the limits and prices assume."""
+
+from itertools import pairwise
+
+import numpy as np
+import pytest
+
+from benchmarks.exact.networks import build_network
+from tests.kit.scoring.float32 import FAMILIES, NETWORKS
+from tests.kit.scoring.fused_graphs import RULES, build_fused_graph
+from zarathustra.formats.architecture import FLOAT32, Architecture, build_architecture
+from zarathustra.formats.nodes import Input, parse_nodes
+from zarathustra.scoring.float32.arena import Arena, place_buffers
+from zarathustra.scoring.float32.graph import Graph
+from zarathustra.scoring.float32.native import load_kernels
+from zarathustra.scoring.float32.plan import PRICED_ORDERS, build_layer, plan_node
+from zarathustra.scoring.float32.planner import Planner
+from zarathustra.scoring.float32.reference import Kernels
+from zarathustra.scoring.float32.values import Value
+
+
+def list_growing_buffers(seed: int) -> list[dict[int, int]]:
+    """Return steps in which buffers outgrow the holes before them, and small ones that live long keep holes apart."""
+    random, steps = np.random.default_rng(seed), [{} for _ in range(80)]
+    for key in range(120):
+        first, is_small = key * 2 // 3, random.random() < 0.5
+        size, life = (random.integers(1, 20), random.integers(80)) if is_small else (300 + 16 * key, random.integers(3))
+        steps[first][key] = steps[min(first + life, 79)][key] = int(size)
+    return steps
+
+
+def compute_bound(architecture: Architecture, samples: int) -> int:
+    """Return the bytes that an arena may have: 12 for each live activation, and the rounding of each buffer."""
+    return 12 * samples * architecture.live_elements + 1024 * len(architecture.nodes)
+
+
+def test_buffers_keep_their_contents_in_an_arena_of_at_most_one_and_a_half_peaks() -> None:
+    moves = 0
+    for seed in range(NETWORKS // 2):
+        steps, written = list_growing_buffers(seed), set()
+        for calls, buffers in Arena(lambda: None).divide(steps):
+            moves += len([call() for call in calls])
+            for key in buffers.keys() - written:
+                buffers[key][:] = key
+            written |= buffers.keys()
+            assert all((memory == key).all() for key, memory in buffers.items()), seed
+
+        seen = [{key: size for step in steps[: n + 1] for key, size in step.items()} for n in range(len(steps))]
+        peak = max(sum(seen[n][key] for key in seen[n].keys() & set().union(*steps[n:])) for n in range(len(steps)))
+        assert place_buffers(steps)[1] <= 1.5 * peak, seed
+    assert moves > 0
+
+
+@pytest.mark.parametrize("kernels", [load_kernels(), Kernels()], ids=lambda kernels: kernels.name)
+def test_graph_that_fragments_a_heap_stays_within_the_bound(kernels: Kernels) -> None:
+    """Each value is larger than every hole, and a small value that stays alive keeps the holes apart."""
+    nodes = []
+
+    def add(op: str, *sources: str, **arguments: object) -> str:
+        nodes.append({"id": f"n{len(nodes)}", "op": op, "in": [*sources], "args": arguments})
+        return nodes[-1]["id"]
+
+    def fill(size: int) -> str:
+        return add("Softmax", add("ReLU", add("Expand", "x", shape=[size])))
+
+    lower, kept = fill(600), []
+    for size in range(601, 640):
+        upper = fill(size)
+        kept += [add("Slice", lower, stop=1), add("Slice", fill(size - 4), stop=2)]
+        lower = upper
+    total = add("Slice", lower, stop=1)
+    for start, stop in pairwise(range(0, len(kept) + 1, 13)):
+        total = add("Concat", total, *kept[start:stop])
+    inputs = (Input("x", (1,), False),)
+    architecture = build_architecture(inputs, parse_nodes(nodes, inputs, RULES), (total,), engine=FLOAT32)
+    graph = Graph(architecture, {}, kernels)
+
+    (y,) = graph.compute({"x": np.ones((64, 1))}).values()
+
+    sizes = [640 - 1, *(n for size in range(601, 640) for n in (size - 1, size - 4, size - 4))]
+    np.testing.assert_allclose(y, np.tile(1 / np.array(sizes), (64, 1)), rtol=1e-6)
+    assert graph.arena_bytes <= compute_bound(architecture, 64)
+
+
+def test_random_graphs_have_the_priced_layouts_and_stay_within_the_bound() -> None:
+    for seed in range(NETWORKS):
+        built = build_fused_graph(seed, 9) if seed % 2 else build_network(seed, 9, FAMILIES["small"])
+        architecture, tensors, samples = built
+        planner, values = Planner(load_kernels()), {item.id: Value.create(item.shape) for item in architecture.inputs}
+        for node in architecture.nodes:
+            sources = [values[name] for name in node.sources]
+            with np.errstate(all="ignore"):
+                x = values[node.id] = plan_node(planner, node, build_layer(load_kernels(), node, tensors), sources)
+            if node.layout in PRICED_ORDERS and not x.is_broadcast:
+                assert x.has_order(PRICED_ORDERS[node.layout](len(x.shape))), (seed, node.id)
+
+        graph = Graph(architecture, tensors)
+        for count in (1, 9, 4):
+            graph.compute({name: x[:count] for name, x in samples.items()})
+        assert graph.arena_bytes <= compute_bound(architecture, 9), seed

@@ -190,9 +190,11 @@ def measure_seconds(case: Case, raw: bytes) -> float:
     inputs = build_inputs(case.model, case.samples, case.values)
     started = time.thread_time()
     graph = Graph(*read_model(case.model.project, raw))
+    graph.compute(inputs)  # the first batch of a size also completes the plan
     loaded = time.thread_time()
     graph.compute(inputs)
-    return time.thread_time() - loaded + (loaded - started) / MIN_ROUNDS
+    batch = time.thread_time() - loaded
+    return batch + (loaded - started - batch) / MIN_ROUNDS
 
 
 def measure_bytes(case: Case, raw: bytes) -> int:

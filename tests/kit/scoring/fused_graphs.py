@@ -25,10 +25,14 @@ def build_fused_graph(seed: int, samples: int, max_elements: int = 1500) -> tupl
     random = np.random.Generator(np.random.Philox(seed))
     architecture = _Builder(random, max_elements).build()
     tensors, inputs = draw(architecture, VALUES[int(random.integers(len(VALUES)))], random, samples)
+    shapes = {"x": architecture.inputs[0].shape} | {node.id: node.cost.shape for node in architecture.nodes}
     for name, values in tensors.items():
         tensors[name] = values / np.float32(isqrt(values[0].size))
         if name.endswith(".key"):
             tensors[name] = np.arange(len(values), dtype=np.float32) - 1
+    for node in [node for node in architecture.nodes if node.op == "Gather"]:
+        length = shapes[node.sources[0]][node.arguments["dim"] - 1]
+        tensors[f"{node.id}.index"] = random.integers(length, size=node.arguments["count"], dtype=np.int32)
     inputs["x"][random.random(inputs["x"].shape) < 0.01 * (seed % 8 == 0)] = np.nan
     return architecture, tensors, inputs
 
@@ -97,6 +101,7 @@ class _Builder:
             lambda: self._add("Transpose", x, a=dim, b=self._pick(1, len(shape))),
             lambda: self._add("Expand", self._add("Slice", x, dim=dim, stop=1), shape=[*shape]),
             lambda: self._add("Slice", x, dim=dim, start=self._pick(0, 1), stop=shape[dim - 1], step=self._pick(1, 2)),
+            lambda: self._add("Gather", x, dim=dim, count=self._pick(*SIZES)),
             lambda: self._add("Concat", *[x] * self._pick(2, 3, 6), dim=dim),
             lambda: self._add("Reshape", x, shape=[prod(shape[:dim]), *shape[dim:], *[1] * self._pick(0, 1)]),
             lambda: self._add("Reshape", x, shape=[*shape[::-1]]),

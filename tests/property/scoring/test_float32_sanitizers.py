@@ -44,7 +44,7 @@ def test_kernels_pass_sanitizers_and_stay_bit_identical_on_random_sizes(tmp_path
 @pytest.mark.parametrize(
     ("file", "right", "wrong"),
     [
-        ("vector.h", "lanes < (int)count, Mask", "lanes <= (int)count, Mask"),
+        ("vector.h", "if (lane >= count) break;", "if (lane > count) break;"),
         ("attention.c", "QUERIES * shape->keys + LANES;", "QUERIES * shape->keys - 1;"),
     ],
     ids=["one float past a row", "one float past a padded workspace"],

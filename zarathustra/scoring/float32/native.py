@@ -40,6 +40,7 @@ SOURCES: Final = Path(__file__).with_name("kernels")
 # Fastest first, each with the CPU features that it is compiled for, by numpy's names.
 TARGETS: Final = {"avx512": ("AVX512_SKX",), "avx2": ("AVX2", "FMA3", "F16C"), "neon": ("ASIMD",)}
 FLOAT_BYTES: Final = 4
+NO_BORDERS: Final = (1, 0, 0, 0) * 2  # two C structs `Border`, for windows that have no padding
 WALKERS: Final = 8  # rows that traverse a tree at the same time
 WALKED_ELEMENTS: Final = 2**15  # elements of rows and sums per chunk; all trees process a chunk before the next
 
@@ -55,6 +56,7 @@ _SIGNATURES: Final = {
     "recur": "ppppppppp",
     "run_chain": "psss",
     "copy": "ppssp",
+    "take": "pssspsp",
     "average": "psssspp",
     "measure_attention": "p",
     "attend": "ppppfpp",
@@ -63,7 +65,7 @@ _SIGNATURES: Final = {
     "sum_exponentials": "pssp",
     "rotate": "pssssppp",
     "activate": "spsp",
-    "combine": "sppssp",
+    "combine": "sppsp",
     "sum_trees": "ppssppsppppssp",
 }
 
@@ -121,12 +123,12 @@ class NativeKernels(Kernels):
             function = getattr(self._library, name)
             function.argtypes, function.restype = [_TYPES[letter] for letter in signature], ctypes.c_int64
 
-    def build_product(self, weight: Array, bias: Array, *, rectify: bool = False) -> Product:
+    def build_product(self, weight: Array, bias: Array) -> Product:
         groups, outputs, _ = weight.shape
         _require(bias.shape == (groups, outputs))
         if groups > 1 and outputs == 1:
-            return self._build_depthwise(weight, bias, rectify)
-        return self._build_packed_product(weight, bias, rectify)
+            return self._build_depthwise(weight, bias)
+        return self._build_packed_product(weight, bias)
 
     def pack(self, weight: Array, bias: Array) -> tuple[Array, Array]:
         """Convert the weights and biases of `build_product` to the layout that the C code reads."""
@@ -137,19 +139,19 @@ class NativeKernels(Kernels):
         self._call("pack_groups", _c_array(weight), groups, outputs, terms, panels)
         return panels, biases
 
-    def _build_packed_product(self, weight: Array, bias: Array, rectify: bool) -> Product:
+    def _build_packed_product(self, weight: Array, bias: Array) -> Product:
         (groups, outputs, terms), packed = weight.shape, self.pack(weight, bias)
 
         def run(windows: Windows) -> Array:
             _require(windows.shape[3] == groups and prod(windows.shape[4:]) == terms)
             windows = _contiguous_along(windows, 6)
             y = _allocate(prod(windows.shape[:3]), groups * outputs)
-            self._call("multiply_groups", windows, _to_layout(windows), *packed, outputs, Ending(rectify, inf), y)
+            self._call("multiply_groups", windows, _to_layout(windows), *packed, outputs, Ending(False, inf), y)
             return y
 
         return run
 
-    def _build_depthwise(self, weight: Array, bias: Array, rectify: bool) -> Product:
+    def _build_depthwise(self, weight: Array, bias: Array) -> Product:
         groups, _, terms = weight.shape
         weights, biases = _c_array(flush(weight[:, 0].T)), _c_array(flush(bias))
 
@@ -157,14 +159,14 @@ class NativeKernels(Kernels):
             _require(windows.shape[3] == groups and prod(windows.shape[4:]) == terms)
             if windows.shape[6] > 1:  # rare: several channels feed each group's only output
                 windows = windows.reshape(*windows.shape[:4], 1, terms, 1)
-            return self._reduce_windows(windows, weights, biases, Ending(rectify, inf))
+            return self._reduce_windows(windows, weights, biases)
 
         return run
 
-    def _reduce_windows(self, windows: Windows, weights: Array | None, biases: Array | None, ending: Ending) -> Array:
-        windows, no_borders = _contiguous_along(windows, 3), to_sizes(1, 0, 0, 0, 1, 0, 0, 0)
+    def _reduce_windows(self, windows: Windows, weights: Array | None, biases: Array | None) -> Array:
+        windows, ending = _contiguous_along(windows, 3), Ending(False, inf)
         y = _allocate(prod(windows.shape[:3]), windows.shape[3])
-        self._call("reduce_windows", windows, 0, _to_layout(windows), no_borders, weights, biases, ending, y)
+        self._call("reduce_windows", windows, 0, _to_layout(windows), to_sizes(*NO_BORDERS), weights, biases, ending, y)
         return y
 
     def multiply_matrices(self, left: Array, right: Array) -> Array:
@@ -176,7 +178,7 @@ class NativeKernels(Kernels):
 
     def find_maxima(self, windows: Windows) -> Array:
         _require(windows.shape[6] == 1)
-        return self._reduce_windows(windows, None, None, Ending(False, inf))
+        return self._reduce_windows(windows, None, None)
 
     def attend(self, query: Array, key: Array, value: Array, *, size: int, is_causal: bool) -> Array:
         (samples, length, width), (_, keys, key_width) = query.shape, key.shape
@@ -225,10 +227,10 @@ class NativeKernels(Kernels):
         self._call("activate", _ACTIVATIONS[op], _c_array(x), x.size, y)
         return y
 
-    def combine(self, op: str, first: Array, second: Array, *, rectify: bool = False) -> Array:
+    def combine(self, op: str, first: Array, second: Array) -> Array:
         _require(first.shape == second.shape)
         y = _allocate(*first.shape)
-        self._call("combine", _COMBINATIONS[op], _c_array(first), _c_array(second), first.size, rectify, y)
+        self._call("combine", _COMBINATIONS[op], _c_array(first), _c_array(second), first.size, y)
         return y
 
     def sum_trees(self, forest: Forest, rows: Array) -> Array:

@@ -1,4 +1,6 @@
-"""Float32 implementations of the `architecture/1` ops, built from kernels. See `docs/ops.md`.
+"""Float32 definitions of the `architecture/1` ops, built from kernels. See `docs/ops.md`.
+
+The NumPy reference runs these functions. On the C kernels, most ops have a faster path in `steps` or `chains`.
 
 NumPy is used here only to move values or apply single IEEE operations. Every op flushes tiny results to zero, leaves
 its inputs unchanged, and treats samples independently. The first axis is the batch. Convolution and pooling return
@@ -7,7 +9,7 @@ views with a channels-last memory layout, which elementwise ops preserve.
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from functools import partial
+from functools import partial, reduce
 from typing import Any, Final, cast
 
 import numpy as np
@@ -20,20 +22,18 @@ from zarathustra.formats.ops.costs import Arguments, Shape, get_integer, get_sha
 from zarathustra.scoring.float32.reference import Array, Kernels, Product, Windows, flush
 
 EPSILON: Final = 1e-5  # added to a variance
-RECTIFYING_OPS: Final = frozenset({"Linear", "Conv1d", "Conv2d", "BatchNorm1d", "BatchNorm2d", "Add"})
 
 Run = Callable[..., Array]
 
 
 @dataclass(frozen=True)
 class Layer:
-    """Everything needed to build one op. With `rectify`, an op in RECTIFYING_OPS fuses the ReLU that follows it."""
+    """Everything needed to build one op."""
 
     kernels: Kernels
     op: str
     arguments: Arguments
     tensors: Mapping[str, Array]
-    rectify: bool = False
     shape: Shape = ()  # of one sample's output
 
     def __getitem__(self, name: str) -> int:
@@ -96,12 +96,12 @@ def _to_channels_first(x: Array) -> Array:
 
 
 def build_linear(layer: Layer) -> Run:
-    return build_dense(layer.kernels, layer.tensors["weight"], layer.tensors.get("bias"), rectify=layer.rectify)
+    return build_dense(layer.kernels, layer.tensors["weight"], layer.tensors.get("bias"))
 
 
-def build_dense(kernels: Kernels, weight: Array, bias: Array | None, *, rectify: bool = False) -> Run:
+def build_dense(kernels: Kernels, weight: Array, bias: Array | None) -> Run:
     """Build a dense layer that computes x · weightᵀ + bias over the last axis."""
-    product = kernels.build_product(weight[None], _get_bias(bias, len(weight))[None], rectify=rectify)
+    product = kernels.build_product(weight[None], _get_bias(bias, len(weight))[None])
     return lambda x: product(x.reshape(1, 1, -1, 1, 1, 1, x.shape[-1])).reshape(*x.shape[:-1], -1)
 
 
@@ -113,12 +113,12 @@ def build_convolution(layer: Layer) -> Run:
     weight, groups = layer.tensors["weight"], layer["groups"]
     bias = _get_bias(layer.tensors.get("bias"), len(weight)).reshape(groups, -1)
     terms = _to_channels_last(weight).reshape(*bias.shape, -1)
-    product = layer.kernels.build_product(terms, bias, rectify=layer.rectify)
+    product = layer.kernels.build_product(terms, bias)
     return _build_sliding_window_op(layer, product, groups=groups, dilation=layer["dilation"])
 
 
 def _build_sliding_window_op(
-    layer: Layer, reduce: Product, *, groups: int = 0, dilation: int = 1, fill: float = 0.0
+    layer: Layer, product: Product, *, groups: int = 0, dilation: int = 1, fill: float = 0.0
 ) -> Run:
     """Build an op that reduces each sliding window. By default, each channel is its own group."""
     cut = partial(cut_image, kernel=layer["kernel_size"], stride=layer["stride"], padding=layer["padding"])
@@ -126,7 +126,7 @@ def _build_sliding_window_op(
     def run(x: Array) -> Array:
         windows = cut(x, groups=groups or x.shape[1], dilation=dilation, fill=fill)
         space = windows.shape[1:3] if x.ndim == 4 else windows.shape[2:3]
-        return _to_channels_first(reduce(windows).reshape(len(x), *space, -1))
+        return _to_channels_first(product(windows).reshape(len(x), *space, -1))
 
     return run
 
@@ -263,7 +263,7 @@ def fold_batch_norm(layer: Layer) -> tuple[Array, Array]:
 
 def _build_affine(layer: Layer, scale: Array, shift: Array) -> Run:
     """Build an op that computes x · scale + shift, with one scale and shift per channel."""
-    product = layer.kernels.build_product(scale[:, None, None], shift[:, None], rectify=layer.rectify)
+    product = layer.kernels.build_product(scale[:, None, None], shift[:, None])
 
     def run(x: Array) -> Array:
         moved = _to_channels_last(x)
@@ -363,13 +363,7 @@ def build_leaky_relu(layer: Layer) -> Run:
 
 
 def build_combination(layer: Layer) -> Run:
-    def run(result: Array, *others: Array) -> Array:
-        for number, other in enumerate(others, 1):
-            combine = partial(layer.kernels.combine, layer.op, rectify=layer.rectify and number == len(others))
-            result = map_elements(combine, result, other)
-        return result
-
-    return run
+    return lambda *inputs: reduce(partial(map_elements, partial(layer.kernels.combine, layer.op)), inputs)
 
 
 def build_reshape(layer: Layer) -> Run:

@@ -50,6 +50,8 @@ class Plan:
         self._inputs = {item.id: Value.create(item.shape) for item in inputs if item.id in read}
         self._kernels, self._integers = kernels, {item.id for item in inputs if item.is_integer}
         planner, values = Planner(kernels), dict(self._inputs)
+        for name in [name for name in self._inputs if name not in self._integers]:
+            planner.flush_in_place(values[name])
         with np.errstate(all="ignore"):  # huge weights may overflow
             for node in nodes:
                 sources = [values[source] for source in node.sources]
@@ -74,9 +76,9 @@ class Plan:
             return {name: x.copy() for name, x in zip(self._outputs, program.outputs, strict=True)}
 
     def _write_input(self, values: NDArray[Any], target: Array, *, is_integer: bool) -> None:
-        values = prepare_input(self._kernels, values).reshape(target.shape)
-        # An index that is too large for int32 stays out of range, and so is still noticed.
-        target[...] = np.minimum(values, 2**30).astype(np.int32).view(np.float32) if is_integer else values
+        if is_integer:  # an index that is too large for int32 stays out of range, and so is still noticed
+            values = np.minimum(prepare_input(self._kernels, values), 2**30).astype(np.int32).view(np.float32)
+        target[...] = values.reshape(target.shape)
 
     def _get_program(self, samples: int) -> Program:
         if samples not in self._programs:

@@ -8,10 +8,10 @@ from typing import cast
 
 import numpy as np
 
-from zarathustra.scoring.float32.chains import Chain
+from zarathustra.scoring.float32.chains import OPS, Chain
 from zarathustra.scoring.float32.native import NativeKernels
 from zarathustra.scoring.float32.ops import Layer
-from zarathustra.scoring.float32.reference import Kernels
+from zarathustra.scoring.float32.reference import Kernels, flush
 from zarathustra.scoring.float32.values import Order, Step, Value
 
 
@@ -24,7 +24,7 @@ class Planner:
 
     @property
     def kernels(self) -> NativeKernels:
-        """The C kernels. With the NumPy reference, only `add`, `arrange` and `finish` may be used."""
+        """The C kernels. With the NumPy reference, nothing may be fused."""
         return cast(NativeKernels, self._kernels)
 
     def add(self, step: Step) -> Value:
@@ -54,6 +54,13 @@ class Planner:
         if isinstance(kernels, NativeKernels):
             return self.add(Step(values, lambda x, y: [kernels.bind_copy(x, y)]))
         return self.add(Step(values, lambda x, y: [partial(np.copyto, y, x)]))
+
+    def flush_in_place(self, x: Value) -> None:
+        kernels = self._kernels
+        if isinstance(kernels, NativeKernels):
+            self.add(Step((x,), lambda x: [kernels.bind("activate", OPS.index("Identity"), x, x.size, x)]))
+        else:
+            self.add(Step((x,), lambda x: [lambda: np.copyto(x, flush(x))]))
 
     def finish(self, outputs: Collection[Value]) -> list[Step]:
         reads = (step.reads if isinstance(step, Chain) else step.values for step in self._steps)

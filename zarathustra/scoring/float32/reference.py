@@ -43,12 +43,12 @@ class Kernels:
     """NumPy reference implementation of the float32 kernels from which ops are built.
 
     Arguments are float32 and never modified. All arguments except weights must already have tiny values flushed to
-    zero. `rectify` applies ReLU to the result.
+    zero.
     """
 
     name = "numpy"
 
-    def build_product(self, weight: Array, bias: Array, *, rectify: bool = False) -> Product:
+    def build_product(self, weight: Array, bias: Array) -> Product:
         """Build a grouped matrix product from weights (groups, outputs, terms) and biases (groups, outputs).
 
         Each row of its result has groups · outputs values.
@@ -57,7 +57,7 @@ class Kernels:
 
         def run(windows: Windows) -> Array:
             rows = windows.reshape(-1, *weight.shape[:2]).swapaxes(0, 1)
-            return flush(multiply(rows, weight, bias), rectify=rectify).swapaxes(0, 1).reshape(rows.shape[1], -1)
+            return flush(multiply(rows, weight, bias)).swapaxes(0, 1).reshape(rows.shape[1], -1)
 
         return run
 
@@ -112,9 +112,9 @@ class Kernels:
         """Apply the activation function named `op` (a key of ACTIVATIONS) to each element."""
         return flush(ACTIVATIONS[op](x))
 
-    def combine(self, op: str, first: Array, second: Array, *, rectify: bool = False) -> Array:
+    def combine(self, op: str, first: Array, second: Array) -> Array:
         """Apply the elementwise binary operation named `op` (a key of COMBINATIONS) to two arrays of the same shape."""
-        return flush(COMBINATIONS[op](first, second), rectify=rectify)
+        return flush(COMBINATIONS[op](first, second))
 
     def sum_trees(self, forest: Forest, rows: Array) -> Array:
         """Run a tree ensemble: sum the leaves that each row reaches, as rows × outputs. Leaf values must be flushed."""

@@ -7,20 +7,23 @@ leave a rare case to the op's definition. The C code checks no size, so all size
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from math import prod
+from types import EllipsisType
 from typing import Final, cast
 
 import numpy as np
 from numpy.lib.stride_tricks import as_strided
 
+from zarathustra.formats.ops.costs import Shape
 from zarathustra.scoring.float32.arena import Call
-from zarathustra.scoring.float32.native import Ending, to_sizes
+from zarathustra.scoring.float32.native import NO_BORDERS, Ending, to_sizes
 from zarathustra.scoring.float32.ops import EPSILON, Layer
 from zarathustra.scoring.float32.planner import Planner, choose_order
 from zarathustra.scoring.float32.reference import LANES, Array, compute_attention_scale, flush
-from zarathustra.scoring.float32.values import Step, Value, move_last, plain
+from zarathustra.scoring.float32.values import Order, Step, Value, move_last, plain
 
 ZERO: Final = np.zeros((), np.float32)
 PROJECTED_ROWS: Final = 48  # a recurrent layer projects its inputs for about this many rows at once
+MAX_PADDED_WIDTH: Final = 64  # as in depthwise.c
 POOL_WEIGHTS: Final = 2**11  # the limits do not count them, so more are not kept between batches
 SHORT_RUN: Final = 8  # floats; writing fewer at a time wastes most of each cache line
 
@@ -91,14 +94,14 @@ def plan_convolution(planner: Planner, layer: Layer, x: Value) -> Value | None:
     if groups == 1 or len(weight) > groups:
         terms = np.moveaxis(weight, 1, -1).reshape(groups, len(weight) // groups, -1)
         return _plan_dense_convolution(planner, x, windows, terms, bias.reshape(groups, -1), layer.shape)
-    if weight.shape[1] > 1:
+    if weight.shape[1] > 1 or windows[1].kernel > MAX_PADDED_WIDTH:
         return None
     weights = layer.flush(np.ascontiguousarray(weight.reshape(groups, -1).T))
     return _plan_depthwise(planner, x, windows, (weights, flush(bias)), layer.shape)
 
 
 def _plan_dense_convolution(
-    planner: Planner, x: Value, windows: Sequence[Window], terms: Array, bias: Array, shape: tuple[int, ...]
+    planner: Planner, x: Value, windows: Sequence[Window], terms: Array, bias: Array, shape: Shape
 ) -> Value:
     (groups, outputs), channels, order = bias.shape, x.shape[0], move_last(len(shape))
     packed, (down, across) = planner.kernels.pack(terms, bias), windows
@@ -127,16 +130,20 @@ def _bind_padding(planner: Planner, x: Array, down: Window, across: Window, imag
 
 
 def _plan_depthwise(
-    planner: Planner, x: Value, windows: Sequence[Window], factors: Sequence[Array | None], shape: tuple[int, ...]
+    planner: Planner, x: Value, windows: Sequence[Window], factors: Sequence[Array | None], shape: Shape
 ) -> Value:
     """Plan a weighted sum over each channel's windows, given weights and biases. Without them, take the maximum."""
     (down, across), channels, order = windows, shape[0], move_last(len(shape))
-    borders = to_sizes(*(n for one in windows for n in (one.size, one.stride, one.dilation, one.before)))
+    borders = tuple(n for one in windows for n in (one.size, one.stride, one.dilation, one.before))
     origin = -(down.before * across.size + across.before) * channels
+    is_column = across.count == 1 and all(one.padded == one.size for one in windows)
 
     def bind(x: Array, y: Array, *, ending: Ending) -> list[Call]:
-        layout = to_sizes(*_describe_windows(len(x), down, across, channels, 1))
-        return [planner.kernels.bind("reduce_windows", x, origin, layout, borders, *factors, ending, y)]
+        layout = [*_describe_windows(len(x), down, across, channels, 1)]
+        if is_column:  # the kernel is only fast along a line
+            layout[1:3], layout[8:10] = layout[2:0:-1], layout[9:7:-1]
+        geometry = to_sizes(*layout), to_sizes(*(NO_BORDERS if is_column else borders))
+        return [planner.kernels.bind("reduce_windows", x, origin, *geometry, *factors, ending, y)]
 
     return planner.add_product(Step((planner.arrange(x, order), Value.create(shape, order)), bind))
 
@@ -154,32 +161,28 @@ def plan_average_pool(planner: Planner, layer: Layer, x: Value) -> Value | None:
 
 
 def plan_transposed_convolution(planner: Planner, layer: Layer, x: Value) -> Value | None:
-    weight, groups, channels, kernels = layer.tensors["weight"], layer["groups"], layer.shape[0], planner.kernels
-    if groups > 1:
+    if layer["groups"] > 1:
         return None
-    (down, across), order = _read_windows(layer, x), move_last(len(x.shape))
+    weight, channels, kernels = layer.tensors["weight"], layer.shape[0], planner.kernels
+    (down, across), order, padding = _read_windows(layer, x), move_last(len(x.shape)), layer["padding"]
     terms = np.moveaxis(weight, (0, 1), (-1, -2)).reshape(1, -1, len(weight))
-    points = [Window(down.size), Window(across.size)]
-    shape = (terms.shape[1], *x.shape[1:])
-    parts = _plan_dense_convolution(planner, x, points, terms, np.zeros(terms.shape[:2], np.float32), shape)
-    bias, (height, width) = flush(_get_bias(layer, "bias", channels)), (1, *layer.shape[1:])[-2:]
-    uncropped = (height + 2 * down.before, width + 2 * across.before, channels)
+    points, zeros = (Window(down.size), Window(across.size)), np.zeros(terms.shape[:2], np.float32)
+    parts = _plan_dense_convolution(planner, x, points, terms, zeros, (terms.shape[1], *x.shape[1:]))
+    bias = flush(_get_bias(layer, "bias", channels))
 
-    def bind(parts: Array, y: Array, workspace: Array) -> list[Call]:
-        total = workspace.reshape(len(y), *uncropped)
-        added = _to_image(parts).reshape(
-            len(y), down.size, across.size, down.kernel, across.kernel, channels, copy=False
-        )
-        added, (sample, line, column, step) = added.transpose(0, 3, 4, 1, 2, 5), total.strides
+    def bind(parts: Array, total: Array) -> list[Call]:
+        shape = (len(parts), down.size, across.size, down.kernel, across.kernel, channels)
+        added, image = _to_image(parts).reshape(shape, copy=False).transpose(0, 3, 4, 1, 2, 5), _to_image(total)
+        sample, line, column, channel = image.strides
         steps = (down.dilation * line, across.dilation * column, down.stride * line, across.stride * column)
-        return [
-            kernels.bind_copy(bias, total),
-            kernels.bind_addition(added, as_strided(total, added.shape, (sample, *steps, step))),
-            kernels.bind_copy(total[:, down.before :, across.before :][:, :height, :width], _to_image(y)),
-            kernels.bind("activate", 0, y, y.size, y),  # flushes
-        ]
+        windows = as_strided(image, added.shape, (sample, *steps, channel))
+        return [kernels.bind_copy(bias, image), kernels.bind_addition(added, windows)]
 
-    return planner.add(Step((parts, Value.create(layer.shape, order)), bind, lambda samples: samples * prod(uncropped)))
+    uncropped = (channels, *(size + 2 * padding for size in layer.shape[1:]))
+    total = planner.add(Step((parts, Value.create(uncropped, order)), bind))
+    if padding:
+        total = _plan_copy(planner, total, (..., *[slice(padding, -padding)] * (len(order) - 1)), layer.shape)
+    return planner.add_elementwise(Layer(kernels, "Identity", {}, {}, layer.shape), [total], order)  # flushes
 
 
 def plan_matrix_product(planner: Planner, layer: Layer, *inputs: Value) -> Value:
@@ -268,7 +271,7 @@ def plan_adaptive_average_pool(planner: Planner, layer: Layer, x: Value) -> Valu
 def _plan_average(planner: Planner, x: Value, axis: int, count: int) -> Value:
     """Plan the means of `count` windows along an axis, in the layout of x."""
     order, length = x.order, x.shape[axis]
-    inner = prod(x.shape[other] for other in order[order.index(axis) + 1 :])
+    inner = _count_inner_elements(x.shape, order, axis)
     values = planner.arrange(x, order), Value.create((*x.shape[:axis], count, *x.shape[axis + 1 :]), order)
 
     def bind(x: Array, y: Array, sums: Array) -> list[Call]:
@@ -294,15 +297,34 @@ def plan_reshape(planner: Planner, layer: Layer, x: Value) -> Value | None:
 
 
 def plan_slice(planner: Planner, layer: Layer, x: Value) -> Value:
-    """Copy the slice, because a view would keep its whole input in memory."""
     index = (*[slice(None)] * layer["dim"], slice(layer["start"], layer["stop"], layer["step"]))
-    values = x, Value.create(layer.shape, x.order)
-    return planner.add(Step(values, lambda x, y: [planner.kernels.bind_copy(x[index], y)]))
+    return _plan_copy(planner, x, index, layer.shape)
+
+
+def _plan_copy(planner: Planner, x: Value, index: tuple[slice | EllipsisType, ...], shape: Shape) -> Value:
+    """Copy a part of x. A view would keep all of it in memory."""
+    return planner.add(Step((x, Value.create(shape, x.order)), lambda x, y: [planner.kernels.bind_copy(x[index], y)]))
+
+
+def plan_gather(planner: Planner, layer: Layer, x: Value) -> Value:
+    indices, axis = np.ascontiguousarray(layer.tensors["index"], np.int32), layer["dim"] - 1
+    length, inner = x.shape[axis], _count_inner_elements(x.shape, x.order, axis)
+    if indices.min() < 0 or indices.max() >= length:
+        raise IndexError("an index of a Gather is out of range")
+
+    def bind(x: Array, y: Array) -> list[Call]:
+        return [planner.kernels.bind("take", x, x.size // (length * inner), length, inner, indices, len(indices), y)]
+
+    return planner.add(Step((planner.arrange(x, x.order), Value.create(layer.shape, x.order)), bind))
+
+
+def _count_inner_elements(shape: Shape, order: Order, axis: int) -> int:
+    return prod(shape[other] for other in order[order.index(axis) + 1 :])
 
 
 def plan_concatenation(planner: Planner, layer: Layer, *inputs: Value) -> Value:
     axis, order = layer["dim"] - 1, choose_order(inputs)
-    inner = prod(layer.shape[other] for other in order[order.index(axis) + 1 :])
+    inner = _count_inner_elements(layer.shape, order, axis)
     if sum(x.shape[axis] * inner < SHORT_RUN for x in inputs) > SHORT_RUN // 2:
         order = (axis, *(other for other in order if other != axis))
 
@@ -330,5 +352,6 @@ PLANNERS: Final[Mapping[str, Callable[..., Value | None]]] = {
     "Expand": plan_expand,
     **dict.fromkeys(("Flatten", "Reshape"), plan_reshape),
     "Slice": plan_slice,
+    "Gather": plan_gather,
     "Concat": plan_concatenation,
 }

@@ -82,16 +82,25 @@ INLINE Vector compute(int op, Vector a, Vector b, Vector c, float first, float s
     }
 }
 
-static void execute(Size op, const float *a, const float *b, const float *c, float first, float second, Size count,
-                    float *y) {
+static void execute_vectors(Size op, const Vector *a, const Vector *b, const Vector *c, const float numbers[2],
+                            Size count, Vector *y) {
+    const float first = numbers[0], second = numbers[1];
     // Unrolling gives each op a loop of its own, without a branch inside.
     UNROLL for (int known = 0; known < LOAD; known++) {
         if (known != op) continue;
-        for (Size i = 0, left = count; left > 0; i += LANES, left -= LANES) {
-            Vector result = compute(known, load(a + i, left), load(b + i, left), load(c + i, left), first, second);
-            store(y + i, left, result);
-        }
+        for (Size i = 0; i < count; i++)
+            y[i] = compute(known, a[i], b[i], c[i], first, second);
     }
+}
+
+static void execute(Size op, const float *a, const float *b, const float *c, const float numbers[2], Size count,
+                    float *y) {
+    Size left = count % LANES, whole = count - left;
+    execute_vectors(op, (const Vector *)a, (const Vector *)b, (const Vector *)c, numbers, count / LANES, (Vector *)y);
+    if (!left) return;
+    Vector last[] = {load(a + whole, left), load(b + whole, left), load(c + whole, left)};
+    execute_vectors(op, last, last + 1, last + 2, numbers, 1, last);
+    store(y + whole, left, last[0]);
 }
 
 // Returns `count` elements of a strided or broadcast array. Unless they are adjacent, they are copied to `block`.
@@ -141,19 +150,17 @@ void run_chain(const Instruction *chain, Size length, Size start, Size stop) {
             }
             const Size *operands = one->operands;
             float *y = one->memory ? one->memory + start : blocks[i];
-            execute(one->op, results[operands[0]], results[operands[1]], results[operands[2]], one->numbers[0],
-                    one->numbers[1], count, y);
+            execute(one->op, results[operands[0]], results[operands[1]], results[operands[2]], one->numbers, count, y);
             results[i] = y;
         }
     }
 }
 
 void activate(Size activation, const float *x, Size count, float *y) {
-    execute(activation, x, x, x, 0, 0, count, y);
+    execute(activation, x, x, x, (const float[2]){0}, count, y);
 }
 
 // `combination` is in the order of reference.COMBINATIONS.
-void combine(Size combination, const float *first, const float *second, Size count, Size rectify, float *y) {
-    execute(ADD + combination, first, second, second, 0, 0, count, y);
-    if (rectify) activate(RELU, y, count, y);
+void combine(Size combination, const float *first, const float *second, Size count, float *y) {
+    execute(ADD + combination, first, second, second, (const float[2]){0}, count, y);
 }

@@ -16,7 +16,6 @@ typedef long long Size;
 typedef float Vector __attribute__((ext_vector_type(LANES), aligned(4)));
 typedef unsigned Bits __attribute__((ext_vector_type(LANES)));
 typedef int Integers __attribute__((ext_vector_type(LANES)));
-typedef _Bool Mask __attribute__((ext_vector_type(LANES)));
 
 static const float TINY = 0x1p-40f, INFINITE = __builtin_inff();
 
@@ -24,24 +23,51 @@ INLINE Size min(Size a, Size b) {
     return a < b ? a : b;
 }
 
-// Selects the first `count` lanes.
+#ifdef __AVX512VL__ // masked stores are slow on some CPUs without AVX-512
+typedef _Bool Mask __attribute__((ext_vector_type(LANES)));
+
 INLINE Mask select_lanes(Size count) {
     Integers lanes;
     UNROLL for (int lane = 0; lane < LANES; lane++) lanes[lane] = lane;
     return __builtin_convertvector(lanes < (int)count, Mask);
 }
 
+INLINE Vector load_part(const float *x, Size count) {
+    return __builtin_masked_load(select_lanes(count), x, (Vector)0);
+}
+
+INLINE void store_part(float *y, Size count, Vector x) {
+    __builtin_masked_store(select_lanes(count), x, y);
+}
+#else
+INLINE Vector load_part(const float *x, Size count) {
+    Vector part = 0;
+    UNROLL for (int lane = 0; lane < LANES - 1; lane++) {
+        if (lane >= count) break;
+        part[lane] = x[lane];
+    }
+    return part;
+}
+
+INLINE void store_part(float *y, Size count, Vector x) {
+    UNROLL for (int lane = 0; lane < LANES - 1; lane++) {
+        if (lane >= count) break;
+        y[lane] = x[lane];
+    }
+}
+#endif
+
 // Loads the `count` floats that are left in a row, at most LANES. The other lanes are zero.
 INLINE Vector load(const float *x, Size count) {
     if (__builtin_expect(count >= LANES, 1)) return *(const Vector *)x;
-    return __builtin_masked_load(select_lanes(count), x, (Vector)0);
+    return load_part(x, count);
 }
 
 INLINE void store(float *y, Size count, Vector x) {
     if (__builtin_expect(count >= LANES, 1)) {
         *(Vector *)y = x;
     } else {
-        __builtin_masked_store(select_lanes(count), x, y);
+        store_part(y, count, x);
     }
 }
 

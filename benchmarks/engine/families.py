@@ -113,7 +113,8 @@ def encode(width: int, depth: int, heads: int) -> nn.Module:
 
     def attend(x: Tensor, query: nn.Module, key: nn.Module, value: nn.Module) -> Tensor:
         q, k, v = (one(x).unflatten(2, (heads, width // heads)).transpose(1, 2) for one in (query, key, value))
-        return ((q @ k.transpose(2, 3) * (width // heads) ** -0.5).softmax(-1) @ v).transpose(1, 2).flatten(2)
+        weights: Tensor = (q @ k.transpose(2, 3) * (width // heads) ** -0.5).softmax(-1)
+        return weights.matmul(v).transpose(1, 2).flatten(2)
 
     layers = []
     for _ in range(depth):

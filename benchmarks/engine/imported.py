@@ -10,7 +10,7 @@ import sys
 import time
 import warnings
 from collections.abc import Callable
-from typing import Final
+from typing import Any, Final, cast
 
 os.environ["ORT_DISABLE_TELEMETRY"] = "1"  # read at import
 
@@ -47,10 +47,8 @@ def export_model(name: str) -> tuple[bytes, Graph]:
     build, shape = FAMILIES[name]
     module, example, file = build().eval(), torch.randn(1, *shape[1:]), io.BytesIO()
     with warnings.catch_warnings(action="ignore"):  # the older exporter is deprecated, but many times faster
-        axes = {"x": {0: "samples"}}
-        torch.onnx.export(
-            module, (example,), file, input_names=["x"], dynamic_axes=axes, opset_version=20, dynamo=False
-        )  # type: ignore[arg-type]
+        names = {"input_names": ["x"], "dynamic_axes": {"x": {0: "samples"}}}
+        cast(Any, torch.onnx).export(module, (example,), file, opset_version=20, dynamo=False, **names)
     inputs, outputs = [Input("x", shape[1:], False)], [Output("y", tuple(module(example).shape[1:]))]
     project = parse_open_architecture(encode_open_architecture(inputs, outputs, max_bytes=2**28, max_work=10**11))
     content = import_model(onnx.load_from_string(file.getvalue()), project, outputs="values")
@@ -59,7 +57,8 @@ def export_model(name: str) -> tuple[bytes, Graph]:
 
 def compare(file: bytes, graph: Graph, shape: tuple[int, ...]) -> tuple[float, float]:
     """Return the best milliseconds of the engine and of ONNX Runtime."""
-    options, samples = onnxruntime.SessionOptions(), {"x": np.random.default_rng(0).standard_normal(shape, np.float32)}
+    samples: dict[str, Any] = {"x": np.random.default_rng(0).standard_normal(shape, np.float32)}
+    options = onnxruntime.SessionOptions()
     options.intra_op_num_threads, options.log_severity_level = 1, 3
     session = onnxruntime.InferenceSession(file, options)
     turns = [(_measure(lambda: graph.run(samples)), _measure(lambda: session.run(None, samples))) for _ in range(TURNS)]

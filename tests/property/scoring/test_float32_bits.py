@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 from benchmarks.exact import arm
-from benchmarks.exact.networks import build_network
+from benchmarks.exact.networks import SPECIALS, build_network
 from tests.kit.scoring.float32 import (
     FAMILIES,
     FORESTS,
@@ -18,15 +18,19 @@ from tests.kit.scoring.float32 import (
     NETWORKS,
     SAMPLES,
     WIDE_TILES,
+    compute_bits,
     digest_in_subprocess,
     digest_network,
 )
+from tests.kit.scoring.fused_graphs import RULES
 from tools.kernels import FLAGS, LIBRARIES, TARGETS, compile_kernels
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Seed
-from zarathustra.formats.architecture import FLOAT32
+from zarathustra.formats.architecture import FLOAT32, build_architecture
 from zarathustra.formats.evaluators.evaluator import MIN_SAMPLES, parse_evaluator
+from zarathustra.formats.nodes import Input, parse_nodes
 from zarathustra.formats.ops.operations import OPERATIONS
+from zarathustra.scoring.float32.graph import Graph
 from zarathustra.scoring.float32.native import NativeKernels, find_libraries, load_kernels
 from zarathustra.scoring.float32.reference import Kernels
 from zarathustra.scoring.rounds import LoadedModel
@@ -63,6 +67,20 @@ def test_graph_is_bit_identical_across_builds_and_batch_sizes(builds: list[Kerne
         for number, kernels in enumerate(builds):
             batch = 1 + (seed + number) % SAMPLES
             assert digest_network(seed, family, kernels, batch) == expected, f"{kernels.name} in batches of {batch}"
+
+
+@pytest.mark.parametrize("op", ["Exp", "Log", "Sqrt", "Reciprocal", "Round"])
+def test_function_is_bit_identical_over_the_range_of_float32(builds: list[Kernels], op: str) -> None:
+    inputs = (Input("x", (1,), False),)
+    nodes = parse_nodes([{"id": "y", "op": op, "in": ["x"]}], inputs, RULES)
+    architecture = build_architecture(inputs, nodes, ("y",), engine=FLOAT32)
+    spread = np.arange(0, 2**32, 2**32 // (2000 * NETWORKS) | 1).astype(np.uint32).view(np.float32)
+    roots = np.sqrt(np.float32(2.0) ** np.arange(-9, 9, dtype=np.float32))  # where Log's range reduction switches
+    x = np.concatenate([spread, SPECIALS, np.nextafter(roots, 0), roots, np.nextafter(roots, 99)], dtype=np.float32)
+
+    expected, *found = (compute_bits(Graph(architecture, {}, one), {"x": x[:, None]}) for one in (Kernels(), *builds))
+
+    assert all(np.array_equal(bits, expected) for bits in found)
 
 
 def test_scores_and_losses_are_independent_of_the_worker_count() -> None:

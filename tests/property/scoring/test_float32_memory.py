@@ -13,10 +13,9 @@ from zarathustra.formats.nodes import Input, parse_nodes
 from zarathustra.scoring.float32.arena import Arena, place_buffers
 from zarathustra.scoring.float32.graph import Graph
 from zarathustra.scoring.float32.native import load_kernels
-from zarathustra.scoring.float32.plan import PRICED_ORDERS, build_layer, plan_node
+from zarathustra.scoring.float32.plan import PRICED_ORDERS, build_layer, create_input, plan_node
 from zarathustra.scoring.float32.planner import Planner
 from zarathustra.scoring.float32.reference import Kernels
-from zarathustra.scoring.float32.values import Value
 
 
 def list_growing_buffers(seed: int) -> list[dict[int, int]]:
@@ -86,7 +85,7 @@ def test_random_graphs_have_the_priced_layouts_and_stay_within_the_bound() -> No
     for seed in range(NETWORKS):
         built = build_fused_graph(seed, 9) if seed % 2 else build_network(seed, 9, FAMILIES["small"])
         architecture, tensors, samples = built
-        planner, values = Planner(load_kernels()), {item.id: Value.create(item.shape) for item in architecture.inputs}
+        planner, values = Planner(load_kernels()), {item.id: create_input(item) for item in architecture.inputs}
         for node in architecture.nodes:
             sources = [values[name] for name in node.sources]
             with np.errstate(all="ignore"):

@@ -47,7 +47,7 @@ class Plan:
         self, kernels: Kernels, inputs: Sequence[Input], nodes: Sequence[Node], outputs: Sequence[str], tensors: Tensors
     ) -> None:
         read = {*outputs, *(source for node in nodes for source in node.sources)}
-        self._inputs = {item.id: Value.create(item.shape) for item in inputs if item.id in read}
+        self._inputs = {item.id: create_input(item) for item in inputs if item.id in read}
         self._kernels, self._integers = kernels, {item.id for item in inputs if item.is_integer}
         planner, values = Planner(kernels), dict(self._inputs)
         for name in [name for name in self._inputs if name not in self._integers]:
@@ -76,8 +76,8 @@ class Plan:
             return {name: x.copy() for name, x in zip(self._outputs, program.outputs, strict=True)}
 
     def _write_input(self, values: NDArray[Any], target: Array, *, is_integer: bool) -> None:
-        if is_integer:  # an index that is too large for int32 stays out of range, and so is still noticed
-            values = np.minimum(prepare_input(self._kernels, values), 2**30).astype(np.int32).view(np.float32)
+        if is_integer:
+            values, target = prepare_input(self._kernels, values), _view_integers(target)
         target[...] = values.reshape(target.shape)
 
     def _get_program(self, samples: int) -> Program:
@@ -100,6 +100,14 @@ class Plan:
             views = [x.view(memories[x.buffer], samples) for x in step.values]
             calls += [*moves, *step.bind(*views, *([memories[step]] if step.workspace else []))]
         return Program(inputs, calls, outputs)
+
+
+def create_input(item: Input) -> Value:
+    return Value.create((*item.shape, 2) if item.is_integer else item.shape)  # an int64 takes the room of two floats
+
+
+def _view_integers(x: Array) -> NDArray[Any]:
+    return x.view(np.int64)[..., 0]
 
 
 def _collect(views: list[Array], *arrays: Array) -> list[Call]:
@@ -142,10 +150,11 @@ def _guess_order(layer: Layer) -> Order:
 
 def _plan_definition(planner: Planner, layer: Layer, inputs: Sequence[Value], order: Order) -> Value:
     """Plan an op by its definition. All of its temporary arrays are freed at once, so they cannot fragment the heap."""
-    run, dtype = OPEN_BUILDERS[layer.op](layer), np.int32 if layer.op == "Embedding" else np.float32
+    run = OPEN_BUILDERS[layer.op](layer)
 
     def bind(*arrays: Array) -> list[Call]:
-        return [partial(_run_definition, run, [x.view(dtype) for x in arrays[:-1]], arrays[-1])]
+        given = [_view_integers(arrays[0])] if layer.op == "Embedding" else arrays[:-1]
+        return [partial(_run_definition, run, given, arrays[-1])]
 
     return planner.add(Step((*inputs, Value.create(layer.shape, order)), bind))
 

@@ -259,19 +259,23 @@ def _plan_rows(planner: Planner, x: Value, axis: int, kernel: str, *options: obj
 
 
 def plan_mean_pool(planner: Planner, layer: Layer, x: Value) -> Value | None:
-    return _plan_average(planner, x, layer["dim"] - 1, 1).reshape(layer.shape)
+    axis = layer["dim"] - 1
+    if x.shape[axis] * _count_inner_elements(x.shape, x.order, axis) < 4 * LANES:  # the kernel is slow on short rows
+        return None
+    return _plan_average(planner, x, x.order, axis, 1).reshape(layer.shape)
 
 
-def plan_adaptive_average_pool(planner: Planner, layer: Layer, x: Value) -> Value:
+def plan_adaptive_average_pool(planner: Planner, layer: Layer, x: Value) -> Value | None:
+    if x.shape[0] < LANES or not x.has_order(move_last(3)):
+        return None
     for axis in (1, 2) if x.shape[1] > x.shape[2] else (2, 1):
-        x = _plan_average(planner, x, axis, layer["output_size"])
+        x = _plan_average(planner, x, move_last(3), axis, layer["output_size"])
     return x
 
 
-def _plan_average(planner: Planner, x: Value, axis: int, count: int) -> Value:
-    """Plan the means of `count` windows along an axis, in the layout of x."""
-    order, length = x.order, x.shape[axis]
-    inner = _count_inner_elements(x.shape, order, axis)
+def _plan_average(planner: Planner, x: Value, order: Order, axis: int, count: int) -> Value:
+    """Plan the means of `count` windows along an axis."""
+    length, inner = x.shape[axis], _count_inner_elements(x.shape, order, axis)
     values = planner.arrange(x, order), Value.create((*x.shape[:axis], count, *x.shape[axis + 1 :]), order)
 
     def bind(x: Array, y: Array, sums: Array) -> list[Call]:

@@ -1,5 +1,8 @@
 """Tests for the float32 graph: language model losses, ReLU fusion and the size checks before the C kernels."""
 
+import shutil
+from pathlib import Path
+
 import numpy as np
 import pytest
 import torch
@@ -9,7 +12,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.scoring.engines import iter_sequence_losses
 from zarathustra.scoring.float32.graph import POSITIONS, VOCABULARY_CHUNK, Graph
-from zarathustra.scoring.float32.native import NativeKernels, find_libraries
+from zarathustra.scoring.float32.native import SOURCES, NativeKernels, find_libraries, validate_library
 from zarathustra.scoring.float32.reference import fma
 
 LENGTH, WIDTH, VOCABULARY = POSITIONS // 2 + 5, 3, 2 * VOCABULARY_CHUNK + 7
@@ -76,6 +79,25 @@ def test_fma_rounds_once_when_the_float64_sum_is_a_tie() -> None:
 
     assert np.float32(np.float64(a) * b + c) == np.float32(1 + 2**-22)
     assert fma(a, b, c) == c
+
+
+def test_outputs_of_a_batch_survive_later_batches() -> None:
+    graph = build([node("y", "Tanh", "x")], ["y"], [3])[1]
+
+    outputs = [graph.compute({"x": np.full((count, 3), float(count))})["y"] for count in (2, 2, 5, 1, 3, 4, 2)]
+
+    assert all(np.allclose(y, np.tanh(len(y))) for y in outputs)
+    assert not np.shares_memory(outputs[0], outputs[1])
+
+
+def test_library_of_other_sources_is_rejected_with_the_command_to_rebuild_it(tmp_path: Path) -> None:
+    library, sources = find_libraries()[0], shutil.copytree(SOURCES, tmp_path / "kernels")
+    assert validate_library(library, sources) == library
+
+    (sources / "vector.h").write_text("// changed")
+
+    with pytest.raises(RuntimeError, match=r"python tools/kernels\.py"):
+        validate_library(library, sources)
 
 
 def ones(*shape):

@@ -53,9 +53,10 @@ class GuardedKernels(NativeKernels):
         _mark("__asan_unpoison_memory_region", allocations)
 
 
-def allocate_separately(_: Arena, steps: Sequence[Mapping[object, int]]) -> list[tuple[list, dict]]:
+def allocate_separately(arena: Arena, steps: Sequence[Mapping[object, int]]) -> list[tuple[list, dict]]:
     """Replaces `Arena.divide`, so that AddressSanitizer sees the ends of each buffer."""
     buffers = {key: np.empty(size, np.float32) for step in steps for key, size in step.items()}
+    vars(arena).setdefault("buffers", []).append(buffers)  # chains hold plain pointers into an arena
     return [([], buffers) for _ in steps]
 
 

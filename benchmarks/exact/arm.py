@@ -33,11 +33,11 @@ def main() -> None:
 
 
 def is_installed() -> bool:
-    return EMULATOR.exists() and LIBRARIES.exists()
+    return EMULATOR.exists() and LIBRARIES.exists() and any(SYSTEM.glob("lib/*/site-packages/safetensors"))
 
 
 def install() -> None:
-    packages = ("python=3.13", "numpy", "sysroot_linux-aarch64")
+    packages = ("python=3.13", "numpy", "safetensors", "sysroot_linux-aarch64")
     _create(SYSTEM, "--platform", "linux-aarch64", *packages)
     _create(EMULATOR.parents[1], "qemu-execve-aarch64")
 

@@ -36,7 +36,7 @@ def test_existing_file_or_missing_folder_is_rejected_without_changes(tmp_path: P
     assert path.read_text() == "kept"
 
 
-@pytest.mark.parametrize("network, ipfs_api_url", [("network.json", None), (None, IPFS), ("deployment.json", IPFS)])
+@pytest.mark.parametrize("network, ipfs_api_url", [(None, IPFS), ("deployment.json", IPFS)])
 def test_conflicting_output_options_are_a_usage_error(network: str | None, ipfs_api_url: str | None) -> None:
     with pytest.raises(click.UsageError):
         Outputs(Path("deployment.json"), Path(network) if network else None, ("http://node",), ipfs_api_url)

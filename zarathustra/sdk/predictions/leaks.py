@@ -9,6 +9,7 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.preprocessing import Array, is_present
+from zarathustra.sdk.datasets.containers import TABLE_ENDINGS
 from zarathustra.sdk.datasets.features import Rows
 from zarathustra.sdk.datasets.sources import load_cells
 from zarathustra.sdk.datasets.tables.columns import parse_columns
@@ -16,7 +17,7 @@ from zarathustra.sdk.datasets.tables.table import RawTable, fold_name
 from zarathustra.sdk.predictions.ids import match_ids, read_texts, sort_ids
 from zarathustra.sdk.predictions.solution import Solution
 
-TABLES: Final = frozenset({".csv", ".tsv", ".parquet", ".feather", ".xlsx", ".xls", ".json", ".jsonl"})
+TABLES: Final = TABLE_ENDINGS | {".txt", ".npz", ".zip"}
 MAX_TABLES: Final = 100  # the largest ones; a folder may hold a small table for each row
 MIN_ROWS: Final = 50
 BINS: Final = 20

@@ -12,7 +12,7 @@ from tests.kit.bus.records import deliver
 from tests.kit.chain.deployment import DOMAIN
 from tests.kit.metrics import count
 from tests.kit.validator import CONFIRMATIONS, KEYS, Scene, Site, open_scene
-from tests.kit.waiting import let_others_run, within
+from tests.kit.waiting import let_others_run, until, within
 from zarathustra.bus.records import Record
 from zarathustra.core.errors import Invalid
 from zarathustra.core.messages import Abstained, AttestationSigned, Message
@@ -43,10 +43,15 @@ def seal_vote(vote: Message) -> Record:
     return build_record(Topic.ATTESTATIONS, vote, signer=EcdsaSigner(US.ecdsa, DOMAIN), time_ms=1)
 
 
+async def confirm(scene: Scene, site: Site, work: asyncio.Task) -> None:
+    """Mine the blocks that the validator waits for. It first reads its database, in a thread."""
+    await until(lambda: work.done() or site.validator.foreign_votes._confirming.locked())
+    await scene.driver.mine_to(scene.chain.head + CONFIRM_BLOCKS)
+
+
 async def show(scene: Scene, site: Site, record: Record) -> None:
     handling = asyncio.create_task(site.validator.on_attestation(deliver(record)))
-    await let_others_run()
-    await scene.driver.mine_to(scene.chain.head + CONFIRM_BLOCKS)
+    await confirm(scene, site, handling)
     await within(handling)
 
 
@@ -60,8 +65,7 @@ async def test_validator_stops_when_a_twin_votes_first(scene: Scene) -> None:
     proposal = await scene.propose(await scene.open_task())
     await show(scene, ours, seal_vote(await scene.vote(scene.open_site(US), proposal)))
     voting = scene.start(ours, proposal)
-    await let_others_run()
-    await scene.driver.mine_to(scene.chain.head + CONFIRM_BLOCKS)
+    await confirm(scene, ours, voting)
     answer = await within(voting)
 
     assert isinstance(answer, Abstained)

@@ -7,6 +7,7 @@ The first run installs an emulator, and Python with numpy for ARM, into `.cache/
 
 import json
 import os
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -43,6 +44,7 @@ def install() -> None:
 
 
 def _create(folder: Path, *packages: str) -> None:
+    shutil.rmtree(folder, ignore_errors=True)  # micromamba does not replace an incomplete environment
     command = ["micromamba", "create", "--yes", "--quiet", "--channel", "conda-forge", "--prefix", str(folder)]
     subprocess.run([*command, *packages], check=True)  # noqa: S603
 

@@ -9,6 +9,7 @@ import json
 import os
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 from zarathustra.scoring.legacy_exact.digest import DIGESTS
@@ -16,7 +17,7 @@ from zarathustra.scoring.legacy_exact.digest import DIGESTS
 ROOT = Path(__file__).parents[2]
 FOLDER = ROOT / ".cache/arm"
 EMULATOR, SYSTEM = FOLDER / "emulator/bin/qemu-execve-aarch64", FOLDER / "system"
-PYTHON = SYSTEM / "bin/python3"
+PYTHON, PACKAGES = SYSTEM / "bin/python3", SYSTEM / "lib/python3.13/site-packages"
 LIBRARIES = SYSTEM / "aarch64-conda-linux-gnu/sysroot"
 COMMAND = (str(EMULATOR), "-L", str(LIBRARIES), str(PYTHON))
 PROGRAM = """
@@ -34,13 +35,16 @@ def main() -> None:
 
 
 def is_installed() -> bool:
-    return EMULATOR.exists() and LIBRARIES.exists() and any(SYSTEM.glob("lib/*/site-packages/safetensors"))
+    return EMULATOR.exists() and LIBRARIES.exists() and (PACKAGES / "safetensors").exists()
 
 
 def install() -> None:
-    packages = ("python=3.13", "numpy", "safetensors", "sysroot_linux-aarch64")
+    packages = ("python=3.13", "numpy", "sysroot_linux-aarch64")
     _create(SYSTEM, "--platform", "linux-aarch64", *packages)
     _create(EMULATOR.parents[1], "qemu-execve-aarch64")
+    wheel = ("--platform=manylinux2014_aarch64", "--python-version=3.13", "--only-binary=:all:", "--no-deps")
+    command = [sys.executable, "-m", "pip", "install", "--quiet", f"--target={PACKAGES}", *wheel, "safetensors"]
+    subprocess.run(command, check=True)  # noqa: S603
 
 
 def _create(folder: Path, *packages: str) -> None:

@@ -1,16 +1,22 @@
-"""CPU time of tree ensembles on the float32 engine, beside their own library and ONNX Runtime, on one thread.
+"""CPU time of tree ensembles on the float32 engine, beside their own library, ONNX Runtime and lleaves, on one thread.
 
     python -m benchmarks.engine.trees
 
 The models learn from the demo's table of diamonds, with 5 % of its values removed. ONNX Runtime runs our export.
+The compiler lleaves is timed on LightGBM's regressors if it is installed (with llvmlite 0.43).
 """
 
 import time
 from collections.abc import Callable, Iterator
 from functools import partial
+from importlib import import_module
+from importlib.util import find_spec
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 import numpy as np
+from catboost import CatBoost, CatBoostClassifier, CatBoostRegressor, Pool
 from lightgbm import LGBMClassifier, LGBMRegressor
 from numpy.typing import NDArray
 from onnxruntime import InferenceSession, SessionOptions
@@ -37,12 +43,12 @@ Array = NDArray[Any]
 
 def main() -> None:
     print(f"CPU ms for {ROWS:,} rows, minimum of {TURNS} alternating turns; kernels: {load_kernels().name}\n")
-    print("model                          trees  float32  library  ONNX Runtime")
+    print("model                          trees  float32  library  ONNX Runtime  lleaves")
     with threadpool_limits(1):
         for name, model, x in train_models():
             trees, runners = build_runners(model, np.resize(x, (ROWS, x.shape[1])))
-            ours, library, runtime = measure(runners)
-            print(f"{name:29} {trees:6} {ours:8.0f} {library:8.0f} {runtime:13.0f}", flush=True)
+            times = (f"{ms:{width}.1f}" for ms, width in zip(measure(runners), (8, 8, 13, 8), strict=False))
+            print(f"{name:29} {trees:6}", *times, flush=True)
 
 
 def train_models() -> Iterator[tuple[str, Any, Array]]:
@@ -54,6 +60,9 @@ def train_models() -> Iterator[tuple[str, Any, Array]]:
     x = table.to_numpy(np.float32)
     x[np.random.default_rng(0).random(x.shape) < 0.05] = np.nan
 
+    catboost = {"iterations": 500, "thread_count": 1, "verbose": False, "allow_writing_files": False}
+    yield "CatBoost, regression", CatBoostRegressor(**catboost).fit(x, price), x
+    yield "CatBoost, 5 classes", CatBoostClassifier(**catboost).fit(x, cut), x
     lightgbm: dict[str, Any] = {"n_jobs": 1, "verbose": -1}
     yield "LightGBM, 5 classes", LGBMClassifier(**lightgbm).fit(x, cut), x
     yield "  with categories", LGBMClassifier(**lightgbm).fit(x, cut, categorical_feature=categories), x
@@ -65,8 +74,8 @@ def train_models() -> Iterator[tuple[str, Any, Array]]:
 
 
 def build_runners(model: Any, x: Array) -> tuple[int, list[Callable[[], object]]]:
-    """Return the number of trees, and a call of each of the three. The import checks our predictions."""
-    output = Output("y", (len(getattr(model, "classes_", [0])),))
+    """Return the number of trees, and a call of each engine. The import checks our predictions."""
+    output = Output("y", (max(1, len(getattr(model, "classes_", ()))),))
     inputs = (Input("x", x.shape[1:], is_integer=False),)
     project = OpenArchitecture(inputs, (output,), frozenset(OPEN_OPERATIONS), max_bytes=2**27, max_work=10**9)
     architecture, tensors = read_model(project, import_model(model, project, rows=x))
@@ -77,7 +86,26 @@ def build_runners(model: Any, x: Array) -> tuple[int, list[Callable[[], object]]
     (ours,) = graph.run({"x": x}).values()
     np.testing.assert_allclose(session.run(None, {"x": x})[0], ours, atol=1e-5 * np.abs(ours).max())
     trees = sum(len(values) for name, values in tensors.items() if name.endswith(".tree_splits"))
-    return trees, [partial(graph.run, {"x": x}), partial(model.predict, x), partial(session.run, None, {"x": x})]
+    runners: list[Callable[[], object]] = [partial(graph.run, {"x": x}), bind_library(model, x)]
+    runners.append(partial(session.run, None, {"x": x}))
+    if isinstance(model, LGBMRegressor) and find_spec("lleaves"):
+        runners.append(compile_with_lleaves(model, x))
+    return trees, runners
+
+
+def bind_library(model: Any, x: Array) -> Callable[[], object]:
+    """Return the library's `predict`. CatBoost gets its fastest input, a `Pool` that is built beforehand."""
+    if isinstance(model, CatBoost):
+        return partial(model.predict, Pool(x), prediction_type="RawFormulaVal", thread_count=1)
+    return partial(model.predict, x)
+
+
+def compile_with_lleaves(model: Any, x: Array) -> Callable[[], object]:
+    with TemporaryDirectory() as folder:
+        model.booster_.save_model(path := Path(folder, "model.txt"))
+        compiled = import_module("lleaves").Model(str(path))
+        compiled.compile()
+    return partial(compiled.predict, x.astype(np.float64), n_jobs=1)
 
 
 def measure(runners: list[Callable[[], object]]) -> list[float]:

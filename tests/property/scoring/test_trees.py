@@ -1,17 +1,20 @@
 """Property tests that tree ensembles match their definition on every kernel build and after ONNX export."""
 
+from dataclasses import replace
+
 import numpy as np
 import onnx
 import pytest
 from onnxruntime import InferenceSession
 
 from tests.kit.scoring.float32 import NETWORKS
-from tests.kit.scoring.forests import draw_forest, predict_plainly, run_forest
+from tests.kit.scoring.forests import draw_forest, parse_forest, predict_plainly, run_forest, walk_forest
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.ops.trees import read_forest
 from zarathustra.scoring.float32.native import NativeKernels, find_libraries, load_kernels
 from zarathustra.scoring.float32.reference import Kernels
+from zarathustra.scoring.float32.trees import Scan, build_forest, compile_scan
 from zarathustra.scoring.onnx_export.graph import GraphBuilder
 from zarathustra.scoring.onnx_export.trees import add_forest
 from zarathustra.sdk.converters.forests import Tree, below, encode_forest
@@ -19,6 +22,10 @@ from zarathustra.sdk.converters.forests import Tree, below, encode_forest
 
 def stump(threshold: float = 0.0, categories: dict | None = None) -> Tree:
     return Tree([1, -1, -1], [2, -1, -1], [0] * 3, [threshold] * 3, [False] * 3, [0, 1, 2], categories or {})
+
+
+def compile_forest(forest: list[list[Tree]]) -> Scan | None:
+    return compile_scan(load_kernels(), parse_forest(forest, 3))
 
 
 def run_exported(forest: list[list[Tree]], rows: np.ndarray) -> np.ndarray:
@@ -32,17 +39,48 @@ def run_exported(forest: list[list[Tree]], rows: np.ndarray) -> np.ndarray:
 def test_trees_match_the_definition_bit_for_bit_for_any_build_and_row_count() -> None:
     builds = [Kernels(), *map(NativeKernels, find_libraries())]
     for seed in range(NETWORKS):
-        forest, rows = draw_forest(seed, rows=1 + seed % 30)
+        forest, rows = draw_forest(seed, rows=1 + seed % 70)
+        expected = predict_plainly(forest, rows).tobytes()
         for kernels in builds:
-            assert run_forest(kernels, forest, rows).tobytes() == predict_plainly(forest, rows).tobytes(), seed
+            assert run_forest(kernels, forest, rows).tobytes() == expected, seed
+            assert walk_forest(kernels, forest, rows).tobytes() == expected, seed
+
+
+def test_random_forests_cover_every_path_of_the_scan() -> None:
+    scans = [compile_forest(draw_forest(seed)[0]) for seed in range(100)]
+
+    paths = {(one.is_oblivious, one.width > 1, (one.splits["mask"] >= 0).any()) for one in scans if one}
+
+    assert len(paths) == 8
+    assert None in scans
+
+
+def test_leaves_are_added_in_the_order_of_the_trees_and_tiny_values_are_flushed() -> None:
+    def add(*leaves: float) -> float:
+        trees = [replace(stump(), value=[0, leaf, 0]) for leaf in leaves]
+        return run_forest(load_kernels(), [trees], np.zeros((1, 1), np.float32)).item()
+
+    assert (add(2**60, 1, -(2**60)), add(2**60, -(2**60), 1), add(2**30, 1, -(2**30))) == (0, 1, 1)
+    assert add(3 * 2**-41, -(2**-40)) == 0
+    assert add(2**-41, 2**-40) == 2**-40
+
+
+def test_forest_is_walked_if_a_scan_would_exceed_its_price() -> None:
+    nodes = np.arange(511)
+    left = np.where(nodes < 255, 2 * nodes + 1, -1)
+    oblivious = Tree(left, left + 1, 0 * nodes, 0 * nodes, 0 * nodes, nodes)
+
+    assert compile_forest([[oblivious]]).is_oblivious
+    assert compile_forest([[replace(oblivious, threshold=nodes)]]) is None  # too many splits
+    assert compile_forest([[stump()]] * 600) is None  # too many sums
 
 
 def test_rows_spanning_several_blocks_get_the_same_output_as_alone() -> None:
     forest, rows = draw_forest(3, rows=101)
 
-    found = run_forest(load_kernels(), forest, np.tile(rows, (300, 1)))
+    found = [run(load_kernels(), forest, np.tile(rows, (300, 1))) for run in (run_forest, walk_forest)]
 
-    assert (found == np.tile(predict_plainly(forest, rows), (300, 1))).all()
+    assert (np.array(found) == np.tile(predict_plainly(forest, rows), (300, 1))).all()
 
 
 def test_value_equal_to_the_threshold_goes_right() -> None:
@@ -86,7 +124,9 @@ def test_forest_with_corrupted_tensors_is_rejected_or_safe_to_traverse() -> None
             reached = np.union1d(left, left[left != reached] + 1)
         assert (parsed.nodes["left"][reached] == reached).all()
         assert len(reached) == len(parsed.values)
-        assert (load_kernels().sum_trees(parsed, rows) == Kernels().sum_trees(parsed, rows)).all()
+        expected = Kernels().sum_trees(parsed, rows)
+        assert (load_kernels().sum_trees(parsed, rows) == expected).all()
+        assert (build_forest(load_kernels(), parsed)(rows) == expected).all()
     assert 0.3 * NETWORKS < passed < 1.7 * NETWORKS
 
 

@@ -13,7 +13,7 @@ from zarathustra.formats.engines import FLOAT32
 from zarathustra.formats.nodes import GraphRules, Input, Node, parse_nodes
 from zarathustra.formats.ops.float32_prices import Layout
 from zarathustra.formats.ops.open_ops import OPEN_OPERATIONS
-from zarathustra.formats.ops.trees import CATEGORICAL, KINDS, LEAF
+from zarathustra.formats.ops.trees import CATEGORICAL, KINDS, LEAF, read_forest
 from zarathustra.scoring.float32.graph import VOCABULARY_CHUNK, compute_cross_entropies
 from zarathustra.scoring.float32.native import load_kernels
 from zarathustra.scoring.float32.ops import prepare_input
@@ -67,6 +67,10 @@ def _run_cases(kernels: Kernels) -> Iterator[tuple[str, Any]]:
             yield prefix + case.op, _run_case(kernels, case)
     yield "Trees", _run_case(kernels, _build_forest_case(KINDS[1:]))
     yield "numeric Trees", _run_case(kernels, _build_forest_case(KINDS[1::2]))
+    yield "oblivious Trees", _run_case(kernels, _build_forest_case(KINDS[1::2], is_oblivious=True))
+    yield "wide Trees", _run_case(kernels, _build_forest_case(KINDS[1:], width=2))
+    yield "walked Trees", _walk_forest(kernels, _build_forest_case(KINDS[1:]))
+    yield "walked numeric Trees", _walk_forest(kernels, _build_forest_case(KINDS[1::2]))
     yield "fused ops", _run_fused_graph(kernels)
 
     random = np.random.Generator(np.random.Philox(2))
@@ -95,7 +99,12 @@ def _run_fused_graph(kernels: Kernels) -> Any:
     return Plan(kernels, inputs, nodes, ["y"], tensors).run({"x": draw(random, (2, 20, 5, 11))})["y"]
 
 
-def _build_forest_case(kinds: Sequence[int]) -> Case:
+def _walk_forest(kernels: Kernels, case: Case) -> Any:
+    """Run a forest with the kernel for large trees."""
+    return kernels.sum_trees(read_forest(case.arguments, case.tensors), prepare_input(kernels, case.inputs[0]))
+
+
+def _build_forest_case(kinds: Sequence[int], *, width: int = 1, is_oblivious: bool = False) -> Case:
     """Build a test case of 40 depth-2 trees with these split kinds, and rows with categories, fractions and NaN."""
     random = np.random.Generator(np.random.Philox(3))
     splits = np.resize(np.array(kinds, np.uint8), (40, 3))
@@ -107,12 +116,15 @@ def _build_forest_case(kinds: Sequence[int]) -> Case:
         "threshold": 4 * draw(random, (120 - sets,)).astype(np.float32),
         "set_bytes": np.ones(sets, np.uint16),
         "members": (random.random(sets) * 256).astype(np.uint8),
-        "value": draw(random, (160, 1)).astype(np.float32),
+        "value": draw(random, (160, width)).astype(np.float32),
     }
+    if is_oblivious:  # the third split of each tree repeats the second
+        for name, step in (("kind", 7), ("feature", 3), ("threshold", 3)):
+            tensors[name][2::step] = tensors[name][1::step]
     rows = np.rint(10 * draw(random, (50, 5))) / 2
     rows[rows < -8] = np.nan
     arguments = {"in_features": 5, "out_features": 2, "depth": 2, "steps": 80, "sets": sets}
-    arguments |= {"width": 1, "trees": 40, "splits": 120, "member_bytes": sets}
+    arguments |= {"width": width, "trees": 40, "splits": 120, "member_bytes": sets}
     return Case("Trees", arguments, tensors, [rows])
 
 
@@ -169,6 +181,10 @@ DIGESTS: Final[Mapping[str, str]] = {
     "Erf": "aff0a709",
     "Trees": "a58643c2",
     "numeric Trees": "5926b921",
+    "oblivious Trees": "639560de",
+    "wide Trees": "e89eb20a",
+    "walked Trees": "a58643c2",
+    "walked numeric Trees": "5926b921",
     "fused ops": "d3ce61d4",
     "next_token": "d5723550",
 }

@@ -67,6 +67,8 @@ _SIGNATURES: Final = {
     "activate": "spsp",
     "combine": "sppsp",
     "sum_trees": "ppssppsppppssp",
+    "list_splits": "pspppps",
+    "scan_trees": "pspppppppp",
 }
 
 

@@ -1,7 +1,6 @@
 """Float32 implementations of the extra ops for open-architecture projects. They follow the rules in `ops`."""
 
 from collections.abc import Callable, Mapping
-from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
@@ -12,14 +11,14 @@ from zarathustra.formats.ops.costs import get_shape
 from zarathustra.formats.ops.trees import read_forest
 from zarathustra.scoring.float32.ops import BUILDERS, Layer, Run, build_activation, map_elements
 from zarathustra.scoring.float32.reference import MAX_EXPONENT, Array, flush
+from zarathustra.scoring.float32.trees import build_forest
 
 SERIES_ELEMENTS: Final = 8192  # block size: a series makes many passes, which should stay in the cache
 OVERFLOW_EXPONENT: Final = 89.0  # exp(89) is infinite in float32
 
 
 def build_trees(layer: Layer) -> Run:
-    forest = read_forest(layer.arguments, layer.tensors)
-    return partial(layer.kernels.sum_trees, replace(forest, values=layer.flush(forest.values)))
+    return build_forest(layer.kernels, read_forest(layer.arguments, layer.tensors))
 
 
 def build_affine(layer: Layer) -> Run:

@@ -1,7 +1,7 @@
-// Decision trees. Several rows walk a tree side by side, without branches: a processor cannot predict which way a row
-// goes, but it can overlap the loads of independent rows.
+// Decision trees. A CPU cannot predict which way a row goes, so neither of the two kernels branches on it.
 #include "vector.h"
 
+// Walking: several rows descend a tree side by side, so that their loads overlap. This works for any forest.
 enum { WALKERS = 8 };
 
 // As formats/ops/trees.py defines them.
@@ -70,5 +70,176 @@ void sum_trees(const float *x, const unsigned *codes, Size rows, Size features, 
                         sum[column] += (double)leaf[column];
             }
         }
+    }
+}
+
+// Scanning: a block of rows takes every test of a tree with vector instructions. trees.py prepares the tables.
+enum { BLOCK = 32, LEAF_LANES = 8 };
+enum { CODES = 30, MISSING = 1U << (unsigned)CODES }; // a mask has a bit for each category code, and one for NaN
+enum { MISSING_LEFT, MISSING_RIGHT, CATEGORIES, ENCODINGS };
+
+#ifdef __AVX512F__ // one instruction selects from 16 floats, which beats a load for each row
+enum { MAX_SHUFFLED_LEAVES = 256 };
+#else
+enum { MAX_SHUFFLED_LEAVES = 0 };
+#endif
+
+typedef int Keys __attribute__((ext_vector_type(BLOCK), aligned(4)));
+typedef float Floats __attribute__((ext_vector_type(BLOCK), aligned(4)));
+typedef double Sums __attribute__((ext_vector_type(LANES), aligned(8)));
+typedef float Leaf __attribute__((ext_vector_type(LEAF_LANES), aligned(4)));
+typedef double LeafSum __attribute__((ext_vector_type(LEAF_LANES), aligned(8)));
+
+typedef struct {
+    int feature, encoding;
+} Column;
+
+// A row goes right if (its key in `column` & mask) > threshold. `left` and `right` are the children's leftmost leaves.
+typedef struct {
+    int column, mask, threshold, left, right;
+} Split;
+
+typedef struct {
+    int splits, leftmost, first_leaf, leaves;
+} Tree;
+
+// `stride` is the number of sums for a row and a group: 1, or `width` rounded up to LEAF_LANES.
+typedef struct {
+    Size features, columns, trees, is_oblivious, groups, width, stride;
+} Scan;
+
+// Converts a forest's `total` splits, and finds each node's leftmost leaf. Returns 0 if a set does not fit a mask.
+// A split's `column` is feature · ENCODINGS + encoding, until trees.py numbers the columns that are in use.
+Size list_splits(const Node *nodes, Size count, const BitSet *sets, const unsigned char *members, int *leftmost,
+                 Split *splits, Size total) {
+    for (Size index = count - 1; index >= 0; index--) {
+        Node node = nodes[index];
+        leftmost[index] = node.left == index ? (int)node.leaf : leftmost[node.left];
+        if (node.left == index) continue;
+        int magnitude = __builtin_bit_cast(int, __builtin_fabsf(node.threshold));
+        Split *split = splits + --total;
+        *split = (Split){node.feature * ENCODINGS + node.missing_right, -1, node.threshold < 0 ? -magnitude : magnitude,
+                         leftmost[node.left], leftmost[node.left + 1]};
+        if (!sets || !sets[index].count) continue; // an empty set has an infinite threshold
+        if (sets[index].count > 32) return 0;
+        unsigned mask = 0;
+        for (unsigned bit = 0; bit < sets[index].count; bit += 8)
+            mask |= (unsigned)members[(sets[index].first + bit) / 8] << bit;
+        if (mask >= MISSING) return 0;
+        split->column = node.feature * ENCODINGS + CATEGORIES;
+        split->mask = (int)mask + node.missing_right * MISSING;
+        split->threshold = 0;
+    }
+    return 1;
+}
+
+// Returns integers that are ordered as the numbers are, or for CATEGORIES the bit of each number's category.
+INLINE Keys encode(Floats x, int encoding) {
+    Keys is_missing = x != x; // NOLINT(misc-redundant-expression)
+    if (encoding == CATEGORIES) {
+        Keys code = __builtin_convertvector(x >= 0 && x < CODES ? x : (Floats)0, Keys);
+        Keys bit = __builtin_convertvector(code, Floats) == x ? (Keys)1 << code : (Keys)0;
+        return is_missing ? (Keys)MISSING : bit;
+    }
+    Keys magnitude = (Keys)x & __INT_MAX__;
+    Keys missing = encoding == MISSING_RIGHT ? __INT_MAX__ : -__INT_MAX__;
+    return is_missing ? missing : (Keys)x < 0 ? -magnitude : magnitude;
+}
+
+// Each row holds the leftmost leaf below the node that it has reached. An oblivious tree has one split for each level.
+INLINE Keys find_leaves(Tree tree, const Split *splits, const Keys *keys, Size is_oblivious) {
+    Keys leaves = tree.leftmost;
+    if (is_oblivious) {
+        for (const Split *split = splits; split < splits + tree.splits; split++)
+            leaves += ((keys[split->column] & split->mask) > split->threshold) & (split->right - split->left);
+        return leaves;
+    }
+    for (const Split *split = splits; split < splits + tree.splits; split++) {
+        Keys is_right = (keys[split->column] & split->mask) > split->threshold;
+        leaves = is_right && leaves == split->left ? (Keys)split->right : leaves;
+    }
+    return leaves;
+}
+
+// Returns the lanes of x at `indices` modulo LANES.
+INLINE Vector shuffle(Vector x, Integers indices) {
+#ifdef __AVX512VL__ // clang does not find this instruction by itself
+    return __builtin_ia32_permvarsf512(x, indices);
+#else
+    return __builtin_shufflevector(x, indices);
+#endif
+}
+
+// Returns the values of a tree's leaves. Reads up to LANES - 1 floats beyond its last leaf.
+INLINE Vector shuffle_leaves(Tree tree, Integers leaves, const float *values) {
+    Vector found = 0;
+    leaves -= tree.first_leaf;
+    for (int start = 0; start < tree.leaves; start += LANES) {
+        Vector part = *(const Vector *)(values + tree.first_leaf + start);
+        found = leaves >= start ? shuffle(part, leaves) : found;
+    }
+    return found;
+}
+
+// Reads up to LEAF_LANES - 1 floats beyond a wide leaf, and adds them to sums that nothing uses.
+INLINE void add_leaves(Tree tree, Keys leaves, Size rows, const float *restrict values, Scan scan,
+                       double *restrict sums) {
+    union {
+        Keys all;
+        Integers parts[BLOCK / LANES];
+        int rows[BLOCK];
+    } indices = {leaves};
+    if (scan.width == 1 && tree.leaves <= MAX_SHUFFLED_LEAVES) {
+        UNROLL for (int part = 0; part < BLOCK / LANES; part++)((Sums *)sums)[part] +=
+            __builtin_convertvector(shuffle_leaves(tree, indices.parts[part], values), Sums);
+        return;
+    }
+    if (scan.width == 1) {
+        UNROLL for (int row = 0; row < BLOCK; row++) sums[row] += (double)values[(unsigned)leaves[row]];
+        return;
+    }
+    for (Size column = 0; column < scan.width; column += LEAF_LANES) {
+        for (Size row = 0; row < rows; row++) {
+            Leaf leaf = *(const Leaf *)(values + indices.rows[row] * scan.width + column);
+            *(LeafSum *)(sums + row * scan.stride + column) += __builtin_convertvector(leaf, LeafSum);
+        }
+    }
+}
+
+// Rounds the sums (groups × BLOCK × stride) into y (rows × groups × width), and resets them to zero.
+INLINE void store_sums(double *sums, Size rows, Scan scan, float *y) {
+    for (Size row = 0; row < rows; row++) {
+        for (Size group = 0; group < scan.groups; group++) {
+            double *sum = sums + (group * BLOCK + row) * scan.stride;
+            for (Size column = 0; column < scan.width; column++) {
+                float rounded = (float)sum[column];
+                *y++ = __builtin_fabsf(rounded) < TINY ? 0 : rounded;
+                sum[column] = 0;
+            }
+        }
+    }
+}
+
+// `keys` and `sums` are workspace for one block. `sums` must be zero.
+void scan_trees(const float *x, Size rows, const Scan *shape, const Column *columns, const Tree *trees,
+                const Split *splits, const float *values, Keys *keys, double *sums, float *y) {
+    Scan scan = *shape;
+    for (Size first = 0; first < rows; first += BLOCK) {
+        Size count = min(BLOCK, rows - first);
+        for (Size column = 0; column < scan.columns; column++) {
+            float numbers[BLOCK];
+            *(Floats *)numbers = 0;
+            for (Size row = 0; row < count; row++)
+                numbers[row] = x[(first + row) * scan.features + columns[column].feature];
+            keys[column] = encode(*(Floats *)numbers, columns[column].encoding);
+        }
+        const Split *next = splits;
+        for (Size tree = 0, group = 0; tree < scan.trees; tree++) {
+            Keys leaves = find_leaves(trees[tree], next, keys, scan.is_oblivious);
+            add_leaves(trees[tree], leaves, count, values, scan, sums + group * BLOCK * scan.stride);
+            next += trees[tree].splits;
+            group = group + 1 < scan.groups ? group + 1 : 0;
+        }
+        store_sums(sums, count, scan, y + first * scan.groups * scan.width);
     }
 }

@@ -118,7 +118,7 @@ static const float *gather(const Instruction *source, Size start, Size count, fl
         Size run = min(size[0] - index[0], count - done);
         if (step[0] > 1) {
             for (Size i = 0; i < run; i++)
-                block[done + i] = x[i * step[0]];
+                block[done + i] = x[i * step[0]]; // NOLINT(clang-analyzer-security.ArrayBound): `run` is positive
         } else {
             for (Size i = 0; i < run; i += LANES)
                 store(block + done + i, LANES, step[0] ? load(x + i, run - i) : *x);

@@ -37,6 +37,7 @@ INLINE void copy_matrix(const float *x, Axis rows, Axis columns, Size adds, floa
 
 // Copies x to y, or adds it. There are at least two axes, outermost first. Only the last two may be visited out of
 // order, which matters if elements of y overlap.
+// NOLINTNEXTLINE(misc-no-recursion): one level for each axis
 void copy(const float *x, const Axis *axes, Size rank, Size adds, float *y) {
     if (rank > 2) {
         for (Size i = 0; i < axes->size; i++)

@@ -32,11 +32,11 @@ INLINE int is_inside(Border border, Size window, Size element) {
 }
 
 INLINE unsigned char find_mask(Border border, Size first, Size windows, Size element) {
-    unsigned mask = (1u << windows) - 1;
+    unsigned mask = (1u << (unsigned)windows) - 1;
     for (Size i = 0; i < windows && !is_inside(border, first + i, element); i++)
-        mask &= ~(1u << i);
+        mask &= ~(1u << (unsigned)i);
     for (Size i = windows - 1; i >= 0 && !is_inside(border, first + i, element); i--)
-        mask &= ~(1u << i);
+        mask &= ~(1u << (unsigned)i);
     return (unsigned char)mask;
 }
 
@@ -56,13 +56,13 @@ INLINE void reduce_tile(int is_sum, const Filter *f, const Tile *tile, Size grou
             Vector weight = is_sum ? load(f->weights + term, count) : 0;
             unsigned mask = tile->masks[column % MAX_PADDED_WIDTH];
             const float *x = f->x + offset;
-            if (mask == (1 << WINDOWS) - 1) {
+            if (mask == (1u << (unsigned)WINDOWS) - 1) {
                 UNROLL for (int i = 0; i < WINDOWS; i++, x += step) {
                     results[i] = reduce(is_sum, results[i], load(x, count), weight);
                 }
             } else {
                 UNROLL for (int i = 0; i < WINDOWS; i++, x += step) {
-                    if (mask >> i & 1) results[i] = reduce(is_sum, results[i], load(x, count), weight);
+                    if (mask >> (unsigned)i & 1u) results[i] = reduce(is_sum, results[i], load(x, count), weight);
                 }
             }
         }

@@ -1,6 +1,8 @@
 """Property tests that the float32 engine's memory and layouts are those that the limits and prices assume."""
 
+import tracemalloc
 from itertools import pairwise
+from unittest.mock import patch
 
 import numpy as np
 import pytest
@@ -10,6 +12,7 @@ from tests.kit.scoring.float32 import FAMILIES, NETWORKS
 from tests.kit.scoring.fused_graphs import RULES, build_fused_graph
 from zarathustra.formats.architecture import FLOAT32, Architecture, build_architecture
 from zarathustra.formats.nodes import Input, parse_nodes
+from zarathustra.formats.ops.float32_prices import estimate_bytes
 from zarathustra.scoring.float32.arena import Arena, place_buffers
 from zarathustra.scoring.float32.graph import Graph
 from zarathustra.scoring.float32.native import load_kernels
@@ -97,3 +100,42 @@ def test_random_graphs_have_the_priced_layouts_and_stay_within_the_bound() -> No
         for count in (1, 9, 4):
             graph.compute({name: x[:count] for name, x in samples.items()})
         assert graph.arena_bytes <= compute_bound(architecture, 9), seed
+
+
+def test_shrinking_batches_of_a_small_model_reuse_one_program() -> None:
+    """A simulator passes fewer samples as its episodes end. Binding the calls takes several times a batch's price."""
+    inputs, arguments = (Input("x", (3,), True, 5),), {"num_embeddings": 5, "embedding_dim": 2}
+    nodes = [
+        {"id": "rows", "op": "Embedding", "in": ["x"], "args": arguments},
+        {"id": "y", "op": "Exp", "in": ["rows"]},
+    ]
+    architecture = build_architecture(inputs, parse_nodes(nodes, inputs, RULES), ("y",), engine=FLOAT32)
+    random = np.random.default_rng(0)
+    graph = Graph(architecture, {"rows.weight": random.standard_normal((5, 2), np.float32)})
+    x = random.integers(5, size=(20_000, 3))
+
+    with patch.object(Arena, "divide", autospec=True, side_effect=Arena.divide) as divide:
+        expected = graph.compute({"x": x})["y"]
+        for count in range(64, 0, -1):
+            assert np.array_equal(graph.compute({"x": x[-count:]})["y"], expected[-count:])
+
+    assert divide.call_count == 2  # padding 64 samples to 20,000 would take longer than binding
+
+
+@pytest.mark.parametrize("op", ["Conv2d", "Concat"])
+def test_bound_calls_of_a_long_graph_stay_within_the_memory_bound(op: str) -> None:
+    inputs, nodes = (Input("n0", (2, 3, 3), False),), []
+    window = {"in_channels": 2, "out_channels": 2, "kernel_size": 3, "padding": 1}
+    layers = [("Conv2d", 1, window)] * 2 if op == "Conv2d" else [("Concat", 16, {}), ("Slice", 1, {"stop": 2})]
+    for number, (name, sources, arguments) in enumerate(layers * 150):
+        nodes.append({"id": f"n{number + 1}", "op": name, "in": [f"n{number}"] * sources, "args": arguments})
+    architecture = build_architecture(inputs, parse_nodes(nodes, inputs, RULES), (nodes[-1]["id"],), engine=FLOAT32)
+    tensors = {name: np.zeros(spec.shape, np.float32) for name, spec in architecture.tensors.items()}
+    resident = sum(node.resident for node in architecture.nodes)
+
+    tracemalloc.start()
+    Graph(architecture, tensors).compute({"n0": np.ones((2, 2, 3, 3))})
+    peak = tracemalloc.get_traced_memory()[1]
+    tracemalloc.stop()
+
+    assert peak <= estimate_bytes(nodes=len(nodes), resident=resident, live=2 * architecture.live_elements)

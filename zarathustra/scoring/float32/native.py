@@ -270,7 +270,9 @@ class NativeKernels(Kernels):
 
     def bind(self, name: str, *arguments: object) -> Call:
         """Prepare a call of a C function, with a pointer for each array and struct. The call keeps those alive."""
-        return partial(getattr(self._library, name), *map(_to_argument, arguments))
+        call = partial(getattr(self._library, name), *map(_to_argument, arguments))
+        vars(call)["owners"] = tuple(_find_owner(one) for one in arguments if isinstance(one, np.ndarray))
+        return call
 
     def _call(self, name: str, *arguments: object) -> None:
         self.bind(name, *arguments)()
@@ -278,8 +280,15 @@ class NativeKernels(Kernels):
 
 def _to_argument(value: object) -> object:
     if isinstance(value, np.ndarray):
-        return value.ctypes.data_as(ctypes.c_void_p)
+        return value.ctypes.data
     return ctypes.byref(value) if isinstance(value, ctypes.Structure) else value
+
+
+def _find_owner(x: Array) -> Array:
+    """Return the array that x is a view of. A plan has thousands of views, and keeping them would cost memory."""
+    while isinstance(x.base, np.ndarray):
+        x = x.base
+    return x
 
 
 def _list_axes(x: Array, y: Array) -> list[tuple[int, ...]]:

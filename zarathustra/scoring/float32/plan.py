@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 
 from zarathustra.formats.evaluators.evaluator import Samples
 from zarathustra.formats.nodes import Input, Node
-from zarathustra.formats.ops.float32_prices import Layout
+from zarathustra.formats.ops.float32_prices import CALL, Layout
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.float32.arena import Arena, Call
 from zarathustra.scoring.float32.chains import is_elementwise
@@ -28,6 +28,7 @@ from zarathustra.scoring.float32.steps import PLANNERS
 from zarathustra.scoring.float32.values import Order, Step, Value, move_last, plain
 
 BATCH_SIZES: Final = 3  # whose bound calls are kept: a full batch, and the last ones of a few rounds
+BINDING_WORK: Final = 4 * CALL  # to bind the calls of a node, for its result and each of its inputs
 PRICED_ORDERS: Final[Mapping[Layout, Callable[[int], Order]]] = {Layout.PLAIN: plain, Layout.CHANNELS_LAST: move_last}
 
 
@@ -59,6 +60,8 @@ class Plan:
         self._outputs = {name: planner.arrange(values[name], plain(len(values[name].shape))) for name in outputs}
         self._steps = planner.finish(self._outputs.values())
         self._programs: dict[int, Program] = {}
+        binding = BINDING_WORK * sum(1 + len(node.sources) for node in nodes)
+        self._max_padding = binding // max(1, sum(node.work for node in nodes))  # in samples
         self._arena, self._lock = Arena(self._programs.clear), Lock()
 
     @property
@@ -68,12 +71,14 @@ class Plan:
     def run(self, samples: Samples) -> dict[str, Array]:
         """Return the outputs of one batch. They may hold NaN or infinity."""
         with self._lock, np.errstate(all="ignore"):
-            program = self._get_program(len(samples[next(iter(self._inputs))]))
+            count = len(samples[next(iter(self._inputs))])
+            program = self._get_program(count)
             for name, target in zip(self._inputs, program.inputs, strict=True):
-                self._write_input(samples[name], target, is_integer=name in self._integers)
+                self._write_input(samples[name], target[:count], is_integer=name in self._integers)
+                target[count:] = 0  # leftovers would be invalid indices
             for call in program.calls:
                 call()
-            return {name: x.copy() for name, x in zip(self._outputs, program.outputs, strict=True)}
+            return {name: x[:count].copy() for name, x in zip(self._outputs, program.outputs, strict=True)}
 
     def _write_input(self, values: NDArray[Any], target: Array, *, is_integer: bool) -> None:
         if is_integer:
@@ -81,10 +86,12 @@ class Plan:
         target[...] = values.reshape(target.shape)
 
     def _get_program(self, samples: int) -> Program:
-        if samples not in self._programs:
-            if len(self._programs) == BATCH_SIZES:
-                del self._programs[min(self._programs)]
-            self._programs[samples] = self._bind(samples)
+        """Return a program for at least this many samples. A batch is padded if that is faster than binding one."""
+        if fitting := [size for size in self._programs if 0 <= size - samples <= self._max_padding]:
+            return self._programs[min(fitting)]
+        if len(self._programs) == BATCH_SIZES:
+            del self._programs[min(self._programs)]
+        self._programs[samples] = self._bind(samples)
         return self._programs[samples]
 
     def _bind(self, samples: int) -> Program:

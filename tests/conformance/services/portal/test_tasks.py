@@ -17,7 +17,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Wei
 from zarathustra.store.memory import MemoryStore
 
-pytestmark = pytest.mark.parametrize("width", [pytest.param(1_440, marks=pytest.mark.slow), 375])
+pytestmark = [pytest.mark.slow, pytest.mark.parametrize("width", [1_440, 375])]
 
 ETHER = 10**18
 MAX_PAGE_BYTES = 100_000

@@ -60,7 +60,7 @@ def test_last_bond_is_kept_for_the_end_of_the_claim_period(allowed):
     assert not is_bond_due(lent=allowed, allowed=allowed, time_left=0)
 
 
-def test_model_behind_our_own_claim_cannot_win_but_one_behind_a_strangers_can():
+def test_model_behind_our_own_claim_cannot_win_but_one_behind_another_payers_can():
     model = Standing(5, registered_at=2)
     assert not could_win(model, [Standing(5, 1)], [], PARAMS)
     assert could_win(model, [Standing(5, 3), Standing(4, 1)], [CLAIM] * 9, PARAMS)

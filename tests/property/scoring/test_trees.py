@@ -1,5 +1,6 @@
 """Property tests that tree ensembles match their definition on every kernel build and after ONNX export."""
 
+import tracemalloc
 from dataclasses import replace
 
 import numpy as np
@@ -7,11 +8,15 @@ import onnx
 import pytest
 from onnxruntime import InferenceSession
 
+from benchmarks.models.extremes import build_chain
 from tests.kit.scoring.float32 import NETWORKS
 from tests.kit.scoring.forests import draw_forest, parse_forest, predict_plainly, run_forest, walk_forest
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.ops.trees import read_forest
+from zarathustra.formats.model_file import encode_model, read_model
+from zarathustra.formats.ops.float32_prices import estimate_bytes
+from zarathustra.formats.ops.trees import LEAF, NUMERIC, read_forest
+from zarathustra.scoring.float32.graph import Graph
 from zarathustra.scoring.float32.native import NativeKernels, find_libraries, load_kernels
 from zarathustra.scoring.float32.reference import Kernels
 from zarathustra.scoring.float32.trees import Scan, build_forest, compile_scan
@@ -26,6 +31,18 @@ def stump(threshold: float = 0.0, categories: dict | None = None) -> Tree:
 
 def compile_forest(forest: list[list[Tree]]) -> Scan | None:
     return compile_scan(load_kernels(), parse_forest(forest, 3))
+
+
+def encode_stumps(stumps: int, *, leaves: int = 0) -> tuple[dict[str, int], dict[str, np.ndarray]]:
+    """Encode stumps that each test their own feature, followed by trees of one leaf."""
+    sizes = {"trees": stumps + leaves, "splits": stumps, "depth": 1, "steps": stumps}
+    return {"in_features": stumps, "out_features": 1, "sets": 0, **sizes}, {
+        "tree_splits": np.repeat(np.int32([1, 0]), [stumps, leaves]),
+        "kind": np.uint8([NUMERIC, LEAF, LEAF] * stumps + [LEAF] * leaves),
+        "feature": np.arange(stumps, dtype=np.uint16),
+        "threshold": np.zeros(stumps, np.float16),
+        "value": np.ones((2 * stumps + leaves, 1), np.float16),
+    }
 
 
 def run_exported(forest: list[list[Tree]], rows: np.ndarray) -> np.ndarray:
@@ -73,6 +90,28 @@ def test_forest_is_walked_if_a_scan_would_exceed_its_price() -> None:
     assert compile_forest([[oblivious]]).is_oblivious
     assert compile_forest([[replace(oblivious, threshold=nodes)]]) is None  # too many splits
     assert compile_forest([[stump()]] * 600) is None  # too many sums
+
+
+def test_forest_is_walked_if_the_keys_of_its_features_would_not_fit_the_cache() -> None:
+    few, many = (compile_scan(load_kernels(), read_forest(*encode_stumps(count))) for count in (8000, 2**16))
+
+    assert len(few.columns) == 8000
+    assert many is None
+
+
+@pytest.mark.parametrize("trees", [2**16, 2**17, 2**18])
+def test_trees_of_one_leaf_load_within_the_memory_bound(trees: int) -> None:
+    arguments, tensors = encode_stumps(1, leaves=trees - 1)
+    model = build_chain((1,), [("Trees", arguments)])
+    raw = encode_model(model.nodes, ["n1"], {f"n1.{name}": tensor for name, tensor in tensors.items()})
+
+    tracemalloc.start()
+    outputs = Graph(*read_model(model.project, raw)).compute({"n0": np.ones((1, 1))})
+    peak = tracemalloc.get_traced_memory()[1]
+    tracemalloc.stop()
+
+    assert outputs["n1"].item() == trees
+    assert peak <= estimate_bytes(nodes=1, resident=model.graph.nodes[0].resident, live=model.graph.live_elements)
 
 
 def test_rows_spanning_several_blocks_get_the_same_output_as_alone() -> None:

@@ -27,7 +27,9 @@ SPLIT: Final = np.dtype([(name, "i4") for name in ("column", "mask", "threshold"
 
 # These limits keep a scan within the op's price, which is that of a walk.
 MAX_SPLITS_PER_LEVEL: Final = 8  # even for a batch of one row
+MAX_WORKSPACE: Final = 2**18  # floats; each split reads a column's keys, so they must stay in the second-level cache
 MAX_NODES: Final = 2**19  # bounds the temporary arrays while compiling
+MAX_TREES: Final = 2**16  # compiling a tree of one leaf takes more memory than its price includes
 
 Structs = NDArray[np.void]
 
@@ -60,7 +62,7 @@ def build_forest(kernels: Kernels, forest: Forest) -> Callable[[Array], Array]:
 
 def compile_scan(kernels: NativeKernels, forest: Forest) -> Scan | None:
     """Return the forest's tables, or None if it must be walked."""
-    if not len(forest.roots) < len(forest.nodes) <= MAX_NODES:
+    if not len(forest.roots) < len(forest.nodes) <= MAX_NODES or len(forest.roots) > MAX_TREES:
         return None
     counts = np.diff(forest.roots, append=np.int32(len(forest.nodes))) // 2
     is_small = counts.sum() <= MAX_SPLITS_PER_LEVEL * (forest.depths.sum() + len(counts))
@@ -80,7 +82,7 @@ def compile_scan(kernels: NativeKernels, forest: Forest) -> Scan | None:
     width, values = forest.values.shape[1], np.append(forest.values, np.zeros(LANES, np.float32))
     scan = Scan(forest.features, forest.outputs // width, width, levels is not None, columns, trees, splits, values)
     workspace = BLOCK * (len(columns) + 2 * scan.groups * scan.stride)
-    return scan if workspace <= WALKED_ELEMENTS + BLOCK * forest.features else None
+    return scan if workspace <= min(WALKED_ELEMENTS + BLOCK * forest.features, MAX_WORKSPACE) else None
 
 
 def _list_trees_and_splits(kernels: NativeKernels, forest: Forest, counts: Indices) -> tuple[Structs, Structs] | None:

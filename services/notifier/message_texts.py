@@ -62,17 +62,17 @@ WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
         events.RewardPaid: "{place}: the reward of {amount} was paid.",
         events.RewardReturned: "{place}: the reward of {amount} went back to the project.",
         events.BondSlashed: "{place}: {amount} of its bond or prepaid fees went to the treasury.",
-        events.CompetitionOpened: "{place} is a competition on a hidden test set. Register your model by {deadline}.",
+        events.CompetitionOpened: "{place} is a competition on a hidden test set. Register your entry by {deadline}.",
         events.GuaranteeOffered: "{place}: {meaning}",
         events.CheckStarted: "Project {project_id}: the test set is released. Claims open once it is checked.",
         events.CheckEnded: "{place} {meaning}",
         events.PeriodProlonged: "{place}: because of an outage, {meaning} now lasts until {until}.",
         events.CompetitionEnded: "{place} has ended without a winner: {meaning}",
         events.ClaimPaidFor: "{place}: {payer} paid the bond for claim {number}, and gets any refund.",
-        events.ModelRegistered: "{place}: a model was registered for {author}.",
+        events.ModelRegistered: "{place}: an entry was registered for {author}.",
         events.HoldoutReleased: (
             f"{{place}}: the test set is released, and claims are open. Entrants: run {RESUME} by {{claims_until}} to"
-            " score your model, and to claim the prize if it beats the baseline."
+            " score your entry, and to claim the prize if it beats the baseline."
         ),
         events.ClaimMade: "{place}: {author} claims a gain of at least {gain} (claim {number}).",
         events.ClaimEntered: "{place} was entered for claim {number}.",
@@ -89,12 +89,12 @@ REMINDERS: Final[Mapping[type[Reminder], str]] = MappingProxyType(
             "{meaning}."
         ),
         ClaimDue: (
-            f"{{place}}: the claim period ends at {{claims_until}}. If you registered a model and have not scored it"
+            f"{{place}}: the claim period ends at {{claims_until}}. If you registered an entry and have not scored it"
             f" yet, run {RESUME} before then."
         ),
         TurnStarted: (
             f"{{place}}: claim {{number}} is now the best, so it is the turn of {{author}}. Run {RESUME} by"
-            " {turn_until} to enter and reveal your model, or your claim fails and you can lose your bond."
+            " {turn_until} to enter and reveal your entry, or your claim fails and you can lose your bond."
         ),
         ExtensionDue: (
             f"{{place}}: operators have still given no verdict on claim {{number}}. Run {RESUME} to prepay another"
@@ -182,7 +182,7 @@ def _explain_owners_duty(fact: Fact | Message | Reminder, token: Token | None) -
     """Explain an event or reminder about the guarantee and the release of the test set; empty for any other."""
     match fact:
         case events.GuaranteeOffered() if fact.guaranteed:
-            guarantee = f"the best model that beats the baseline wins at least {_format_amount(fact.guaranteed, token)}"
+            guarantee = f"the best entry that beats the baseline wins at least {_format_amount(fact.guaranteed, token)}"
             return f"{guarantee}. The competition cannot be called off after {format_date(fact.cancel_until)}."
         case events.GuaranteeOffered():
             return "nothing is guaranteed, so the owner can call the competition off until it releases the test set."

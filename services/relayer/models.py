@@ -120,7 +120,7 @@ class Models:
         )
         holdout = self._context.chain.holdout
         if not is_queued and not (await holdout.fetch_entry(snapshot.project_id, account, commitment)).registered_at:
-            raise Invalid(Reason.NOT_FOUND, "the account has not registered a model with this CID and salt")
+            raise Invalid(Reason.NOT_FOUND, "the account has not registered an entry with this CID and salt")
 
     async def _store(
         self, snapshot: Snapshot, request: ClaimRequest, commitment: bytes, receive: Receive, client: str
@@ -130,7 +130,7 @@ class Models:
         async with receive(compute_max_parameters_bytes(architecture)) as content:
             # The reveal names this CID, so any other file, or another spelling of the CID, would lose the bond.
             if await asyncio.to_thread(compute_cid, content) != request.parameters_cid:
-                raise Invalid(Reason.CID_MISMATCH, "the file is not the model that was registered")
+                raise Invalid(Reason.CID_MISMATCH, "the file is not the entry that was registered")
             await asyncio.to_thread(validate_submission, architecture, content)
             self._validate_limits(snapshot, request.account, len(content))
             self._quota.take(client)
@@ -152,9 +152,9 @@ class Models:
             *(is_released, account, project_id),
         )
         if own >= self._settings.entries_per_account:
-            raise decline(f"the relayer takes {self._settings.entries_per_account} models per account")
+            raise decline(f"the relayer takes {self._settings.entries_per_account} entries per account")
         if total >= self._settings.entries_per_competition:
-            raise decline("the relayer takes no more models in this competition")
+            raise decline("the relayer takes no more entries in this competition")
         self._database.validate_room(project_id, size, is_claim=is_released)
 
     async def list_entries(self, snapshot: Snapshot, account: Address) -> tuple[Entry, ...]:
@@ -194,11 +194,11 @@ def describe_unclaimed(snapshot: Snapshot, model: Model) -> tuple[EntryState, st
     if model.problem:
         return EntryState.DECLINED, model.problem
     if model.gain is not None and model.gain < snapshot.params.min_gain:
-        return EntryState.LOST, "the model does not beat the baseline"
+        return EntryState.LOST, "the entry does not beat the baseline"
     if model.gain is not None and model.gain < model.min_gain:
-        return EntryState.DECLINED, f"the model gains {model.gain} millionths, less than the {model.min_gain} claimed"
+        return EntryState.DECLINED, f"the entry gains {model.gain} millionths, less than the {model.min_gain} claimed"
     if snapshot.phase not in ACCEPTING:
-        return EntryState.LOST, "claims closed without a claim for this model"
+        return EntryState.LOST, "claims closed without a claim for this entry"
     if model.obstacle:
         return EntryState.DECLINED, model.obstacle
     return (EntryState.HELD if model.gain is None else EntryState.SCORED), ""

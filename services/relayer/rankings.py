@@ -39,7 +39,7 @@ class Rankings:
         if abs(request.score) > MAX_SCORE_MICRO:
             raise Invalid(Reason.OUT_OF_RANGE, "a score is between -1000 and 1000, in millionths")
         if not (await self._chain.holdout.fetch_entry(*key)).registered_at:
-            raise Invalid(Reason.NOT_FOUND, "the account has not registered this model")
+            raise Invalid(Reason.NOT_FOUND, "the account has not registered this entry")
         if self._database.read_row("SELECT 1 FROM reports WHERE (project, account, commitment) = (?, ?, ?)", *key):
             return
         reports = self._database.read_value("SELECT count(*) FROM reports WHERE project = ?", project_id)

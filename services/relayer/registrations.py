@@ -51,7 +51,7 @@ class Registrations:
             raise decline(objection)
         own = self._database.read_value("SELECT count(*) FROM entries WHERE project = ? AND account = ?", *key[:2])
         if own >= self._settings.entries_per_account:
-            raise decline(f"the relayer registers {self._settings.entries_per_account} models per account")
+            raise decline(f"the relayer registers {self._settings.entries_per_account} entries per account")
         self._quota.take(client)
         with self._database.transaction():
             self._database.track(project_id)
@@ -68,7 +68,7 @@ class Registrations:
             return f"free registration ends {self._settings.deadline_margin_seconds} seconds before the deadline"
         entries = self._database.read_value("SELECT count(*) FROM entries WHERE project = ?", snapshot.project_id)
         if entries >= self._settings.entries_per_competition:
-            return f"the relayer has registered its {self._settings.entries_per_competition:,} models here"
+            return f"the relayer has registered its {self._settings.entries_per_competition:,} entries here"
         # The budget must cover the whole queue, because those entrants have been told that they are in.
         queues = self._database.read("SELECT count(*) FROM entries WHERE state = 'queued' GROUP BY project")
         gas = (sum(compute_gas(count) for (count,) in queues) + compute_gas(1)) * PRICE_MARGIN_PERCENT // 100

@@ -50,13 +50,13 @@ class Reminders:
         kind, news = ("ClaimsClosing", "claims close soon") if is_late else ("ClaimsOpen", "the test set is released")
         for account in self._list_waiting(snapshot, kind):
             if not self._has_responded(snapshot, account, must_be_scored=is_late):
-                text = f"Run `{RESUME}` before {format_date(until)} to score your models. After that, you cannot win."
+                text = f"Run `{RESUME}` before {format_date(until)} to score your entries. After that, you cannot win."
                 self._enqueue(snapshot, account, kind, news, text)
         for account in self._list_waiting(snapshot, "ClaimDeclined"):
             if problem := self._find_problem(snapshot, account):
-                text = f"The relayer cannot claim with your model: {problem}. You can still claim with your own ETH"
+                text = f"The relayer cannot claim with your entry: {problem}. You can still claim with your own ETH"
                 self._enqueue(
-                    snapshot, account, "ClaimDeclined", "no bond for your model", f"{text} until {format_date(until)}."
+                    snapshot, account, "ClaimDeclined", "no bond for your entry", f"{text} until {format_date(until)}."
                 )
 
     def _has_responded(self, snapshot: Snapshot, account: Address, *, must_be_scored: bool) -> bool:

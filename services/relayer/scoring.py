@@ -82,7 +82,7 @@ class Scorer:
         (model,) = self._models.select(snapshot.project_id, NEXT)
         entry = await self._context.chain.holdout.fetch_entry(model.project, model.account, model.commitment)
         if not entry.registered_at:
-            self._discard(model, "the model was not registered before the deadline")
+            self._discard(model, "the entry was not registered before the deadline")
             return
         request, baseline_score = await self._load(snapshot)
         self._database.write(  # in advance, so that a model that crashes the evaluator or the relayer uses its turn too

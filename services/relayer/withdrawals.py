@@ -53,7 +53,7 @@ class Withdrawals:
         elif not self._database.read(
             "SELECT 1 FROM models WHERE project = ? AND account = ?", snapshot.project_id, account
         ):
-            raise decline("before the verdict, the relayer takes a withdrawal only together with a model")
+            raise decline("before the verdict, the relayer takes a withdrawal only together with an entry")
 
     def get_state(self, project_id: ProjectId, account: Address) -> tuple[WithdrawalState, str]:
         row = self._database.read_row(

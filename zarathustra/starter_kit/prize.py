@@ -65,7 +65,7 @@ class Prize:
     def describe(self) -> str:
         """Return the prize rule in one sentence."""
         payouts, total = self.list_payouts(), self.format_amount(self.total)
-        winner = "The best model that beats the baseline"
+        winner = f"The best {'entry' if self.measure.is_predictions else 'model'} that beats the baseline"
         if self.min_gain > ANY_GAIN:
             winner += f"'s {self.measure.name} by {self.format_gain(self.min_gain)}"
         if not self.measure.is_plain_gain:

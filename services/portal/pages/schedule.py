@@ -25,14 +25,14 @@ class Date(NamedTuple):
 def list_dates(competition: Competition) -> list[Date]:
     """Return the dates of a competition that are known so far, in order."""
     is_awaited = competition.phase in (Phase.REGISTRATION.name, Phase.AWAITING_TEST_SET.name)
-    claim = f"Entrants: run `{RESUME}` and leave it running. Only a model that is claimed in time can win."
+    claim = f"Entrants: run `{RESUME}` and leave it running. Only an entry that is claimed in time can win."
     release = "Owner: release the test set by now, or the competition ends without a winner."
     dates = (
-        ("Registration closes", competition.deadline, Phase.REGISTRATION, "Register your model by now."),
+        ("Registration closes", competition.deadline, Phase.REGISTRATION, "Register your entry by now."),
         ("Test set from", competition.release_from, Phase.AWAITING_TEST_SET, claim),
         ("Test set due", competition.release_until if is_awaited else None, Phase.AWAITING_TEST_SET, release),
         ("Claims close", competition.claims_until, Phase.CLAIMS, claim),
-        ("Turn ends", competition.turn_until, Phase.TURN, "The best claimant must reveal its model by now."),
+        ("Turn ends", competition.turn_until, Phase.TURN, "The best claimant must reveal its entry by now."),
     )
     return [Date(label, at, phase, advice) for label, at, phase, advice in dates if at is not None]
 

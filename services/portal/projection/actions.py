@@ -192,13 +192,13 @@ def list_entrant_actions(
         return [replace(action, claim_number=claim.number, amount=claim.locked) for claim, action in found if action]
     match Phase[competition.phase]:
         case Phase.REGISTRATION | Phase.AWAITING_TEST_SET:
-            text = "Once the owner has released the test set, score your model on your machine and claim its gain."
+            text = "Once the owner has released the test set, score your entry on your machine and claim its gain."
             return [_build_action(ActionKind.CLAIM, project, text, RESUME, is_due=False, date=competition.release_from)]
         case Phase.CHECKING:
             text = "Operators are checking the released test set. Claims open with their verdict, for a limited time."
             return [_build_action(ActionKind.CLAIM, project, text, RESUME, is_due=False)]
         case Phase.CLAIMS:
-            text = "Claims are open. Score your model on your machine; it is only claimed if it can win."
+            text = "Claims are open. Score your entry on your machine; it is only claimed if it can win."
             return [_build_action(ActionKind.CLAIM, project, text, RESUME, date=competition.claims_until)]
     return []
 
@@ -212,12 +212,12 @@ def _find_claim_action(project: Project, competition: Competition, claim: Claim,
     if claim.submission_index is not None or claim.author != account:
         return None  # its submission, or its author, has the actions
     if claim.payer not in (None, account):
-        text = "Another account paid your bond. If that is a relayer with your model, it reveals the model for you."
+        text = "Another account paid your bond. If that is a relayer with your entry, it reveals the entry for you."
         is_due = phase is Phase.TURN and competition.best_claim == claim
         date = competition.turn_until if is_due else None
         return _build_action(ActionKind.TAKE_TURN, project, text, RESUME, is_due=is_due, date=date)
     if phase is Phase.TURN and competition.best_claim == claim:
-        text = "It is your turn: your claim is the highest. Reveal the model in time, or you lose the bond."
+        text = "It is your turn: your claim is the highest. Reveal the entry in time, or you lose the bond."
         return _build_action(ActionKind.TAKE_TURN, project, text, RESUME, date=competition.turn_until)
     text = "Reveal the model if your claim gets its turn. Keep the command running: a missed turn loses the bond."
     date = competition.claims_until if phase is Phase.CLAIMS else None

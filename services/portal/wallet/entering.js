@@ -58,7 +58,7 @@ export async function register(session, options) {
       prepare,
     });
   }
-  const registered = wasRegistered ? "This model was already registered" : "Your model is registered";
+  const registered = wasRegistered ? "This entry was already registered" : "Your entry is registered";
   const link = ["Go to my account", `/accounts/${entry.ticket.contributor}`];
   if (options.trust) {
     await leaveModel(session, options.relayer, project, entry, content).catch((error) => {

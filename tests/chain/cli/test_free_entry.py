@@ -113,7 +113,7 @@ async def test_entrant_without_a_key_or_coins_sees_its_place_and_receives_the_pr
     assert (first.stage, first.is_free, first.placement.place) == ("registered", True, 1)
     entered = await run("ada", "submission submit 1 good.txt --name Ada")
     assert "account created 0x" in entered
-    assert "on the public rows: place 1 of 2 registered Your model is registered" in entered
+    assert "on the public rows: place 1 of 2 registered Your entry is registered" in entered
     assert "warning" not in entered
     public = json.loads(await run("bob", "project leaderboard 1 --json"))["public"]
     assert [row["name"] for row in public["rows"]] == ["Ada", ""]

@@ -109,5 +109,11 @@ def test_every_phase_and_stage_has_a_distinct_description():
     assert "until 2027-02-01 00:00 UTC" in explain_stage(Stage.CLAIMABLE, RELEASED, 7)
 
 
+def test_no_stage_calls_the_entry_a_model_since_it_may_be_a_file_of_predictions():
+    for stage, version, is_free, is_held in product(Stage, (1, 2), (False, True), (False, True)):
+        competition = replace(RELEASED, details=Details(version=version))
+        assert "model" not in explain_stage(stage, competition, 7, is_free=is_free, is_held=is_held)
+
+
 def test_far_future_date_is_clamped_to_the_end_of_year_9999():
     assert format_date(2**64 - 1) == "9999-12-31 23:59:59 UTC"

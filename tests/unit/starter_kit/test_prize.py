@@ -55,6 +55,10 @@ def test_rule_is_one_sentence_in_the_metrics_unit(prize: Prize, rule: str) -> No
     assert prize.describe() == f"The best model that beats the baseline{rule}"
 
 
+def test_rule_does_not_call_a_file_of_predictions_a_model() -> None:
+    assert replace(PRIZE, measure=replace(RMSE, is_predictions=True)).describe().startswith("The best entry that beats")
+
+
 @given(st.integers(1, 2**96 - 1), st.floats(0, 1), st.integers(1, 10**15), st.integers(1, 10**6))
 def test_every_listed_gain_earns_its_amount_and_a_smaller_gain_does_not(
     total: int, share: float, rate: int, min_gain: int

@@ -34,7 +34,7 @@ async def register_model(
     options = options or EntryOptions()
     entry = await enter_competition(client, tickets, project_id, parameters, options, partial(print_notice, steps))
     ticket, path = entry.ticket, tickets.path / entry.ticket.name
-    steps.add("model", ticket.parameters_cid, parameters_cid=ticket.parameters_cid)
+    steps.add("entry", ticket.parameters_cid, parameters_cid=ticket.parameters_cid)
     steps.add("ticket", path, ticket=str(path))
     terms = await fetch_prize_terms(client.reader, project_id)
     bond = terms.project.bond
@@ -107,7 +107,7 @@ class _StagePrinter:
     def _print_scores(self, scores: Scores) -> None:
         steps, measure, gain = self._steps, self._terms.measure, scores.gain_lower_bound
         steps.add("baseline", measure.format_score(scores.champion_score), champion_score=scores.champion_score)
-        steps.add("your model", measure.format_score(scores.challenger_score), challenger_score=scores.challenger_score)
+        steps.add("your entry", measure.format_score(scores.challenger_score), challenger_score=scores.challenger_score)
         min_gain = self._terms.project.min_gain
         needed = f"; a win needs {measure.format_gain(min_gain)}" if min_gain > 1 else ""
         label = "gain" if measure.is_plain_gain else "proven gain"

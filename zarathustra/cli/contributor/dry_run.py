@@ -35,7 +35,7 @@ def dry_run(network: Network, project_id: int, parameters: ModelFile, save: Path
     """
     read(network, lambda reader: print_engine_warning(reader, ProjectId(project_id)))
     steps = Steps(as_json=True)  # it only collects the scores, which become one of the rows below
-    with showing_progress("downloading the project and scoring the model"):
+    with showing_progress("downloading the project and scoring the file"):
         model = read(network, lambda reader: prepare_model(reader, project_id, parameters, steps))
         content = model.content
         trial = read(network, lambda reader: try_model(reader, ProjectId(project_id), content))
@@ -97,7 +97,7 @@ def _describe_test_set(trial: Trial, measure: Measure, token: Token) -> dict[str
         "outcome": f"{trial.outcome.name}: {verdict}",
         "scored on": "the released test set, exactly as operators score it",
         "baseline": measure.format_score(trial.champion_score),
-        "your model": measure.format_score(trial.challenger_score),
+        "your predictions" if measure.is_predictions else "your model": measure.format_score(trial.challenger_score),
         "gain": measure.format_gain(trial.challenger_score - trial.champion_score) + proof,
         "reward": f"{reward}, if it was registered before the deadline, is claimed in time "
         "(`submission resume --wait`), "

@@ -52,8 +52,8 @@ def entry_options(command: F) -> F:
         "pay_to",
         type=ADDRESS,
         metavar="WALLET",
-        help="Give the relayer the model now, so that you never have to come back. It sends any prize to the address "
-        "WALLET. You must trust it: it could register a copy of your model and take the prize.",
+        help="Give the relayer the entry now, so that you never have to come back. It sends any prize to the address "
+        "WALLET. You must trust it: it could register a copy of your entry and take the prize.",
     )
     @wraps(command)
     def with_entry(*arguments: Any, **options: Any) -> Any:

@@ -114,9 +114,10 @@ def submit(
 
     An open-architecture project accepts an ONNX, LightGBM, XGBoost or CatBoost file, which is converted and checked
     against the original. Its score on the training rows is printed, and it must beat a constant there. A project with a
-    fixed architecture accepts weights, as safetensors or a torch checkpoint.
+    fixed architecture accepts weights, as safetensors or a torch checkpoint. A competition on predictions accepts a
+    table like its sample_submission.csv.
 
-    In a competition, this registers the model's hash. The model stays on your machine. If you have no ETH, a relayer
+    In a competition, this registers your entry's hash. The entry stays on your machine. If you have no ETH, a relayer
     pays the gas, and if you have no key, one is created. Your predictions for the public leaderboard's rows are sent
     to the relayer, and your score and place are printed. Run `zarathustra submission resume --wait` once the test set
     is released.

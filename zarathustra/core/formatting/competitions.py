@@ -1,4 +1,7 @@
-"""Plain-English descriptions of a competition's phase and of an entrant's stage."""
+"""Plain-English descriptions of a competition's phase and of an entrant's stage.
+
+The texts say "entry", which is true of a model and of a file of predictions.
+"""
 
 from collections.abc import Mapping
 from types import MappingProxyType
@@ -11,7 +14,7 @@ from zarathustra.core.types import ProjectId, SubmissionIndex
 
 OWNER_CAVEAT: Final = (
     "The owner knows the test rows, and could enter and win, or call the competition off. The entrants' work would "
-    "then be wasted, but their models would stay private."
+    "then be wasted, but their entries would stay private."
 )
 
 _PHASES: Final[Mapping[Phase, str]] = MappingProxyType(
@@ -21,7 +24,7 @@ _PHASES: Final[Mapping[Phase, str]] = MappingProxyType(
         Phase.AWAITING_TEST_SET: "registration is closed; the owner can release the test set from {release_from}",
         Phase.CHECKING: "operators are checking the released test set; claims open once it passes",
         Phase.CLAIMS: "the test set is released; entrants can claim until {claims_until}",
-        Phase.TURN: "the best claimant must reveal its model by {turn_until}",
+        Phase.TURN: "the best claimant must reveal its entry by {turn_until}",
         Phase.VERIFICATION: "the best claim is being verified, or can still be disputed",
         Phase.WON: "won by submission {index}",
         Phase.NO_WINNER: "ended without a winner{why}",
@@ -40,19 +43,19 @@ _ENDINGS: Final[Mapping[Ending, str]] = MappingProxyType(
 
 _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
     {
-        Stage.UNREGISTERED: "Your model is not registered in project {project} yet. The deadline is {deadline}.",
+        Stage.UNREGISTERED: "Your entry is not registered in project {project} yet. The deadline is {deadline}.",
         Stage.REGISTERED: (
-            "Your model is registered in project {project} and stays on this machine. The owner can release the test "
+            "Your entry is registered in project {project} and stays on this machine. The owner can release the test "
             "set from {release_from}. Run `zarathustra submission resume --wait` by then: claims are only open for "
             "a limited time."
         ),
         Stage.CLAIMABLE: "The test set of project {project} is released. Claims are open until {claims_until}.",
         Stage.STANDING_BY: (
-            "Your model beats the baseline of project {project}, but the bonds of the better claims are worth the "
-            "whole prize, so no claim is made for it. Your models are kept until claims close at {claims_until}."
+            "Your entry beats the baseline of project {project}, but the bonds of the better claims are worth the "
+            "whole prize, so no claim is made for it. Your entries are kept until claims close at {claims_until}."
         ),
         Stage.RELAYED: (
-            "The relayer has your model and your signed claim for project {project}, and has not paid the bond yet. "
+            "The relayer has your entry and your signed claim for project {project}, and has not paid the bond yet. "
             "Keep `zarathustra submission resume --wait` running, or run it again well before {claims_until}: it warns "
             "you if the relayer fails to claim."
         ),
@@ -67,7 +70,7 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
         ),
         Stage.REVEALING: (
             "Your claim is submission {index} of project {project}. `zarathustra submission resume --wait` must reveal "
-            "the model now, or you lose the bond."
+            "the entry now, or you lose the bond."
         ),
         Stage.VERIFYING: (
             "Operators are verifying submission {index} of project {project}. If they do not finish, you get another "
@@ -80,8 +83,8 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
         ),
         Stage.OUTRANKED: "Other entrants claimed larger gains in project {project}. You keep your bond.",
         Stage.NO_GAIN: (
-            "Your model does not beat the baseline of project {project} by enough to win. You paid only gas, and the "
-            "model never left this machine."
+            "Your entry does not beat the baseline of project {project} by enough to win. You paid only gas, and the "
+            "entry never left this machine."
         ),
         Stage.FAILED: (
             "Your claim in project {project} has ended without a win: operators did not confirm it, or you missed your "
@@ -97,17 +100,17 @@ _CHECKED_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
     {
         **_STAGES,
         Stage.REGISTERED: (
-            "Your model is registered in project {project} and stays on this machine. The owner must release the test "
+            "Your entry is registered in project {project} and stays on this machine. The owner must release the test "
             "set between {release_from} and {release_until}. Run `zarathustra submission resume --wait` by the first "
             "of these dates: claims are only open for a limited time."
         ),
         Stage.YOUR_TURN: (
             "Yours is the best claim in project {project}. `zarathustra submission resume --wait` must reveal the "
-            "model by {turn_until}, or you lose the bond."
+            "entry by {turn_until}, or you lose the bond."
         ),
         Stage.VERIFYING: (
             "Operators are verifying submission {index} of project {project}. Keep `zarathustra submission resume "
-            "--wait` running: it uploads the model again if need be, and buys more time if there is no verdict."
+            "--wait` running: it uploads the entry again if need be, and buys more time if there is no verdict."
         ),
     }
 )
@@ -121,15 +124,15 @@ _FREE_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
             "Claims are verified best first, from {claims_until}."
         ),
         Stage.YOUR_TURN: (
-            "Yours is the best claim in project {project}. The relayer must reveal your model by {turn_until}."
+            "Yours is the best claim in project {project}. The relayer must reveal your entry by {turn_until}."
         ),
-        Stage.VERIFYING: "Operators are verifying your model, which is submission {index} of project {project}.",
+        Stage.VERIFYING: "Operators are verifying your entry, which is submission {index} of project {project}.",
         Stage.WON: (
             "You won project {project}. Unless you have named an address for the prize already, collect it with "
             "`zarathustra account withdraw{token} --to ADDRESS`."
         ),
         Stage.OUTRANKED: "Other entrants claimed larger gains in project {project}. You paid nothing.",
-        Stage.NO_GAIN: "Your model does not beat the baseline of project {project} by enough to win. You paid nothing.",
+        Stage.NO_GAIN: "Your entry does not beat the baseline of project {project} by enough to win. You paid nothing.",
         Stage.FAILED: (
             "Your claim in project {project} has ended without a win: operators did not confirm it, or the relayer "
             "missed its turn. `zarathustra project show {project}` has the details."
@@ -139,17 +142,17 @@ _FREE_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
     }
 )
 
-# These replace them in turn while the relayer has the model.
+# These replace them in turn while the relayer has the entry.
 _HELD_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
     {
         **_FREE_STAGES,
         Stage.REGISTERED: (
-            "Your model is registered in project {project}, and the relayer has it. If it wins, the relayer claims the "
+            "Your entry is registered in project {project}, and the relayer has it. If it wins, the relayer claims the "
             "prize and sends it to your address. You do not have to come back."
         ),
         Stage.STANDING_BY: (
-            "The relayer has your model, but there is a better claim in project {project}. It claims for you only if "
-            "yours is the best model that it has. You can go offline."
+            "The relayer has your entry, but there is a better claim in project {project}. It claims for you only if "
+            "yours is the best entry that it has. You can go offline."
         ),
     }
 )
@@ -177,7 +180,7 @@ def explain_stage(
 ) -> str:
     """Return a message that gives an entrant's status in a competition, the next step and its deadline.
 
-    `token` names the prize's ERC-20 token. With `is_free` a relayer pays, and with `is_held` it also has the model.
+    `token` names the prize's ERC-20 token. With `is_free` a relayer pays, and with `is_held` it also has the entry.
     """
     paying = _CHECKED_STAGES if competition.has_check else _STAGES
     text = (_HELD_STAGES if is_held else _FREE_STAGES if is_free else paying)[stage]

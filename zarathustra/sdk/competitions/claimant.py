@@ -164,7 +164,7 @@ class Claimant:
             await (await self._find_uploads()).restore_model(self._models.read_model(ticket), salt=ticket.salt)
         except Retry as error:
             if not self._reader.network.upload_url:  # otherwise operators may well have it from there
-                self._notify(build_warning(f"Few gateways serve your model, so keep this command running: {error}"))
+                self._notify(build_warning(f"Few gateways serve your entry, so keep this command running: {error}"))
 
     async def _upload_test_set(self, position: Position) -> None:
         test_set = await self._models.load_test_set(position.competition)

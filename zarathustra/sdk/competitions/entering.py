@@ -161,7 +161,7 @@ class Entrant:
                     self._folder.finish(self._paths[ticket])
                 self._models.forget_test_set(entries.competition)
             if position.stage is Stage.MISSED and position.reward:
-                message = f"claims in project {self._project_id} closed before your model's gain could be claimed"
+                message = f"claims in project {self._project_id} closed before your entry's gain could be claimed"
                 raise Invalid(Reason.WRONG_PHASE, message, project_id=self._project_id)
         return position.stage.is_final or not may_wait
 
@@ -271,7 +271,7 @@ class Entrant:
         # The market or its token is paused, it has too few operators, or the RPC node lags.
         if position.competition.has_check:  # without operators, there may be no keeper to do this
             await self._client.holdout.send_if_due("prolong", self._project_id)
-        what = "the model" if position.stage.is_bond_at_risk else "the transaction"
+        what = "the entry" if position.stage.is_bond_at_risk else "the transaction"
         raise Retry(Reason.REVERTED, f"the market cannot take {what} now", **error.details) from error
 
     async def _register(self, entries: Entries) -> None:

@@ -47,8 +47,8 @@ async def fetch_weak_rules(reader: Reader, project_id: ProjectId) -> list[str]:
         "set.": has_guarantees and not guaranteed,
         "The guaranteed part of the prize is smaller than the bond. The winner may earn no more than that part, and "
         "the owner loses no more by withholding the test set.": 0 < guaranteed < project.bond,
-        "The guaranteed part is paid only for a statistically proven gain, so a model that beats the baseline can earn "
-        "nothing.": guaranteed > 0 and await _has_margin(reader, project_id),
+        "The guaranteed part is paid only for a statistically proven gain, so an entry that beats the baseline can "
+        "earn nothing.": guaranteed > 0 and await _has_margin(reader, project_id),
         "The bond is larger than the whole prize, and `resume` stakes it for you.": project.bond > project.max_reward,
         "The test set is not sealed, so the owner can still choose it.": not any(competition.seal),
         "The bond is less than a twentieth of the prize, so false claims that delay yours are cheap.": (
@@ -117,7 +117,7 @@ async def fetch_registration_warning(reader: Reader, folder: TicketFolder, accou
         return ""
     return (
         f"Project {project_id} has {missing} registration{'s' * (missing > 1)} of this account with no ticket in "
-        f"{folder.path}. This machine cannot claim with such a model. {_MOVE} If you did not register it, ignore this."
+        f"{folder.path}. This machine cannot claim with such an entry. {_MOVE} If you did not register it, ignore this."
     )
 
 
@@ -182,5 +182,5 @@ async def _find_commits_without_ticket(
 def _build_error(folder: TicketFolder, what: str, project_id: ProjectId, **details: object) -> Invalid:
     message = f"this account has a bond at stake with {what}, but its ticket is not in {folder.path}"
     error = Invalid(Reason.BAD_TICKET, message, project_id=project_id, **details)
-    error.add_note(f"Without the ticket and its model, you can lose the bond. {_MOVE}")
+    error.add_note(f"Without the ticket and the file saved with it, you can lose the bond. {_MOVE}")
     return error

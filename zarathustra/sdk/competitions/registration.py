@@ -33,7 +33,7 @@ from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.store.unixfs import compute_cid
 
 TRUST_WARNING: Final = (
-    "The relayer gets your model before the deadline. It could register a copy and take the prize, as the host of an "
+    "The relayer gets your entry before the deadline. It could register a copy and take the prize, as the host of an "
     "ordinary competition could."
 )
 
@@ -102,7 +102,7 @@ async def enter_competition(
         with _warning_of_failure("Your name is not set", notify):
             await set_display_name(client, options.name)
     if choice.is_ranked and not options.is_private and competition.phase is Phase.REGISTRATION:
-        with _warning_of_failure("Your model is registered, but not on the public leaderboard", notify):
+        with _warning_of_failure("Your entry is registered, but not on the public leaderboard", notify):
             placement = await post_predictions(client, project_id, model)
     if options.contact is not None:
         with _warning_of_failure("You will get no reminders", notify):

@@ -84,9 +84,9 @@ class Relay:
             if (await fetch_registration(self._reader, ticket)).registered_at:
                 return
             if not is_open:
-                raise Invalid(Reason.WRONG_PHASE, "the deadline passed before the relayer registered your model")
+                raise Invalid(Reason.WRONG_PHASE, "the deadline passed before the relayer registered your entry")
             await asyncio.sleep(POLL_SECONDS)
-        raise Retry(Reason.RELAYER_FAILED, "the relayer has not registered your model yet", relayer=relayer.url)
+        raise Retry(Reason.RELAYER_FAILED, "the relayer has not registered your entry yet", relayer=relayer.url)
 
     async def leave(self, ticket: Ticket, model: bytes, pay_to: Address) -> str:
         """Give one relayer a registered model before the deadline, with the address for the prize. Return its URL."""
@@ -99,7 +99,7 @@ class Relay:
             self.choose(replace(self.choice, url=relayer.url, left=left))
             return relayer.url
 
-        with _adding_note("Your model is registered. Run this again, or come back for `submission resume --wait`."):
+        with _adding_note("Your entry is registered. Run this again, or come back for `submission resume --wait`."):
             return await try_relayers((await self._list_relayers())[:1], request)  # the user trusts only one
 
     async def subscribe(self, target: str) -> Subscribed:
@@ -145,7 +145,7 @@ class Relay:
         try:
             await try_relayers(await self._list_relayers(), request)
         except ZarathustraError:
-            self._notify(build_warning(f"No relayer has taken your model. {await self._explain_paying(entries)}"))
+            self._notify(build_warning(f"No relayer has taken your entry. {await self._explain_paying(entries)}"))
             raise
 
     async def watch(self, entries: Entries, position: Position) -> bool:
@@ -177,7 +177,7 @@ class Relay:
             return False
         if await needs_relayer(self._client):
             text = (
-                f"the relayer has not revealed your model. Send ETH for gas to {format_address(self._client.address)}, "
+                f"the relayer has not revealed your entry. Send ETH for gas to {format_address(self._client.address)}, "
                 f"and run `zarathustra submission resume` before {format_date(until)}."
             )
             raise Retry(Reason.RELAYER_FAILED, text)
@@ -231,8 +231,8 @@ class Relay:
 
 
 def _build_refusal(relayer: RelayerClient, entry: Entry | None) -> Invalid:
-    why = "it has lost the model" if entry is None else entry.detail or f"the entry is {entry.state.value}"
-    return Invalid(Reason.RELAYER_DECLINED, f"the relayer will not claim with your model: {why}", relayer=relayer.url)
+    why = "it has lost the file" if entry is None else entry.detail or f"it is {entry.state.value}"
+    return Invalid(Reason.RELAYER_DECLINED, f"the relayer will not claim with your entry: {why}", relayer=relayer.url)
 
 
 @contextmanager

@@ -152,5 +152,5 @@ def _explain_end(competition: Competition) -> str:
     if details.ending is not Ending.NONE:
         return f"the competition has {describe_phase(competition)}"
     if competition.has_check and not details.has_entries:
-        return "the competition is over, and nobody registered a model: keep the test set, and close the project"
+        return "the competition is over, and nobody registered an entry: keep the test set, and close the project"
     return "the project was closed before the release, so the competition is over"

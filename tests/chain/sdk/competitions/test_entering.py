@@ -183,7 +183,7 @@ async def test_model_stays_private_during_a_pause_and_wins_afterwards(contest, h
         await contest.entrant(0).holdout.enter(contest.project_id)
     guardian = SendingContract(contest.market.owner, contest.market.deployment.get_contract(abi.ADMINISTRATION))
     await guardian.send("pause")
-    with pytest.raises(Retry, match="cannot take the model now"):
+    with pytest.raises(Retry, match="cannot take the entry now"):
         await contest.resume(0)
     assert not await is_stored(contest, BEST)
     (paused_until,) = await guardian.simulate("pausedUntil")

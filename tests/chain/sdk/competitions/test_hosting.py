@@ -79,7 +79,7 @@ async def test_terms_of_an_earlier_release_are_published_under_the_networks_rule
     )
 
     await contest.warp((await contest.fetch()).release_from)
-    with pytest.raises(Invalid, match="nobody registered a model: keep the test set"):
+    with pytest.raises(Invalid, match="nobody registered an entry: keep the test set"):
         await release_test_set(contest.owner, contest.project_id, TEST_SET)
 
 

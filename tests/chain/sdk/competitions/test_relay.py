@@ -85,7 +85,7 @@ async def test_entrant_learns_in_time_that_the_relayer_stalls_and_wins_with_its_
     gone = Entrants(contest, relayer.url)
     with pytest.raises(Retry, match="did not respond"):
         await gone.resume(0)
-    assert "No relayer has taken your model. To claim without a relayer, send the bond of" in gone.warnings
+    assert "No relayer has taken your entry. To claim without a relayer, send the bond of" in gone.warnings
 
     monkeypatch.setattr(relay, "PATIENCE_SECONDS", 0)
     async with run_relayer(contest) as idle:
@@ -166,7 +166,7 @@ async def test_entrant_is_told_at_once_if_the_relayer_cannot_lend_the_bond(conte
         await entrants.enter(0, BEST)
         await release_with_real_check(contest)
         await contest.market.rpc.call("anvil_setBalance", "0x" + RELAYER.hex(), hex(PRIZE_TERMS.bond // 2))
-        with pytest.raises(Invalid, match="will not claim with your model"):
+        with pytest.raises(Invalid, match="will not claim with your entry"):
             await entrants.resume(0, seconds=60)
     assert "resume --pay" in entrants.warnings
 
@@ -182,7 +182,7 @@ async def test_entrant_reveals_the_model_if_the_relayer_lets_half_of_the_turn_pa
     await contest.end_claims()
     assert (await entrants.resume(0)).stage is Stage.YOUR_TURN
     await contest.warp((await contest.fetch()).turn_until - 100)
-    with pytest.raises(Retry, match="has not revealed your model"):
+    with pytest.raises(Retry, match="has not revealed your entry"):
         await entrants.resume(0)
     await entrants.fund(0, ETHER)
     assert (await entrants.resume(0)).stage is Stage.VERIFYING

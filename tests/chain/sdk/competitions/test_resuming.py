@@ -268,7 +268,7 @@ async def test_winning_model_that_could_not_pay_its_bond_in_time_is_no_success(c
         await later.start().resume()
     assert (raised.value.reason, later.shows("cannot cover the bond")) == (Reason.LOW_BALANCE, True)
     await contest.end_claims()
-    with pytest.raises(Invalid, match="closed before your model's gain could be claimed"):
+    with pytest.raises(Invalid, match="closed before your entry's gain could be claimed"):
         await contest.resume(0)
 
 
@@ -426,7 +426,7 @@ async def test_blocked_claimant_prolongs_its_turn_and_keeps_its_model_private(pr
     code = await rpc.call("eth_getCode", address, "latest")
     await rpc.call("anvil_setCode", address, "0x60006000fd")  # every call reverts, as if the token were frozen
     await contest.warp(first_end - 100)
-    with pytest.raises(Retry, match="cannot take the model now"):
+    with pytest.raises(Retry, match="cannot take the entry now"):
         await contest.resume(0)
     assert ((await contest.fetch()).turn_until > first_end, await is_stored(contest, BEST)) == (True, False)
     await rpc.call("anvil_setCode", address, code)

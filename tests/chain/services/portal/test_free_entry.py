@@ -92,7 +92,7 @@ async def test_entrant_without_eth_registers_takes_a_name_and_has_its_prize_sent
     await entrant.follow("Register a model")
     await entrant.submit(BEST)
     await entrant.inspect("Pay the network fee myself")
-    await entrant.finish("Register for free", result="Your model is registered")
+    await entrant.finish("Register for free", result="Your entry is registered")
     await until(lambda: len(entrant.saved) == 2)
 
     await entrant.open_account()

@@ -254,10 +254,10 @@ async def register(cast: Cast) -> None:
     await cast.loser.finish(result="This file is the project's baseline")
     for entrant, model in ((cast.winner, BEST), (cast.loser, GOOD)):
         await entrant.submit(model)
-        await entrant.finish("Register the model", result="Your model is registered")
+        await entrant.finish("Register the model", result="Your entry is registered")
         await until(lambda entrant=entrant: len(entrant.saved) == 2)
         await entrant.open_account()
-    await cast.winner.sees("Coming up 1 Score your model and claim")
+    await cast.winner.sees("Coming up 1 Score your entry and claim")
     pages = {"": "What a gain earns", "/rules": "How to win", "/leaderboard": "no scores yet", "/brief": "1. Install"}
     await tour(cast.winner, {"/": "Models entered"} | {f"/projects/1{tab}": text for tab, text in pages.items()})
 

@@ -70,7 +70,7 @@ async def test_models_that_are_left_early_leave_room_for_claims_after_the_releas
         await register_all(running, contest, [BEST, *JUNK])
     async with run_relayer(contest, **limits) as running:
         honest, *attackers = await register_all(running, contest, [BEST, *JUNK])
-        with pytest.raises(Invalid, match=r"no room|no more models"):  # noqa: PT012
+        with pytest.raises(Invalid, match=r"no room|no more entries"):  # noqa: PT012
             for attacker in attackers:
                 await attacker.leave_model()
         await release_with_real_check(contest)

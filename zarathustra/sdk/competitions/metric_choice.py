@@ -12,11 +12,11 @@ from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS, MAX_TARGETS
 from zarathustra.formats.metrics import METRICS, Metric, Task, get_metric
 from zarathustra.formats.preprocessing import Array, Target, match_categories
 from zarathustra.formats.versions import EVALUATOR_4
+from zarathustra.sdk.datasets.tables.cells import BOOLEANS
 
 # Ratio of the largest class to the smallest; above it, accuracy rewards ignoring the small class.
 IMBALANCE: Final = 1.5
 MIN_AUC_ROWS: Final = 100  # AUC is the default only if the smaller class has this many training rows
-BOOLEANS: Final = {"false": "0", "true": "1"}  # the classes of a boolean column
 USUAL_POSITIVES: Final = {("0", "1"), ("-1", "1"), ("false", "true"), ("no", "yes")}  # the second class is meant
 
 

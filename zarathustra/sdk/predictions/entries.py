@@ -16,6 +16,7 @@ from zarathustra.formats.open_architecture import MAX_OUTPUT, OpenArchitecture
 from zarathustra.formats.preprocessing import Array, PredictionFiles, match_categories
 from zarathustra.sdk.datasets.features import Rows, format_count
 from zarathustra.sdk.datasets.sources import load_cells
+from zarathustra.sdk.datasets.tables.cells import BOOLEANS
 from zarathustra.sdk.datasets.tables.columns import parse_columns
 from zarathustra.sdk.datasets.tables.table import RawTable, find_column, fold_name, refuse
 from zarathustra.sdk.predictions.ids import match_ids, read_ids, read_texts, require_distinct
@@ -24,7 +25,6 @@ from zarathustra.starter_kit.predictions import Form, choose_form, describe_colu
 
 ROUNDING: Final = 0.0051  # of a probability with two decimals
 WHOLE_NUMBER: Final = re.compile(r"([-+]?[0-9]+)([.,]0{0,2}|\.0+)?")
-BOOLEANS: Final = {"true": "1", "false": "0"}
 
 
 @dataclass(frozen=True)

@@ -16,6 +16,7 @@ MISSING: Final = frozenset(
     | {"#n/a", "#na", "#div/0!", "#value!", "#ref!", "#num!", "#name?", "#null!", "\\n"}
     | {"unknown", "0000-00-00", "0000-00-00 00:00:00"}
 )
+BOOLEANS: Final = {"true": "1", "false": "0"}  # a boolean column is read as these numbers
 POINT, COMMA = ".", ","
 MOST: Final = 0.8  # above this fraction of numbers or dates, a column's other values count as typos
 _UNIT: Final = r"(?:US|[ACR])?\$|[€£¥₹₩₽￥]|USD|EUR|GBP|CHF|JPY|CNY|INR|CAD|AUD"

@@ -19,6 +19,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.formats.preprocessing import UNIX
 from zarathustra.sdk.datasets.tables.arrow_types import convert_to_text, convert_typed, is_moment
 from zarathustra.sdk.datasets.tables.cells import (
+    BOOLEANS,
     COMMA,
     MISSING,
     MOST,
@@ -51,7 +52,6 @@ _MARKERS: Final = sorted(
 MAX_EXACT: Final = 2**53  # float64 holds every integer below this
 CONVERTED_TO_UTC: Final = "converted to UTC"  # a note
 _DATES: Final = ("date", "days")
-_BOOLEANS: Final = {"true": "1", "false": "0"}
 _ORDERS: Final = {DMY: "day, month, year", MDY: "month, day, year"}
 _THOUSANDS: Final = r"^[-+]?[1-9][0-9]{0,2}[.,][0-9]{3}$"
 
@@ -271,7 +271,7 @@ class _TextColumn:
         if self._plain_numbers is not None and (self._plain_numbers[1] == mark or not self.list_marked_cells()):
             return self._plain_numbers[0]
         cells, codes = self._distinct_cells
-        return require_numbers(self.name, [(line, _BOOLEANS.get(one.lower(), one)) for line, one in cells], mark)[codes]
+        return require_numbers(self.name, [(line, BOOLEANS.get(one.lower(), one)) for line, one in cells], mark)[codes]
 
     def parse_dates(self, order: str | None, notes: Notes) -> tuple[NDArray[np.float64], str]:
         for kind in (pa.timestamp("us"), pa.timestamp("us", "UTC")):

@@ -43,7 +43,7 @@ DROP_BOX_SCHEMES: Final = ("https", "http")  # contributors' tools upload weight
 # A scheme, a host and a path, in ASCII without spaces, control characters, or anything that ends a URL in HTML or a
 # shell.
 _ADDRESS: Final = re.compile(r"""([a-z]+)://[A-Za-z0-9\[][^\x00-\x20"'<>\\^`{|}\x7f-\U0010ffff]*""")
-_CID: Final = re.compile("b[a-z2-7]{58}")  # version 1 with sha2-256, as `compute_cid` writes it
+CID: Final = re.compile("b[a-z2-7]{58}")  # version 1 with sha2-256, as `compute_cid` writes it
 # Control characters, which terminals interpret, and lone surrogates, which cannot be printed.
 _UNPRINTABLE: Final = ("Cc", "Cs")
 # Bidirectional text controls. After a title with one of these, a table could show a reward of 0.1 as 1.0.
@@ -155,7 +155,7 @@ def _find_leaderboard(value: object) -> LeaderboardSplit | None:
     """Return the split, or None if it is malformed. Earlier releases accepted any value under this key."""
     match value:
         case {"rows": int(rows), "inputs": str(inputs), "labels": str(labels)} if rows > 1:
-            is_valid = _CID.fullmatch(inputs) and _CID.fullmatch(labels)
+            is_valid = CID.fullmatch(inputs) and CID.fullmatch(labels)
             return LeaderboardSplit(rows, Cid(inputs), Cid(labels)) if is_valid else None
     return None
 

@@ -61,7 +61,7 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
-from zarathustra.formats.metadata import MAX_ITEMS, clean_text, expect_address
+from zarathustra.formats.metadata import CID, MAX_ITEMS, clean_text, expect_address
 from zarathustra.formats.preprocessing.dates import locate_dates
 from zarathustra.formats.preprocessing.encoding import is_unscaled, list_case_sensitive, list_labels, normalize_category
 from zarathustra.formats.preprocessing.schema import (
@@ -95,7 +95,6 @@ MAX_SENTENCE_TOKENS: Final = 8_192
 WHOLE_NUMBER: Final = re.compile(r"0|-?[1-9][0-9]{0,15}")
 SURROGATE: Final = re.compile("[\ud800-\udfff]")  # JSON can escape one, but UTF-8 cannot hold it
 SHA256: Final = re.compile(r"[0-9a-f]{64}")
-CID: Final = re.compile(r"b[a-z2-7]{58}")
 DATE_ORDERS: Final = ("", "ymd", "dmy", "mdy", UNIX)  # empty: the training file stored dates, not text
 
 

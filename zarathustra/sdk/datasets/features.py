@@ -51,7 +51,7 @@ from zarathustra.sdk.datasets.categories import (
 )
 from zarathustra.sdk.datasets.sentences import fit_sentences
 from zarathustra.sdk.datasets.sources import Table
-from zarathustra.sdk.datasets.tables.table import find_column
+from zarathustra.sdk.datasets.tables.table import INDEX_COLUMNS, find_column
 
 MAX_VALUES: Final = 32  # maximum categories in a one-hot column
 MAX_FREQUENT: Final = 100  # categories that are kept of a column with more than MAX_VALUES
@@ -61,7 +61,7 @@ MAX_SHOWN: Final = 12  # classes listed in a description
 MIN_LIMIT: Final = 5  # standard deviations at which values are clipped, unless training rows go further
 UNCLIPPED: Final = 0.999  # the share of a competition's training values that the limit must cover
 PROBE_ROWS: Final = 10_000  # enough to estimate how many features a large table will have
-ROW_NUMBERS: Final = frozenset({"id", "index", "row", "nr", "no", "number", "column 1", "unnamed: 0"})
+ROW_NUMBERS: Final = frozenset({"id", "index", "row", "nr", "no", "number", *map(str.lower, INDEX_COLUMNS)})
 SPREADSHEET_DAYS: Final = (32_874, 51_136)  # the years 1990 to 2039, as spreadsheets count days
 HEADER_BYTES: Final = 4_096  # upper bound for a data set's header
 CHANNELS: Final = (1, 3, 4)  # supported numbers of image channels

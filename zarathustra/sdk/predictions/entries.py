@@ -18,7 +18,7 @@ from zarathustra.sdk.datasets.features import Rows, format_count
 from zarathustra.sdk.datasets.sources import load_cells
 from zarathustra.sdk.datasets.tables.cells import BOOLEANS
 from zarathustra.sdk.datasets.tables.columns import parse_columns
-from zarathustra.sdk.datasets.tables.table import RawTable, find_column, fold_name, refuse
+from zarathustra.sdk.datasets.tables.table import INDEX_COLUMNS, RawTable, find_column, fold_name, refuse
 from zarathustra.sdk.predictions.ids import match_ids, read_ids, read_texts, require_distinct
 from zarathustra.sdk.predictions.lookup import encode_lookup
 from zarathustra.starter_kit.predictions import Form, choose_form, describe_columns, list_columns
@@ -135,7 +135,7 @@ def _has_columns(names: Sequence[str], wanted: Sequence[str]) -> bool:
 
 def _find_target_columns(names: Sequence[str], targets: Sequence[str]) -> list[str]:
     """Return the targets' columns. The only column beside the id may have any name."""
-    named = [name for name in names if name not in ("column 1", "Unnamed: 0")] or names  # without pandas' or R's index
+    named = [name for name in names if name not in INDEX_COLUMNS] or names
     if len(targets) == len(named) == 1:
         return list(named)
     return [find_column(target, names) for target in targets]

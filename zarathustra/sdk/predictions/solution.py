@@ -13,7 +13,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.preprocessing import Array, Columns, is_present
 from zarathustra.sdk.datasets.sources import load_cells
 from zarathustra.sdk.datasets.tables.columns import parse_columns
-from zarathustra.sdk.datasets.tables.table import RawTable, find_column, fold_name, refuse
+from zarathustra.sdk.datasets.tables.table import INDEX_COLUMNS, RawTable, find_column, fold_name, refuse
 from zarathustra.sdk.predictions.ids import read_ids, read_texts
 
 USAGE: Final = "usage"  # the column's name on Kaggle
@@ -70,7 +70,7 @@ def read_solution(
 
 
 def _list_targets(names: Sequence[str], roles: Sequence[str]) -> list[str]:
-    targets = [name for name in names if name not in (*roles, "column 1", "Unnamed: 0")]
+    targets = [name for name in names if name not in (*roles, *INDEX_COLUMNS)]
     if not targets:
         raise refuse("the solution has no column with labels")
     return targets

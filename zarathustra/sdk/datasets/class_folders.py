@@ -2,7 +2,7 @@
 
 import os
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -15,16 +15,19 @@ _SYSTEM_FILE: Final = re.compile(r"(?i)\..*|__MACOSX|thumbs\.db|desktop\.ini")
 
 
 def list_files(folder: Path) -> list[Path]:
-    """Return the files below a folder, following links, without those that operating systems add."""
-    files: list[Path] = []
-    for name, folders, names in os.walk(folder, followlinks=True):
+    return sorted(iter_files(folder))
+
+
+def iter_files(folder: Path, *, on_error: Callable[[OSError], None] | None = None) -> Iterator[Path]:
+    """Yield the files below a folder, following links, without hidden ones and those that operating systems add."""
+    for name, folders, names in os.walk(folder, onerror=on_error, followlinks=True):
         parent = Path(name)
-        above = {one.resolve() for one in (parent, *parent.parents)}  # a link to one of these would be a loop
+        absolute = folder.resolve() / parent.relative_to(folder)  # the parent of ".." would be "."
+        above = {one.resolve() for one in (absolute, *absolute.parents)}  # a link to one of these would be a loop
         folders[:] = [
             one for one in folders if not _SYSTEM_FILE.fullmatch(one) and (parent / one).resolve() not in above
         ]
-        files += [parent / one for one in names if not _SYSTEM_FILE.fullmatch(one)]
-    return sorted(files)
+        yield from (parent / one for one in names if not _SYSTEM_FILE.fullmatch(one))
 
 
 def find_classes(folder: Path, paths: Sequence[Path]) -> tuple[dict[Path, str], dict[str, str]]:

@@ -1,6 +1,5 @@
 """Packs the owner's data files into the archive that contributors download."""
 
-import os
 from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Final
@@ -9,8 +8,9 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.archives import MAX_MEMBERS, MAX_UNPACKED_BYTES, build_archive, is_safe_path
 from zarathustra.formats.limits import STANDARD_MODEL_BYTES
+from zarathustra.sdk.datasets.class_folders import iter_files
 from zarathustra.sdk.files.reading import read_file
-from zarathustra.sdk.projects.folder import LEADERBOARD_LABELS, SYSTEM_FILES, TEST_SET
+from zarathustra.sdk.projects.folder import LEADERBOARD_LABELS, TEST_SET
 
 MAX_ARCHIVE_BYTES: Final = STANDARD_MODEL_BYTES
 TOO_LARGE: Final = "host the large files yourself, and name each with --link URL SHA256"
@@ -22,11 +22,9 @@ def list_data_files(data: Path) -> dict[str, Path]:
     Raises Invalid if there are none, too many, or one whose name is not valid on every operating system.
     """
     files = {} if data.is_dir() else {data.name: data}
-    for parent, folders, names in os.walk(data, onerror=_refuse_unreadable, followlinks=True):
-        folders[:] = filter(_is_visible, folders)
-        files |= {
-            (path := Path(parent, name)).relative_to(data).as_posix(): path for name in filter(_is_visible, names)
-        }
+    for path in iter_files(data, on_error=_refuse_unreadable):
+        if "__pycache__" not in (relative := path.relative_to(data)).parts:
+            files[relative.as_posix()] = path
         if len(files) > MAX_MEMBERS:
             raise Invalid(Reason.OVERSIZE, f"--data has more than {MAX_MEMBERS:,} files: {TOO_LARGE}")
     if not files:
@@ -53,10 +51,6 @@ def _read_public_file(path: Path, secrets: Collection[bytes]) -> bytes:
         why = "this file has the hidden labels, and everything in --data is published: move it out of the folder"
         raise Invalid(Reason.BAD_DATA, why, path=path)
     return content
-
-
-def _is_visible(name: str) -> bool:
-    return not name.startswith(".") and name not in {*SYSTEM_FILES, "__MACOSX", "__pycache__"}
 
 
 def _refuse_unreadable(error: OSError) -> None:

@@ -2,6 +2,7 @@
 
 import io
 from functools import partial
+from pathlib import Path
 
 import numpy as np
 import pandas as pd
@@ -18,6 +19,7 @@ from zarathustra.sdk.competitions.drafts import Options
 from zarathustra.sdk.evaluation.holdout import score_as_operators
 from zarathustra.sdk.files.arrays import decode_arrays
 from zarathustra.sdk.inference.loading import load_predictor
+from zarathustra.sdk.predictions.data_folder import list_data_files
 from zarathustra.sdk.predictions.entries import convert_predictions
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.starter_kit.predictions import PROMISE
@@ -151,10 +153,19 @@ def test_solution_inside_the_data_folder_is_rejected(tmp_path):
         build(tmp_path, path)
 
 
-def test_dotfiles_are_not_published(tmp_path):
-    (write_data(tmp_path) / ".env").write_text("KEY=1")
+def test_dotfiles_caches_and_link_loops_are_not_published(tmp_path):
+    data = write_data(tmp_path)
+    (data / ".env").write_text("KEY=1")
+    (data / "__pycache__").mkdir()
+    (data / "__pycache__" / "features.pyc").touch()
+    (data / "audio" / "loop").symlink_to(data)
     archive = build(tmp_path, make_solution()).artefacts.attachments["data.zip"]
     assert [name for name, _ in list_archive(archive)] == ["README.txt", "audio/1.wav"]
+
+
+def test_data_folder_that_is_named_from_inside_keeps_the_working_directory(tmp_path, monkeypatch):
+    monkeypatch.chdir(write_data(tmp_path) / "audio")
+    assert list(list_data_files(Path(".."))) == ["README.txt", "audio/1.wav"]
 
 
 @pytest.mark.parametrize(

@@ -14,13 +14,7 @@ from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
 from zarathustra.formats.metrics import METRICS
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import parse_open_architecture
-from zarathustra.formats.preprocessing import (
-    PredictionFiles,
-    Preprocessing,
-    Target,
-    TextPreprocessing,
-    parse_preprocessing,
-)
+from zarathustra.formats.preprocessing import PredictionFiles, Target, TextPreprocessing, find_preprocessing
 from zarathustra.formats.python_evaluator import is_python, parse_python_evaluator
 
 OWN_CODE: Final = "own code"
@@ -134,7 +128,7 @@ def describe_evaluator(raw: bytes, preprocessing: bytes = b"", architecture: byt
         name, words = f"weighted {name}", f"{words}, with a weight for each row"
     if goal.target_count > 1:
         name, words = f"mean {name}", f"{words}, averaged over {goal.target_count} targets"
-    parsed = _find_preprocessing(preprocessing)
+    parsed = find_preprocessing(preprocessing)
     target = Target("") if parsed is None or isinstance(parsed, TextPreprocessing) else parsed.target
     if metric.needs_positive_class:
         positive = repr(target.classes[goal.positive_class]) if target.classes else f"class {goal.positive_class}"
@@ -159,12 +153,6 @@ def describe_test_data(measure: Measure, *, is_gated: bool = False) -> str:
         return "samples that are generated from a random seed after each model is revealed"
     rows = "a public data set" if measure.rows is None else f"{measure.rows:,} public rows"
     return f"samples from {rows}; contributors can train on all of it, so scores can overstate real performance"
-
-
-def _find_preprocessing(preprocessing: bytes) -> Preprocessing | None:
-    with suppress(Invalid):
-        return parse_preprocessing(preprocessing)
-    return None
 
 
 def _find_output_scale(architecture: bytes) -> float:

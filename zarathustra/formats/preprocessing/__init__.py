@@ -21,6 +21,7 @@ from zarathustra.formats.preprocessing.file import (
     MAX_BYTES,
     encode_preprocessing,
     find_prediction_files,
+    find_preprocessing,
     parse_preprocessing,
 )
 from zarathustra.formats.preprocessing.schema import (
@@ -77,6 +78,7 @@ __all__ = [
     "encode_target",
     "find_attachments",
     "find_prediction_files",
+    "find_preprocessing",
     "fold_text",
     "is_present",
     "is_unscaled",

@@ -1,11 +1,9 @@
 """The further files of a project, which its preprocessing file names by CID."""
 
-from contextlib import suppress
 from typing import Final
 
-from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Cid
-from zarathustra.formats.preprocessing.file import parse_preprocessing
+from zarathustra.formats.preprocessing.file import find_preprocessing
 from zarathustra.formats.preprocessing.schema import (
     ImagePreprocessing,
     PredictionFiles,
@@ -33,6 +31,4 @@ def list_attachments(preprocessing: Preprocessing) -> dict[str, Cid]:
 
 def find_attachments(preprocessing: bytes) -> dict[str, Cid]:
     """Return the attachments that a preprocessing file names; none if the file is empty or invalid."""
-    with suppress(Invalid):
-        return list_attachments(parse_preprocessing(preprocessing))
-    return {}
+    return {} if (parsed := find_preprocessing(preprocessing)) is None else list_attachments(parsed)

@@ -196,12 +196,16 @@ def parse_preprocessing(raw: bytes) -> Preprocessing:
     return parsed
 
 
+def find_preprocessing(raw: bytes) -> Preprocessing | None:
+    """Parse a preprocessing file, or return None if it is empty or invalid."""
+    with suppress(Invalid):
+        return parse_preprocessing(raw)
+    return None
+
+
 def find_prediction_files(raw: bytes) -> PredictionFiles | None:
     """Return the setup of a competition on predictions, or None if the file is empty, invalid or of another kind."""
-    with suppress(Invalid):
-        parsed = parse_preprocessing(raw)
-        return parsed if isinstance(parsed, PredictionFiles) else None
-    return None
+    return parsed if isinstance(parsed := find_preprocessing(raw), PredictionFiles) else None
 
 
 def _parse_table(document: dict[str, object], *, is_raw: bool) -> Preprocessing:

@@ -25,6 +25,7 @@ from zarathustra.bus.port import Consumer, Producer
 from zarathustra.bus.records import Delivery, Partition, Record
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.system.loop_clock import get_time
 
 MAX_RECORDS: Final = 500  # per fetch
 # Backoff after the partition's owner loses the lease to another candidate. One of the two was frozen and does not know
@@ -110,7 +111,7 @@ class Lease:
             if self._consumer.is_fetch_current():
                 await self._apply_deliveries(deliveries)
             is_owner = self._partition in self._consumer.get_assignment()
-            if is_owner and self._producer is None and _now() >= self._claims_from:
+            if is_owner and self._producer is None and get_time() >= self._claims_from:
                 await self._claim()
             return self._term
 
@@ -130,7 +131,7 @@ class Lease:
             await producer.send(records)
         except BaseException as error:
             if isinstance(error, Retry) and error.reason is Reason.LEASE_LOST:
-                self._claims_from = _now() + RECLAIM_S
+                self._claims_from = get_time() + RECLAIM_S
             if self._producer is producer:  # otherwise the next term has already begun
                 await self._resign()
             raise
@@ -181,7 +182,3 @@ class Lease:
 
 async def _keep_all_records(records: Sequence[Record]) -> Sequence[Record]:
     return records
-
-
-def _now() -> float:
-    return asyncio.get_running_loop().time()

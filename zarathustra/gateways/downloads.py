@@ -19,6 +19,7 @@ from zarathustra.gateways.tasks import cancel_all
 from zarathustra.store.cid import BlockId, parse_cid, validate_block
 from zarathustra.store.fetch import RAW_BLOCK, Failure, read_bounded
 from zarathustra.store.unixfs import MAX_BLOCK_BYTES, FileReader
+from zarathustra.system.loop_clock import get_time
 
 HEDGE_SECONDS: Final = 1.0  # the wait for a response's headers, before another gateway is asked as well
 TRANSFER_SECONDS: Final = 5.0  # the same for its body: our own link may be slow, and a second request would share it
@@ -44,14 +45,14 @@ class GatewayFetcher:
         """Download a file. Raises Invalid if it is invalid or too large, and Retry(UNAVAILABLE) if nobody serves it."""
         reader, parallel = FileReader(parse_cid(cid), max_bytes=max_bytes), 1
         while batch := reader.wanted()[:parallel]:
-            started = _now()
+            started = get_time()
             tasks = [asyncio.create_task(self.fetch_block(block_id)) for block_id in batch]
             try:
                 for block_id, task in zip(batch, tasks, strict=True):
                     reader.supply(block_id, await task)
             finally:
                 await cancel_all(tasks)
-            is_slow = _now() - started > TRANSFER_SECONDS / 2
+            is_slow = get_time() - started > TRANSFER_SECONDS / 2
             parallel = max(1, parallel // 2) if is_slow else min(2 * parallel, PARALLEL_BLOCKS)
         return reader.content()
 
@@ -64,7 +65,7 @@ class GatewayFetcher:
         try:
             while waiting or running:
                 for _ in range(min(to_start, len(waiting), MAX_REQUESTS - len(running))):
-                    request = _Request(waiting.popleft(), _now() + HEDGE_SECONDS)
+                    request = _Request(waiting.popleft(), get_time() + HEDGE_SECONDS)
                     running[asyncio.create_task(self._request_block(request, block_id))] = request
                 done, _pending = await asyncio.wait(running, timeout=HEDGE_SECONDS, return_when=asyncio.FIRST_COMPLETED)
                 for task in done:
@@ -74,7 +75,7 @@ class GatewayFetcher:
                         return result
                     failures[result] += 1
                 # Two for each failure, so that asking all 128 about a missing file takes few round trips.
-                to_start = 2 * len(done) or int(all(_now() >= one.patient_until for one in running.values()))
+                to_start = 2 * len(done) or int(all(get_time() >= one.patient_until for one in running.values()))
         finally:
             await cancel_all(running)
         raise _explain(block_id, failures)
@@ -87,7 +88,7 @@ class GatewayFetcher:
             ) as response:
                 if response.status != HTTPStatus.OK:
                     return Failure.NOT_FOUND if response.status == HTTPStatus.NOT_FOUND else Failure.REFUSED
-                request.patient_until = _now() + TRANSFER_SECONDS
+                request.patient_until = get_time() + TRANSFER_SECONDS
                 block = await read_bounded(response, MAX_BLOCK_BYTES)
             if len(block) > MAX_BLOCK_BYTES:
                 return Failure.TOO_LARGE
@@ -107,7 +108,3 @@ def _explain(block_id: BlockId, failures: Counter[Failure]) -> Retry:
     return Retry(
         Reason.UNAVAILABLE, "no gateway serves the file", cid=block_id.cid, answers=answers, is_absent=is_absent
     )
-
-
-def _now() -> float:
-    return asyncio.get_running_loop().time()

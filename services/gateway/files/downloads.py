@@ -22,6 +22,7 @@ from zarathustra.store.cid import BlockId
 from zarathustra.store.node import read_blocks
 from zarathustra.store.pulls import PullState
 from zarathustra.store.unixfs import FileReader
+from zarathustra.system.loop_clock import get_time
 from zarathustra.telemetry.metrics import Metrics
 
 MAX_TRANSFERS: Final = 256  # each holds a few blocks; more than a performer and a validator start
@@ -82,13 +83,13 @@ class Downloads:
 
     async def pull(self, root: BlockId, *, max_bytes: int, seconds: float) -> PullState:
         """Start or join the transfer of a file, and return its state when it ends or `seconds` have passed."""
-        until = _now() + seconds
+        until = get_time() + seconds
         while True:
             transfer = self._transfers.get(root) or self._start(root, max_bytes)
             if transfer is None:
                 return PullState.UNAVAILABLE
             transfer.wanted_until = max(transfer.wanted_until, until + LINGER_SECONDS)
-            await asyncio.wait([transfer.task], timeout=max(0, until - _now()))
+            await asyncio.wait([transfer.task], timeout=max(0, until - get_time()))
             if not transfer.task.done():
                 return PullState.ABSENT if transfer.is_denied and self._is_dripping(root) else PullState.PENDING
             state = PullState.UNAVAILABLE if transfer.task.cancelled() else transfer.task.result()
@@ -136,8 +137,8 @@ class Downloads:
             return PullState.UNAVAILABLE
         self._inventory.forget(root)
         progress = self._progress.get(root)
-        is_stalled = progress is None or _now() - progress.last_at >= STALL_SECONDS
-        is_abandoned = _now() > transfer.wanted_until
+        is_stalled = progress is None or get_time() - progress.last_at >= STALL_SECONDS
+        is_abandoned = get_time() > transfer.wanted_until
         is_absent = transfer.is_denied and not is_abandoned and (is_stalled or self._is_dripping(root))
         return PullState.ABSENT if is_absent else PullState.UNAVAILABLE
 
@@ -146,7 +147,7 @@ class Downloads:
         if self._is_urgent(root):
             self._shared[block_id] = root
         block = await store.find_block(block_id)
-        if block is not None or _now() > transfer.wanted_until:
+        if block is not None or get_time() > transfer.wanted_until:
             return block
         block = await self._get_search(root, transfer).find_block(block_id)
         if block is not None:
@@ -158,23 +159,19 @@ class Downloads:
     def _get_search(self, root: BlockId, transfer: _Transfer) -> Search:
         """Return the current round of lookups. A finished one holds no tasks, so it can simply be replaced."""
         old = transfer.search
-        if old is not None and not (old.is_done and _now() - transfer.searched_at >= ROUND_SECONDS):
+        if old is not None and not (old.is_done and get_time() - transfer.searched_at >= ROUND_SECONDS):
             return old
-        transfer.was_denied, transfer.searched_at = transfer.is_denied, _now()
+        transfer.was_denied, transfer.searched_at = transfer.is_denied, get_time()
         transfer.search = Search(self._sources, root, leader=old.leader if old else None)
         return transfer.search
 
     def _note_progress(self, root: BlockId) -> None:
         progress = self._progress.get(root)
-        is_new = progress is None or _now() - progress.last_at >= 2 * STALL_SECONDS
-        self._progress[root] = _Progress(_now() if progress is None or is_new else progress.first_at, _now())
+        is_new = progress is None or get_time() - progress.last_at >= 2 * STALL_SECONDS
+        self._progress[root] = _Progress(get_time() if progress is None or is_new else progress.first_at, get_time())
 
     def _is_dripping(self, root: BlockId) -> bool:
         progress = self._progress.get(root)
-        if progress is None or _now() - progress.last_at >= STALL_SECONDS:
+        if progress is None or get_time() - progress.last_at >= STALL_SECONDS:
             return False
-        return _now() - progress.first_at >= MIN_DRIP_SECONDS and self._is_late(root)
-
-
-def _now() -> float:
-    return asyncio.get_running_loop().time()
+        return get_time() - progress.first_at >= MIN_DRIP_SECONDS and self._is_late(root)

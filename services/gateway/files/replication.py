@@ -25,6 +25,7 @@ from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.store.cid import BlockId
 from zarathustra.store.pulls import PullState
 from zarathustra.store.unixfs import MAX_BLOCK_BYTES
+from zarathustra.system.loop_clock import get_time
 
 CONDITION: Final = "files"  # the name in /readyz
 COMPETITION, KEPT = "competition", "kept"  # the labels of pins
@@ -92,8 +93,8 @@ class Replicator:
             while True:
                 self._woken.clear()
                 self._runtime.note_turn(CONDITION)
-                if _now() >= next_poll:
-                    next_poll = _now() + poll_seconds
+                if get_time() >= next_poll:
+                    next_poll = get_time() + poll_seconds
                     await self._try("Chain not read", self._read_chain)
                 if self._has_read_chain:  # otherwise every pin would look unneeded
                     await self._try("Files not replicated", self._run_pass)
@@ -151,15 +152,15 @@ class Replicator:
         self._has_read_chain = True
 
     async def _run_pass(self) -> None:
-        if self._pins_loaded_at is None or _now() - self._pins_loaded_at >= RELOAD_SECONDS:
+        if self._pins_loaded_at is None or get_time() - self._pins_loaded_at >= RELOAD_SECONDS:
             await self.site.inventory.load_pins()
             if not self.is_ready:
                 await self.site.unpaid.restore()
-            self._pins_loaded_at, self._planned_at = _now(), None
+            self._pins_loaded_at, self._planned_at = get_time(), None
         await self._survey()
         head = self.site.catalog.head
         is_outdated = self._planned_at is None or abs(head - self._planned_at) >= REPLAN_BLOCKS
-        if is_outdated and _now() >= self._next_plan:
+        if is_outdated and get_time() >= self._next_plan:
             await self._replan(head)
         await self.site.unpaid.remove_expired()
         self._start_pulls()
@@ -197,7 +198,7 @@ class Replicator:
         if is_current:
             await self._unpin_evicted()
         await self._pin_kept()
-        self._planned_at, self._next_plan = head, _now() + len(self.layout.named) * PAUSE_PER_FILE
+        self._planned_at, self._next_plan = head, get_time() + len(self.layout.named) * PAUSE_PER_FILE
 
     async def _plan(self, head: BlockNumber) -> None:
         site = self.site
@@ -271,7 +272,7 @@ class Replicator:
             self._pulls.pop(root).result()  # raises a bug
         if not self.site.sources.peers.is_loaded:
             return
-        now = _now()
+        now = get_time()
         due = [root for root in self._missing if root not in self._pulls and self._retries.get(root, (0, 0))[1] <= now]
         free = MAX_PULLS - len(self._pulls)
         for root in heapq.nsmallest(free, due, lambda root: self._failures[self._missing[root]]):
@@ -292,11 +293,11 @@ class Replicator:
         # Also after a success, so that no mistake can make us download a file in a tight loop.
         delay = min(2 * self._retries.get(root, (0.5, 0.0))[0], MAX_BACKOFF_SECONDS)
         if state is PullState.STORED or (state is PullState.INVALID and not size):
-            self._retries[root] = delay, _now() + delay - 1
+            self._retries[root] = delay, get_time() + delay - 1
             self._missing.pop(root, None)
             self._note_change(root)
         else:
-            self._retries[root] = delay, _now() + delay
+            self._retries[root] = delay, get_time() + delay
             self._failures[project_id] += 1
             await asyncio.sleep(FAILURE_SECONDS)
 
@@ -314,7 +315,3 @@ class Replicator:
         missing = metrics.gauge("missing_files", "Files that fit the budgets, but have not arrived yet.")
         missing.set_function(lambda: len(self._missing))
         self._unkept = metrics.counter("full_store_skips", "Times that a file fit the budgets, but not the store.")
-
-
-def _now() -> float:
-    return asyncio.get_running_loop().time()

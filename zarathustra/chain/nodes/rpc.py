@@ -36,6 +36,7 @@ from zarathustra.chain.nodes.quantities import parse_quantity
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber
+from zarathustra.system.loop_clock import get_time
 
 if TYPE_CHECKING:
     from web3 import AsyncWeb3
@@ -145,7 +146,7 @@ class HttpRpc(Rpc):
 
     async def call_many(self, calls: Sequence[Call]) -> list[Any]:
         """Make several calls with failover. Calls for a block that no node has yet are retried for a few seconds."""
-        if _now() < self._required_until and any("latest" in call.params for call in calls):
+        if get_time() < self._required_until and any("latest" in call.params for call in calls):
             _, *results = await self._call_retrying_on_lag(
                 [Call("eth_blockNumber", (), self._check_required_block), *calls]
             )
@@ -169,7 +170,7 @@ class HttpRpc(Rpc):
         A provider balances one URL over many nodes. After one of them returned a receipt, another may still serve the
         state from before that transaction.
         """
-        self._required, self._required_until = number, _now() + FOLLOWING_S
+        self._required, self._required_until = number, get_time() + FOLLOWING_S
 
     def _check_required_block(self, answer: Any) -> None:
         if _parse_number(answer) < self._required:
@@ -186,21 +187,21 @@ class HttpRpc(Rpc):
     async def _call_with_failover(self, calls: Sequence[Call]) -> list[Any]:
         """Try each endpoint in order. If one is rate-limited, wait for it as long as the request timeout allows."""
         await self._wait_for_heads()
-        deadline = _now() + self._timeout_s
+        deadline = get_time() + self._timeout_s
         has_waited = False
         while True:
             failures: list[Retry] = []
-            for endpoint in self._endpoints.list_usable(_now()):
+            for endpoint in self._endpoints.list_usable(get_time()):
                 try:
                     return await self._call_endpoint(endpoint, calls)
                 except Retry as error:
-                    length = min(len(calls), endpoint.get_batch_limit(_now()))
+                    length = min(len(calls), endpoint.get_batch_limit(get_time()))
                     if has_waited and length > 1 and isinstance(error, RateLimited):
-                        endpoint.limit_batch_size(length // 2, _now())  # the limit counts each call in a batch
-                    endpoint.note_failure(error, _now())
+                        endpoint.limit_batch_size(length // 2, get_time())  # the limit counts each call in a batch
+                    endpoint.note_failure(error, get_time())
                     failures.append(error)
-            pause_s = self._endpoints.find_rate_limit_wait(_now())
-            if pause_s is None or _now() + pause_s > deadline:
+            pause_s = self._endpoints.find_rate_limit_wait(get_time())
+            if pause_s is None or get_time() + pause_s > deadline:
                 raise _pick_failure(failures or [item.failure for item in self._endpoints.all if item.failure])
             await asyncio.sleep(pause_s)
             has_waited = True
@@ -229,20 +230,20 @@ class HttpRpc(Rpc):
         """Periodically compare the endpoints' latest blocks, until cancelled."""
         while True:
             await asyncio.gather(*map(self._probe_head, self._endpoints.all))
-            self._endpoints.demote_lagging(_now())
+            self._endpoints.demote_lagging(get_time())
             self._has_heads.set()
             await asyncio.sleep(self._heads_every_s)
 
     async def _probe_head(self, endpoint: Endpoint) -> None:
         endpoint.head = None
-        if endpoint not in self._endpoints.list_usable(_now()):
+        if endpoint not in self._endpoints.list_usable(get_time()):
             return
         endpoint.is_identified = False  # the URL may now lead to a different node
         try:
             await self._check_chain_id(endpoint)
             (endpoint.head,) = await self._send_request(endpoint, [Call("eth_blockNumber", (), _parse_number)])
         except Retry as error:
-            endpoint.note_failure(error, _now())
+            endpoint.note_failure(error, get_time())
         except CallReverted:
             return  # a nonsensical response, so its head stays unknown
 
@@ -257,7 +258,7 @@ class HttpRpc(Rpc):
         """Send calls in batches of the size that the endpoint accepts. If it rate-limits us midway, wait and retry."""
         results: list[Any] = []
         while len(results) < len(calls):
-            batch = calls[len(results) : len(results) + endpoint.get_batch_limit(_now())]
+            batch = calls[len(results) : len(results) + endpoint.get_batch_limit(get_time())]
             try:
                 results += await self._send_or_split_batch(endpoint, batch)
             except RateLimited as error:
@@ -275,14 +276,14 @@ class HttpRpc(Rpc):
         except Retry as error:
             half = len(calls) // 2
             if len(calls) > 2 and error.reason is Reason.RPC_TIMEOUT:  # splitting a pair would not make it faster
-                endpoint.limit_batch_size(half, _now())  # shrink the next attempt; retrying now would take too long
+                endpoint.limit_batch_size(half, get_time())  # shrink the next attempt; retrying now would take too long
             if not half or error.reason is not Reason.RPC_ERROR:
                 raise
         results = await self._send_or_split_batch(endpoint, calls[:half]) + await self._send_or_split_batch(
             endpoint, calls[half:]
         )
         if not any(map(_refers_to_block_hash, calls)):  # otherwise a lagging node may have caused the failure
-            endpoint.limit_batch_size(len(calls) - half, _now())  # both halves worked, so the size was at fault
+            endpoint.limit_batch_size(len(calls) - half, get_time())  # both halves worked, so the size was at fault
         return results
 
     async def _send_request(self, endpoint: Endpoint, calls: Sequence[Call]) -> list[Any]:
@@ -386,7 +387,3 @@ def _pick_failure(failures: Sequence[Retry]) -> Retry:
             if failure.reason is reason:
                 return failure
     return next((failure for failure in failures if failure.reason is not Reason.BAD_SETTING), failures[-1])
-
-
-def _now() -> float:
-    return asyncio.get_running_loop().time()

@@ -53,7 +53,8 @@ from zarathustra.starter_kit.pretrained_training import find_guide
 from zarathustra.starter_kit.prize import Prize, describe_guarantee, describe_weaker_rules
 from zarathustra.starter_kit.training import write_training
 
-IMAGE_PATH: Final = re.compile(r"train/[^/]+/[0-9]+\.(png|jpg)")
+ANY_PATH: Final = re.compile("(.+)")
+IMAGE_PATH: Final = re.compile(r"train/([^/]+/[0-9]+\.(png|jpg))")  # the owner could add any other file to the archive
 
 
 async def pull_project(reader: Reader, project_id: ProjectId, folder: Path) -> list[Path]:
@@ -68,26 +69,20 @@ async def pull_project(reader: Reader, project_id: ProjectId, folder: Path) -> l
     kit = await build_kit(reader, project_id, **named, **optional)
     if is_python(contents[EVALUATOR]):
         contents[PYTHON_EVALUATOR] = contents.pop(EVALUATOR)
-    if not find_prediction_files(optional["preprocessing"]):
-        return [*write_folder(folder, {**contents, **kit}), *_unpack_images(folder, contents.get(IMAGE_ARCHIVE, b""))]
-    contents.pop(DATA, None)  # its targets are dummies
+    if find_prediction_files(optional["preprocessing"]):
+        contents.pop(DATA, None)  # its targets are dummies
+    # This archive is not kept, so it goes first: a folder with only part of the data must not look complete.
+    data = _unpack(contents.pop(DATA_ARCHIVE, b""), folder / DATA_FOLDER, ANY_PATH)
     written = write_folder(folder, {**contents, **kit})
-    return [_unpack(path, contents[DATA_ARCHIVE]) if path.name == DATA_ARCHIVE else path for path in written]
+    return [*written, *data, *_unpack(contents.get(IMAGE_ARCHIVE, b""), folder / "train", IMAGE_PATH)]
 
 
-def _unpack_images(folder: Path, content: bytes) -> list[Path]:
-    """Write the public images into a subfolder. The owner made the archive, so any other file in it is left out."""
-    images = (member for member in (iter_members(content) if content else ()) if IMAGE_PATH.fullmatch(member[0]))
-    return sorted({write_file(folder / name, file).parents[1] for name, file in images})
-
-
-def _unpack(archive: Path, content: bytes) -> Path:
-    """Replace the archive of the owner's data with a folder. The archive stays until all its files are written."""
-    data = archive.with_name(DATA_FOLDER)
-    for name, file in iter_members(content):
-        write_file(data / name, file)
-    archive.unlink()
-    return data
+def _unpack(archive: bytes, folder: Path, pattern: re.Pattern[str]) -> list[Path]:
+    """Write the files whose path matches, under the name in its first group. Return the folder if there were any."""
+    for name, file in iter_members(archive) if archive else ():
+        if match := pattern.fullmatch(name):
+            write_file(folder / match[1], file)
+    return [folder] if folder.is_dir() else []
 
 
 async def build_kit(

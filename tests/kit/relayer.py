@@ -193,6 +193,22 @@ async def register_all(
     return entrants
 
 
+async def reach_turn(running: RunningRelayer, contest: Contest, entrant: FreeEntrant) -> None:
+    """Release the test set, let the relayer claim for a registered entrant, and end the claim period."""
+    await release_with_real_check(contest)
+    await entrant.leave_model()
+    await running.work()
+    await contest.end_claims()
+
+
+async def win_prize(running: RunningRelayer, contest: Contest, entrant: FreeEntrant) -> None:
+    """Take a registered entrant through its claim, the reveal and the verdict, and settle the competition."""
+    await reach_turn(running, contest, entrant)
+    await running.work()
+    await contest.verify()
+    await contest.keep("settle")
+
+
 def predict(model: bytes) -> Columns:
     """Return a model's outputs for the public rows."""
     architecture, tensors = read_model(parse_any_architecture(BOARD_ARTEFACTS.architecture), model)

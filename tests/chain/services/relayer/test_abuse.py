@@ -19,6 +19,7 @@ from tests.kit.relayer import (
     register_all,
     release_with_real_check,
     run_relayer,
+    win_prize,
 )
 from tests.kit.scoring.artefacts import square_parameters
 from zarathustra.chain.tokens import TokenContract
@@ -181,13 +182,7 @@ async def test_flood_of_entries_stays_within_the_budget_and_leaves_gas_for_the_w
         assert FUNDS - await fetch_balance(contest, RELAYER) <= budget // 4
         await contest.register(0, BASELINE)  # paying entrants do not depend on the relayer
 
-        await release_with_real_check(contest)
-        await entrant.leave_model()
-        await running.work()
-        await contest.end_claims()
-        await running.work()
-        await contest.verify()
-        await contest.keep("settle")
+        await win_prize(running, contest, entrant)
         await set_code(contest, burner := Address(b"\x77" * 20), GAS_BURNER)
         await entrant.account.withdraw(1, burner, now=2**33)
         await running.work()

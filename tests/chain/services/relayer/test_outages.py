@@ -7,22 +7,13 @@ from tests.kit.chain.anvil import mine
 from tests.kit.chain.competition import BEST, PRIZE_TERMS, Contest
 from tests.kit.chain.market import OPERATOR_KEYS
 from tests.kit.effects import Killed
-from tests.kit.relayer import RunningRelayer, register_all, release_with_real_check, run_relayer
+from tests.kit.relayer import reach_turn, register_all, run_relayer
 from zarathustra.core.competition import Phase
 from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.relaying.responses import EntryState
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 pytestmark = pytest.mark.slow
-
-
-async def reach_turn(running: RunningRelayer, contest: Contest):
-    [entrant] = await register_all(running, contest, [BEST])
-    await release_with_real_check(contest)
-    await entrant.leave_model()
-    await running.work()
-    await contest.end_claims()
-    return entrant
 
 
 async def let_task_expire(contest: Contest) -> None:
@@ -36,7 +27,8 @@ async def let_task_expire(contest: Contest) -> None:
 async def test_relayer_prolongs_its_turn_while_no_task_can_open(contest):
     governance = contest.market.governance
     async with run_relayer(contest) as running:
-        await reach_turn(running, contest)
+        [entrant] = await register_all(running, contest, [BEST])
+        await reach_turn(running, contest, entrant)
         for keys in OPERATOR_KEYS[:2]:
             await governance.deregister_operator(keys.operator_id)
         await governance.seal_operator_set()
@@ -60,7 +52,8 @@ async def test_relayer_extends_its_claim_once_and_counts_the_fee_although_it_is_
         return receipt
 
     async with run_relayer(contest) as running:
-        entrant = await reach_turn(running, contest)
+        [entrant] = await register_all(running, contest, [BEST])
+        await reach_turn(running, contest, entrant)
         await running.work()
         place = contest.project_id, (await contest.fetch()).index
         for _ in range(4):

@@ -8,7 +8,7 @@ import pytest
 from services.relayer import handlers
 from tests.kit.chain.competition import BEST, ENTRANTS, PRIZE_TERMS, Contest
 from tests.kit.chain.market import ETHER
-from tests.kit.relayer import RELAYER, RunningRelayer, register_all, release_with_real_check, run_relayer
+from tests.kit.relayer import RELAYER, RunningRelayer, register_all, run_relayer, win_prize
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.tokens import TokenContract
 from zarathustra.core.errors import Invalid
@@ -31,13 +31,7 @@ async def win(running: RunningRelayer, contest: Contest) -> Client:
     """Let an account without ETH win, and return its client."""
     [entrant] = await register_all(running, contest, [BEST], ENTRANTS[:1])
     await fund(contest, entrant.address, 0)
-    await release_with_real_check(contest)
-    await entrant.leave_model()
-    await running.work()
-    await contest.end_claims()
-    await running.work()
-    await contest.verify()
-    await contest.keep("settle")
+    await win_prize(running, contest, entrant)
     client, local = contest.entrant(0), {"rpc_urls": ("http://127.0.0.1",), "ipfs_api_url": ""}
     reader = replace(client.reader, network=replace(client.reader.network, relayers=(running.url,), **local))
     return replace(client, reader=reader, sign=partial(sign_digest, ENTRANTS[0]))

@@ -218,8 +218,17 @@ RENAMED: Final[dict[str, str]] = {
         "zarathustra.sdk.competitions.test_set_copies.LocalTestSetStore"
     ),
     "zarathustra.sdk.converters.columns.format_some": "zarathustra.sdk.converters.columns.format_first_values",
+    "zarathustra.sdk.converters.onnx.ops.movement.convert_gather": (
+        "zarathustra.sdk.converters.onnx.ops.indexing.convert_gather"
+    ),
+    "zarathustra.sdk.converters.onnx.ops.movement.convert_one_hot": (
+        "zarathustra.sdk.converters.onnx.ops.indexing.convert_one_hot"
+    ),
     "zarathustra.sdk.converters.onnx.ops.movement.mix_along": (
         "zarathustra.sdk.converters.onnx.ops.movement.apply_linear_along"
+    ),
+    "zarathustra.sdk.converters.onnx.ops.reductions.convert_arg_extremum": (
+        "zarathustra.sdk.converters.onnx.ops.ranking.convert_arg_extremum"
     ),
     "zarathustra.sdk.datasets.tables.layout.count_named": (
         "zarathustra.sdk.datasets.tables.layout.count_matching_columns"

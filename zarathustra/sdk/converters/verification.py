@@ -17,6 +17,7 @@ from zarathustra.sdk.converters.builder import Array
 from zarathustra.sdk.converters.columns import Columns
 from zarathustra.sdk.converters.loading import summarize
 from zarathustra.sdk.converters.outputs import Adapted, compute_probabilities
+from zarathustra.sdk.converters.ties import find_near_ties
 
 MAX_ROWS: Final = 512  # of each batch
 MIN_ROWS: Final = 8  # several rows reveal a model that mixes samples
@@ -70,7 +71,12 @@ def verify(graph: Architecture, tensors: Tensors, original: Original, outputs: S
         found = _run_engine(engine, graph, batch, outputs)
         compare = partial(_compute_row_errors, precision=original.precision)
         differences = np.min([np.max(list(map(compare, found, one, outputs)), axis=0) for one in results], axis=0)
-        if (wrong := int((differences > 1).sum())) > (0 if original.is_exact else NEAR_THRESHOLDS * len(differences)):
+        wrong, allowed = int((differences > 1).sum()), NEAR_THRESHOLDS * len(differences)
+        if 0 < wrong <= max(allowed, 1):  # rounding may have flipped a router's choice of experts
+            rows = {item.id: x[differences > 1] for item, x in zip(graph.inputs, batch, strict=True)}
+            if find_near_ties([output.value for output in outputs], rows, precision=original.precision).all():
+                continue
+        if wrong > (0 if original.is_exact else allowed):
             why = f"the converted model differs from the original on {wrong} of {len(differences)} {name}"
             raise Invalid(Reason.BAD_SHAPE, f"{why}, by up to {differences.max():.3g} times the tolerance")
 

@@ -35,8 +35,8 @@ def shrink_batch(op: str, inputs: Sequence[Tensor | None], batch_size: int) -> S
         return inputs
     if op == "Reshape":
         return [x, _shrink_shape(constant, x, batch_size)]
-    if op == "Expand" and constant[0] == batch_size and x.shape[0] == 1:
-        return [x, np.array([1, *constant[1:]])]
+    if op == "Expand" and constant[0] == batch_size * x.shape[0]:
+        return [x, np.array([x.shape[0], *constant[1:]])]
     has_rows = constant.ndim > 1 and len(constant) == batch_size
     if has_rows and ((op == "GatherND" and x.shape[0] == 1) or (op == "Gather" and constant.max() >= x.size)):
         return [x, constant[:1]]  # the other rows point into other samples
@@ -44,8 +44,18 @@ def shrink_batch(op: str, inputs: Sequence[Tensor | None], batch_size: int) -> S
 
 
 def _shrink_rows(constant: Array, like: Value, batch_size: int) -> Array:
-    is_batch = constant.ndim >= like.ndim > 0 and len(constant) == batch_size and like.shape[0] == 1
-    return constant[:1] if is_batch and (constant == constant[:1]).all() else constant
+    """Return the first sample's part of a constant that has as many rows for each sample as `like` has."""
+    is_batch = constant.ndim >= like.ndim > 0 and len(constant) == batch_size * like.shape[0]
+    return take_first_sample(constant, batch_size) if is_batch else constant
+
+
+def take_first_sample(constant: Array, batch_size: int) -> Array:
+    """Return the first sample's rows if all samples have the same ones, or if they count up as `arange(batch)` does."""
+    if len(constant) % batch_size:
+        return constant
+    samples = constant.reshape(batch_size, -1, *constant.shape[1:])
+    is_counting = constant.dtype.kind == "i" and not constant[0].any() and not np.diff(samples, 2, axis=0).any()
+    return samples[0] if is_counting or (samples == samples[:1]).all() else constant
 
 
 def _shrink_shape(shape: Array, x: Value, batch_size: int) -> Array:

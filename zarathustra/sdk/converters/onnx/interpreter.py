@@ -12,11 +12,12 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.converters.builder import Value, require
 from zarathustra.sdk.converters.loading import summarize
-from zarathustra.sdk.converters.onnx.fixed_batch import shrink_batch
+from zarathustra.sdk.converters.onnx.fixed_batch import shrink_batch, take_first_sample
 from zarathustra.sdk.converters.onnx.loading import normalize_domain, read_opsets
 from zarathustra.sdk.converters.onnx.ops import CONVERTERS
 from zarathustra.sdk.converters.onnx.registry import Call, Tensor, Vocabulary, run_converter
 from zarathustra.sdk.converters.onnx.runtime import evaluate_node
+from zarathustra.sdk.converters.onnx.selections import Operand, Selection, convert_selecting, is_selecting
 
 RANDOM_OPS: Final = frozenset(
     {"Bernoulli", "Multinomial", "RandomNormal", "RandomNormalLike", "RandomUniform", "RandomUniformLike"}
@@ -27,7 +28,7 @@ MALFORMED: Final = (ValueError, LookupError, TypeError, ArithmeticError, Attribu
 
 # A conversion error is stored like a result, and raised only if an output needs it, because graphs have unused
 # branches.
-Result = Tensor | Invalid | None
+Result = Tensor | Selection | Invalid | None
 Scope = dict[str, Result]
 
 
@@ -63,15 +64,23 @@ class Interpreter:
                 scope[name] = _add_error_location(result, node, number) if isinstance(result, Invalid) else result
         return scope
 
-    def _try_node(self, node: NodeProto, inputs: list[Tensor | None], scope: Scope) -> Sequence[Result]:
+    def _try_node(self, node: NodeProto, inputs: list[Operand], scope: Scope) -> Sequence[Result]:
         try:
-            return self._run_node(node, inputs, scope)
+            if is_selecting(node, inputs):
+                return self._run_selecting(node, inputs, scope)
+            return self._run_node(node, [given for given in inputs if not isinstance(given, Selection)], scope)
         except Invalid as error:
             return [error] * len(node.output)
         except (*MALFORMED, defs.SchemaError) as error:
             advice = ". Try exporting with a dynamic batch size" if self.batch_size > 1 else ""
             why = f"the node is malformed: {summarize(error)}{advice}"
             return [Invalid(Reason.BAD_GRAPH, why)] * len(node.output)
+
+    def _run_selecting(self, node: NodeProto, inputs: list[Operand], scope: Scope) -> Sequence[Result]:
+        """Convert a node that works on the rows that a mask selects. Their number never includes the batch size."""
+        if node.op_type == "ScatterND" and isinstance(inputs[0], np.ndarray):
+            inputs = [take_first_sample(inputs[0], self.batch_size), *inputs[1:]]
+        return convert_selecting(node, inputs, lambda dense: replace(self, batch_size=1)._run_node(node, dense, scope))
 
     def _run_node(self, node: NodeProto, inputs: list[Tensor | None], scope: Scope) -> Sequence[Result]:
         if function := self.functions.get((node.domain, node.op_type, node.overload)):

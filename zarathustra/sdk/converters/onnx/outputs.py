@@ -14,6 +14,7 @@ from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.sdk.converters.builder import Array, Node, Value, sort_nodes
 from zarathustra.sdk.converters.onnx.interpreter import Result
 from zarathustra.sdk.converters.onnx.registry import read_attribute
+from zarathustra.sdk.converters.onnx.selections import Selection
 from zarathustra.sdk.converters.shaping import squeeze_shape
 
 PREDICTION_NAMES: Final = ("logits", "probabilities")
@@ -52,6 +53,8 @@ def choose_outputs(results: Mapping[str, Result], architecture: OpenArchitecture
 def require_value(name: str, result: Result) -> Value:
     if isinstance(result, Invalid):
         raise result
+    if isinstance(result, Selection):
+        raise Invalid(Reason.BAD_SHAPE, "the size of an output depends on the model's input", output=name)
     if not isinstance(result, Value):
         raise Invalid(Reason.BAD_GRAPH, "an output of the model does not depend on its input", output=name)
     if result.dtype.kind == "O":

@@ -1,6 +1,27 @@
 """Converters from ONNX ops to the scoring engine's ops. Importing a module registers its converters."""
 
-from zarathustra.sdk.converters.onnx.ops import classical, elementwise, layers, movement, reductions, trees, windows
+from zarathustra.sdk.converters.onnx.ops import (
+    classical,
+    elementwise,
+    indexing,
+    layers,
+    movement,
+    ranking,
+    reductions,
+    trees,
+    windows,
+)
 from zarathustra.sdk.converters.onnx.registry import CONVERTERS
 
-__all__ = ["CONVERTERS", "classical", "elementwise", "layers", "movement", "reductions", "trees", "windows"]
+__all__ = [
+    "CONVERTERS",
+    "classical",
+    "elementwise",
+    "indexing",
+    "layers",
+    "movement",
+    "ranking",
+    "reductions",
+    "trees",
+    "windows",
+]

@@ -1,6 +1,5 @@
-"""ONNX ops that only move elements: reshapes, slices, gathers, padding and resizing."""
+"""ONNX ops that only move elements: reshapes, slices, padding and resizing."""
 
-from collections.abc import Mapping
 from dataclasses import replace
 from itertools import pairwise
 from math import prod
@@ -9,18 +8,13 @@ from typing import Any, Final
 import numpy as np
 from onnx import helper
 
-from zarathustra.sdk.converters.arithmetic import add, affine, find_value, greater, linear, to_value
+from zarathustra.sdk.converters.arithmetic import find_value, linear, to_value
 from zarathustra.sdk.converters.builder import Array, Value, require
-from zarathustra.sdk.converters.elementary import truncate
 from zarathustra.sdk.converters.onnx.registry import Call, Integers, Tensor, converts
-from zarathustra.sdk.converters.shaping import broadcast, concatenate, embed, lookup, move_axis, take, transpose
+from zarathustra.sdk.converters.shaping import broadcast, concatenate, move_axis, take, transpose
 
-# Ops that are converted by running them on element indices, which shows where each element goes. The values are the
-# positions of their data inputs.
-TRACED_OPS: Final[Mapping[str, tuple[int, ...]]] = {
-    **dict.fromkeys(("GatherND", "GatherElements", "DepthToSpace", "SpaceToDepth", "Trilu", "Compress"), (0,)),
-    **dict.fromkeys(("ScatterND", "ScatterElements"), (0, 2)),
-}
+# Ops that are converted by running them on element indices, which shows where each element goes.
+TRACED_OPS: Final = ("DepthToSpace", "SpaceToDepth", "Trilu", "Compress")
 
 
 @converts("Shape")
@@ -59,7 +53,10 @@ def convert_expand(x: Value, shape: Array) -> Value:
 @converts("Tile")
 def convert_tile(x: Value, repeats: Array) -> Value:
     for axis, count in enumerate(repeats):
-        x = take(x, np.tile(np.arange(x.shape[axis]), count), axis)
+        if x.shape[axis] == 1 and count:
+            x = broadcast(x, (*x.shape[:axis], int(count), *x.shape[axis + 1 :]))
+        else:
+            x = take(x, np.tile(np.arange(x.shape[axis]), count), axis)
     return x
 
 
@@ -103,44 +100,13 @@ def convert_concat(*parts: Tensor, axis: int) -> Value:
     return concatenate([to_value(part, like) for part in parts if part.size], axis)
 
 
-@converts("Gather")
-def convert_gather(x: Tensor, indices: Tensor, *, axis: int = 0) -> Value:
-    if isinstance(x, Value):
-        require(not isinstance(indices, Value), "either the data or the indices must be a constant")
-        return take(x, np.asarray(indices), axis)
-    indices, axis = find_value(indices), axis % x.ndim
-    if not indices.node.is_integer_input:  # which is never negative
-        indices = add(indices, affine(greater(0, indices), x.shape[axis]))
-    y, rank = embed(np.moveaxis(x, axis, 0), indices), indices.ndim
-    return transpose(y, [*range(rank, rank + axis), *range(rank), *range(rank + axis, y.ndim)])
-
-
-@converts("OneHot")
-def convert_one_hot(indices: Value, depth: Array, values: Array, *, axis: int = -1) -> Value:
-    count, (off, on) = int(depth.item()), values.astype(np.float64)
-    codes = indices if indices.dtype.kind in "iu" else truncate(indices)
-    rows = np.where(np.tile(np.eye(count), (2, 1)), on, off)
-    return move_axis(lookup(codes, range(-count, count), rows, default=off), -1, axis)
-
-
 @converts(*TRACED_OPS)
 def convert_traced(*inputs: Tensor, call: Call, **attributes: object) -> Value:
-    require(attributes.get("reduction", "none") == "none", "a reduction is not supported")
-    like, data = find_value(*inputs), inputs[0]
-    if call.op == "GatherElements" and not isinstance(data, Value) and (data == data.flat[0]).all():
-        return to_value(np.full(like.shape, data.flat[0]), like)  # RoBERTa looks up its token types, which are all 0
-    sources: list[Value] = []
-    traced = []
-    for position, given in enumerate(inputs):
-        if position in TRACED_OPS[call.op]:
-            start = 1 + sum(source.size for source in sources)  # 0 is what Trilu fills in
-            traced.append(np.arange(start, start + given.size).reshape(given.shape))
-            sources.append(to_value(given, like).reshape((given.size,)))
-        else:
-            require(not isinstance(given, Value), "its indices must be constants")
-            traced.append(np.asarray(given))
-    places = call.evaluate(*traced)
-    return take(concatenate(sources if places.all() else [*sources, to_value([0], like)]), places - 1)
+    x, *others = inputs
+    require(not any(isinstance(given, Value) for given in others), "all its inputs but the first must be constants")
+    elements = find_value(x).reshape((x.size,))
+    places = call.evaluate(1 + np.arange(x.size).reshape(x.shape), *map(np.asarray, others))  # Trilu fills in 0
+    return take(elements if places.all() else concatenate([elements, to_value([0], elements)]), places - 1)
 
 
 @converts("Pad")

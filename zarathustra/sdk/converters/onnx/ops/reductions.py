@@ -105,20 +105,6 @@ def convert_extremum(*operands: Tensor, call: Call) -> Value:
     return (maximum if is_max else minimum)(stacked, [-1]).reshape(shape)
 
 
-@converts("ArgMax", "ArgMin")
-def convert_arg_extremum(
-    x: Value, *, axis: int = 0, keepdims: int = 1, select_last_index: int = 0, call: Call
-) -> Value:
-    axis %= x.ndim
-    is_best = equal(x, (maximum if call.op == "ArgMax" else minimum)(x, [axis]))
-    positions = np.arange(x.shape[axis]).reshape(-1, *[1] * (x.ndim - 1 - axis))
-    if select_last_index:
-        y = maximum(multiply(is_best, positions), [axis])
-    else:
-        y = subtract(x.shape[axis] - 1, maximum(multiply(is_best, positions[::-1]), [axis]))
-    return _drop_axes(y, () if keepdims else [axis])
-
-
 @converts("CumSum")
 def convert_cumulative_sum(x: Value, axis: Array, *, exclusive: int = 0, reverse: int = 0) -> Value:
     weight = np.tri(x.shape[axis.item()], k=-exclusive)

@@ -5,7 +5,7 @@ value points to the nodes that it needs, so `write_model` never sees a dead node
 """
 
 import hashlib
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from math import prod
 from typing import Any, Final
@@ -90,7 +90,7 @@ def apply(op: str, *sources: Value, tensors: Mapping[str, ArrayLike | None] | No
     or tensors do not fit the op.
     """
     operation = OPEN_OPERATIONS[op]
-    nodes = tuple(_materialize(source) for source in sources)
+    nodes = tuple(materialize(source) for source in sources)
     arguments = _complete_arguments(op, given)
     shapes = [node.shape for node in nodes]
     cost = operation.measure(shapes, arguments)
@@ -103,7 +103,7 @@ def apply(op: str, *sources: Value, tensors: Mapping[str, ArrayLike | None] | No
     return Value(Node(op, cost.shape, nodes, arguments, stored), cost.shape)
 
 
-def _materialize(value: Value) -> Node:
+def materialize(value: Value) -> Node:
     """Return the value's node, with a Reshape or Flatten on top if its shape differs."""
     node, shape = value.node, value.shape or (1,)
     if node.op in ("Reshape", "Flatten") and node.shape != shape:
@@ -133,7 +133,7 @@ def replace_input(value: Value, source: Value) -> Value:
     copies: dict[Node, Node] = {}
     for node in sort_nodes([value.node]):
         sources = tuple(copies[one] for one in node.sources)
-        copies[node] = _materialize(source) if node.op == INPUT else replace(node, sources=sources)
+        copies[node] = materialize(source) if node.op == INPUT else replace(node, sources=sources)
     return replace(value, node=copies[value.node])
 
 
@@ -142,7 +142,7 @@ def write_model(outputs: Mapping[str, Value]) -> bytes:
 
     The keys of `outputs` are the project's output ids.
     """
-    ends = [_materialize(output) for output in outputs.values()]
+    ends = [materialize(output) for output in outputs.values()]
     nodes, ids, tensors = _serialize_nodes(ends)
     if len(ends) == 1 and ends[0].op != INPUT:
         return encode_model(nodes, ids, tensors)
@@ -178,12 +178,12 @@ def _serialize_nodes(ends: Sequence[Node]) -> tuple[list[dict[str, object]], lis
     return nodes, [ids[node] for node in ends], tensors
 
 
-def sort_nodes(ends: Sequence[Node]) -> Iterator[Node]:
-    """Yield the nodes in topological order. This is iterative, because graphs can be deep."""
+def sort_nodes(ends: Sequence[Node], known: Container[Node] = ()) -> Iterator[Node]:
+    """Yield the nodes in topological order, up to the `known` ones. This is iterative, as graphs can be deep."""
     done: set[Node] = set()
-    stack = list(reversed(ends))
+    stack = [end for end in reversed(ends) if end not in known]
     while stack:
-        waiting = [source for source in stack[-1].sources if source not in done]
+        waiting = [source for source in stack[-1].sources if source not in done and source not in known]
         if waiting:
             stack += reversed(waiting)
         elif (node := stack.pop()) not in done:

@@ -23,7 +23,7 @@ BLOCK: Final = 32  # rows that are scanned together
 LEAF_LANES: Final = 8
 ENCODINGS: Final = 3  # of a feature as a column: NaN goes left, NaN goes right, or categories
 TREE: Final = np.dtype([(name, "i4") for name in ("splits", "leftmost", "first_leaf", "leaves")])
-SPLIT: Final = np.dtype([(name, "i4") for name in ("column", "mask", "threshold", "left", "right")])
+SPLIT: Final = np.dtype([(name, "i4") for name in ("column", "mask", "threshold", "left", "jump")])
 
 # These limits keep a scan within the op's price, which is that of a walk.
 MAX_SPLITS_PER_LEVEL: Final = 8  # even for a batch of one row

@@ -94,9 +94,10 @@ typedef struct {
     int feature, encoding;
 } Column;
 
-// A row goes right if (its key in `column` & mask) > threshold. `left` and `right` are the children's leftmost leaves.
+// A row goes right if (its key in `column` & mask) > threshold. The children's leftmost leaves are `left` and
+// `left` + `jump`.
 typedef struct {
-    int column, mask, threshold, left, right;
+    int column, mask, threshold, left, jump;
 } Split;
 
 typedef struct {
@@ -119,7 +120,7 @@ Size list_splits(const Node *nodes, Size count, const BitSet *sets, const unsign
         int magnitude = __builtin_bit_cast(int, __builtin_fabsf(node.threshold));
         Split *split = splits + --total;
         *split = (Split){node.feature * ENCODINGS + node.missing_right, -1, node.threshold < 0 ? -magnitude : magnitude,
-                         leftmost[node.left], leftmost[node.left + 1]};
+                         leftmost[node.left], leftmost[node.left + 1] - leftmost[node.left]};
         if (!sets || !sets[index].count) continue; // an empty set has an infinite threshold
         if (sets[index].count > 32) return 0;
         unsigned mask = 0;
@@ -146,17 +147,18 @@ INLINE Keys encode(Floats x, int encoding) {
     return is_missing ? missing : (Keys)x < 0 ? -magnitude : magnitude;
 }
 
-// Each row holds the leftmost leaf below the node that it has reached. An oblivious tree has one split for each level.
+// Returns each row's leaf. A comparison of vectors is -1 where it is true.
 INLINE Keys find_leaves(Tree tree, const Split *splits, const Keys *keys, Size is_oblivious) {
-    Keys leaves = tree.leftmost;
     if (is_oblivious) {
+        Keys path = 0; // an oblivious tree has one split for each level, which gives one bit of the leaf's position
         for (const Split *split = splits; split < splits + tree.splits; split++)
-            leaves += ((keys[split->column] & split->mask) > split->threshold) & (split->right - split->left);
-        return leaves;
+            path += path - ((keys[split->column] & split->mask) > split->threshold);
+        return tree.leftmost + path;
     }
+    Keys leaves = tree.leftmost; // each row holds the leftmost leaf below the node that it has reached
     for (const Split *split = splits; split < splits + tree.splits; split++) {
         Keys is_right = (keys[split->column] & split->mask) > split->threshold;
-        leaves = is_right && leaves == split->left ? (Keys)split->right : leaves;
+        leaves += (is_right && leaves == split->left) & split->jump;
     }
     return leaves;
 }

@@ -1,5 +1,8 @@
 """Property tests that tree ensembles match their definition on every kernel build and after ONNX export."""
 
+import platform
+import shutil
+import subprocess
 import tracemalloc
 from dataclasses import replace
 
@@ -17,7 +20,7 @@ from zarathustra.formats.model_file import encode_model, read_model
 from zarathustra.formats.ops.float32_prices import estimate_bytes
 from zarathustra.formats.ops.trees import LEAF, NUMERIC, read_forest
 from zarathustra.scoring.float32.graph import Graph
-from zarathustra.scoring.float32.native import NativeKernels, find_libraries, load_kernels
+from zarathustra.scoring.float32.native import LIBRARIES, NativeKernels, find_libraries, load_kernels
 from zarathustra.scoring.float32.reference import Kernels
 from zarathustra.scoring.float32.trees import Scan, build_forest, compile_scan
 from zarathustra.scoring.onnx_export.graph import GraphBuilder
@@ -112,6 +115,17 @@ def test_trees_of_one_leaf_load_within_the_memory_bound(trees: int) -> None:
 
     assert outputs["n1"].item() == trees
     assert peak <= estimate_bytes(nodes=1, resident=model.graph.nodes[0].resident, live=model.graph.live_elements)
+
+
+@pytest.mark.skipif(platform.machine() != "x86_64" or not shutil.which("objdump"), reason="needs objdump for x86")
+def test_walk_is_compiled_without_gather_instructions() -> None:
+    """With them, a deep tree takes up to three times its price."""
+    command = ["objdump", "--disassemble=sum_trees", LIBRARIES / "kernels-avx512.so"]
+
+    listing = subprocess.check_output(command, text=True).partition("<sum_trees>:")[2]  # noqa: S603
+
+    assert "vaddsd" in listing
+    assert "gather" not in listing
 
 
 def test_rows_spanning_several_blocks_get_the_same_output_as_alone() -> None:

@@ -43,6 +43,8 @@ INLINE void walk(Forest forest, Size root, Size depth, const float *x, const uns
     for (Size level = 0; level < depth; level++) {
         UNROLL for (int i = 0; i < WALKERS; i++) {
             reached[i] = descend(forest, reached[i], x + i * features, codes + i * features, has_sets);
+            // Keeps the rows in scalar registers. Clang would use AVX-512's gathers, which take three times as long.
+            __asm__("" : "+r"(reached[i]));
         }
     }
 }

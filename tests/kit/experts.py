@@ -125,6 +125,15 @@ def where_loop(model: Mixture, x: Tensor) -> Tensor:
     return y
 
 
+def token_loop(model: Mixture, x: Tensor) -> Tensor:
+    weights, chosen = model.route(x := x[:, None])
+    y = torch.zeros_like(x)
+    for number, expert in enumerate(model.experts):
+        rows, tokens, slots = torch.where(chosen == number)
+        y[rows, tokens] += weights[rows, tokens, slots][:, None] * expert(x[rows, tokens])
+    return y
+
+
 def mixtral(model: Mixture, x: Tensor) -> Tensor:
     weights, chosen = model.route(x)
     y, mask = torch.zeros_like(x), functional.one_hot(chosen, model.count).permute(2, 1, 0)
@@ -138,7 +147,7 @@ DENSE: Final = (
     *(scatter, scatter_infinity, scatter_add, gather, masks, one_hot),
     *(indexed_weights, indexed_outputs, threshold, argmax),
 )
-SPARSE: Final = (masked_loop, switch, where_loop, mixtral)
+SPARSE: Final = (masked_loop, switch, where_loop, token_loop, mixtral)
 ROUTERS: Final[Mapping[str, Callable[[Mixture, Tensor], Tensor]]] = {one.__name__: one for one in (*DENSE, *SPARSE)}
 
 

@@ -36,8 +36,9 @@ def assert_imports(model: Any, module: nn.Module, rows: np.ndarray) -> None:
 @pytest.mark.parametrize("router", TRACEABLE if IS_NIGHTLY else ["scatter", "indexed_outputs", "masked_loop"])
 def test_traced_mixture_predicts_the_same(router: str, is_dynamic: bool, rows: np.ndarray) -> None:
     module = Mixture(router)
+    example = torch.from_numpy(rows).repeat_interleave(2, 0)  # the exporter fixes a count of exactly one selected row
 
-    assert_imports(export(module, torch.from_numpy(rows), is_dynamic=is_dynamic), module, rows)
+    assert_imports(export(module, example, is_dynamic=is_dynamic), module, rows)
 
 
 @nightly

@@ -218,7 +218,7 @@ class Function(nn.Module):
     [
         (Function(torch.tan), r"cannot convert Tan.*module=model\.1"),
         (Function(lambda x: x - x.mean(0)), "differs from the original"),
-        (Function(lambda x: x if x.sum() > 0 else -x), "torch cannot export"),
+        (Function(lambda x: x if x.sum() > 0 else -x), "torch cannot export.*control flow depends on the data"),
         (nn.Linear(5, 3), r"fails on inputs of shape \[\[1, 3\]\]"),
     ],
 )

@@ -143,6 +143,13 @@ def test_selected_rows_are_computed_and_written_back(body: str) -> None:
     assert_matches_reference(f"{SELECT} {body}", {"x": TOKENS["x"][has_rows]}, **CONSTANTS)
 
 
+def test_squeezing_a_longer_axis_does_nothing_as_in_torch() -> None:
+    found = run(f"{SELECT} s = Squeeze(r, last) u = Neg(s) y = ScatterND(x, p, u)", TOKENS, **CONSTANTS)
+
+    x = TOKENS["x"]
+    np.testing.assert_array_equal(found.reshape(x.shape), np.where(x[..., :1] > 0, -x, x))
+
+
 @pytest.mark.parametrize(
     "body",
     [

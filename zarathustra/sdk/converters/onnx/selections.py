@@ -41,7 +41,7 @@ DEFAULT_AXES: Final = {
     **dict.fromkeys(("LayerNormalization", "RMSNormalization"), -1),
 }
 AXES_INPUTS: Final = {"Slice": 3, "Squeeze": 1, "Unsqueeze": 1} | dict.fromkeys(REDUCTIONS, 1)
-SHAPE_OPS: Final = frozenset({"Gather", "Slice", "Concat", "Squeeze", "Unsqueeze", "Reshape", "Identity"})
+SHAPE_OPS: Final = frozenset({"Shape", "Gather", "Slice", "Squeeze", "Unsqueeze", "Reshape", "Identity"})
 
 
 @dataclass(frozen=True)
@@ -101,9 +101,7 @@ def convert_selecting(node: NodeProto, inputs: Sequence[Operand], run: Run) -> S
         require(all(one.axis is None for one in selections[1:]), PROBLEM)
         return [_reshape(x, dense[1], allows_zero=attributes.get("allowzero", 0))]
     require(not any(one.is_expanded for one in selections), PROBLEM)
-    if all(one.axis is None for one in selections) and op in SHAPE_OPS:
-        is_data = op == "Concat" or (len(selections) == 1 and selections[0] is x)
-        require(is_data and not any(isinstance(given, Value) for given in dense), PROBLEM)
+    if all(one.axis is None for one in selections) and _only_moves_sizes(op, inputs):
         return [_wrap_shape(run(dense)[0], mask)]
     if op in ("Expand", "ConstantOfShape"):
         return [_expand(inputs, dense, mask, run)]
@@ -142,7 +140,7 @@ def _find_output_axis(op: str, inputs: Sequence[Any], attributes: dict[str, Any]
     if op == "Unsqueeze":
         return int(np.delete(np.arange(rank + len(axes)), axes)[axis])
     if op == "Squeeze" and axes and axis not in np.mod(axes, rank):
-        return axis - int((np.mod(axes, rank) < axis).sum())
+        return axis - len([other for other in axes if other % rank < axis and x.tensor.shape[other] == 1])
     return axis if axes and (np.mod(axes, rank) > axis).all() else None
 
 
@@ -169,6 +167,18 @@ def _find_broadcast_axis(shapes: Sequence[list[int]]) -> int | None:
     table = np.array([[1] * (rank - len(shape)) + shape for shape in shapes])
     axes = np.flatnonzero((table == COUNT).any(axis=0))
     return int(axes[0]) if len(axes) == 1 and np.isin(table[:, axes], (1, COUNT)).all() else None
+
+
+def _only_moves_sizes(op: str, inputs: Sequence[Operand]) -> bool:
+    """Return whether an op on shapes gives the right result with COUNT in place of the real number."""
+    x, *others = inputs
+    if any(isinstance(given, Value) for given in inputs):
+        return False
+    if op == "Equal":  # torch looks for the -1 that `expand` accepts
+        return isinstance(others[0], np.ndarray) and bool((others[0] == -1).all())
+    if op == "Where":
+        return not isinstance(x, Selection)
+    return op == "Concat" or (op in SHAPE_OPS and not any(isinstance(given, Selection) for given in others))
 
 
 def _wrap_shape(sizes: Array, mask: Mask) -> Operand:

@@ -7,7 +7,7 @@ import warnings
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 import numpy as np
 import torch
@@ -23,6 +23,11 @@ from zarathustra.sdk.converters.builder import Array
 from zarathustra.sdk.converters.loading import summarize
 from zarathustra.sdk.converters.onnx.conversion import BATCH_SIZE, Conversion, convert_onnx, describe_onnx
 from zarathustra.sdk.converters.torch.verification import flatten_outputs
+
+BRANCHING: Final = (
+    "its control flow depends on the data. Remove shortcuts such as `if mask.any():`, loop over all experts, and "
+    "replace other conditions with `torch.where`"
+)
 
 
 class Prepared(nn.Module):
@@ -92,7 +97,8 @@ def _export(module: Prepared, examples: Sequence[Array]) -> ModelProto:
         cause: BaseException = error
         while cause.__cause__ is not None:
             cause = cause.__cause__
-        raise Invalid(Reason.UNKNOWN_OP, f"torch cannot export the module to ONNX: {summarize(cause)}") from error
+        why = BRANCHING if "guard on data-dependent" in str(cause) else summarize(cause)
+        raise Invalid(Reason.UNKNOWN_OP, f"torch cannot export the module to ONNX: {why}") from error
     finally:
         logger.setLevel(level)
     model: ModelProto = program.model_proto

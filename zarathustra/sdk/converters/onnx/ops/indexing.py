@@ -162,7 +162,7 @@ def _ravel_coordinates(coordinates: Tensor, sizes: Sequence[int]) -> Tensor:
     """Turn the coordinates on the last axis into positions in the flattened axes of these sizes."""
     wrapped, strides = _wrap(coordinates, sizes), np.array([prod(sizes[axis + 1 :]) for axis in range(len(sizes))])
     if not isinstance(wrapped, Value):
-        return wrapped @ strides
+        return np.asarray(wrapped @ strides)
     return wrapped if len(sizes) == 1 else linear(wrapped, strides[None])
 
 

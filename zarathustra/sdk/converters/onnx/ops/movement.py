@@ -40,6 +40,8 @@ def convert_flatten(x: Value, *, axis: int = 1) -> Value:
 
 @converts("Squeeze", "Unsqueeze")
 def convert_squeeze(x: Value, axes: Integers | None = None, *, call: Call) -> Value:
+    if call.op == "Squeeze" and axes is not None:  # torch ignores longer axes, and may export them by mistake
+        axes = [axis for axis in np.ravel(axes) if x.shape[axis] == 1]
     change: Any = np.squeeze if call.op == "Squeeze" else np.expand_dims
     return x.reshape(change(np.broadcast_to(0, x.shape), None if axes is None else tuple(np.ravel(axes))).shape)
 

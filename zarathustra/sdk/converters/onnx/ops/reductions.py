@@ -7,6 +7,8 @@ from typing import Final
 
 import numpy as np
 
+from zarathustra.formats.ops.float32_prices import LANES
+from zarathustra.formats.ops.operations import MAX_DIMENSION
 from zarathustra.sdk.converters.arithmetic import (
     add,
     affine,
@@ -40,10 +42,17 @@ def maximum(x: Value, axes: Sequence[int]) -> Value:
             side = min(MAX_WINDOW, ceil(sqrt(size)))
             squares = -(-size // side**2)
             filled = take(rows, np.arange(squares * side**2) % size)
-            image = filled.reshape((prod(rows.shape[:-2]), prod(rows.shape[-2:-1]) * squares * side, side))
+            channels = _count_pooling_channels(rows.shape[:-1])
+            image = filled.reshape((channels, filled.size // channels // side, side))
             rows = apply("MaxPool2d", image, kernel_size=side, stride=side).reshape((*rows.shape[:-1], squares))
         x = rows.reshape(shape)
     return x
+
+
+def _count_pooling_channels(sizes: Sequence[int]) -> int:
+    """Return how many of the rows to pool side by side. Pooling needs a whole vector of channels to be fast."""
+    outer = prod(sizes[:-1])
+    return prod(sizes) if outer < LANES and prod(sizes) <= MAX_DIMENSION else outer
 
 
 def minimum(x: Value, axes: Sequence[int]) -> Value:

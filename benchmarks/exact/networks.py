@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 from math import isqrt, prod
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 import numpy as np
 
@@ -152,7 +152,7 @@ class _Builder:
                 return bool(self._draw(0, 1))
             case Number():
                 return self._pick((kind.low, kind.default, kind.high, max(kind.low, kind.high * self._random.random())))
-        return self._choose_integer(name, kind, shape)
+        return self._choose_integer(name, cast(Integer, kind), shape)
 
     def _choose_integer(self, name: str, kind: Integer, shape: Shape) -> int:
         if name in SIZES:

@@ -17,6 +17,21 @@ def convolve(op: str, channels: int, outputs: int, kernel: int, **more: int) -> 
     return op, {"in_channels": channels, "out_channels": outputs, "kernel_size": kernel, **more}
 
 
+def slide(op: str, *windows: tuple[int, int, int, int], **more: int) -> Step:
+    """Return a Conv or MaxPool, given the kernel, stride, dilation and padding along each axis."""
+    kernel, stride, dilation, padding = map(list, zip(*windows, strict=True))
+    window = {"kernel": kernel, "stride": stride, "before": padding, "after": padding}
+    return op, window | ({"dilation": dilation} if op == "Conv" else {}) | more
+
+
+def spread(channels: int, outputs: int, groups: int, *windows: tuple[int, int, int, int]) -> Step:
+    return slide("Conv", *windows, in_channels=channels, out_channels=outputs, groups=groups)
+
+
+def recur(features: int, size: int) -> Step:
+    return "StatefulLSTM", {"input_size": features, "hidden_size": size}
+
+
 def grow(features: int, trees: int, depth: int, **more: Any) -> Step:
     return "Trees", describe_forest(features, trees, depth, **more)
 

@@ -19,9 +19,11 @@ from zarathustra.formats.model_file import encode_model, read_graph
 from zarathustra.formats.nodes import BATCH_ELEMENTS, MAX_INPUTS, MAX_OUTPUTS, Input
 from zarathustra.formats.open_architecture import OpenArchitecture, Output
 from zarathustra.formats.ops.costs import Cost, Shape
+from zarathustra.formats.ops.float32_prices import RECURRENT_OPS
 from zarathustra.formats.ops.open_ops import MAX_SPLITS, OPEN_OPERATIONS
-from zarathustra.formats.ops.operations import ArgumentKind, Dimensions, Flag, Integer, Number
+from zarathustra.formats.ops.operations import MAX_DIMENSION, ArgumentKind, Dimensions, Flag, Integer, Number, PerAxis
 from zarathustra.formats.ops.prices import FLOAT32_PRICE
+from zarathustra.formats.ops.windows import WINDOW_ARGUMENTS
 
 OPS: Final = tuple(OPEN_OPERATIONS)
 PRELUDES: Final = (*OPS, *("Transpose",) * 40, *("BatchNorm1d", "BatchNorm2d", "Softmax") * 5)
@@ -30,7 +32,7 @@ TABLE_SIZES: Final = (*SIZES, 2**18, 2**20, 2**22)
 ATTEMPTS: Final = 6  # to find arguments that fit an op's input
 RANKS: Final = {
     **dict.fromkeys(("Trees", "Embedding"), 1),
-    **dict.fromkeys(("Conv1d", "ConvTranspose1d", "PosEmbedding", "Rotary", "LSTM", "GRU"), 2),
+    **dict.fromkeys(("Conv1d", "ConvTranspose1d", "PosEmbedding", "Rotary", *RECURRENT_OPS), 2),
     **dict.fromkeys(("Attention", "SelfAttention"), 2),
     **{op: 3 for op in OPS if op.endswith("2d")},
 }
@@ -187,6 +189,8 @@ class _Draft:
             width = self.genes.pick("key width", (arguments["size"], shape[-1]))
             keys = shape[0] if arguments["causal"] else self._draw_size("keys", self.max_elements // width)
             return [(keys, width)] * 2
+        if op.startswith("Stateful"):
+            return [(2 if op == "StatefulLSTM" else 1, arguments["hidden_size"])] * self.genes.pick("state", (0, 1))
         return [shape] * min(OPEN_OPERATIONS[op].max_inputs - 1, self.genes.pick("operands", (1, 1, 15)))
 
     def _draw_arguments(self, op: str, shape: Shape) -> Fields:
@@ -194,6 +198,8 @@ class _Draft:
             return self._draw_forest(shape[-1])
         arguments = {name: self._draw(name, kind, shape) for name, kind in OPEN_OPERATIONS[op].arguments.items()}
         pick, room = self.genes.pick, self.max_elements // prod(shape)
+        if "kernel" in arguments and len(shape) in (2, 3):
+            arguments |= self._draw_windows(shape[1:], is_dilated="dilation" in arguments)
         if op.startswith("Conv"):
             arguments["out_channels"] = arguments["groups"] * self._draw_size("outputs", 65_536 // arguments["groups"])
             arguments["out_channels"] = pick("depthwise", (arguments["out_channels"], arguments["groups"]))
@@ -216,6 +222,8 @@ class _Draft:
         match kind:
             case Dimensions():
                 return pick(name, (shape[::-1], (*shape[1:], shape[0]), (prod(shape[:-1]), shape[-1])))
+            case PerAxis():
+                return (1,)  # `_draw_windows` replaces it
             case Flag():
                 return pick(name, (False, True))
             case Number():
@@ -230,6 +238,20 @@ class _Draft:
             case Integer():
                 sizes = [size for size in TABLE_SIZES if size <= min(kind.high, self.max_elements)]
                 return pick(name, [kind.low] * (len(sizes) // 3) + sizes + sizes[-1:] * (len(sizes) // 6))
+
+    def _draw_windows(self, space: Shape, *, is_dilated: bool) -> Fields:
+        """Return a window for each axis. Few random ones would fit, so each value is drawn within the others."""
+        pick, windows = self.genes.pick, []
+        for axis, size in enumerate(space):
+            kernel = self._draw_size(f"kernel {axis}", size * pick(f"excess {axis}", (1, 1, 4)))
+            is_spread = is_dilated and pick(f"is dilated {axis}", (False, True))
+            dilation = self._draw_size(f"dilation {axis}", 2 * size // kernel if is_spread else 1)
+            stride = self._draw_size(f"stride {axis}", pick(f"is strided {axis}", (1, size)))
+            most = min(dilation * (kernel - 1), MAX_DIMENSION)
+            before, after = (pick(f"{name} {axis}", (0, 0, most // 2, most)) for name in ("before", "after"))
+            windows.append((kernel, stride, dilation, before, after))
+        arguments = dict(zip(WINDOW_ARGUMENTS, zip(*windows, strict=True), strict=True))
+        return {name: values for name, values in arguments.items() if is_dilated or name != "dilation"}
 
     def _draw_forest(self, features: int) -> Fields:
         depth = self.genes.pick("depth", (0, 1, 2, 4, 6, 8, 12, 16, 20, 64, 256))

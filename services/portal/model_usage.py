@@ -7,6 +7,7 @@ from services.portal.schemas import ModelSummary
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.model_file import read_graph
 from zarathustra.formats.open_architecture import parse_open_architecture
+from zarathustra.formats.ops.float32_prices import RECURRENT_OPS
 from zarathustra.formats.tensor_file import MAX_HEADER_BYTES
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.port import ArtefactSource
@@ -16,7 +17,7 @@ LENGTH_BYTES: Final = 8  # a safetensors file starts with the length of its head
 # The first family that has one of a graph's ops is the model's.
 FAMILIES: Final = {
     "transformer": ("Attention", "SelfAttention"),
-    "recurrent network": ("LSTM", "GRU"),
+    "recurrent network": RECURRENT_OPS,
     "convolutional network": ("Conv", "Conv1d", "Conv2d"),
     "decision trees": ("Trees",),
 }

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from tools.pages.markdown import build_list, build_page, build_paragraph, build_table, quote
 from zarathustra.formats.ops import costs, prices
-from zarathustra.formats.ops.open_ops import NEW_OPERATIONS
+from zarathustra.formats.ops.open_ops import ARCHITECTURE_3_OPERATIONS, NEW_OPERATIONS
 from zarathustra.formats.ops.operations import (
     MAX_DIMENSION,
     MAX_RANK,
@@ -17,6 +17,7 @@ from zarathustra.formats.ops.operations import (
     Integer,
     Number,
     Operation,
+    PerAxis,
 )
 
 PROTOCOL = """\
@@ -42,6 +43,10 @@ OPEN_ONLY = """\
 The ops from here on exist only in the models of [open architectures](evaluation/open-architectures.md), on the engine
 `float32`. Some of their tensors hold integers.
 """
+THIRD_ONLY = """\
+Only an open architecture of this format can list the following ops. An argument *per axis* is a list with a value for
+each of the one or two dimensions of space.
+"""
 ENGINES = ("engine", "work of a sample", "and of a batch")
 RULES = ("takes", "gives", "stores", "flops", "workspace", "calls", "sample_calls")
 
@@ -59,7 +64,8 @@ def build_ops() -> str:
         _list_prices(),
     ]
     blocks += [*_build_sections(OPERATIONS, "##"), "## Ops of open architectures", build_paragraph(OPEN_ONLY)]
-    blocks += _build_sections(NEW_OPERATIONS, "###")
+    blocks += [*_build_sections(NEW_OPERATIONS, "###"), "## Ops of `architecture/3`", build_paragraph(THIRD_ONLY)]
+    blocks += _build_sections(ARCHITECTURE_3_OPERATIONS, "###")
     return build_page("Ops", "`zarathustra/formats/ops`", *blocks)
 
 
@@ -145,6 +151,8 @@ def _describe_argument(key: str, kind: ArgumentKind) -> str:
             return f"{quote(f'{key}={default:g}')} ({low:g}…{high:g})"
         case Flag(default):
             return quote(f"{key}={str(default).lower()}")
+        case PerAxis(low):
+            return f"{quote(key)} (per axis{'' if low else ', from 0'})"
         case Dimensions():
             return f"{quote(key)} (1 to {MAX_RANK - 1} sizes)"
 

@@ -29,6 +29,7 @@ from zarathustra.formats.ops.operations import (
     Integer,
     Number,
     Operation,
+    PerAxis,
 )
 from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4
 from zarathustra.sdk.network import config as network
@@ -97,7 +98,7 @@ def build_architecture() -> Schema:
 
 
 def build_open_architecture() -> Schema:
-    """Build the JSON Schema of `architecture/2`."""
+    """Build the JSON Schema of `architecture/2` and `/3`."""
     named = {"id": _text(IDENTIFIER), "shape": _list(_whole(1, MAX_DIMENSION), 1, MAX_RANK - 1)}
     floats = _object(named | {"dtype": {"const": "float32"}}, required=list(named))
     integers = _object(named | {"dtype": {"const": "int64"}, "num_values": _whole(1, MAX_EMBEDDINGS)})
@@ -108,7 +109,7 @@ def build_open_architecture() -> Schema:
         architecture.OPEN_FORMAT,
         "An open architecture: each submission brings its own graph, within ceilings for size and work.",
         {
-            "format": {"const": architecture.OPEN_FORMAT},
+            "format": {"enum": list(architecture.OPEN_FORMATS), "description": "`architecture/3` allows more ops"},
             "engine": {"enum": sorted(architecture.FLOAT32_ENGINES)},
             "inputs": _list({"anyOf": [floats, integers]}, 1, architecture.MAX_INPUTS, "shapes omit the batch"),
             "outputs": _list(output, 1, architecture.MAX_OUTPUTS, "`scale` is the unit of regression errors"),
@@ -137,6 +138,8 @@ def _build_argument(kind: ArgumentKind, shape: Schema) -> Schema:
     match kind:
         case Dimensions():
             return shape
+        case PerAxis():
+            return _list(_whole(kind.low, MAX_DIMENSION), 1, 2)
         case Flag():
             return {"type": "boolean", "default": kind.default}
         case Integer():

@@ -61,6 +61,7 @@ from zarathustra.formats.ops.prices import ScorePrice
 from zarathustra.formats.strict_json import expect_object, parse_object, validate_keys
 
 __all__ = [
+    "ARCHITECTURE_3",
     "BATCH_ELEMENTS",
     "CPU",
     "CUDA",
@@ -78,6 +79,7 @@ __all__ = [
     "MAX_NODES",
     "MAX_OUTPUTS",
     "OPEN_FORMAT",
+    "OPEN_FORMATS",
     "PRICES",
     "REQUIRED_KEYS",
     "SUCCESSORS",
@@ -91,6 +93,8 @@ __all__ = [
 
 FORMAT = "architecture/1"
 OPEN_FORMAT = "architecture/2"  # see `open_architecture`
+ARCHITECTURE_3 = "architecture/3"  # the same, with more ops
+OPEN_FORMATS = (OPEN_FORMAT, ARCHITECTURE_3)
 REQUIRED_KEYS = ("format", "inputs", "nodes", "outputs")
 LEAST_BATCH_ELEMENTS = 2**19  # minimum for bit-exact engines; larger models get bigger batches to reuse their weights
 MAX_BATCH = 4096  # samples; larger batches are no faster
@@ -163,7 +167,7 @@ class Architecture:
 def parse_architecture(raw: bytes) -> Architecture:
     """Parse and validate an `architecture/1` file. Raises Invalid with the reason if it is rejected."""
     document = parse_object(raw, max_bytes=MAX_ARCHITECTURE_BYTES)
-    if document.get("format") == OPEN_FORMAT:
+    if document.get("format") in OPEN_FORMATS:
         raise Invalid(Reason.BAD_FORMAT, "this needs a fixed architecture, but the project has an open architecture")
     if document.get("format") != FORMAT:
         raise Invalid(Reason.BAD_FORMAT, "format is not architecture/1")

@@ -21,6 +21,7 @@ from zarathustra.formats.ops.operations import (
     Integer,
     Number,
     Operation,
+    PerAxis,
 )
 from zarathustra.formats.strict_json import expect_list, expect_object, validate_keys
 
@@ -163,7 +164,7 @@ def _find_weights_owner(node: Node, fields: dict[str, object], nodes: list[Node]
 
 
 def _parse_sources(value: object, operation: Operation, shapes: Mapping[str, Shape]) -> tuple[str, ...]:
-    low = 1 if operation.max_inputs == 1 else 2
+    low = operation.min_inputs
     if not isinstance(value, list) or not low <= len(value) <= operation.max_inputs:
         raise Invalid(Reason.BAD_GRAPH, "op takes a different number of inputs", low=low, high=operation.max_inputs)
     for source in value:
@@ -192,6 +193,9 @@ def _parse_argument(kind: ArgumentKind, value: object, name: str) -> ArgumentVal
     match kind:
         case Dimensions():
             return parse_shape(value, name)
+        case PerAxis() if isinstance(value, list) and len(value) in (1, 2):
+            if all(_is_integer(one) and kind.low <= one <= MAX_DIMENSION for one in value):
+                return tuple(value)
         case Flag() if isinstance(value, bool):
             return value
         case Integer() if _is_integer(value) and kind.low <= value <= kind.high:

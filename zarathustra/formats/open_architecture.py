@@ -1,9 +1,11 @@
-"""Parser for `architecture/2`, an open architecture: fixed inputs, outputs and limits, but any graph per model.
+"""Parser for open architectures, which fix the inputs, outputs and limits, but allow any graph per model.
 
     {"format": "architecture/2", "engine": "float32",
      "inputs":  [{"id": "x", "shape": [9]}, {"id": "words", "shape": [16], "dtype": "int64", "num_values": 5000}],
      "outputs": [{"id": "y", "shape": [1], "scale": 80000}],
      "ops": ["Linear", "Trees", …], "max_bytes": 16777216, "max_work": 20000000, "batch_size": 256}
+
+`architecture/3` differs only in that `ops` may list more ops.
 
 `max_work` limits a model's estimated compute cost ("work") per sample when it is called with `batch_size` samples. An
 evaluation's cost is estimated in whole batches at that limit, so every model that passes `model_file` fits the
@@ -21,12 +23,19 @@ from typing import ClassVar, Final, TypeAlias
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import MAX_BATCH, OPEN_FORMAT, Architecture, parse_architecture
+from zarathustra.formats.architecture import (
+    ARCHITECTURE_3,
+    MAX_BATCH,
+    OPEN_FORMAT,
+    OPEN_FORMATS,
+    Architecture,
+    parse_architecture,
+)
 from zarathustra.formats.engines import FLOAT32, FLOAT32_ENGINES, PRICES
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, STANDARD_MODEL_BYTES
 from zarathustra.formats.nodes import MAX_OUTPUTS, Input, parse_count, parse_identifier, parse_inputs, parse_shape
 from zarathustra.formats.ops.costs import Shape
-from zarathustra.formats.ops.open_ops import OPEN_OPERATIONS
+from zarathustra.formats.ops.open_ops import ARCHITECTURE_2_OPS, OPEN_OPERATIONS
 from zarathustra.formats.ops.prices import ScorePrice
 from zarathustra.formats.strict_json import expect_list, expect_object, parse_object, validate_keys
 
@@ -48,7 +57,7 @@ class Output:
 
 @dataclass(frozen=True)
 class OpenArchitecture:
-    """A validated `architecture/2`, which fixes a project's inputs, outputs and limits but allows any model graph.
+    """A validated open architecture, which fixes a project's inputs, outputs and limits but allows any model graph.
 
     Its properties mimic an `Architecture` with the maximum allowed compute cost.
     """
@@ -108,21 +117,21 @@ def parse_any_architecture(raw: bytes) -> AnyArchitecture:
 
 
 def is_open_architecture(raw: bytes) -> bool:
-    """Return whether a file declares the format `architecture/2`, which lets each contributor design the model.
+    """Return whether a file declares `architecture/2` or `/3`, which let each contributor design the model.
 
     The rest of the file is not validated.
     """
     try:
-        return parse_object(raw, max_bytes=MAX_ARCHITECTURE_BYTES).get("format") == OPEN_FORMAT
+        return parse_object(raw, max_bytes=MAX_ARCHITECTURE_BYTES).get("format") in OPEN_FORMATS
     except Invalid:
         return False
 
 
 def parse_open_architecture(raw: bytes) -> OpenArchitecture:
-    """Parse a file that fixes a project's inputs, outputs and limits (`architecture/2`). Raises Invalid."""
+    """Parse a file that fixes a project's inputs, outputs and limits, but not its model. Raises Invalid."""
     document = parse_object(raw, max_bytes=MAX_ARCHITECTURE_BYTES)
-    if document.get("format") != OPEN_FORMAT:
-        raise Invalid(Reason.BAD_FORMAT, f"format is not {OPEN_FORMAT}")
+    if document.get("format") not in OPEN_FORMATS:
+        raise Invalid(Reason.BAD_FORMAT, f"format is not {' or '.join(OPEN_FORMATS)}")
     validate_keys(document, "architecture", required=REQUIRED_KEYS, optional=("batch_size",))
     engine = document["engine"]
     if not isinstance(engine, str) or engine not in FLOAT32_ENGINES:
@@ -131,10 +140,13 @@ def parse_open_architecture(raw: bytes) -> OpenArchitecture:
     outputs = tuple(map(_parse_output, expect_list(document["outputs"], "outputs", low=1, high=MAX_OUTPUTS)))
     if len({item.id for item in inputs} | {output.id for output in outputs}) != len(inputs) + len(outputs):
         raise Invalid(Reason.BAD_GRAPH, "inputs and outputs must have distinct ids")
+    ops = frozenset(map(_parse_op, expect_list(document["ops"], "ops", low=1, high=MAX_OPS)))
+    if document["format"] == OPEN_FORMAT and (later := ops - ARCHITECTURE_2_OPS):
+        raise Invalid(Reason.UNKNOWN_OP, f"the project lists an op that needs {ARCHITECTURE_3}", op=min(later))
     return OpenArchitecture(
         inputs=inputs,
         output_specs=outputs,
-        ops=frozenset(map(_parse_op, expect_list(document["ops"], "ops", low=1, high=MAX_OPS))),
+        ops=ops,
         max_bytes=parse_count(document["max_bytes"], "max_bytes", high=STANDARD_MODEL_BYTES),
         max_work=parse_count(document["max_work"], "max_work", high=PRICES[engine].max_work),
         batch_size=parse_count(document.get("batch_size", DEFAULT_BATCH_SIZE), "batch_size", high=MAX_BATCH),
@@ -151,12 +163,13 @@ def encode_open_architecture(
     ops: Collection[str] = OPEN_OPERATIONS.keys(),
     batch_size: int = DEFAULT_BATCH_SIZE,
 ) -> bytes:
-    """Return the JSON file (`architecture/2`) that fixes a project's inputs, outputs and limits, but not its model.
+    """Return the JSON file that fixes a project's inputs, outputs and limits, but not its model.
 
-    The file has one key per line. By default, models may use every op that this software version supports.
+    The file has one key per line. By default, models may use every op that this software version supports. The format
+    is `architecture/2` if that has all of `ops`, and otherwise `architecture/3`.
     """
     document = {
-        "format": OPEN_FORMAT,
+        "format": OPEN_FORMAT if ARCHITECTURE_2_OPS.issuperset(ops) else ARCHITECTURE_3,
         "engine": FLOAT32,
         "inputs": [
             {"id": item.id, "shape": item.shape}

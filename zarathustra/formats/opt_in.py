@@ -6,7 +6,7 @@ These features are opt-in because operators on older software versions do not su
 from contextlib import suppress
 
 from zarathustra.core.errors import Invalid
-from zarathustra.formats.architecture import FLOAT32, FLOAT32_ENGINES, OPEN_FORMAT
+from zarathustra.formats.architecture import FLOAT32, FLOAT32_ENGINES, OPEN_FORMATS
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.versions import find_opt_in_format
@@ -15,7 +15,7 @@ from zarathustra.formats.versions import find_opt_in_format
 def list_opt_ins(architecture: bytes, evaluator: bytes) -> list[str]:
     """Return the formats and engines that an operator must enable in its FORMATS setting to score these files.
 
-    The engine `float32-large` is reported as `float32`.
+    The engine `float32-large` is reported as `float32`, and `architecture/3` needs `architecture/2` as well.
 
     This looks only at the declared names and does not validate the files, because two software versions may reject a
     file for different reasons.
@@ -25,6 +25,11 @@ def list_opt_ins(architecture: bytes, evaluator: bytes) -> list[str]:
         document = parse_object(architecture, max_bytes=MAX_ARCHITECTURE_BYTES)
         if document.get("engine") in tuple(FLOAT32_ENGINES):
             names.append(FLOAT32)
-        if document.get("format") == OPEN_FORMAT:
-            names.append(OPEN_FORMAT)
+        if document.get("format") in OPEN_FORMATS:
+            names += OPEN_FORMATS[: OPEN_FORMATS.index(document["format"]) + 1]
     return names
+
+
+def list_open_formats(architecture: bytes) -> list[str]:
+    """Return the formats that a network must list for an architecture, oldest first. A fixed one needs none."""
+    return [name for name in list_opt_ins(architecture, b"") if name in OPEN_FORMATS]

@@ -21,7 +21,7 @@ from typing import Final
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import LEVEL, MIN_LEVEL
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import FLOAT32, OPEN_FORMAT
+from zarathustra.formats.architecture import FLOAT32, OPEN_FORMATS
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.formats.strict_json import parse_object
 
@@ -32,7 +32,7 @@ EVALUATOR_4: Final = "evaluator/4"
 # Attesters of release 0.2.0 and before reject a score in these formats, and a rejected performer is slashed. So
 # operators enable them only after the whole network has upgraded.
 OPT_IN_EVALUATORS: Final = (EVALUATOR_2, EVALUATOR_3, EVALUATOR_4)
-OPT_IN_FORMATS: Final = (*OPT_IN_EVALUATORS, FLOAT32, OPEN_FORMAT)  # `float32` also enables `float32-large`
+OPT_IN_FORMATS: Final = (*OPT_IN_EVALUATORS, FLOAT32, *OPEN_FORMATS)  # `float32` also enables `float32-large`
 JSON_FORMATS: Final = (EVALUATOR_1, *OPT_IN_EVALUATORS)
 
 DECLARATION: Final = f"from {__name__} import EVALUATOR_3"

@@ -2,6 +2,7 @@
 
 from contextlib import suppress
 from math import isqrt, prod
+from operator import mul
 from typing import Any
 
 import numpy as np
@@ -48,6 +49,7 @@ class _Builder:
 
     def build(self) -> Architecture:
         additions = (self._add_elementwise, self._add_elementwise, self._add_layer, self._add_movement)
+        additions += (self._add_per_axis_layer,) * self._pick(0, 1)
         count = self._pick(3, 8, 16, 40)
         additions = additions[:1] if count == 40 and self._pick(0, 1) else additions  # longer than one chain
         while len(self._nodes) < count:
@@ -95,6 +97,30 @@ class _Builder:
             lambda: self._add(self._pick("Softmax", "LogSoftmax", "MeanPool"), x, dim=self._pick(1, len(shape))),
         )()
 
+    def _add_per_axis_layer(self, x: str, shape: tuple[int, ...]) -> None:
+        """Add an op of `architecture/3`."""
+        kernel = [self._pick(1, 2, 3, 7, size, 65 if len(shape) == 2 else 1) for size in shape[1:]]
+        window = {"kernel": kernel, "stride": [self._pick(1, 1, 2, 5) for _ in kernel]}
+        window |= {side: [self._pick(0, size // 2, size - 1) for size in kernel] for side in ("before", "after")}
+        dilation = [self._pick(1, 1, 2, 20) for _ in kernel]
+        spread = {side: [*map(mul, window[side], dilation)] for side in ("before", "after")}
+        convolution = window | spread | {"dilation": dilation, "in_channels": shape[0], "bias": self._pick(True, False)}
+        groups = self._pick(*(count for count in SIZES if shape[0] % count == 0))
+        op, states = self._pick(("StatefulLSTM", 2), ("StatefulGRU", 1))
+        recurrence = {"input_size": shape[-1], "hidden_size": min(shape[-1], 24)}
+
+        def cut_state() -> str:
+            return self._add("Slice", self._add("Slice", x, stop=states), dim=2, stop=recurrence["hidden_size"])
+
+        self._pick(
+            lambda: self._add("Conv", x, out_channels=self._pick(*SIZES), **convolution),
+            lambda: self._add("Conv", x, out_channels=shape[0], groups=shape[0], **convolution),
+            lambda: self._add("Conv", x, out_channels=groups * self._pick(1, 2), groups=groups, **convolution),
+            lambda: self._add("MaxPool", x, **window),
+            lambda: self._add(op, x, **recurrence),
+            lambda: self._add(op, x, cut_state(), **recurrence),
+        )()
+
     def _add_movement(self, x: str, shape: tuple[int, ...]) -> None:
         dim = self._pick(*range(1, len(shape) + 1))
         self._pick(
@@ -111,8 +137,11 @@ class _Builder:
         """Append a node. Raises Invalid if it does not fit its sources."""
         node = {"id": f"n{len(self._nodes)}", "op": op, "in": [*sources], "args": arguments}
         inputs = tuple(Input(name, self._shapes[name], False) for name in set(sources))
-        shape = parse_nodes([node], inputs, RULES)[0].cost.shape
-        if prod(shape) > self._max_elements:
+        cost = parse_nodes([node], inputs, RULES)[0].cost
+        shape = cost.shape
+        if prod(shape) > self._max_elements or (
+            op == "Conv" and max(cost.workspace, cost.flops // 64) > 8 * self._max_elements
+        ):
             return sources[0]
         self._nodes.append(node)
         self._shapes[node["id"]] = shape

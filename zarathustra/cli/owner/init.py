@@ -39,6 +39,7 @@ from zarathustra.sdk.competitions.network_defaults import (
     check_competition_support,
     has_open_architectures,
     list_engines,
+    list_formats,
     measure_block_seconds,
 )
 from zarathustra.sdk.network.config import Network, load_network
@@ -244,7 +245,7 @@ def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bo
     if data is not None and given.keys() & {"holdout", "after", "predictions"}:
         _init_competition(folder, data, given, network=network, as_json=as_json)
         return
-    formats = network.formats if network else ()
+    formats = list_formats(network)
     shared: dict[str, Any] = {"drop_box": options["drop_box"], "engines": list_engines(network), "formats": formats}
     if data is None:
         if options["model"]:

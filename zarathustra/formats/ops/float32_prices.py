@@ -12,15 +12,18 @@ A task has at least 16 batches, so the work per batch includes 1/16 of the work 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
+from functools import partial
 from itertools import compress
 from math import prod
 from operator import add
 from typing import Final
 
 from zarathustra.formats.ops.costs import Arguments, Cost, Shape, get_integer
+from zarathustra.formats.ops.windows import Window, list_windows
 
 LANES: Final = 16  # floats in a vector: a partial one takes as long as a full one
 TILE_ROWS: Final = 6  # rows of a product that are computed together
+PROJECTED_ROWS: Final = 48  # a recurrent layer projects its inputs for about this many rows at once
 WALKERS: Final = 8  # rows that traverse a tree at the same time
 WALKED_ELEMENTS: Final = 2**15  # of the rows and sums in one pass over a forest
 
@@ -40,14 +43,9 @@ ELEMENTWISE_OPS: Final = (
     *("ReLU", "LeakyReLU", "GELU", "FastGELU", "SiLU", "Tanh", "Sigmoid", "Add", "Sub", "Mul"),
     *("Clip", "FillNaN", "Exp", "Log", "Sqrt", "Reciprocal", "Round", "Erf", "Div", "Where"),
 )
-PRODUCT_OPS: Final = (
-    "Linear",
-    "Conv",
-    "SelfAttention",
-    "LSTM",
-    "GRU",
-)  # prefixes; `_product_cost` prices their weights
-DENSE_OPS: Final = ("Linear", "MatMul", "Attention", "SelfAttention", "LayerNorm", "RMSNorm", "Rotary", "LSTM", "GRU")
+RECURRENT_OPS: Final = ("LSTM", "GRU", "StatefulLSTM", "StatefulGRU")
+PRODUCT_OPS: Final = ("Linear", "Conv", "SelfAttention", *RECURRENT_OPS)  # prefixes; their weights are priced apart
+DENSE_OPS: Final = ("Linear", "MatMul", "Attention", "SelfAttention", "LayerNorm", "RMSNorm", "Rotary", *RECURRENT_OPS)
 
 
 class Layout(Enum):
@@ -79,6 +77,15 @@ class _Op:
 
     def __getitem__(self, name: str) -> int:
         return get_integer(self.arguments, name)
+
+    @property
+    def windows(self) -> list[Window]:
+        return list_windows(self.arguments, self.inputs[0])
+
+    @property
+    def places(self) -> int:
+        """The number of positions in a window."""
+        return prod(window.kernel for window in self.windows)
 
 
 def estimate_usage(
@@ -163,8 +170,7 @@ def _weight_repacking_cost(weights: int) -> Usage:
 
 def _sliding_window_cost(op: _Op) -> Usage:
     """Estimate the cost of padding an image and extracting its sliding windows."""
-    channels, *space = op.inputs[0]
-    return _copy_cost((channels, *(size + 2 * op["padding"] for size in space))) + Usage(batch_work=3 * CALL)
+    return _copy_cost((op.inputs[0][0], *(window.padded for window in op.windows))) + Usage(batch_work=3 * CALL)
 
 
 def _depthwise_cost(rows: int, terms: int, channels: int, *, dilation: int = 1) -> Usage:
@@ -173,20 +179,30 @@ def _depthwise_cost(rows: int, terms: int, channels: int, *, dilation: int = 1) 
     return Usage(rows * (terms + 2) * (lane * _round_up(channels) + 96), 2 * CALL + WEIGHT * terms * channels)
 
 
-def _convolution_cost(op: _Op) -> Usage:
-    groups, rows, places = op["groups"], prod(op.output[1:]), op["kernel_size"] ** (len(op.output) - 1)
+def _convolution_cost(op: _Op, *, runs: int = 0) -> Usage:
+    """Estimate the cost of a convolution. A window has `runs` pieces of memory, by default one for each position."""
+    groups, rows, places = op["groups"], prod(op.output[1:]), op.places
     channels, outputs = op["in_channels"] // groups, op["out_channels"] // groups
     weights = op["out_channels"] * channels * places
     if groups == 1 or outputs > 1:
-        runs = places * (4 if groups > 1 and places > 25 else 1)  # as in `_depthwise_cost`
+        runs = runs or places * (4 if groups > 1 and places > 25 else 1)  # as in `_depthwise_cost`
         return (
             _sliding_window_cost(op)
             + _weight_repacking_cost(weights)
             + _product_cost(rows, channels * places, outputs, groups=groups, runs=runs)
         )
     windows = _copy_cost((rows, places, channels, groups)) if channels > 1 else Usage()
-    sums = _depthwise_cost(rows, channels * places, groups, dilation=op["dilation"])
+    sums = _depthwise_cost(rows, channels * places, groups, dilation=max(one.dilation for one in op.windows))
     return _sliding_window_cost(op) + _weight_repacking_cost(3 * weights) + windows + windows + sums
+
+
+def _per_axis_convolution_cost(op: _Op) -> Usage:
+    """Estimate the cost of a Conv. Its windows can be long and widely spread, so each piece may miss the cache."""
+    groups, rows, across = op["groups"], prod(op.output[1:]), op.windows[-1]
+    runs = op.places // across.kernel if groups == 1 == across.dilation else op.places
+    if groups > 1 and op["out_channels"] == groups:
+        return _convolution_cost(op) + _line_cost(op)
+    return _convolution_cost(op, runs=runs) + Usage(groups * runs * rows * 2 * ELEMENT, groups * runs * 4 * ROW)
 
 
 def _transposed_convolution_cost(op: _Op) -> Usage:
@@ -207,6 +223,15 @@ def _pool_cost(op: _Op) -> Usage:
     channels, terms = op.output[0], op["kernel_size"] ** 2
     weights = Usage(batch_work=2 * CALL + 4 * ELEMENT * channels * terms, workspace=channels * terms)
     return _sliding_window_cost(op) + weights + _depthwise_cost(prod(op.output[1:]), terms, channels)
+
+
+def _per_axis_pool_cost(op: _Op) -> Usage:
+    return _sliding_window_cost(op) + _depthwise_cost(prod(op.output[1:]), op.places, op.output[0]) + _line_cost(op)
+
+
+def _line_cost(op: _Op) -> Usage:
+    """Estimate what the depthwise kernel spends on finding the padding of each line of windows."""
+    return Usage(prod(op.output[1:-1]) * 4 * ROW)
 
 
 def _mean_cost(op: _Op) -> Usage:
@@ -254,6 +279,17 @@ def _recurrent_layer_cost(op: _Op) -> Usage:
     step = _product_cost(1, size, 4 * size) + Usage(6 * _copy_work((4, size)), 12 * CALL)
     steps = Usage(length * step.work, length * step.batch_work, workspace=(5 * length + 16) * size)
     return _product_cost(length, op["input_size"], 4 * size) + steps
+
+
+def _stateful_layer_cost(op: _Op, *, gates: int) -> Usage:
+    """Estimate the cost of a recurrent layer whose time loop runs in C. Small weights stay in the cache meanwhile."""
+    (length, features), size = op.inputs[0], op["hidden_size"]
+    width, padded = gates * size, _round_up(gates * size)
+    is_cached = padded * (features + size) <= 4 * CACHED_ELEMENTS
+    gating = Usage(length * (6 * FUNCTION * _round_up(size) + 2 * ROW + (0 if is_cached else padded * features)))
+    step = 32 * ROW + padded * size * (TILE_ROWS + (4 if is_cached else WEIGHT))
+    loop = Usage(batch_work=2 * CALL + length * step, workspace=2 * size + (1 + min(length, PROJECTED_ROWS)) * width)
+    return _product_cost(length, features, width) + _product_cost(length, size, width) + gating + loop
 
 
 def _rowwise_cost(shape: Shape, width: int) -> Usage:
@@ -346,4 +382,8 @@ _ARITHMETIC: Final[Mapping[str, Callable[[_Op], Usage]]] = {  # the other ops on
     **dict.fromkeys(("Exp", "Log"), _series_function_cost),
     "Trees": _trees_cost,
     "Lookup": _lookup_cost,
+    "Conv": _per_axis_convolution_cost,
+    "MaxPool": _per_axis_pool_cost,
+    "StatefulLSTM": partial(_stateful_layer_cost, gates=4),
+    "StatefulGRU": partial(_stateful_layer_cost, gates=3),
 }

@@ -1,7 +1,8 @@
 """The ops available to open-architecture models: those of `architecture/1`, plus the ones defined here.
 
 Only the float32 engine implements the extra ops. A project lists its ops by name, so an op must never change or gain an
-argument. `layers` explains the format of the `measure_*` docstrings.
+argument. `architecture/2` has NEW_OPERATIONS, and `architecture/3` adds four more. `layers` explains the format of the
+`measure_*` docstrings.
 """
 
 from collections.abc import Mapping
@@ -9,7 +10,7 @@ from dataclasses import replace
 from math import prod
 from typing import Final
 
-from zarathustra.formats.ops import functions, prices
+from zarathustra.formats.ops import functions, layers, prices, windows
 from zarathustra.formats.ops.costs import Arguments, Cost, Measure, Shape, TensorSpec, get_integer, get_shape, require
 from zarathustra.formats.ops.operations import (
     MAX_RANK,
@@ -20,6 +21,7 @@ from zarathustra.formats.ops.operations import (
     Integer,
     Number,
     Operation,
+    PerAxis,
 )
 
 MAX_FLOAT32: Final = 3.4028234663852886e38
@@ -123,8 +125,31 @@ def measure_trees(shapes: list[Shape], arguments: Arguments) -> Cost:
     return Cost((outputs,), flops, tuple(spec for spec in tensors if spec.shape[0] > 0))
 
 
+def measure_stateful_layer(gates: int, states: int) -> Measure:
+    def measure(shapes: list[Shape], arguments: Arguments) -> Cost:
+        """Validate the input shapes of StatefulLSTM and StatefulGRU, and return the output shape and cost.
+
+        takes: (length, input_size), and optionally (states, hidden_size); states is 2 for an LSTM and 1 for a GRU
+        gives: (length + states - 1, hidden_size)
+        stores: weight_ih_l0 (gates * hidden_size, input_size); weight_hh_l0 (gates * hidden_size, hidden_size);
+            bias_ih_l0 (gates * hidden_size) with `bias`; bias_hh_l0 (gates * hidden_size) with `bias`
+        flops: length * hidden_size * (2 * gates * (input_size + hidden_size) + 1024)
+        """
+        cost = layers.measure_recurrence(gates)(shapes[:1], arguments)
+        length, size = cost.shape
+        require(shapes[1:] in ([], [(states, size)]), f"the initial state is not {states} by hidden_size", shapes)
+        return Cost((length + states - 1, size), cost.flops, cost.tensors)
+
+    return measure
+
+
 def _define(meaning: str, measure: Measure = functions.measure_elementwise, **arguments: ArgumentKind) -> Operation:
     return Operation(meaning, measure, prices.MOVE, arguments, is_exact=True)  # unused: no legacy engine has these ops
+
+
+def _define_stateful_layer(meaning: str, *, gates: int, states: int) -> Operation:
+    operation = _define(meaning, measure_stateful_layer(gates, states), **OPERATIONS["LSTM"].arguments)
+    return replace(operation, max_inputs=2, has_optional_input=True)
 
 
 NEW_OPERATIONS: Final[Mapping[str, Operation]] = {
@@ -174,4 +199,34 @@ NEW_OPERATIONS: Final[Mapping[str, Operation]] = {
     "Round": _define("the nearest integer, with ties to even"),
     "Erf": _define("the error function of x"),
 }
-OPEN_OPERATIONS: Final[Mapping[str, Operation]] = {**OPERATIONS, **NEW_OPERATIONS}
+ARCHITECTURE_3_OPERATIONS: Final[Mapping[str, Operation]] = {
+    "Conv": _define(
+        "cross-correlation over one or two spatial dimensions, with zero padding before and after each",
+        windows.measure_convolution,
+        in_channels=Integer(),
+        out_channels=Integer(),
+        kernel=PerAxis(),
+        stride=PerAxis(),
+        dilation=PerAxis(),
+        before=PerAxis(low=0),
+        after=PerAxis(low=0),
+        groups=Integer(default=1),
+        bias=Flag(True),
+    ),
+    "MaxPool": _define(
+        "maximum of each window over one or two spatial dimensions, ignoring the padding before and after each",
+        windows.measure_max_pool,
+        kernel=PerAxis(),
+        stride=PerAxis(),
+        before=PerAxis(low=0),
+        after=PerAxis(low=0),
+    ),
+    "StatefulLSTM": _define_stateful_layer(
+        "like LSTM, with the last cell as one more row; a second input has the initial hidden state and cell",
+        gates=4,
+        states=2,
+    ),
+    "StatefulGRU": _define_stateful_layer("like GRU; a second input has the initial hidden state", gates=3, states=1),
+}
+ARCHITECTURE_2_OPS: Final = frozenset({*OPERATIONS, *NEW_OPERATIONS})
+OPEN_OPERATIONS: Final[Mapping[str, Operation]] = {**OPERATIONS, **NEW_OPERATIONS, **ARCHITECTURE_3_OPERATIONS}

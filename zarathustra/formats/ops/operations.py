@@ -42,7 +42,15 @@ class Dimensions:
     default: None = None
 
 
-ArgumentKind = Integer | Flag | Number | Dimensions
+@dataclass(frozen=True)
+class PerAxis:
+    """The type of an op argument that is a list with an integer for each of one or two spatial axes."""
+
+    low: int = 1
+    default: None = None
+
+
+ArgumentKind = Integer | Flag | Number | Dimensions | PerAxis
 
 
 @dataclass(frozen=True)
@@ -53,9 +61,14 @@ class Operation:
     measure: Measure
     price: prices.OpPrice  # cost on the `exact` engine
     arguments: Mapping[str, ArgumentKind] = field(default_factory=dict)
-    max_inputs: int = 1  # an op that allows several inputs needs at least two
+    max_inputs: int = 1
     is_indexed: bool = False  # its input holds integers
     is_exact: bool = False  # not available on the `cpu` and `cuda` engines
+    has_optional_input: bool = False
+
+    @property
+    def min_inputs(self) -> int:
+        return 1 if self.has_optional_input else min(2, self.max_inputs)
 
 
 _CONVOLUTION: Mapping[str, ArgumentKind] = {

@@ -34,6 +34,14 @@ OPEN_CASES: Final[Mapping[str, Setup | None]] = {
     "Clip": ({"low": -1.0, "high": 0.5}, ((5, 6),)),
     **dict.fromkeys(("Exp", "Log", "Sqrt", "Reciprocal", "Round", "Erf")),
 }
+_WINDOW: Final = {"kernel": (2, 5), "stride": (2, 1), "before": (1, 4), "after": (0, 2)}
+_HIDDEN: Final = {"input_size": 9, "hidden_size": 20}
+ARCHITECTURE_3_CASES: Final[Mapping[str, Setup]] = {
+    "Conv": ({**_WINDOW, "dilation": (1, 3), "in_channels": 6, "out_channels": 8}, ((6, 5, 12),)),
+    "MaxPool": (_WINDOW, ((3, 5, 12),)),
+    "StatefulLSTM": (_HIDDEN, ((5, 9), (2, 20))),
+    "StatefulGRU": (_HIDDEN, ((5, 9), (1, 20))),
+}
 _CHANNELS: Final = {"in_channels": 20, "out_channels": 20}
 # Ops that are fused into the products before them, and the elementwise ops that have no case of their own.
 FUSED_GRAPH: Final[Sequence[tuple[str, str, str, Mapping[str, object]]]] = (
@@ -62,7 +70,7 @@ def compute_digests(kernels: Kernels) -> dict[str, str]:
 
 
 def _run_cases(kernels: Kernels) -> Iterator[tuple[str, Any]]:
-    for prefix, setups in (("", ALL_OPS), ("wide ", WIDE_CASES), ("", OPEN_CASES)):
+    for prefix, setups in (("", ALL_OPS), ("wide ", WIDE_CASES), ("", OPEN_CASES), ("", ARCHITECTURE_3_CASES)):
         for case in iter_cases(setups, seed=1):
             yield prefix + case.op, _run_case(kernels, case)
     yield "Trees", _run_case(kernels, _build_forest_case(KINDS[1:]))
@@ -179,6 +187,10 @@ DIGESTS: Final[Mapping[str, str]] = {
     "Reciprocal": "b0fc5f0c",
     "Round": "5d96e262",
     "Erf": "aff0a709",
+    "Conv": "0e270c11",
+    "MaxPool": "5de4500c",
+    "StatefulLSTM": "2f08a634",
+    "StatefulGRU": "700c2da4",
     "Trees": "a58643c2",
     "numeric Trees": "5926b921",
     "oblivious Trees": "639560de",

@@ -111,4 +111,8 @@ OPEN_BUILDERS: Final[Mapping[str, Callable[[Layer], Run]]] = {
     "Reciprocal": partial(build_ieee_function, np.reciprocal),
     "Round": partial(build_ieee_function, np.rint),
     "Erf": build_activation,
+    "Conv": BUILDERS["Conv2d"],
+    "MaxPool": BUILDERS["MaxPool2d"],
+    "StatefulLSTM": BUILDERS["LSTM"],
+    "StatefulGRU": BUILDERS["GRU"],
 }

@@ -19,6 +19,7 @@ from numpy.typing import NDArray
 from zarathustra.exact import functions
 from zarathustra.exact.windows import cut_windows
 from zarathustra.formats.ops.costs import Arguments, Shape, get_integer, get_shape
+from zarathustra.formats.ops.windows import Window, list_windows
 from zarathustra.scoring.float32.reference import Array, Kernels, Product, Windows, flush
 
 EPSILON: Final = 1e-5  # added to a variance
@@ -60,27 +61,41 @@ def map_rows(kernel: Run, axis: int, x: Array) -> Array:
     return kernel(moved.reshape(-1, moved.shape[-1])).reshape(moved.shape).swapaxes(axis, -1)
 
 
-def cut_image(
-    x: Array, *, groups: int, kernel: int, stride: int, padding: int, dilation: int = 1, fill: float = 0.0
-) -> Windows:
-    """Return sliding windows over (samples, channels, *space). A sequence is treated as an image of height 1."""
-    image = _pad(_to_channels_last(x), padding, fill)
-    image = image.reshape(len(x), -1, image.shape[-2], groups, image.shape[-1] // groups)
-    reach = dilation * (kernel - 1) + 1
-    windows = sliding_window_view(image, (reach if x.ndim == 4 else 1, reach), axis=(1, 2))
-    return windows[:, ::stride, ::stride, :, :, ::dilation, ::dilation].transpose(0, 1, 2, 3, 5, 6, 4)
+def read_windows(layer: Layer, shape: Shape) -> tuple[Window, Window]:
+    """Return the windows along the height and width of a sample. A sequence is an image of height 1."""
+    *_, down, across = Window(1), *list_windows(layer.arguments, shape)
+    return down, across
 
 
-def _pad(image: Array, padding: int, fill: float) -> Array:
-    """Pad the spatial axes of (samples, *space, channels), and return a contiguous array."""
-    if padding == 0:
+def to_image(x: Array) -> Array:
+    """View (samples, channels, *space) as samples × height × width × channels."""
+    return (x[:, :, None] if x.ndim == 3 else x).transpose(0, 2, 3, 1)
+
+
+def split_padding(image: Array, down: Window, across: Window) -> tuple[Array, list[Array]]:
+    """Return views of a padded image: the part that holds the input, and the borders around it."""
+    top, bottom, left, right = down.before, down.before + down.size, across.before, across.before + across.size
+    borders = image[:, :top], image[:, bottom:], image[:, top:bottom, :left], image[:, top:bottom, right:]
+    return image[:, top:bottom, left:right], [border for border in borders if border.size]
+
+
+def cut_image(image: Array, down: Window, across: Window, *, groups: int, fill: float = 0.0) -> Windows:
+    """Return sliding windows over samples × height × width × channels."""
+    image = _pad(image, down, across, fill).reshape(len(image), down.padded, across.padded, groups, -1)
+    windows = sliding_window_view(image, (down.reach, across.reach), axis=(1, 2))
+    windows = windows[:, :: down.stride, :: across.stride, :, :, :: down.dilation, :: across.dilation]
+    return windows.transpose(0, 1, 2, 3, 5, 6, 4)
+
+
+def _pad(image: Array, down: Window, across: Window, fill: float) -> Array:
+    """Pad an image, and return a contiguous array."""
+    if (down.padded, across.padded) == image.shape[1:3]:
         return np.ascontiguousarray(image)
-    space = image.shape[1:-1]
-    padded = np.empty((len(image), *(size + 2 * padding for size in space), image.shape[-1]), np.float32)
-    for axis in range(1, 1 + len(space)):
-        border = padded.swapaxes(0, axis)
-        border[:padding] = border[-padding:] = fill
-    padded[:, *[slice(padding, -padding)] * len(space)] = image
+    padded = np.empty((len(image), down.padded, across.padded, image.shape[-1]), np.float32)
+    inside, borders = split_padding(padded, down, across)
+    inside[...] = image
+    for border in borders:
+        border[...] = fill
     return padded
 
 
@@ -114,17 +129,14 @@ def build_convolution(layer: Layer) -> Run:
     bias = _get_bias(layer.tensors.get("bias"), len(weight)).reshape(groups, -1)
     terms = _to_channels_last(weight).reshape(*bias.shape, -1)
     product = layer.kernels.build_product(terms, bias)
-    return _build_sliding_window_op(layer, product, groups=groups, dilation=layer["dilation"])
+    return _build_sliding_window_op(layer, product, groups=groups)
 
 
-def _build_sliding_window_op(
-    layer: Layer, product: Product, *, groups: int = 0, dilation: int = 1, fill: float = 0.0
-) -> Run:
+def _build_sliding_window_op(layer: Layer, product: Product, *, groups: int = 0, fill: float = 0.0) -> Run:
     """Build an op that reduces each sliding window. By default, each channel is its own group."""
-    cut = partial(cut_image, kernel=layer["kernel_size"], stride=layer["stride"], padding=layer["padding"])
 
     def run(x: Array) -> Array:
-        windows = cut(x, groups=groups or x.shape[1], dilation=dilation, fill=fill)
+        windows = cut_image(to_image(x), *read_windows(layer, x.shape[1:]), groups=groups or x.shape[1], fill=fill)
         space = windows.shape[1:3] if x.ndim == 4 else windows.shape[2:3]
         return _to_channels_first(product(windows).reshape(len(x), *space, -1))
 
@@ -141,7 +153,8 @@ def build_transposed_convolution(layer: Layer) -> Run:
     bias = flush(_get_bias(layer.tensors.get("bias"), channels)).reshape(-1, *[1] * len(kernel))
 
     def run(x: Array) -> Array:
-        parts = product(cut_image(x, groups=groups, kernel=1, stride=1, padding=0))
+        image = to_image(x)
+        parts = product(cut_image(image, Window(image.shape[1]), Window(image.shape[2]), groups=groups))
         parts = np.moveaxis(parts.reshape(len(x), *x.shape[2:], channels, -1), -2, 1)
         covered = [(size - 1) * stride + dilation * (kernel[0] - 1) + 1 for size in x.shape[2:]]
         space = [size + layer["output_padding"] for size in covered]
@@ -208,18 +221,19 @@ def build_gru(layer: Layer) -> Run:
 
 
 def _build_recurrent_layer(layer: Layer, step: Callable[[Array, Array, Array, Array], tuple[Array, Array]]) -> Run:
-    """Build a recurrent layer with a zero initial state. `step` gets the gates' input and hidden projections."""
+    """Build a recurrent layer, whose state starts at zero by default. `step` gets the gates' two projections."""
     tensors, size = layer.tensors, layer["hidden_size"]
     enter = build_dense(layer.kernels, tensors["weight_ih_l0"], tensors.get("bias_ih_l0"))
     recall = build_dense(layer.kernels, tensors["weight_hh_l0"], tensors.get("bias_hh_l0"))
 
-    def run(x: Array) -> Array:
-        state = cell = np.zeros((len(x), size), np.float32)
+    def run(x: Array, initial: Array | None = None) -> Array:
+        initial = np.zeros((len(x), 1, size), np.float32) if initial is None else initial
+        state, cell = initial[:, 0], initial[:, -1]
         states = []
         for given in enter(x).reshape(*x.shape[:2], -1, size).transpose(1, 2, 0, 3):
             state, cell = step(given, recall(state).reshape(len(x), -1, size).swapaxes(0, 1), state, cell)
             states.append(state)
-        return np.stack(states, axis=1)
+        return np.stack([*states, cell] if layer.op == "StatefulLSTM" else states, axis=1)
 
     return run
 

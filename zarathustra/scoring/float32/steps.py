@@ -5,55 +5,27 @@ leave a rare case to the op's definition. The C code checks no size, so all size
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from math import prod
 from types import EllipsisType
-from typing import Final, cast
+from typing import Final
 
 import numpy as np
 from numpy.lib.stride_tricks import as_strided
 
 from zarathustra.formats.ops.costs import Shape
+from zarathustra.formats.ops.float32_prices import PROJECTED_ROWS, RECURRENT_OPS
+from zarathustra.formats.ops.windows import Window
 from zarathustra.scoring.float32.arena import Call
 from zarathustra.scoring.float32.native import NO_BORDERS, Ending, to_sizes
-from zarathustra.scoring.float32.ops import EPSILON, Layer
+from zarathustra.scoring.float32.ops import EPSILON, Layer, read_windows, split_padding, to_image
 from zarathustra.scoring.float32.planner import Planner, choose_order
 from zarathustra.scoring.float32.reference import LANES, Array, compute_attention_scale, flush
 from zarathustra.scoring.float32.values import Order, Step, Value, move_last, plain
 
 ZERO: Final = np.zeros((), np.float32)
-PROJECTED_ROWS: Final = 48  # a recurrent layer projects its inputs for about this many rows at once
 MAX_PADDED_WIDTH: Final = 64  # as in depthwise.c
-POOL_WEIGHTS: Final = 2**11  # the limits do not count them, so more are not kept between batches
 SHORT_RUN: Final = 8  # floats; writing fewer at a time wastes most of each cache line
-
-
-@dataclass(frozen=True)
-class Window:
-    """The sliding window along one axis of an input of length `size`."""
-
-    size: int
-    kernel: int = 1
-    stride: int = 1
-    dilation: int = 1
-    before: int = 0
-    after: int = 0
-
-    @property
-    def padded(self) -> int:
-        return self.before + self.size + self.after
-
-    @property
-    def count(self) -> int:
-        return (self.padded - self.dilation * (self.kernel - 1) - 1) // self.stride + 1
-
-
-def _read_windows(layer: Layer, x: Value) -> tuple[Window, Window]:
-    """Return the windows along height and width. A sequence is an image of height 1."""
-    kernel, stride, padding = layer["kernel_size"], layer["stride"], layer["padding"]
-    dilation = cast(int, layer.arguments.get("dilation", 1))
-    *_, down, across = Window(1), *(Window(size, kernel, stride, dilation, padding, padding) for size in x.shape[1:])
-    return down, across
 
 
 def _describe_windows(samples: int, down: Window, across: Window, groups: int, channels: int) -> tuple[int, ...]:
@@ -63,11 +35,6 @@ def _describe_windows(samples: int, down: Window, across: Window, groups: int, c
     counts = (samples, down.count, across.count, groups, down.kernel, across.kernel, channels)
     steps = (down.size * line, down.stride * line, across.stride * column, channels)
     return (*counts, *steps, down.dilation * line, across.dilation * column, 1)
-
-
-def _to_image(x: Array) -> Array:
-    """View (samples, channels, *space) as samples × height × width × channels."""
-    return (x[:, :, None] if x.ndim == 3 else x).transpose(0, 2, 3, 1)
 
 
 def _get_bias(layer: Layer, name: str, size: int) -> Array:
@@ -89,12 +56,12 @@ def plan_linear(planner: Planner, layer: Layer, x: Value) -> Value:
 
 
 def plan_convolution(planner: Planner, layer: Layer, x: Value) -> Value | None:
-    weight, groups, windows = layer.tensors["weight"], layer["groups"], _read_windows(layer, x)
+    weight, groups, windows = layer.tensors["weight"], layer["groups"], read_windows(layer, x.shape)
     bias = _get_bias(layer, "bias", len(weight))
     if groups == 1 or len(weight) > groups:
         terms = np.moveaxis(weight, 1, -1).reshape(groups, len(weight) // groups, -1)
         return _plan_dense_convolution(planner, x, windows, terms, bias.reshape(groups, -1), layer.shape)
-    if weight.shape[1] > 1 or windows[1].kernel > MAX_PADDED_WIDTH:
+    if weight.shape[1] > 1 or _needs_padded_copy(windows[1]):
         return None
     weights = layer.flush(np.ascontiguousarray(weight.reshape(groups, -1).T))
     return _plan_depthwise(planner, x, windows, (weights, flush(bias)), layer.shape)
@@ -112,7 +79,7 @@ def _plan_dense_convolution(
         calls = []
         if is_padded:
             image = workspace[0].reshape(len(x), down.padded, across.padded, channels)
-            calls, x = _bind_padding(planner, _to_image(x), down, across, image), image
+            calls, x = _bind_padding(planner, to_image(x), down, across, image), image
         layout = to_sizes(*_describe_windows(len(x), padded[0], padded[1], groups, channels // groups))
         return [*calls, planner.kernels.bind("multiply_groups", x, layout, *packed, outputs, ending, y)]
 
@@ -123,16 +90,21 @@ def _plan_dense_convolution(
 
 
 def _bind_padding(planner: Planner, x: Array, down: Window, across: Window, image: Array) -> list[Call]:
-    top, bottom, left, right = down.before, down.before + down.size, across.before, across.before + across.size
-    borders = image[:, :top], image[:, bottom:], image[:, top:bottom, :left], image[:, top:bottom, right:]
-    clearing = [planner.kernels.bind_copy(ZERO, border) for border in borders if border.size]
-    return [*clearing, planner.kernels.bind_copy(x, image[:, top:bottom, left:right])]
+    inside, borders = split_padding(image, down, across)
+    return [*(planner.kernels.bind_copy(ZERO, border) for border in borders), planner.kernels.bind_copy(x, inside)]
+
+
+def _needs_padded_copy(across: Window) -> bool:
+    return across.kernel > MAX_PADDED_WIDTH and across.padded > across.size
 
 
 def _plan_depthwise(
     planner: Planner, x: Value, windows: Sequence[Window], factors: Sequence[Array | None], shape: Shape
 ) -> Value:
-    """Plan a weighted sum over each channel's windows, given weights and biases. Without them, take the maximum."""
+    """Plan a weighted sum over each channel's windows, given weights and biases.
+
+    Without biases, all elements share one weight. Without weights either, the result is the maximum.
+    """
     (down, across), channels, order = windows, shape[0], move_last(len(shape))
     borders = tuple(n for one in windows for n in (one.size, one.stride, one.dilation, one.before))
     origin = -(down.before * across.size + across.before) * channels
@@ -148,23 +120,21 @@ def _plan_depthwise(
     return planner.add_product(Step((planner.arrange(x, order), Value.create(shape, order)), bind))
 
 
-def plan_max_pool(planner: Planner, layer: Layer, x: Value) -> Value:
-    return _plan_depthwise(planner, x, _read_windows(layer, x), (None, None), layer.shape)
+def plan_max_pool(planner: Planner, layer: Layer, x: Value) -> Value | None:
+    windows = read_windows(layer, x.shape)
+    return None if _needs_padded_copy(windows[1]) else _plan_depthwise(planner, x, windows, (None, None), layer.shape)
 
 
-def plan_average_pool(planner: Planner, layer: Layer, x: Value) -> Value | None:
-    terms, channels = layer["kernel_size"] ** 2, x.shape[0]
-    if terms * channels > POOL_WEIGHTS:
-        return None
-    factors = np.full((terms, channels), 1 / terms, np.float32), np.zeros(channels, np.float32)
-    return _plan_depthwise(planner, x, _read_windows(layer, x), factors, layer.shape)
+def plan_average_pool(planner: Planner, layer: Layer, x: Value) -> Value:
+    weight = np.array([1 / layer["kernel_size"] ** 2], np.float32)
+    return _plan_depthwise(planner, x, read_windows(layer, x.shape), (weight, None), layer.shape)
 
 
 def plan_transposed_convolution(planner: Planner, layer: Layer, x: Value) -> Value | None:
     if layer["groups"] > 1:
         return None
     weight, channels, kernels = layer.tensors["weight"], layer.shape[0], planner.kernels
-    (down, across), order, padding = _read_windows(layer, x), move_last(len(x.shape)), layer["padding"]
+    (down, across), order, padding = read_windows(layer, x.shape), move_last(len(x.shape)), layer["padding"]
     terms = np.moveaxis(weight, (0, 1), (-1, -2)).reshape(1, -1, len(weight))
     points, zeros = (Window(down.size), Window(across.size)), np.zeros(terms.shape[:2], np.float32)
     parts = _plan_dense_convolution(planner, x, points, terms, zeros, (terms.shape[1], *x.shape[1:]))
@@ -172,7 +142,7 @@ def plan_transposed_convolution(planner: Planner, layer: Layer, x: Value) -> Val
 
     def bind(parts: Array, total: Array) -> list[Call]:
         shape = (len(parts), down.size, across.size, down.kernel, across.kernel, channels)
-        added, image = _to_image(parts).reshape(shape, copy=False).transpose(0, 3, 4, 1, 2, 5), _to_image(total)
+        added, image = to_image(parts).reshape(shape, copy=False).transpose(0, 3, 4, 1, 2, 5), to_image(total)
         sample, line, column, channel = image.strides
         steps = (down.dilation * line, across.dilation * column, down.stride * line, across.stride * column)
         windows = as_strided(image, added.shape, (sample, *steps, channel))
@@ -215,8 +185,8 @@ def plan_attention(planner: Planner, layer: Layer, *inputs: Value) -> Value:
     return planner.add(Step((*_arrange_plainly(planner, inputs), Value.create(layer.shape)), bind, lambda _: workspace))
 
 
-def plan_recurrent_layer(planner: Planner, layer: Layer, x: Value) -> Value:
-    (length, features), size, kernels = x.shape, layer["hidden_size"], planner.kernels
+def plan_recurrent_layer(planner: Planner, layer: Layer, *inputs: Value) -> Value:
+    (length, features), size, kernels = inputs[0].shape, layer["hidden_size"], planner.kernels
     width = len(layer.tensors["weight_hh_l0"])
     packed = [
         array
@@ -227,12 +197,16 @@ def plan_recurrent_layer(planner: Planner, layer: Layer, x: Value) -> Value:
     def count_positions(samples: int) -> int:
         return min(length, max(1, PROJECTED_ROWS // samples))
 
-    def bind(x: Array, y: Array, workspace: Array) -> list[Call]:
-        state, rest = np.split(workspace, [2 * len(x) * size])
-        shape = to_sizes(len(x), length, features, size, width // size, count_positions(len(x)))
-        return [kernels.bind_copy(ZERO, state), kernels.bind("recur", x, shape, *packed, state, rest, y)]
+    def bind(x: Array, *arrays: Array) -> list[Call]:
+        *initial, y, workspace = arrays
+        memory, rest = np.split(workspace, [2 * len(x) * size])
+        states = memory.reshape(2, len(x), size).swapaxes(0, 1)  # each sample's hidden state and cell
+        shape = to_sizes(len(x), length, features, size, width // size, count_positions(len(x)), y.shape[1])
+        start = kernels.bind_copy(initial[0] if initial else ZERO, states)
+        last_cell = [kernels.bind_copy(states[:, 1], y[:, length])] if y.shape[1] > length else []
+        return [start, kernels.bind("recur", x, shape, *packed, memory, rest, y), *last_cell]
 
-    values = (planner.arrange(x, plain(2)), Value.create(layer.shape))
+    values = (planner.arrange(inputs[0], plain(2)), *inputs[1:], Value.create(layer.shape))
     return planner.add(Step(values, bind, lambda n: n * (2 * size + (1 + count_positions(n)) * width)))
 
 
@@ -341,13 +315,13 @@ def plan_concatenation(planner: Planner, layer: Layer, *inputs: Value) -> Value:
 
 PLANNERS: Final[Mapping[str, Callable[..., Value | None]]] = {
     "Linear": plan_linear,
-    **dict.fromkeys(("Conv1d", "Conv2d"), plan_convolution),
+    **dict.fromkeys(("Conv", "Conv1d", "Conv2d"), plan_convolution),
     **dict.fromkeys(("ConvTranspose1d", "ConvTranspose2d"), plan_transposed_convolution),
-    "MaxPool2d": plan_max_pool,
+    **dict.fromkeys(("MaxPool", "MaxPool2d"), plan_max_pool),
     "AvgPool2d": plan_average_pool,
     "MatMul": plan_matrix_product,
     "Attention": plan_attention,
-    **dict.fromkeys(("LSTM", "GRU"), plan_recurrent_layer),
+    **dict.fromkeys(RECURRENT_OPS, plan_recurrent_layer),
     **dict.fromkeys(("LayerNorm", "RMSNorm"), plan_layer_norm),
     "Softmax": plan_softmax,
     "MeanPool": plan_mean_pool,

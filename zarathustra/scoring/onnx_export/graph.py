@@ -46,10 +46,14 @@ class GraphBuilder:
 
     def add(self, op: str, *operands: Operand, **attributes: Any) -> str:
         """Append a node and return the name of its first output."""
+        return self.add_with_outputs(1, op, *operands, **attributes)[0]
+
+    def add_with_outputs(self, count: int, op: str, *operands: Operand, **attributes: Any) -> list[str]:
+        """Append a node and return the names of its first `count` outputs."""
         inputs = [one if isinstance(one, str) else self._add_constant(one) for one in operands]
-        name = self._reserve_unique_name(f"{self.scope}/{op}_{len(self._nodes)}")
-        self._nodes.append(helper.make_node(op, inputs, [name], name=name, **attributes))
-        return name
+        names = [self._reserve_unique_name(f"{self.scope}/{op}_{len(self._nodes)}") for _ in range(count)]
+        self._nodes.append(helper.make_node(op, inputs, names, name=names[0], **attributes))
+        return names
 
     def cast(self, value: str, dtype: DTypeLike) -> str:
         """Append a Cast to a numpy dtype."""

@@ -12,12 +12,14 @@ from zarathustra.exact.rows import EPSILON
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.ops.trees import read_forest
+from zarathustra.formats.ops.windows import list_windows
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.legacy_exact.ops import compute_rotary_tables
 from zarathustra.scoring.onnx_export.graph import ML_DOMAIN, GraphBuilder
 from zarathustra.scoring.onnx_export.trees import add_forest
 
 SAME: Final = 0  # in the target shape of a Reshape: keep the size of this dimension
+OMITTED: Final = ""  # an optional input of a node
 
 Weights = NDArray[np.float32]
 
@@ -108,10 +110,13 @@ def _export_pool(graph: GraphBuilder, layer: Layer, *, op: str, **attributes: in
 
 def _window_attributes(layer: Layer) -> dict[str, list[int]]:
     """Return the ONNX attributes of a sliding window, which have one value for each spatial dimension."""
-    rank, given = len(layer.shape) - 1, layer.arguments
-    names = {"kernel_size": "kernel_shape", "stride": "strides", "dilation": "dilations"}
-    attributes = {theirs: [given[ours]] * rank for ours, theirs in names.items() if ours in given}
-    return attributes | {"pads": [given["padding"]] * 2 * rank}
+    windows = list_windows(layer.arguments, layer.shape)
+    return {
+        "kernel_shape": [one.kernel for one in windows],
+        "strides": [one.stride for one in windows],
+        **({"dilations": [one.dilation for one in windows]} if "dilation" in layer.arguments else {}),
+        "pads": [*(one.before for one in windows), *(one.after for one in windows)],
+    }
 
 
 def _export_adaptive_pool(graph: GraphBuilder, layer: Layer) -> str:
@@ -196,12 +201,19 @@ def _export_recurrence(graph: GraphBuilder, layer: Layer, *, op: str, gates: Seq
         parts = np.split(layer.tensors[name], len(gates))
         return np.concatenate([parts[gate] for gate in gates])[None]
 
-    tensors = [reorder("weight_ih_l0"), reorder("weight_hh_l0")]
+    operands: list[Weights | str] = [reorder("weight_ih_l0"), reorder("weight_hh_l0"), OMITTED, OMITTED]
     if layer.arguments["bias"]:
-        tensors.append(np.concatenate([reorder("bias_ih_l0"), reorder("bias_hh_l0")], axis=1))
+        operands[2] = np.concatenate([reorder("bias_ih_l0"), reorder("bias_hh_l0")], axis=1)
+    if len(layer.inputs) > 1:
+        initial = graph.add("Transpose", layer.inputs[1], perm=[1, 0, 2])
+        operands += [graph.add("Gather", initial, [row]) for row in range(layer.input_shapes[1][0])]
     sequence = graph.add("Transpose", layer.x, perm=[1, 0, 2])  # ONNX Runtime has no batch-first layout
-    states = graph.add(op, sequence, *tensors, hidden_size=layer.arguments["hidden_size"], **attributes)
-    return graph.add("Transpose", graph.add("Squeeze", states, [1]), perm=[1, 0, 2])
+    has_cell, size = layer.output_shape[0] > layer.shape[0], layer.arguments["hidden_size"]
+    outputs = graph.add_with_outputs(3 if has_cell else 1, op, sequence, *operands, hidden_size=size, **attributes)
+    states = graph.add("Squeeze", outputs[0], [1])
+    return graph.add(
+        "Transpose", graph.add("Concat", states, outputs[2], axis=0) if has_cell else states, perm=[1, 0, 2]
+    )
 
 
 def _export_transpose(graph: GraphBuilder, layer: Layer) -> str:
@@ -244,9 +256,8 @@ def _reshape_output(graph: GraphBuilder, x: str, layer: Layer) -> str:
 
 EXPORTERS: Final[Mapping[str, Exporter]] = {
     "Linear": _export_linear,
-    "Conv1d": _export_convolution,
-    "Conv2d": _export_convolution,
-    "MaxPool2d": partial(_export_pool, op="MaxPool"),
+    **dict.fromkeys(("Conv", "Conv1d", "Conv2d"), _export_convolution),
+    **dict.fromkeys(("MaxPool", "MaxPool2d"), partial(_export_pool, op="MaxPool")),
     "AvgPool2d": partial(_export_pool, op="AveragePool", count_include_pad=1),
     "AdaptiveAvgPool2d": _export_adaptive_pool,
     "BatchNorm1d": _export_batch_norm,
@@ -270,8 +281,10 @@ EXPORTERS: Final[Mapping[str, Exporter]] = {
     "Add": partial(_export_elementwise, op="Add"),
     "Mul": partial(_export_elementwise, op="Mul"),
     "Concat": partial(_export_along_dimension, op="Concat"),
-    "LSTM": partial(_export_recurrence, op="LSTM", gates=(0, 3, 1, 2)),
-    "GRU": partial(_export_recurrence, op="GRU", gates=(1, 0, 2), linear_before_reset=1),
+    **dict.fromkeys(("LSTM", "StatefulLSTM"), partial(_export_recurrence, op="LSTM", gates=(0, 3, 1, 2))),
+    **dict.fromkeys(
+        ("GRU", "StatefulGRU"), partial(_export_recurrence, op="GRU", gates=(1, 0, 2), linear_before_reset=1)
+    ),
     "ConvTranspose1d": _export_transposed_convolution,
     "ConvTranspose2d": _export_transposed_convolution,
     "GroupNorm": _export_group_norm,

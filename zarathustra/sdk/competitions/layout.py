@@ -164,11 +164,15 @@ def _build_architecture_and_own_model(fitted: Supervised, training: Encoded, opt
         Output(OUTPUT, (classes,)) if classes else Output(OUTPUT, (targets[0].size,), measure_target_scale(targets))
     )
     if isinstance(fitted, SentencePreprocessing):
-        architecture = describe_pretrained_architecture(Input(INPUT, shape, True, fitted.vocabulary), [output])
+        architecture = describe_pretrained_architecture(
+            Input(INPUT, shape, True, fitted.vocabulary), [output], options.formats
+        )
     elif isinstance(fitted, ImagePreprocessing) and fitted.is_raw:
-        architecture = describe_pretrained_architecture(Input(INPUT, shape, is_integer=False), [output])
+        architecture = describe_pretrained_architecture(
+            Input(INPUT, shape, is_integer=False), [output], options.formats
+        )
     else:
-        architecture = describe_open_architecture([Input(INPUT, shape, is_integer=False)], [output])
+        architecture = describe_open_architecture([Input(INPUT, shape, is_integer=False)], [output], options.formats)
     if options.model is None:
         return architecture, b""
     options.progress("importing your model")

@@ -10,9 +10,10 @@ from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, Wei
-from zarathustra.formats.architecture import FLOAT32, OPEN_FORMAT
+from zarathustra.formats.architecture import FLOAT32, OPEN_FORMAT, OPEN_FORMATS
 from zarathustra.formats.evaluators.holdout import FORMAT, has_plain_gain
-from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
+from zarathustra.formats.open_architecture import parse_any_architecture
+from zarathustra.formats.opt_in import list_open_formats
 from zarathustra.formats.versions import find_opt_in_format
 from zarathustra.sdk.accounts.amounts import resolve_amount
 from zarathustra.sdk.competitions.drafts import Options
@@ -30,7 +31,7 @@ async def adapt_options(options: Options, network: Network | None, connect: Open
     needs_fixed = network is not None and not has_open_architectures(network) and options.model is None
     return replace(
         await _resolve_prize(options, network, connect),
-        formats=network.formats if network else (),
+        formats=list_formats(network),
         engines=list_engines(network),
         is_fixed=options.is_fixed or needs_fixed,
         block_seconds=await measure_block_seconds(network, connect),
@@ -82,6 +83,11 @@ def list_engines(network: Network | None) -> tuple[str, ...]:
     return tuple(network.engines if network else PROCESSOR_ENGINES)
 
 
+def list_formats(network: Network | None) -> tuple[str, ...]:
+    """Return the formats that the network's operators have enabled. Without a network, any model can enter."""
+    return tuple(network.formats if network else OPEN_FORMATS)
+
+
 def has_open_architectures(network: Network) -> bool:
     """Return whether the network accepts projects in which each submission brings its own architecture."""
     return OPEN_FORMAT in network.formats and FLOAT32 in network.engines
@@ -105,9 +111,9 @@ def check_competition_support(network: Network | None, evaluator: bytes = b"") -
 
 def check_architecture_support(folder: Path, network: Network | None) -> list[str]:
     """Return a warning if the network does not support the project's scoring engine or architecture format."""
-    architecture = parse_any_architecture((folder / ARCHITECTURE).read_bytes())
+    raw = (folder / ARCHITECTURE).read_bytes()
+    architecture = parse_any_architecture(raw)
     if architecture.engine not in list_engines(network):
         return [f"You cannot publish this until your network lists the engine {architecture.engine}."]
-    if network and isinstance(architecture, OpenArchitecture) and not has_open_architectures(network):
-        return [f"You cannot publish this until your network lists the format {OPEN_FORMAT}."]
-    return []
+    missing = [name for name in list_open_formats(raw) if name not in list_formats(network)]
+    return [f"You cannot publish this until your network lists the format {missing[0]}."] if missing else []

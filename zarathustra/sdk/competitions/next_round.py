@@ -81,6 +81,7 @@ from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.documents import encode_document
 from zarathustra.sdk.projects.download import fetch_files
 from zarathustra.sdk.projects.scoring import fetch_test_set
+from zarathustra.sdk.templates.ceilings import upgrade_ops
 from zarathustra.sdk.templates.folders import upgrade_engine
 from zarathustra.sdk.templates.texts import encode_text
 from zarathustra.starter_kit.table import GROUP, WEIGHT
@@ -136,7 +137,7 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
     files.require_empty(folder)
     if not last.artefacts.preprocessing:
         raise Invalid(Reason.BAD_DATA, "the last round has no preprocessing.json, so new data cannot be encoded for it")
-    architecture = upgrade_engine(last.artefacts.architecture, options.engines)
+    architecture = upgrade_ops(upgrade_engine(last.artefacts.architecture, options.engines), options.formats)
     last = replace(last, artefacts=replace(last.artefacts, architecture=architecture))
     fitted = parse_preprocessing(last.artefacts.preprocessing)
     if isinstance(fitted, PredictionFiles):

@@ -13,7 +13,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, Cid, Micro, ProjectId, Wei
-from zarathustra.formats.architecture import CUDA, OPEN_FORMAT, SUCCESSORS, Architecture
+from zarathustra.formats.architecture import ARCHITECTURE_3, CUDA, OPEN_FORMAT, SUCCESSORS, Architecture
 from zarathustra.formats.causality import validate_causality
 from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.goals import Goal
@@ -22,6 +22,8 @@ from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
+from zarathustra.formats.ops.open_ops import ARCHITECTURE_3_OPERATIONS
+from zarathustra.formats.opt_in import list_open_formats
 from zarathustra.formats.preprocessing import find_attachments
 from zarathustra.formats.python_evaluator import is_python, prepare_python
 from zarathustra.formats.versions import find_level, find_opt_in_format
@@ -141,6 +143,10 @@ def validate_engine(artefacts: Artefacts, terms: Terms, network: Network) -> Non
     if is_open_architecture(artefacts.architecture) and OPEN_FORMAT not in network.formats:
         why = f"this network's operators have not enabled open architectures ({OPEN_FORMAT})"
         raise Invalid(Reason.BAD_TERMS, f"{why}: for a table, run `project init` with --fixed-architecture")
+    if ARCHITECTURE_3 in list_open_formats(artefacts.architecture) and ARCHITECTURE_3 not in network.formats:
+        why = f"this network's operators have not enabled {ARCHITECTURE_3}: in the architecture, change the format to"
+        later = ", ".join(ARCHITECTURE_3_OPERATIONS)
+        raise Invalid(Reason.BAD_TERMS, f"{why} {OPEN_FORMAT} and remove the ops {later}, or run `project init` again")
     if find_level(artefacts.evaluator) and (needed := find_opt_in_format(artefacts.evaluator)) not in network.formats:
         why = f"this network's operators have not enabled {needed}: remove the level, and use the earlier format"
         raise Invalid(Reason.BAD_TERMS, why)

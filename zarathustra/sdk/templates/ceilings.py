@@ -1,22 +1,25 @@
 """Builds the architecture file of a project that accepts any model within size and compute limits (ceilings)."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
-from math import ceil
+from math import ceil, prod
 from typing import Any, Final
 
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.types import Wei
-from zarathustra.formats.architecture import Input, parse_architecture
+from zarathustra.formats.architecture import ARCHITECTURE_3, OPEN_FORMATS, Input, parse_architecture
 from zarathustra.formats.limits import STANDARD_MODEL_BYTES
 from zarathustra.formats.measures import describe_evaluator
 from zarathustra.formats.model_file import read_graph
 from zarathustra.formats.open_architecture import (
+    OpenArchitecture,
     Output,
     encode_open_architecture,
     is_open_architecture,
+    parse_any_architecture,
     parse_open_architecture,
 )
+from zarathustra.formats.ops.open_ops import ARCHITECTURE_2_OPS, OPEN_OPERATIONS
 from zarathustra.formats.preprocessing import Preprocessing
 from zarathustra.sdk.converters import describe_model, import_model
 from zarathustra.sdk.projects.defaults import choose_fee, count_attempt_blocks
@@ -24,8 +27,11 @@ from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.projects.terms import set_terms
 
 MAX_BYTES: Final = 64 * 2**20
-TABLE_WORK: Final = 50_000_000  # per sample
-IMAGE_WORK: Final = 200_000_000
+# Work per sample. It is 0.1 ms on one core for each input value, which admits a transformer with a token for each
+# column and recurrent or convolutional networks on a series, but 10 ms at most.
+VALUE_WORK, MAX_DEFAULT_WORK = 4_000_000, 400_000_000
+TABLE_WORK: Final = 50_000_000  # at least, for rows
+IMAGE_WORK: Final = 200_000_000  # at least, for inputs with several axes
 # Sentences and photos. The limits leave a fifth or more to spare for MiniLM-L6 (86 MiB, and 33 to 47 million work per
 # token) and for a ViT-Tiny (200,000 per pixel). Higher ones would shrink the test set that operators can score.
 PRETRAINED_BYTES: Final = 128 * 2**20
@@ -36,28 +42,52 @@ MIN_PHOTO_WORK: Final = 400_000_000  # on small images, reading a ResNet's weigh
 HEADROOM: Final = 2  # contributors may use at least this many times the size and work of the owner's model
 
 
-def describe_open_architecture(inputs: Sequence[Input], outputs: Sequence[Output]) -> bytes:
-    """Return an open architecture file (format `architecture/2`) with the default size and compute limits."""
-    max_work = TABLE_WORK if all(len(item.shape) == 1 for item in inputs) else IMAGE_WORK
-    return encode_open_architecture(inputs, outputs, max_bytes=MAX_BYTES, max_work=max_work)
+def describe_open_architecture(
+    inputs: Sequence[Input], outputs: Sequence[Output], formats: Collection[str] = OPEN_FORMATS
+) -> bytes:
+    """Return an open architecture file with the default limits, and all ops of the network's `formats`."""
+    least = TABLE_WORK if all(len(item.shape) == 1 for item in inputs) else IMAGE_WORK
+    max_work = min(max(least, VALUE_WORK * sum(prod(item.shape) for item in inputs)), MAX_DEFAULT_WORK)
+    return encode_open_architecture(inputs, outputs, max_bytes=MAX_BYTES, max_work=max_work, ops=_list_ops(formats))
 
 
-def describe_pretrained_architecture(item: Input, outputs: Sequence[Output]) -> bytes:
+def describe_pretrained_architecture(
+    item: Input, outputs: Sequence[Output], formats: Collection[str] = OPEN_FORMATS
+) -> bytes:
     """Return the open architecture file for token ids or pixels, with limits that fit small pretrained models."""
     if item.is_integer:
         max_work = item.shape[0] * (TOKEN_WORK + ATTENTION_WORK * item.shape[0])
     else:
         max_work = max(MIN_PHOTO_WORK, PIXEL_WORK * item.shape[1] * item.shape[2])
     max_work, size = _round_up(max_work, 1_000_000), PRETRAINED_BATCH_SIZE
-    return encode_open_architecture([item], outputs, max_bytes=PRETRAINED_BYTES, max_work=max_work, batch_size=size)
+    return encode_open_architecture(
+        [item], outputs, max_bytes=PRETRAINED_BYTES, max_work=max_work, ops=_list_ops(formats), batch_size=size
+    )
 
 
-def import_for_generated_data(model: Any, architecture: bytes) -> tuple[bytes, bytes]:
+def _list_ops(formats: Collection[str]) -> Collection[str]:
+    return OPEN_OPERATIONS if ARCHITECTURE_3 in formats else ARCHITECTURE_2_OPS
+
+
+def upgrade_ops(architecture: bytes, formats: Collection[str]) -> bytes:
+    """Allow the later ops of the network's `formats` in an open architecture, unless its owner restricted the ops."""
+    project = parse_any_architecture(architecture)
+    if not isinstance(project, OpenArchitecture) or project.ops != ARCHITECTURE_2_OPS or ARCHITECTURE_3 not in formats:
+        return architecture
+    return _encode(replace(project, ops=frozenset(OPEN_OPERATIONS)))
+
+
+def _encode(project: OpenArchitecture) -> bytes:
+    limits = {"max_bytes": project.max_bytes, "max_work": project.max_work, "batch_size": project.batch_size}
+    return encode_open_architecture(project.inputs, project.output_specs, ops=project.ops, **limits)
+
+
+def import_for_generated_data(model: Any, architecture: bytes, formats: Collection[str] = ()) -> tuple[bytes, bytes]:
     """Convert the owner's model for a project with generated test data. Return the architecture and the model file.
 
     `architecture` is the content of the owner's architecture file. If that file accepts any model (is "open"), it is
     returned unchanged. If it describes a fixed network, only its inputs and outputs are used. If it is empty, the
-    inputs and outputs are taken from the model.
+    inputs and outputs are taken from the model. `formats` are those that the network's operators have enabled.
 
     Raises Invalid if the model is unsupported or does not fit.
     """
@@ -72,7 +102,7 @@ def import_for_generated_data(model: Any, architecture: bytes) -> tuple[bytes, b
         inputs, outputs = list(signature.inputs), [Output(*one) for one in signature.outputs.items()]
         if len(inputs) == len(outputs) == 1:  # the names in the example's evaluator
             inputs, outputs = [replace(inputs[0], id="x")], [replace(outputs[0], id="y")]
-    return import_own_model(model, describe_open_architecture(inputs, outputs))
+    return import_own_model(model, describe_open_architecture(inputs, outputs, formats))
 
 
 def import_own_model(
@@ -91,14 +121,12 @@ def import_own_model(
     widest = replace(project, max_bytes=STANDARD_MODEL_BYTES, max_work=project.price.max_work)
     content = import_model(model, widest, rows=rows, preprocessing=preprocessing, targets=targets)
     work = project.compute_sample_work(read_graph(widest, content))
-    raised = encode_open_architecture(
-        project.inputs,
-        project.output_specs,
+    raised = replace(
+        project,
         max_bytes=min(max(project.max_bytes, _round_up(HEADROOM * len(content), 2**20)), STANDARD_MODEL_BYTES),
         max_work=max(project.max_work, _round_up(HEADROOM * work, 1_000_000)),
-        batch_size=project.batch_size,
     )
-    return raised, content
+    return _encode(raised), content
 
 
 def fit_example_terms(terms: bytes, architecture: bytes, evaluator: bytes, block_seconds: float) -> bytes:

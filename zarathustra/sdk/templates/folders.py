@@ -90,7 +90,7 @@ def create_project(
     files = _upgrade_evaluator_format(_choose_engine(files, engines if model is None else (FLOAT32,)), formats)
     own = b"" if architecture is None else read_document(architecture, max_bytes=MAX_ARCHITECTURE_BYTES)
     if model is not None:
-        files = _use_open_architecture(files, own, model, block_seconds)
+        files = _use_open_architecture(files, own, model, formats, block_seconds)
     elif is_open_architecture(own):
         raise Invalid(Reason.BAD_SETTING, "an open architecture has no weights to initialize: add --model")
     elif own:
@@ -102,11 +102,11 @@ def create_project(
 
 
 def _use_open_architecture(
-    files: Mapping[str, bytes], architecture: bytes, model: Any, block_seconds: float
+    files: Mapping[str, bytes], architecture: bytes, model: Any, formats: Sequence[str], block_seconds: float
 ) -> dict[str, bytes]:
     """Adapt the example project to accept any architecture, with the owner's model and a new training script."""
     name = EVALUATOR if EVALUATOR in files else PYTHON_EVALUATOR
-    architecture, initial = import_for_generated_data(model, architecture)
+    architecture, initial = import_for_generated_data(model, architecture, formats)
     # Without CALLS, the cost estimate assumes the maximum number of model calls, each at the compute limit.
     evaluator = files[name].replace(b"\nSAMPLES = ", b"\nCALLS = 1\nSAMPLES = ")
     terms = fit_example_terms(files[TERMS], architecture, evaluator, block_seconds)

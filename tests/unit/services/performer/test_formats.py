@@ -21,6 +21,7 @@ from zarathustra.store.memory import MemoryStore
 HIDDEN = Artefacts(evaluator=holdout_evaluator(data={}))
 FLOAT32 = Artefacts(architecture=SQUARE.replace(b'"exact"', b'"float32"'))
 OPEN = Artefacts(architecture=open_architecture())
+LATER_OPS = Artefacts(architecture=open_architecture().replace(b"architecture/2", b"architecture/3"))
 
 
 async def is_evaluated(
@@ -53,6 +54,8 @@ async def is_evaluated(
         (FLOAT32, ("float32",), True, 0, True),
         (OPEN, ("float32", "evaluator/2"), False, 1, False),
         (OPEN, ("float32", "architecture/2"), True, 0, True),
+        (LATER_OPS, ("float32", "architecture/2"), False, 0, False),
+        (LATER_OPS, ("float32", "architecture/2", "architecture/3"), False, 0, True),
         (Artefacts(architecture=b'{"engine": "float32-large"}'), (), False, 0, False),  # not even a failure is proposed
         (Artefacts(architecture=b'{"engine": []}'), (), False, 0, True),
         (Artefacts(), (), True, 0, False),

@@ -14,6 +14,7 @@ typedef struct {
 
 typedef struct {
     const float *x, *weights, *bias; // weights are terms × groups; without them, the result is the maximum
+    int is_mean;                     // there is one weight for all, and no bias
     Axes size, step;
     Border lines, columns;
     Ending ending;
@@ -49,11 +50,11 @@ INLINE Vector reduce(int is_sum, Vector result, Vector next, Vector weight) {
 INLINE void reduce_tile(int is_sum, const Filter *f, const Tile *tile, Size group, Size count, float *y) {
     const Size groups = f->size.groups, width = f->size.kernel_width, step = f->step.width;
     Vector results[WINDOWS];
-    UNROLL for (int i = 0; i < WINDOWS; i++) results[i] = is_sum ? load(f->bias + group, count) : -INFINITE;
+    UNROLL for (int i = 0; i < WINDOWS; i++) results[i] = !is_sum ? -INFINITE : f->is_mean ? 0 : load(f->bias + group, count);
     for (Size line = tile->first_line; line < tile->end_line; line++) {
         Size offset = tile->start + line * f->step.kernel_height + group, term = line * width * groups + group;
         for (Size column = 0; column < width; column++, offset += f->step.kernel_width, term += groups) {
-            Vector weight = is_sum ? load(f->weights + term, count) : 0;
+            Vector weight = !is_sum ? 0 : f->is_mean ? *f->weights : load(f->weights + term, count);
             unsigned mask = tile->masks[column % MAX_PADDED_WIDTH];
             const float *x = f->x + offset;
             if (mask == (1u << (unsigned)WINDOWS) - 1) {
@@ -104,7 +105,7 @@ static void reduce_line(const Filter *f, Size start, Size line, float *y) {
 // negative if that starts in the padding.
 void reduce_windows(const float *x, Size origin, const Layout *layout, const Border borders[2], const float *weights,
                     const float *bias, const Ending *ending, float *y) {
-    const Filter f = {x, weights, bias, layout->size, layout->step, borders[0], borders[1], *ending};
+    const Filter f = {x, weights, bias, !bias, layout->size, layout->step, borders[0], borders[1], *ending};
     Size chained = 0, done = 0;
     for (Size sample = 0; sample < f.size.samples; sample++) {
         for (Size line = 0; line < f.size.height; line++) {

@@ -4,9 +4,9 @@
 
 enum { LSTM_GATES = 4 };
 
-// The inputs of `chunk` positions are projected at once.
+// The inputs of `chunk` positions are projected at once. The result has room for `rows` positions.
 typedef struct {
-    Size samples, length, features, size, gates, chunk;
+    Size samples, length, features, size, gates, chunk, rows;
 } Shape;
 
 INLINE Vector add_gate(const float *given, const float *recalled, Size offset, Size count) {
@@ -33,13 +33,13 @@ INLINE void update(const float *given, const float *recalled, Size size, Size ga
     }
 }
 
-// x is samples × length × features, and y is samples × length × size. `state` holds the hidden states and then the
+// x is samples × length × features, and y is samples × rows × size. `state` holds the hidden states and then the
 // cells, each samples × size: the initial ones before the call, and the last ones after it. `workspace` has
 // (1 + chunk) × samples × gates × size floats.
 void recur(const float *x, const Shape *shape, const float *input_panels, const float *input_bias,
            const float *state_panels, const float *state_bias, float *state, float *workspace, float *y) {
     Size samples = shape->samples, length = shape->length, features = shape->features, size = shape->size;
-    Size width = shape->gates * size;
+    Size width = shape->gates * size, rows = shape->rows;
     float *recalled = workspace, *given = workspace + samples * width, *cell = state + samples * size;
     Layout states = describe_matrix(samples, size, size);
     for (Size position = 0; position < length; position++) {
@@ -54,6 +54,6 @@ void recur(const float *x, const Shape *shape, const float *input_panels, const 
                  describe_target(state_bias, recalled, width, FLUSH));
         for (Size sample = 0; sample < samples; sample++)
             update(given + (position % shape->chunk * samples + sample) * width, recalled + sample * width, size,
-                   shape->gates, state + sample * size, cell + sample * size, y + (sample * length + position) * size);
+                   shape->gates, state + sample * size, cell + sample * size, y + (sample * rows + position) * size);
     }
 }

@@ -1,6 +1,6 @@
 """Converts an ONNX model for a project, and prepares the original model for verifying the result."""
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
@@ -38,7 +38,7 @@ from zarathustra.sdk.converters.onnx.outputs import (
     list_predictions,
     require_value,
 )
-from zarathustra.sdk.converters.onnx.registry import Vocabulary
+from zarathustra.sdk.converters.onnx.registry import ALL_OPS, Vocabulary
 from zarathustra.sdk.converters.onnx.runtime import open_session
 
 ROUNDING: Final[Mapping[int, float]] = {TensorProto.FLOAT16: 1e-3, TensorProto.BFLOAT16: 1e-2}
@@ -84,7 +84,7 @@ def convert_onnx(
 ) -> Conversion:
     """Convert a model for a project. Raises Invalid, with the op's name and place if one is not supported."""
     model = load_model(source)
-    bindings, results = _convert_graph(model, architecture.inputs, preprocessing)
+    bindings, results = _convert_graph(model, architecture.inputs, preprocessing, architecture.ops)
     names = choose_outputs(results, architecture)
     outputs = optimize_transformer([require_value(name, results[name]) for name in names], architecture)
     run = partial(_run_original, _prepare_original(model, names), bindings, [output.shape for output in outputs])
@@ -102,7 +102,7 @@ def describe_onnx(source: Source) -> tuple[tuple[Input, ...], dict[str, Shape], 
     """Return an ONNX model's inputs, the shapes of its outputs, and whether it is a classifier."""
     model = load_model(source)
     inputs = _describe_inputs(model)
-    _, results = _convert_graph(model, inputs, None)
+    _, results = _convert_graph(model, inputs, None, ALL_OPS)
     first, *others = outputs = [require_value(name, result) for name, result in results.items()]
     shapes = {f"y{number}" if others else "y": output.shape for number, output in enumerate(outputs)}
     has_classes = first.ndim == 1 < first.size and ends_in_probabilities(first)
@@ -133,7 +133,7 @@ def _count_embeddings(graph: GraphProto, name: str) -> int:
 
 
 def _convert_graph(
-    model: ModelProto, inputs: Sequence[Input], preprocessing: Preprocessing | None
+    model: ModelProto, inputs: Sequence[Input], preprocessing: Preprocessing | None, ops: Collection[str]
 ) -> tuple[list[Binding], dict[str, Result]]:
     """Convert an ONNX graph symbolically. Return how its inputs map to the project's, and its non-label outputs."""
     if isinstance(preprocessing, SentencePreprocessing):
@@ -144,7 +144,7 @@ def _convert_graph(
         )
     vocabulary = Vocabulary()
     values = {one.declared.name: one.to_value(inputs[one.source], vocabulary) for one in bindings}
-    interpreter = Interpreter.for_model(model, vocabulary, _get_fixed_batch_size(bindings) or 1)
+    interpreter = Interpreter.for_model(model, vocabulary, _get_fixed_batch_size(bindings) or 1, ops)
     scope = interpreter.run_graph(model.graph, values)
     return bindings, {name: get_result(scope, name) for name in list_predictions(model.graph)}
 

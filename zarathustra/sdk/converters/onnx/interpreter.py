@@ -1,7 +1,7 @@
 """Walks an ONNX graph: folds constants, inlines functions and constant branches, and converts all other nodes."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
@@ -15,7 +15,7 @@ from zarathustra.sdk.converters.loading import summarize
 from zarathustra.sdk.converters.onnx.fixed_batch import shrink_batch, take_first_sample
 from zarathustra.sdk.converters.onnx.loading import normalize_domain, read_opsets
 from zarathustra.sdk.converters.onnx.ops import CONVERTERS
-from zarathustra.sdk.converters.onnx.registry import Call, Tensor, Vocabulary, run_converter
+from zarathustra.sdk.converters.onnx.registry import ALL_OPS, Call, Tensor, Vocabulary, run_converter
 from zarathustra.sdk.converters.onnx.runtime import evaluate_node
 from zarathustra.sdk.converters.onnx.selections import Operand, Selection, convert_selecting, is_selecting
 
@@ -38,11 +38,14 @@ class Interpreter:
     functions: Mapping[tuple[str, str, str], FunctionProto]
     vocabulary: Vocabulary
     batch_size: int  # the batch size that the graph's constants assume
+    ops: Collection[str] = ALL_OPS  # those that the project allows
 
     @classmethod
-    def for_model(cls, model: ModelProto, vocabulary: Vocabulary, batch_size: int) -> "Interpreter":
+    def for_model(
+        cls, model: ModelProto, vocabulary: Vocabulary, batch_size: int, ops: Collection[str] = ALL_OPS
+    ) -> "Interpreter":
         functions = {(one.domain, one.name, one.overload): one for one in model.functions}
-        return cls(read_opsets(model.opset_import), functions, vocabulary, batch_size)
+        return cls(read_opsets(model.opset_import), functions, vocabulary, batch_size, ops)
 
     def run_graph(self, graph: GraphProto, given: Mapping[str, Result]) -> Scope:
         """Return every tensor of a graph by its name."""
@@ -99,7 +102,7 @@ class Interpreter:
         if op not in CONVERTERS:
             return self._expand_standard_function(schema, node, inputs)
         given = shrink_batch(op, inputs, self.batch_size)
-        outputs = run_converter(Call(node, self.opsets, self.vocabulary), given)
+        outputs = run_converter(Call(node, self.opsets, self.vocabulary, self.ops), given)
         return [_set_dtype(output, schema, position, inputs) for position, output in enumerate(outputs)]
 
     def _fold_constant(self, node: NodeProto, inputs: Sequence[np.ndarray | None]) -> Sequence[Result]:

@@ -7,13 +7,14 @@ either, and any other must be a constant. An input or attribute that it does not
 
 import inspect
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, TypeVar, get_args
 
 import numpy as np
 from onnx import AttributeProto, NodeProto, helper, numpy_helper
 
+from zarathustra.formats.ops.open_ops import OPEN_OPERATIONS
 from zarathustra.sdk.converters.arithmetic import find_value, to_value
 from zarathustra.sdk.converters.builder import Array, Value, require
 from zarathustra.sdk.converters.onnx.runtime import evaluate_node
@@ -23,6 +24,7 @@ Integers = Sequence[int] | Array  # many were attributes in old opsets, and are 
 Converter = Callable[..., Any]
 ConverterT = TypeVar("ConverterT", bound=Converter)
 
+ALL_OPS: Final = frozenset(OPEN_OPERATIONS)
 CONVERTERS: Final[dict[str, Converter]] = {}
 
 
@@ -40,11 +42,15 @@ class Vocabulary:
 
 @dataclass(frozen=True)
 class Call:
-    """The node that is being converted. A converter gets it if it has the keyword parameter `call`."""
+    """The node that is being converted, and the engine's `ops` that the project allows.
+
+    A converter gets the former if it has the keyword parameter `call`, and the latter if it has `ops`.
+    """
 
     node: NodeProto
     opsets: Mapping[str, int]
     vocabulary: Vocabulary
+    ops: Collection[str] = ALL_OPS
 
     @property
     def op(self) -> str:
@@ -80,13 +86,14 @@ def run_converter(call: Call, inputs: Sequence[Tensor | None]) -> list[Tensor | 
     pairs = zip(positional, inputs, strict=False)
     arguments = [_prepare_input(parameter, given, like, call.vocabulary) for parameter, given in pairs]
 
-    keywords: dict[str, Any] = {"call": call} if "call" in parameters else {}
+    keywords: dict[str, Any] = {}
     takes_all = any(one.kind is one.VAR_KEYWORD for one in parameters.values())
     for attribute in call.node.attribute:
         name = re.sub("([A-Z])", r"_\1", attribute.name).lower()
         name += "_" if f"{name}_" in parameters else ""
         require(takes_all or name in parameters, f"its attribute {attribute.name} is not supported")
         keywords[name] = read_attribute(attribute)
+    keywords |= {name: value for name, value in (("call", call), ("ops", call.ops)) if name in parameters}
     outputs = converter(*arguments, **keywords)
     return outputs if isinstance(outputs, list) else [outputs]
 

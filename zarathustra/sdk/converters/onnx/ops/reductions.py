@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping, Sequence
 from functools import reduce
 from math import ceil, prod, sqrt
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 
@@ -91,7 +91,20 @@ def convert_reduction(
     is_exact = call.op not in ("ReduceMean", "ReduceL2", "ReduceLogSum", "ReduceLogSumExp")
     require(is_exact or x.dtype.kind not in "iu", "integers are not supported")
     chosen = [int(axis) % x.ndim for axis in np.ravel(axes)] or ([] if noop_with_empty_axes else range(x.ndim))
-    return _drop_axes(REDUCTIONS[call.op](x, chosen), () if keepdims else chosen)
+    y = _pool_maximum(x, chosen, call) if call.op == "ReduceMax" else REDUCTIONS[call.op](x, chosen)
+    return _drop_axes(y, () if keepdims else chosen)
+
+
+def _pool_maximum(x: Value, axes: Sequence[int], call: Call) -> Value:
+    """Like `maximum`, but with one MaxPool if that is allowed and each channel is reduced over all its positions."""
+    channels, *space = [axis for axis, size in enumerate(x.shape) if size > 1] or [0]
+    kernel = [x.shape[axis] for axis in space]
+    is_global = len(space) in (1, 2) and channels not in axes and set(space) <= set(axes)
+    if not is_global or "MaxPool" not in call.ops or max(kernel) > MAX_DIMENSION:
+        return maximum(x, axes)
+    window: dict[str, Any] = {"kernel": kernel, "stride": kernel, "before": [0] * len(space), "after": [0] * len(space)}
+    y = apply("MaxPool", x.reshape((x.shape[channels], *kernel)), **window)
+    return y.reshape([1 if axis in space else size for axis, size in enumerate(x.shape)])
 
 
 def _drop_axes(x: Value, axes: Sequence[int]) -> Value:
@@ -100,7 +113,8 @@ def _drop_axes(x: Value, axes: Sequence[int]) -> Value:
 
 @converts("GlobalAveragePool", "GlobalMaxPool")
 def convert_global_pool(x: Value, *, call: Call) -> Value:
-    return (mean if call.op == "GlobalAveragePool" else maximum)(x, range(2, x.ndim))
+    axes = range(2, x.ndim)
+    return mean(x, axes) if call.op == "GlobalAveragePool" else _pool_maximum(x, axes, call)
 
 
 @converts("Max", "Min")

@@ -1,21 +1,30 @@
 """ONNX's convolutions and pools.
 
-The engine's windows are square, with one stride and one padding. Other windows are built from padding and slicing.
+Only the ops Conv and MaxPool have a window for each axis. In a project without them, windows that are not small and
+square are built from padding, slicing and gathering, which costs more.
 """
 
-from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import Any
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, replace
+from functools import reduce
+from math import prod
+from typing import Any, Final
 
 import numpy as np
 
+from zarathustra.formats.ops.costs import get_integer
+from zarathustra.formats.ops.operations import MAX_DIMENSION, OPERATIONS, Integer
+from zarathustra.formats.ops.windows import WINDOW_ARGUMENTS
 from zarathustra.sdk.converters.arithmetic import add, affine, total
-from zarathustra.sdk.converters.builder import Array, Value, apply, require
+from zarathustra.sdk.converters.builder import Array, Node, Value, apply, require
 from zarathustra.sdk.converters.onnx.ops.elementwise import align_channels
 from zarathustra.sdk.converters.onnx.ops.movement import pad
-from zarathustra.sdk.converters.onnx.ops.reductions import MAX_WINDOW, maximum
-from zarathustra.sdk.converters.onnx.registry import Call, converts
-from zarathustra.sdk.converters.shaping import concatenate, take
+from zarathustra.sdk.converters.onnx.ops.reductions import maximum
+from zarathustra.sdk.converters.onnx.registry import ALL_OPS, Call, converts
+from zarathustra.sdk.converters.onnx.views import read_constant
+from zarathustra.sdk.converters.shaping import concatenate, take, transpose
+
+MAX_PADDED_ELEMENTS: Final = 2**21  # a quarter of what a sample may hold in memory
 
 
 @dataclass(frozen=True)
@@ -62,8 +71,17 @@ def read_windows(
     return windows
 
 
-def _is_square(windows: Sequence[Window]) -> bool:
-    return len(set(windows)) == 1 and windows[0].before == windows[0].after
+def _describe_square(op: str, windows: Sequence[Window]) -> dict[str, int]:
+    """Return the window as arguments of an op with square windows, or nothing if it is not square or is too large."""
+    first, kinds = windows[0], OPERATIONS[op].arguments
+    given = {"kernel_size": first.kernel, "stride": first.stride, "dilation": first.dilation, "padding": first.before}
+    limits = {name: kind.high for name, kind in kinds.items() if isinstance(kind, Integer)}
+    fits = all(value <= limits.get(name, 1) for name, value in given.items())
+    return given if fits and len(set(windows)) == 1 and first.before == first.after else {}
+
+
+def _describe_per_axis(windows: Sequence[Window]) -> dict[str, list[int]]:
+    return {name: [getattr(one, name) for one in windows] for name in WINDOW_ARGUMENTS}
 
 
 def _apply_to_images(op: str, x: Value, **arguments: Any) -> Value:
@@ -72,27 +90,118 @@ def _apply_to_images(op: str, x: Value, **arguments: Any) -> Value:
     return concatenate([image.reshape((1, *image.shape)) for image in images], 0)
 
 
-@converts("Conv")
-def convert_convolution(x: Value, weight: Array, bias: Array | None = None, *, group: int = 1, **options: Any) -> Value:
-    require(weight.ndim in (3, 4), "only one or two spatial dimensions are supported")
-    windows = read_windows(x, **options | {"kernel_shape": weight.shape[2:]})
-    first, op = windows[0], f"Conv{len(windows)}d"
-    common = {"in_channels": x.shape[1], "out_channels": len(weight), "groups": group, "bias": bias is not None}
-    if _is_square(windows):
-        window = {"kernel_size": first.kernel, "stride": first.stride, "dilation": first.dilation}
-        return _apply_to_images(
-            op, x, tensors={"weight": weight, "bias": bias}, padding=first.before, **common, **window
-        )
+@dataclass(frozen=True)
+class _Convolution:
+    weight: Array
+    bias: Array | None
+    groups: int
+    windows: Sequence[Window]
 
+    @property
+    def square_op(self) -> str:
+        return f"Conv{len(self.windows)}d"
+
+    def apply(self, op: str, x: Value, **window: Any) -> Value:
+        channels = {"in_channels": x.shape[1], "out_channels": len(self.weight), "groups": self.groups}
+        tensors = {"weight": self.weight, "bias": self.bias}
+        return _apply_to_images(op, x, tensors=tensors, bias=self.bias is not None, **channels, **window)
+
+
+@converts("Conv")
+def convert_convolution(
+    x: Value,
+    weight: Array,
+    bias: Array | None = None,
+    *,
+    group: int = 1,
+    ops: Collection[str] = ALL_OPS,
+    **options: Any,
+) -> Value:
+    require(weight.ndim in (3, 4), "only one or two spatial dimensions are supported")
+    layer = _Convolution(weight, bias, group, read_windows(x, **options | {"kernel_shape": weight.shape[2:]}))
+    if "Conv" in ops:
+        x, layer = _absorb_padding(x, layer)
+    return _convolve(x, _trim(layer, x.shape[2:]) if any(one.dilation > 1 for one in layer.windows) else layer, ops)
+
+
+def _convolve(x: Value, layer: _Convolution, ops: Collection[str]) -> Value:
+    """Apply a convolution with the cheapest ops that the project allows."""
+    channels, windows = x.shape[1], layer.windows
+    padded = prod(size + one.before + one.after for size, one in zip(x.shape[2:], windows, strict=True))
+    is_mostly_padding = padded > 2 * prod(x.shape[2:])  # as in DeepLab's atrous convolutions
+    if is_mostly_padding and channels * padded > MAX_PADDED_ELEMENTS and layer.groups == 1 < channels:
+        halves = zip(np.array_split(range(channels), 2), (layer.bias, None), strict=True)
+        parts = [(take(x, half, 1), replace(layer, weight=layer.weight[:, half], bias=bias)) for half, bias in halves]
+        return add(*(_convolve(part, own, ops) for part, own in parts))
+    if square := _describe_square(layer.square_op, windows):
+        return layer.apply(layer.square_op, x, **square)
+    if "Conv" in ops:
+        return layer.apply("Conv", x, **_describe_per_axis(windows))
     side, stride = max(one.reach for one in windows), int(np.gcd.reduce([one.stride for one in windows]))
-    square = np.zeros((*weight.shape[:2], *[side] * len(windows)), weight.dtype)
-    square[:, :, *(slice(0, one.reach, one.dilation) for one in windows)] = weight
-    for axis, one in enumerate(windows, 2):
+    if _describe_square(layer.square_op, [Window(side, stride, 1, 0, 0)]):
+        return _convolve_with_square_kernel(x, layer, side, stride)
+    return _convolve_unfolded(x, layer)
+
+
+def _absorb_padding(x: Value, layer: _Convolution) -> tuple[Value, _Convolution]:
+    """Move zeros that were joined to the input, as by the Pad of a causal convolution, into the windows' padding."""
+    windows, axes = list(layer.windows), [axis for axis, size in enumerate(x.shape) if size > 1]
+    while x.node.op == "Concat" and x.node.shape == tuple(x.shape[axis] for axis in axes):
+        dim, parts = get_integer(x.node.arguments, "dim") - 1, x.node.sources
+        axis, sizes = axes[dim], [part.shape[dim] for part in parts]
+        kept = [number for number, part in enumerate(parts) if not _is_zero(part)]
+        if axis < 2 or len(kept) != 1:
+            break
+        (number,), one = kept, windows[axis - 2]
+        before, after = one.before + sum(sizes[:number]), one.after + sum(sizes[number + 1 :])
+        if max(before, after) > MAX_DIMENSION or x.shape[axis] > 2 * sizes[number] + one.reach:  # the op's limits
+            break
+        windows[axis - 2] = replace(one, before=before, after=after)
+        x = Value(parts[number], (*x.shape[:axis], sizes[number], *x.shape[axis + 1 :]))
+    return x, replace(layer, windows=windows)
+
+
+def _is_zero(node: Node) -> bool:
+    with np.errstate(all="ignore"):  # a constant may be infinite
+        return (constant := read_constant(node)) is not None and not constant.any()
+
+
+def _trim(layer: _Convolution, space: Sequence[int]) -> _Convolution:
+    """Drop the outer weights of a kernel that only ever meet the padding, as they do with a large dilation."""
+    weight, windows = layer.weight, []
+    for axis, (size, one) in enumerate(zip(space, layer.windows, strict=True), 2):
+        travel = (size + one.before + one.after - one.reach) // one.stride * one.stride
+        first = max(0, min((one.before - travel + one.dilation - 1) // one.dilation, one.before // one.dilation))
+        last = max((one.before + size - 1) // one.dilation, one.kernel - 1 - one.after // one.dilation)
+        kept = range(one.kernel)[first : last + 1] or range(one.kernel)
+        before, after = one.before - kept[0] * one.dilation, one.after - (one.kernel - 1 - kept[-1]) * one.dilation
+        windows.append(Window(len(kept), one.stride, one.dilation if len(kept) > 1 else 1, before, after))
+        weight = weight.take(kept, axis)
+    return replace(layer, weight=weight, windows=windows)
+
+
+def _convolve_with_square_kernel(x: Value, layer: _Convolution, side: int, stride: int) -> Value:
+    """Fill the kernel up with zeros, and drop the outputs that a smaller stride adds."""
+    square = np.zeros((*layer.weight.shape[:2], *[side] * len(layer.windows)), layer.weight.dtype)
+    square[:, :, *(slice(0, one.reach, one.dilation) for one in layer.windows)] = layer.weight
+    for axis, one in enumerate(layer.windows, 2):
         x = pad(x, axis, (one.before, one.after + side - one.reach))
-    y = _apply_to_images(op, x, tensors={"weight": square, "bias": bias}, kernel_size=side, stride=stride, **common)
-    for axis, one in enumerate(windows, 2):
+    y = replace(layer, weight=square).apply(layer.square_op, x, kernel_size=side, stride=stride)
+    for axis, one in enumerate(layer.windows, 2):
         y = take(y, range(0, y.shape[axis], one.stride // stride), axis)
     return y
+
+
+def _convolve_unfolded(x: Value, layer: _Convolution) -> Value:
+    """Gather the elements of each window as channels (im2col), and apply a convolution of size 1 to them."""
+    for axis, one in enumerate(layer.windows, 2):
+        positions = one.list_positions(x.shape[axis]) + one.before
+        x = pad(x, axis, (one.before, one.after))
+        x = take(x, positions.T, axis)
+        x = transpose(x, [0, 1, axis, *range(2, axis), *range(axis + 1, x.ndim)])
+        x = x.reshape((x.shape[0], x.shape[1] * one.kernel, *x.shape[3:]))
+    weight = layer.weight.reshape(len(layer.weight), -1, *[1] * len(layer.windows))
+    return replace(layer, weight=weight).apply(layer.square_op, x, kernel_size=1)
 
 
 @converts("ConvTranspose")
@@ -103,21 +212,33 @@ def convert_transposed_convolution(
     *,
     group: int = 1,
     output_padding: Sequence[int] = (),
+    ops: Collection[str] = ALL_OPS,
     **options: Any,
 ) -> Value:
     require(weight.ndim in (3, 4), "only one or two spatial dimensions are supported")
     require(not options.get("auto_pad", "").startswith("SAME"), "auto_pad is not supported")
     windows = read_windows(x, **options | {"kernel_shape": weight.shape[2:]})
-    shapes = {(one.kernel, one.stride, one.dilation) for one in windows}
-    require(len(shapes) == 1, "kernel, stride and dilation must be the same in both directions")
-    window = dict(zip(("kernel_size", "stride", "dilation"), shapes.pop(), strict=True))
-    channels = {"in_channels": x.shape[1], "out_channels": weight.shape[1] * group, "groups": group}
-    y = _apply_to_images(
-        f"ConvTranspose{len(windows)}d", x, tensors={"weight": weight}, bias=False, **channels, **window
-    )
+    op = f"ConvTranspose{len(windows)}d"
+    if square := _describe_square(op, [replace(one, before=0, after=0) for one in windows]):
+        channels = {"in_channels": x.shape[1], "out_channels": weight.shape[1] * group, "groups": group}
+        y = _apply_to_images(op, x, tensors={"weight": weight}, bias=False, **channels, **square)
+    else:
+        y = _convolve_spread_input(x, _Convolution(weight, None, group, windows), ops)
     for axis, (one, extra) in enumerate(zip(windows, output_padding or [0] * len(windows), strict=True), 2):
         y = pad(y, axis, (-one.before, extra - one.after))
     return y if bias is None else add(y, align_channels(bias, y))
+
+
+def _convolve_spread_input(x: Value, layer: _Convolution, ops: Collection[str]) -> Value:
+    """Compute a transposed convolution by its definition: put zeros between the inputs, and flip the kernel."""
+    for axis, one in enumerate(layer.windows, 2):
+        if one.stride > 1:
+            sources, offsets = np.divmod(np.arange((x.shape[axis] - 1) * one.stride + 1), one.stride)
+            x = take(pad(x, axis, (0, 1)), np.where(offsets, -1, sources), axis)
+    flipped = np.flip(layer.weight, tuple(range(2, x.ndim)))
+    weight = np.concatenate([part.swapaxes(0, 1) for part in np.split(flipped, layer.groups)])
+    windows = [replace(one, stride=1, before=one.reach - 1, after=one.reach - 1) for one in layer.windows]
+    return _convolve(x, replace(layer, weight=weight, windows=windows), ops)
 
 
 @converts("MaxPool", "AveragePool")
@@ -125,23 +246,59 @@ def convert_pool(
     x: Value, *, ceil_mode: int = 0, count_include_pad: int = 0, storage_order: int = 0, call: Call, **options: Any
 ) -> Value:
     windows, is_max = read_windows(x, **options), call.op == "MaxPool"
-    first = windows[0]
-    is_plain = len(windows) == 2 and _is_square(windows) and first.dilation == 1 and not ceil_mode
-    fits = max(first.kernel, first.stride) <= MAX_WINDOW and 2 * first.before <= first.kernel
-    if is_plain and fits and (is_max or count_include_pad or not first.before):
-        op = "MaxPool2d" if is_max else "AvgPool2d"
-        return _apply_to_images(op, x, kernel_size=first.kernel, stride=first.stride, padding=first.before)
-    for axis, window in enumerate(windows, 2):
-        size = x.shape[axis]
+    op, first = "MaxPool2d" if is_max else "AvgPool2d", windows[0]
+    is_plain = len(windows) == 2 and not ceil_mode and 2 * first.before <= first.kernel
+    if is_plain and (is_max or count_include_pad or not first.before) and (square := _describe_square(op, windows)):
+        return _apply_to_images(op, x, **square)
+    pools = [
+        _Pool.create(one, size, ceil_mode, count_include_pad) for one, size in zip(windows, x.shape[2:], strict=True)
+    ]
+    windows = [pool.window for pool in pools]
+    if (
+        len(windows) <= 2
+        and all(one.dilation == 1 for one in windows)
+        and ("MaxPool" if is_max else "Conv") in call.ops
+    ):
+        return _apply_to_images("MaxPool", x, **_describe_per_axis(windows)) if is_max else _average(x, pools)
+    for axis, pool in enumerate(pools, 2):
+        x = _pool_gathered(x, axis, pool, is_max=is_max)
+    return x
+
+
+@dataclass(frozen=True)
+class _Pool:
+    """A pool along one axis. `window` has just the padding that it reads, and `counts` are the divisors of a mean."""
+
+    window: Window
+    positions: Array
+    is_inside: Array
+    counts: Array
+
+    @classmethod
+    def create(cls, window: Window, size: int, ceil_mode: int, count_include_pad: int) -> "_Pool":
         positions = window.list_positions(size, ceil_mode=ceil_mode)
         is_inside = (positions >= 0) & (positions < size)
         require(is_inside.any(axis=1).all(), "a window lies in the padding only")
         is_disputed = count_include_pad and window.dilation > 1 and positions.max() >= size + window.after
         require(not is_disputed, "runtimes disagree on the mean of a dilated window that reaches beyond the padding")
-        inside = positions[np.arange(len(positions)), is_inside.argmax(axis=1), None]
-        cells = take(x, np.where(is_inside, positions, inside), axis)  # a repeated cell does not change a maximum
-        counts = (positions < size + window.after if count_include_pad else is_inside).sum(axis=1, keepdims=True)
-        weights = (is_inside / counts).reshape(*positions.shape, *[1] * (x.ndim - 1 - axis))
-        pooled = maximum(cells, [axis + 1]) if is_max else total(affine(cells, weights), [axis + 1])
-        x = pooled.reshape((*x.shape[:axis], len(positions), *x.shape[axis + 1 :]))
-    return x
+        counts = (positions < size + window.after if count_include_pad else is_inside).sum(axis=1)
+        return cls(replace(window, after=max(0, int(positions.max()) + 1 - size)), positions, is_inside, counts)
+
+
+def _average(x: Value, pools: Sequence[_Pool]) -> Value:
+    """Compute an average pool as a depthwise convolution, and correct the windows that count fewer elements."""
+    windows, channels = [pool.window for pool in pools], x.shape[1]
+    kernel = [one.kernel for one in windows]
+    layer = _Convolution(np.full((channels, 1, *kernel), 1 / prod(kernel)), None, channels, windows)
+    counts = reduce(np.multiply.outer, [pool.counts for pool in pools])
+    return affine(layer.apply("Conv", x, **_describe_per_axis(windows)), prod(kernel) / counts)
+
+
+def _pool_gathered(x: Value, axis: int, pool: _Pool, *, is_max: bool) -> Value:
+    """Pool along one axis, from a copy of each window."""
+    positions, is_inside = pool.positions, pool.is_inside
+    inside = positions[np.arange(len(positions)), is_inside.argmax(axis=1), None]
+    cells = take(x, np.where(is_inside, positions, inside), axis)  # a repeated cell does not change a maximum
+    weights = (is_inside / pool.counts[:, None]).reshape(*positions.shape, *[1] * (x.ndim - 1 - axis))
+    pooled = maximum(cells, [axis + 1]) if is_max else total(affine(cells, weights), [axis + 1])
+    return pooled.reshape((*x.shape[:axis], len(positions), *x.shape[axis + 1 :]))

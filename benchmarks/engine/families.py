@@ -161,6 +161,124 @@ def build_ft_transformer() -> nn.Module:
     return nn.Sequential(Apply(lambda x: x[..., None]), scale(32, 96), encode(96, 3, 8), nn.Linear(96, 1))
 
 
+def branch(*branches: nn.Module) -> nn.Module:
+    return Apply(lambda x, *layers: torch.cat([layer(x) for layer in layers], 1), *branches)
+
+
+def build_inception() -> nn.Module:
+    """Build Inception v3, without its auxiliary classifier."""
+
+    def stack(given: int, *layers: tuple[int, int, int], stride: int = 1) -> nn.Module:
+        """Chain convolutions, given their channels, height and width. A last one with a stride has no padding."""
+        modules: list[nn.Module] = []
+        for number, (made, height, width) in enumerate(layers, 1):
+            step = stride if number == len(layers) else 1
+            padding = (height // 2, width // 2) if step == 1 else 0
+            modules += [nn.Conv2d(given, made, (height, width), step, padding), nn.BatchNorm2d(made), nn.ReLU()]
+            given = made
+        return nn.Sequential(*modules)
+
+    def block(given: int, direct: int, pooled: int, *others: nn.Module) -> nn.Module:
+        pool = nn.Sequential(nn.AvgPool2d(3, 1, 1), stack(given, (pooled, 1, 1)))
+        return branch(stack(given, (direct, 1, 1)), *others, pool)
+
+    def fork() -> nn.Module:
+        return branch(stack(384, (384, 1, 3)), stack(384, (384, 3, 1)))
+
+    wide, pool = ((64, 1, 1), (96, 3, 3), (96, 3, 3)), nn.MaxPool2d(3, 2)
+    layers = [stack(3, (32, 3, 3), stride=2), nn.Conv2d(32, 32, 3), nn.ReLU(), stack(32, (64, 3, 3)), pool]
+    layers += [stack(64, (80, 1, 1)), nn.Conv2d(80, 192, 3), nn.ReLU(), pool]
+    for given, pooled in ((192, 32), (256, 64), (288, 64)):
+        layers.append(block(given, 64, pooled, stack(given, (48, 1, 1), (64, 5, 5)), stack(given, *wide)))
+    layers.append(branch(stack(288, (384, 3, 3), stride=2), stack(288, *wide, stride=2), pool))
+    for n in (128, 160, 160, 192):
+        double = stack(768, (n, 1, 1), (n, 7, 1), (n, 1, 7), (n, 7, 1), (192, 1, 7))
+        layers.append(block(768, 192, 192, stack(768, (n, 1, 1), (n, 1, 7), (192, 7, 1)), double))
+    factored = stack(768, (192, 1, 1), (192, 1, 7), (192, 7, 1), (192, 3, 3), stride=2)
+    layers.append(branch(stack(768, (192, 1, 1), (320, 3, 3), stride=2), factored, pool))
+    for given in (1280, 2048):
+        stems = stack(given, (384, 1, 1)), stack(given, (448, 1, 1), (384, 3, 3))
+        layers.append(block(given, 320, 192, *(nn.Sequential(stem, fork()) for stem in stems)))
+    return nn.Sequential(*layers, classify(2048))
+
+
+def build_deeplab(channels: int = 576, width: int = 256) -> nn.Module:
+    """Build DeepLabv3's head behind a MobileNet with an output stride of 16."""
+    blocks = [(wide, made, kernel, 1 if made == 96 else stride) for wide, made, kernel, stride in MOBILENET_3]
+    backbone = nn.Sequential(*list(build_mobile(16, blocks, channels, nn.Hardswish, nn.Hardsigmoid).children())[:-1])
+    atrous = [nn.Sequential(nn.Conv2d(channels, width, 3, 1, rate, rate), nn.ReLU()) for rate in (12, 24, 36)]
+    context = nn.Sequential(nn.AdaptiveAvgPool2d(1), convolve(channels, width, 1), nn.Upsample(14, mode="bilinear"))
+    head = branch(convolve(channels, width, 1), *atrous, context), convolve(5 * width, width, 1)
+    classes = convolve(width, width, 3), nn.Conv2d(width, 2, 1), nn.Upsample(224, mode="bilinear")
+    return nn.Sequential(backbone, *head, *classes)
+
+
+def build_tcn(width: int = 32) -> nn.Module:
+    def causal(dilation: int) -> nn.Module:
+        layer = nn.Conv1d(width, width, 3, padding=2 * dilation, dilation=dilation)
+        return Apply(lambda x, layer: layer(x)[..., : -2 * dilation].relu(), layer)
+
+    levels = [nn.Sequential(residual(causal(2**level), causal(2**level)), nn.ReLU()) for level in range(7)]
+    return nn.Sequential(nn.Conv1d(8, width, 1), *levels, Apply(lambda x: x[..., -1]), nn.Linear(width, 1))
+
+
+def build_wavenet(width: int = 32, depth: int = 9) -> nn.Module:
+    def run(x: Tensor, *layers: nn.Module) -> Tensor:
+        skips: list[Tensor] = []
+        for level in range(depth):
+            signal, gate, mix, skip = layers[4 * level : 4 * level + 4]
+            past = nn.functional.pad(x, (2**level, 0))
+            gated = signal(past).tanh() * gate(past).sigmoid()
+            x = x + mix(gated)
+            skips.append(skip(gated))
+        return sum(skips[1:], skips[0]).relu()
+
+    layers = [nn.Conv1d(width, width, size, dilation=2**level) for level in range(depth) for size in (2, 2, 1, 1)]
+    return nn.Sequential(nn.Conv1d(1, width, 1), Apply(run, *layers), nn.Conv1d(width, 1, 1))
+
+
+def build_text_cnn(width: int = 300) -> nn.Module:
+    def detect(words: int) -> nn.Module:
+        return Apply(lambda x, layer: layer(x).relu().squeeze(3).amax(2), nn.Conv2d(1, 100, (words, width)))
+
+    words = nn.Embedding(VOCABULARY, width), Apply(lambda x: x[:, None])
+    return nn.Sequential(*words, branch(*map(detect, (3, 4, 5))), nn.Linear(300, 2))
+
+
+def build_eegnet(electrodes: int = 22) -> nn.Module:
+    def finish(length: int) -> nn.Module:
+        return nn.Sequential(nn.BatchNorm2d(16), nn.ELU(), nn.AvgPool2d((1, length)))
+
+    temporal = Apply(lambda x: x[:, None]), nn.Conv2d(1, 8, (1, 64), padding=(0, 32)), nn.BatchNorm2d(8)
+    spatial = nn.Conv2d(8, 16, (electrodes, 1), groups=8), finish(4)
+    separable = nn.Conv2d(16, 16, (1, 16), padding=(0, 8), groups=16), nn.Conv2d(16, 16, 1), finish(8)
+    return nn.Sequential(*temporal, *spatial, *separable, nn.Flatten(), nn.Linear(128, 4))
+
+
+def build_encoder_decoder(kind: Callable[..., nn.Module] = nn.GRU, horizon: int = 24) -> nn.Module:
+    """Build a forecaster whose decoder starts from the encoder's state, and reads its own predictions."""
+
+    def run(x: Tensor, encoder: nn.Module, decoder: nn.Module, head: nn.Module) -> Tensor:
+        state, values = encoder(x)[1], [x[:, -1:, :1]]
+        for _ in range(horizon):
+            y, state = decoder(values[-1], state)
+            values.append(head(y))
+        return torch.cat(values[1:], 1).flatten(1)
+
+    return Apply(run, kind(16, 128, batch_first=True), kind(1, 128, batch_first=True), nn.Linear(128, 1))
+
+
+def build_mixture(experts: int = 8) -> nn.Module:
+    def run(x: Tensor, router: nn.Module, *layers: nn.Module) -> Tensor:
+        logits = router(x)
+        best, indices = logits.topk(2)
+        weights = torch.zeros_like(logits).scatter(1, indices, best.softmax(1))
+        return (torch.cat([layer(x) for layer in layers], 1) * weights).sum(1, keepdim=True)
+
+    return Apply(run, nn.Linear(32, experts), *(build_mlp(nn.ReLU) for _ in range(experts)))
+
+
+VOCABULARY: Final = 20_000
 PHOTO: Final = (3, 224, 224)
 # Each model, with the shape of the samples that are timed together.
 FAMILIES: Final[Mapping[str, tuple[Callable[[], nn.Module], tuple[int, ...]]]] = {
@@ -172,11 +290,20 @@ FAMILIES: Final[Mapping[str, tuple[Callable[[], nn.Module], tuple[int, ...]]]] =
     "MobileNetV2": (lambda: build_mobile(32, MOBILENET_2, 1280, nn.ReLU6, None), (2, *PHOTO)),
     "MobileNetV3": (lambda: build_mobile(16, MOBILENET_3, 576, nn.Hardswish, nn.Hardsigmoid), (8, *PHOTO)),
     "EfficientNet-B0": (lambda: build_mobile(32, EFFICIENTNET, 1280, nn.SiLU, nn.Sigmoid), (2, *PHOTO)),
+    "Inception-v3": (build_inception, (1, 3, 299, 299)),
+    "DeepLabv3": (build_deeplab, (2, *PHOTO)),
     "TabM": (build_tabm, (256, 32)),
     "CNN-1D": (build_cnn_1d, (64, 8, 512)),
+    "TCN": (build_tcn, (32, 8, 256)),
+    "WaveNet": (build_wavenet, (16, 1, 512)),
+    "TextCNN": (build_text_cnn, (32, 64)),
+    "EEGNet": (build_eegnet, (32, 22, 256)),
+    "MoE": (build_mixture, (1024, 32)),
     "MLP-SELU": (lambda: build_mlp(nn.SELU), (4096, 32)),
     "MLP-Softplus": (lambda: build_mlp(nn.Softplus), (4096, 32)),
     "MLP-Mish": (lambda: build_mlp(nn.Mish), (4096, 32)),
     "GRU": (lambda: recur(nn.GRU(16, 128, batch_first=True)), (96, 100, 16)),
     "LSTM": (lambda: recur(nn.LSTM(16, 128, batch_first=True)), (96, 100, 16)),
+    "LSTM-2-layers": (lambda: recur(nn.LSTM(16, 128, 2, batch_first=True)), (96, 100, 16)),
+    "GRU-seq2seq": (build_encoder_decoder, (96, 100, 16)),
 }

@@ -1,6 +1,9 @@
 """Times imported ONNX models in the float32 engine and in ONNX Runtime, on one thread.
 
-python -m benchmarks.engine.imported [MODEL ...]
+    python -m benchmarks.engine.imported [MODEL ...]
+
+Each model is imported into a project with the default ceilings for its input. The first run downloads MiniLM from
+huggingface.co into `.cache`.
 """
 
 import io
@@ -10,6 +13,8 @@ import sys
 import time
 import warnings
 from collections.abc import Callable
+from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import Any, Final, cast
 
 os.environ["ORT_DISABLE_TELEMETRY"] = "1"  # read at import
@@ -18,49 +23,84 @@ import numpy as np
 import onnx
 import onnxruntime
 import torch
+from huggingface_hub import hf_hub_download
+from numpy.typing import NDArray
 
-from benchmarks.engine.families import FAMILIES
-from zarathustra.formats.model_file import read_model
+from benchmarks.engine.families import FAMILIES, VOCABULARY
+from tools.models import HOME, MODELS
+from zarathustra.formats.model_file import measure_usage, read_model
 from zarathustra.formats.nodes import Input
-from zarathustra.formats.open_architecture import Output, encode_open_architecture, parse_open_architecture
-from zarathustra.scoring.engines import Graph, build_graph
+from zarathustra.formats.open_architecture import OpenArchitecture, Output, parse_open_architecture
+from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.float32.native import load_kernels
 from zarathustra.sdk.converters import import_model
+from zarathustra.sdk.templates.ceilings import describe_open_architecture, describe_pretrained_architecture
 
 TURNS: Final = 7
+MINILM: Final = "MiniLM"
+MINILM_REPOSITORY: Final = "Xenova/all-MiniLM-L6-v2"
+
+
+@dataclass(frozen=True)
+class Model:
+    """An ONNX file, the samples that are timed together, and a project that fits both."""
+
+    file: bytes
+    samples: dict[str, NDArray[Any]]
+    project: OpenArchitecture
+
+    def convert(self) -> bytes:
+        """Import the model, which checks that it is within the ceilings and computes the same function."""
+        return import_model(onnx.load_from_string(self.file), self.project, rows=self.samples, outputs="values")
 
 
 def main(names: list[str]) -> None:
     print(f"CPU milliseconds on one thread, minimum of {TURNS} alternating turns; kernels: {load_kernels().name}\n")
-    print("model            samples  float32  ONNX Runtime  ratio")
+    print("model            samples  float32  ONNX Runtime  ratio  work per sample  of the ceiling")
     ratios = []
-    for name in names or FAMILIES:
-        ours, theirs = compare(*export_model(name), FAMILIES[name][1])
+    for name in names or (*FAMILIES, MINILM):
+        model = download_minilm() if name == MINILM else export_model(name)
+        content, count = model.convert(), len(next(iter(model.samples.values())))
+        (ours, theirs), usage = compare(model, content), measure_usage(model.project, content)
         ratios.append(ours / theirs)
-        print(f"{name:16} {FAMILIES[name][1][0]:7} {ours:8.1f} {theirs:13.1f} {ratios[-1]:6.2f}", flush=True)
+        times = f"{ours:8.1f} {theirs:13.1f} {ratios[-1]:6.2f}"
+        print(f"{name:16} {count:7} {times} {usage.work:16,} {usage.work / usage.max_work:15.0%}", flush=True)
     print(f"\nfloat32 / ONNX Runtime: geometric mean {statistics.geometric_mean(ratios):.2f}, worst {max(ratios):.2f}")
 
 
-def export_model(name: str) -> tuple[bytes, Graph]:
-    """Return a model's ONNX file, and the result of importing it, which checks that both compute the same function."""
+def export_model(name: str) -> Model:
     torch.manual_seed(0)
     build, shape = FAMILIES[name]
-    module, example, file = build().eval(), torch.randn(1, *shape[1:]), io.BytesIO()
+    module, file = build().eval(), io.BytesIO()
+    has_tokens = isinstance(next(module.children()), torch.nn.Embedding)
+    x = torch.randint(VOCABULARY, shape) if has_tokens else torch.randn(shape)
     with warnings.catch_warnings(action="ignore"):  # the older exporter is deprecated, but many times faster
         names = {"input_names": ["x"], "dynamic_axes": {"x": {0: "samples"}}}
-        cast(Any, torch.onnx).export(module, (example,), file, opset_version=20, dynamo=False, **names)
-    inputs, outputs = [Input("x", shape[1:], False)], [Output("y", tuple(module(example).shape[1:]))]
-    project = parse_open_architecture(encode_open_architecture(inputs, outputs, max_bytes=2**28, max_work=10**11))
-    content = import_model(onnx.load_from_string(file.getvalue()), project, outputs="values")
-    return file.getvalue(), build_graph(*read_model(project, content))
+        cast(Any, torch.onnx).export(module, (x[:1],), file, opset_version=20, dynamo=False, **names)
+    item, outputs = Input("x", shape[1:], has_tokens, VOCABULARY), [Output("y", tuple(module(x[:1]).shape[1:]))]
+    is_media = has_tokens or len(item.shape) == 3
+    project = (
+        describe_pretrained_architecture(item, outputs) if is_media else describe_open_architecture([item], outputs)
+    )
+    return Model(file.getvalue(), {"x": x.numpy()}, parse_open_architecture(project))
 
 
-def compare(file: bytes, graph: Graph, shape: tuple[int, ...]) -> tuple[float, float]:
+def download_minilm(length: int = 128) -> Model:
+    revision, name = MODELS[MINILM_REPOSITORY]
+    path = hf_hub_download(MINILM_REPOSITORY, name, revision=revision, cache_dir=HOME / "hub")
+    counts = {"input_ids": 30_522, "attention_mask": 2, "token_type_ids": 2}
+    inputs = [Input(name, (length,), True, count) for name, count in counts.items()]
+    tokens = np.random.default_rng(0).integers(VOCABULARY, size=(8, length))
+    samples = dict(zip(counts, (tokens, np.ones_like(tokens), np.zeros_like(tokens)), strict=True))
+    project = parse_open_architecture(describe_pretrained_architecture(inputs[0], [Output("y", (length, 384))]))
+    return Model(Path(path).read_bytes(), samples, replace(project, inputs=tuple(inputs)))
+
+
+def compare(model: Model, content: bytes) -> tuple[float, float]:
     """Return the best milliseconds of the engine and of ONNX Runtime."""
-    samples: dict[str, Any] = {"x": np.random.default_rng(0).standard_normal(shape, np.float32)}
-    options = onnxruntime.SessionOptions()
+    graph, options = build_graph(*read_model(model.project, content)), onnxruntime.SessionOptions()
     options.intra_op_num_threads, options.log_severity_level = 1, 3
-    session = onnxruntime.InferenceSession(file, options)
+    session, samples = onnxruntime.InferenceSession(model.file, options), model.samples
     turns = [(_measure(lambda: graph.run(samples)), _measure(lambda: session.run(None, samples))) for _ in range(TURNS)]
     return min(ours for ours, _ in turns), min(theirs for _, theirs in turns)
 

@@ -1,0 +1,22 @@
+"""Tests that the usual families of networks can enter a project with the default ceilings."""
+
+import numpy as np
+import pytest
+from onnxruntime import InferenceSession
+
+from benchmarks.engine.families import FAMILIES
+from benchmarks.engine.imported import export_model
+from tests.kit.onnx_models import nightly, predict
+
+QUICK = ("FT-Transformer", "LSTM-2-layers", "TCN", "WaveNet", "EEGNet", "MoE")
+
+
+@pytest.mark.parametrize("name", [name if name in QUICK else pytest.param(name, marks=nightly) for name in FAMILIES])
+def test_family_fits_the_default_ceilings_and_predicts_as_onnx_runtime(name: str) -> None:
+    model = export_model(name)
+    x = model.samples["x"][:2]
+
+    found = predict(model.convert(), model.project, x)
+
+    (wanted,) = InferenceSession(model.file).run(None, {"x": x})
+    np.testing.assert_allclose(found, wanted, atol=1e-4 * abs(wanted).max())

@@ -56,7 +56,7 @@ class Graph:
         """Yield each batch's slice of the samples and its outputs, shaped as in `run`. Raises Invalid(NOT_FINITE)."""
         for batch, inputs in self._split_batches(samples, choose_batch_size(self._architecture)):
             outputs = self.compute(inputs).items()
-            yield batch, {name: _require_finite(x).reshape(len(x), -1).astype(np.float64) for name, x in outputs}
+            yield batch, {name: _require_finite(x).astype(np.float64, "C").reshape(len(x), -1) for name, x in outputs}
 
     def compute(self, samples: Samples) -> dict[str, Array]:
         """Return the outputs of one batch in their own shapes. They may hold NaN or infinity."""

@@ -49,13 +49,14 @@ _COMBINATIONS: Final = {name: number for number, name in enumerate(COMBINATIONS)
 # The parameters of each C function: a pointer, a size or a float.
 _TYPES: Final = {"p": ctypes.c_void_p, "s": ctypes.c_int64, "f": ctypes.c_float}
 _SIGNATURES: Final = {
-    "pack_groups": "psssp",
+    "pack_groups": "pssspp",
     "multiply_groups": "ppppspp",
+    "add_windows": "ppp",
     "reduce_windows": "pspppppp",
     "multiply_matrices": "ppsssspp",
     "recur": "ppppppppp",
     "run_chain": "psss",
-    "copy": "ppssp",
+    "copy": "ppsp",
     "take": "pssspsp",
     "average": "psssspp",
     "measure_attention": "p",
@@ -138,7 +139,9 @@ class NativeKernels(Kernels):
         _require(bias.shape == (groups, outputs))
         panels, biases = _allocate_padded(weight.size), _allocate_padded(bias.size)
         biases[: bias.size] = flush(bias).ravel()
-        self._call("pack_groups", _c_array(weight), groups, outputs, terms, panels)
+        is_transposed = weight.swapaxes(1, 2).flags.c_contiguous
+        weight = _c_array(weight.swapaxes(1, 2)).swapaxes(1, 2) if is_transposed else _c_array(weight)
+        self._call("pack_groups", weight, groups, outputs, terms, to_sizes(*get_strides(weight)), panels)
         return panels, biases
 
     def _build_packed_product(self, weight: Array, bias: Array) -> Product:
@@ -259,14 +262,7 @@ class NativeKernels(Kernels):
             axes.insert(-1, axes.pop(min(range(len(axes) - 1), key=lambda axis: axes[axis][1] or inf)))
         if (axes[-1][1] > 1 or axes[-1][0] <= 2) and axes[-1][0] < min(axes[-2][0], LANES // 2):
             axes[-2:] = axes[-1], axes[-2]
-        return self.bind("copy", x, to_sizes(*chain(*axes)), len(axes), False, y)
-
-    def bind_addition(self, x: Array, y: Array) -> Call:
-        """Prepare to add x to y, element after element. Elements of y may overlap, if its last axis is contiguous."""
-        axes = _list_axes(x, y)
-        if y.shape[-1] == 1:  # the two innermost axes could overlap, and must not be tiled
-            axes.insert(-1, (1, 0, 0))
-        return self.bind("copy", x, to_sizes(*chain(*axes)), len(axes), True, y)
+        return self.bind("copy", x, to_sizes(*chain(*axes)), len(axes), y)
 
     def bind(self, name: str, *arguments: object) -> Call:
         """Prepare a call of a C function, with a pointer for each array and struct. The call keeps those alive."""

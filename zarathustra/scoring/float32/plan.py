@@ -57,7 +57,7 @@ class Plan:
             for node in nodes:
                 sources = [values[source] for source in node.sources]
                 values[node.id] = plan_node(planner, node, build_layer(kernels, node, tensors), sources)
-        self._outputs = {name: planner.arrange(values[name], plain(len(values[name].shape))) for name in outputs}
+        self._outputs = {name: values[name] for name in outputs}
         self._steps = planner.finish(self._outputs.values())
         self._programs: dict[int, Program] = {}
         binding = BINDING_WORK * sum(1 + len(node.sources) for node in nodes)
@@ -69,7 +69,7 @@ class Plan:
         return self._arena.memory.nbytes
 
     def run(self, samples: Samples) -> dict[str, Array]:
-        """Return the outputs of one batch. They may hold NaN or infinity."""
+        """Return the outputs of one batch, in any memory layout. They may hold NaN or infinity."""
         with self._lock, np.errstate(all="ignore"):
             count = len(samples[next(iter(self._inputs))])
             program = self._get_program(count)
@@ -78,7 +78,7 @@ class Plan:
                 target[count:] = 0  # leftovers would be invalid indices
             for call in program.calls:
                 call()
-            return {name: x[:count].copy() for name, x in zip(self._outputs, program.outputs, strict=True)}
+            return {name: x[:count].copy("K") for name, x in zip(self._outputs, program.outputs, strict=True)}
 
     def _write_input(self, values: NDArray[Any], target: Array, *, is_integer: bool) -> None:
         if is_integer:

@@ -6,18 +6,19 @@ leave a rare case to the op's definition. The C code checks no size, so all size
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from math import prod
 from types import EllipsisType
 from typing import Final
 
 import numpy as np
-from numpy.lib.stride_tricks import as_strided
 
 from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.ops.float32_prices import PROJECTED_ROWS, RECURRENT_OPS
 from zarathustra.formats.ops.windows import Window
 from zarathustra.scoring.float32.arena import Call
 from zarathustra.scoring.float32.native import NO_BORDERS, Ending, to_sizes
+from zarathustra.scoring.float32.open_ops import build_lookup
 from zarathustra.scoring.float32.ops import EPSILON, Layer, read_windows, split_padding, to_image
 from zarathustra.scoring.float32.planner import Planner, choose_order
 from zarathustra.scoring.float32.reference import LANES, Array, compute_attention_scale, flush
@@ -108,13 +109,14 @@ def _plan_depthwise(
     (down, across), channels, order = windows, shape[0], move_last(len(shape))
     borders = tuple(n for one in windows for n in (one.size, one.stride, one.dilation, one.before))
     origin = -(down.before * across.size + across.before) * channels
-    is_column = across.count == 1 and all(one.padded == one.size for one in windows)
+    is_padded = any(one.padded > one.size for one in windows)
 
     def bind(x: Array, y: Array, *, ending: Ending) -> list[Call]:
         layout = [*_describe_windows(len(x), down, across, channels, 1)]
-        if is_column:  # the kernel is only fast along a line
-            layout[1:3], layout[8:10] = layout[2:0:-1], layout[9:7:-1]
-        geometry = to_sizes(*layout), to_sizes(*(NO_BORDERS if is_column else borders))
+        if not is_padded:  # the kernel is only fast along a line, so the axes of size 1 go first
+            rows = sorted(zip(layout[:3], layout[7:10], strict=True), key=lambda axis: axis[0] > 1)
+            layout[:3], layout[7:10] = zip(*rows, strict=True)
+        geometry = to_sizes(*layout), to_sizes(*(borders if is_padded else NO_BORDERS))
         return [planner.kernels.bind("reduce_windows", x, origin, *geometry, *factors, ending, y)]
 
     return planner.add_product(Step((planner.arrange(x, order), Value.create(shape, order)), bind))
@@ -130,25 +132,21 @@ def plan_average_pool(planner: Planner, layer: Layer, x: Value) -> Value:
     return _plan_depthwise(planner, x, read_windows(layer, x.shape), (weight, None), layer.shape)
 
 
-def plan_transposed_convolution(planner: Planner, layer: Layer, x: Value) -> Value | None:
-    if layer["groups"] > 1:
-        return None
-    weight, channels, kernels = layer.tensors["weight"], layer.shape[0], planner.kernels
+def plan_transposed_convolution(planner: Planner, layer: Layer, x: Value) -> Value:
+    weight, groups, channels, kernels = layer.tensors["weight"], layer["groups"], layer.shape[0], planner.kernels
     (down, across), order, padding = read_windows(layer, x.shape), move_last(len(x.shape)), layer["padding"]
-    terms = np.moveaxis(weight, (0, 1), (-1, -2)).reshape(1, -1, len(weight))
+    terms = np.moveaxis(weight, 1, -1).reshape(groups, len(weight) // groups, -1).swapaxes(1, 2)
     points, zeros = (Window(down.size), Window(across.size)), np.zeros(terms.shape[:2], np.float32)
-    parts = _plan_dense_convolution(planner, x, points, terms, zeros, (terms.shape[1], *x.shape[1:]))
-    bias = flush(_get_bias(layer, "bias", channels))
+    parts = _plan_dense_convolution(planner, x, points, terms, zeros, (zeros.size, *x.shape[1:]))
+    bias, uncropped = flush(_get_bias(layer, "bias", channels)), (channels, *(n + 2 * padding for n in layer.shape[1:]))
+    *_, height, width = 1, *uncropped[1:]
 
     def bind(parts: Array, total: Array) -> list[Call]:
-        shape = (len(parts), down.size, across.size, down.kernel, across.kernel, channels)
-        added, image = to_image(parts).reshape(shape, copy=False).transpose(0, 3, 4, 1, 2, 5), to_image(total)
-        sample, line, column, channel = image.strides
-        steps = (down.dilation * line, across.dilation * column, down.stride * line, across.stride * column)
-        windows = as_strided(image, added.shape, (sample, *steps, channel))
-        return [kernels.bind_copy(bias, image), kernels.bind_addition(added, windows)]
+        spread = replace(down, size=height), replace(across, size=width)
+        layout = [*_describe_windows(len(parts), *spread, groups, channels // groups)]
+        layout[1:3] = down.size, across.size  # there is a window for each position of the input
+        return [kernels.bind_copy(bias, to_image(total)), kernels.bind("add_windows", parts, to_sizes(*layout), total)]
 
-    uncropped = (channels, *(size + 2 * padding for size in layer.shape[1:]))
     total = planner.add(Step((parts, Value.create(uncropped, order)), bind))
     if padding:
         total = _plan_copy(planner, total, (..., *[slice(padding, -padding)] * (len(order) - 1)), layer.shape)
@@ -233,23 +231,21 @@ def _plan_rows(planner: Planner, x: Value, axis: int, kernel: str, *options: obj
 
 
 def plan_mean_pool(planner: Planner, layer: Layer, x: Value) -> Value | None:
-    axis = layer["dim"] - 1
-    if x.shape[axis] * _count_inner_elements(x.shape, x.order, axis) < 4 * LANES:  # the kernel is slow on short rows
-        return None
-    return _plan_average(planner, x, x.order, axis, 1).reshape(layer.shape)
+    return _plan_average(planner, x, x.order, layer["dim"] - 1, 1).reshape(layer.shape)
 
 
-def plan_adaptive_average_pool(planner: Planner, layer: Layer, x: Value) -> Value | None:
-    if x.shape[0] < LANES or not x.has_order(move_last(3)):
-        return None
+def plan_adaptive_average_pool(planner: Planner, layer: Layer, x: Value) -> Value:
+    order = x.order
     for axis in (1, 2) if x.shape[1] > x.shape[2] else (2, 1):
-        x = _plan_average(planner, x, move_last(3), axis, layer["output_size"])
+        x = _plan_average(planner, x, order, axis, layer["output_size"])
     return x
 
 
 def _plan_average(planner: Planner, x: Value, order: Order, axis: int, count: int) -> Value:
     """Plan the means of `count` windows along an axis."""
     length, inner = x.shape[axis], _count_inner_elements(x.shape, order, axis)
+    if length == count:
+        return x
     values = planner.arrange(x, order), Value.create((*x.shape[:axis], count, *x.shape[axis + 1 :]), order)
 
     def bind(x: Array, y: Array, sums: Array) -> list[Call]:
@@ -296,6 +292,11 @@ def plan_gather(planner: Planner, layer: Layer, x: Value) -> Value:
     return planner.add(Step((planner.arrange(x, x.order), Value.create(layer.shape, x.order)), bind))
 
 
+def plan_lookup(planner: Planner, layer: Layer, x: Value) -> Value:
+    run = build_lookup(layer)
+    return planner.add(Step((x, Value.create(layer.shape)), lambda x, y: [partial(run, x, y)]))
+
+
 def _count_inner_elements(shape: Shape, order: Order, axis: int) -> int:
     return prod(shape[other] for other in order[order.index(axis) + 1 :])
 
@@ -331,5 +332,6 @@ PLANNERS: Final[Mapping[str, Callable[..., Value | None]]] = {
     **dict.fromkeys(("Flatten", "Reshape"), plan_reshape),
     "Slice": plan_slice,
     "Gather": plan_gather,
+    "Lookup": plan_lookup,
     "Concat": plan_concatenation,
 }

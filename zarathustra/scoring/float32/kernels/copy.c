@@ -7,15 +7,13 @@ typedef struct {
     Size size, x_step, y_step;
 } Axis;
 
-INLINE void copy_matrix(const float *x, Axis rows, Axis columns, Size adds, float *y) {
+INLINE void copy_matrix(const float *x, Axis rows, Axis columns, float *y) {
     if (columns.y_step == 1 && columns.x_step <= 1 && columns.size > 2) {
         for (Size row = 0; row < rows.size; row++) {
             const float *from = x + row * rows.x_step;
             float *to = y + row * rows.y_step;
-            for (Size i = 0, left = columns.size; left > 0; i += LANES, left -= LANES) {
-                Vector next = columns.x_step ? load(from + i, left) : *from;
-                store(to + i, left, adds ? load(to + i, left) + next : next);
-            }
+            for (Size i = 0, left = columns.size; left > 0; i += LANES, left -= LANES)
+                store(to + i, left, columns.x_step ? load(from + i, left) : *from);
         }
         return;
     }
@@ -26,27 +24,19 @@ INLINE void copy_matrix(const float *x, Axis rows, Axis columns, Size adds, floa
                 const float *from = x + row * rows.x_step + left * columns.x_step;
                 float *to = y + row * rows.y_step + left * columns.y_step;
 #pragma clang loop vectorize(disable) unroll_count(4)
-                for (Size i = 0; i < min(TILE, columns.size - left); i++) {
-                    float next = from[i * columns.x_step];
-                    to[i * columns.y_step] = adds ? to[i * columns.y_step] + next : next;
-                }
+                for (Size i = 0; i < min(TILE, columns.size - left); i++)
+                    to[i * columns.y_step] = from[i * columns.x_step];
             }
         }
     }
 }
 
-// Copies x to y, or adds it. There are at least two axes, outermost first. Only the last two may be visited out of
-// order, which matters if elements of y overlap.
+// Copies x to y. There are at least two axes, outermost first.
 // NOLINTNEXTLINE(misc-no-recursion): one level for each axis
-void copy(const float *x, const Axis *axes, Size rank, Size adds, float *y) {
-    if (rank > 2) {
-        for (Size i = 0; i < axes->size; i++)
-            copy(x + i * axes->x_step, axes + 1, rank - 1, adds, y + i * axes->y_step);
-    } else if (adds) {
-        copy_matrix(x, axes[0], axes[1], 1, y);
-    } else {
-        copy_matrix(x, axes[0], axes[1], 0, y);
-    }
+void copy(const float *x, const Axis *axes, Size rank, float *y) {
+    if (rank == 2) copy_matrix(x, axes[0], axes[1], y);
+    for (Size i = 0; rank > 2 && i < axes->size; i++)
+        copy(x + i * axes->x_step, axes + 1, rank - 1, y + i * axes->y_step);
 }
 
 // Selects slices: x is outer × length × inner, and y is outer × count × inner.

@@ -50,7 +50,9 @@ INLINE Vector reduce(int is_sum, Vector result, Vector next, Vector weight) {
 INLINE void reduce_tile(int is_sum, const Filter *f, const Tile *tile, Size group, Size count, float *y) {
     const Size groups = f->size.groups, width = f->size.kernel_width, step = f->step.width;
     Vector results[WINDOWS];
-    UNROLL for (int i = 0; i < WINDOWS; i++) results[i] = !is_sum ? -INFINITE : f->is_mean ? 0 : load(f->bias + group, count);
+    UNROLL for (int i = 0; i < WINDOWS; i++) results[i] = !is_sum      ? -INFINITE
+                                                          : f->is_mean ? 0
+                                                                       : load(f->bias + group, count);
     for (Size line = tile->first_line; line < tile->end_line; line++) {
         Size offset = tile->start + line * f->step.kernel_height + group, term = line * width * groups + group;
         for (Size column = 0; column < width; column++, offset += f->step.kernel_width, term += groups) {

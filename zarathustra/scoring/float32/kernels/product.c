@@ -23,20 +23,25 @@ typedef struct {
     Size count;
 } Block;
 
+// Loads `count` floats that lie `step` apart.
+INLINE Vector load_strided(const float *x, Size step, Size count) {
+    if (step == 1) return load(x, count);
+    Vector values = 0;
+    UNROLL for (int lane = 0; lane < LANES; lane++) values[lane] = x[min(lane, count - 1) * step];
+    return values;
+}
+
 // Converts the weights x[term · term_step + output · output_step] to the layout of Packed, and flushes them.
 void pack(const float *x, Size terms, Size term_step, Size outputs, Size output_step, float *panels) {
-    for (Size output = 0; output < outputs; output += LANES) {
-        Size panel = output - output % PANEL, width = min(PANEL, outputs - panel), count = min(LANES, outputs - output);
-        for (Size term = 0; term < terms; term++) {
-            const float *first = x + term * term_step + output * output_step;
-            Vector weights = 0;
-            if (output_step == 1) {
-                weights = load(first, count);
-            } else {
-                UNROLL for (int lane = 0; lane < LANES; lane++) weights[lane] =
-                    first[min(lane, count - 1) * output_step];
+    Size together = output_step == 1 ? LANES : terms; // either way, x is read as 16 sequential streams
+    for (Size first = 0; first < terms; first += together) {
+        for (Size output = 0; output < outputs; output += LANES) {
+            Size panel = output - output % PANEL, width = min(PANEL, outputs - panel);
+            Size count = min(LANES, outputs - output);
+            for (Size term = first; term < min(first + together, terms); term++) {
+                Vector weights = load_strided(x + term * term_step + output * output_step, output_step, count);
+                store(panels + panel * terms + term * width + output - panel, count, flush(weights));
             }
-            store(panels + panel * terms + term * width + output - panel, count, flush(weights));
         }
     }
 }
@@ -166,10 +171,10 @@ void multiply(const float *x, const Layout *layout, Packed weights, Target targe
         multiply_block(x, layout, first, min(BLOCK_ROWS, rows - first), weights, target);
 }
 
-// Packs the weights (groups, outputs, terms) of each group.
-void pack_groups(const float *x, Size groups, Size outputs, Size terms, float *panels) {
+// Packs the weights (groups, outputs, terms) of each group. `steps` are their strides.
+void pack_groups(const float *x, Size groups, Size outputs, Size terms, const Size steps[3], float *panels) {
     for (Size group = 0; group < groups; group++)
-        pack(x + group * outputs * terms, terms, 1, outputs, terms, panels + group * outputs * terms);
+        pack(x + group * steps[0], terms, steps[2], outputs, steps[1], panels + group * outputs * terms);
 }
 
 // Multiplies each group of the windows by its own weights. y is rows × groups × outputs.
@@ -200,5 +205,31 @@ void multiply_matrices(const float *left, const float *right, Size count, Size r
         pack(right + i * terms * columns, terms, columns, columns, 1, panels);
         Target target = describe_target(0, y + i * rows * columns, columns, FLUSH);
         multiply(left + i * rows * terms, &layout, (Packed){panels, terms, columns}, target);
+    }
+}
+
+INLINE void add_window(const float *parts, Axes size, Axes step, float *y) {
+    for (Size line = 0; line < size.kernel_height; line++) {
+        for (Size column = 0; column < size.kernel_width; column++, parts += size.channels) {
+            float *sums = y + line * step.kernel_height + column * step.kernel_width;
+            add_rows(sums, parts, size.channels, sums);
+        }
+    }
+}
+
+// Ends a transposed convolution: adds contiguous `parts` to the overlapping windows of y. The windows are visited from
+// last to first, so that each sum gets its terms in the kernel's order.
+void add_windows(const float *parts, const Layout *layout, float *y) {
+    const Axes size = layout->size, step = layout->step;
+    const Size terms = size.kernel_height * size.kernel_width * size.channels;
+    for (Size sample = 0; sample < size.samples; sample++) {
+        for (Size line = size.height - 1; line >= 0; line--) {
+            for (Size column = size.width - 1; column >= 0; column--) {
+                const float *own = parts + ((sample * size.height + line) * size.width + column) * size.groups * terms;
+                float *start = y + sample * step.samples + line * step.height + column * step.width;
+                for (Size group = 0; group < size.groups; group++)
+                    add_window(own + group * terms, size, step, start + group * step.groups);
+            }
+        }
     }
 }

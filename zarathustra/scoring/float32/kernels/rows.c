@@ -37,25 +37,30 @@ void sum_exponentials(const float *x, Size rows, Size count, float *y) {
     }
 }
 
-static void add(const float *first, const float *second, Size count, float *y) {
-    for (Size i = 0; i < count; i += LANES)
-        store(y + i, count - i, load(first + i, count - i) + load(second + i, count - i));
+INLINE void divide_row(const float *x, float divisor, Size count, float *y) {
+    Size i = 0;
+    for (; i + LANES <= count; i += LANES)
+        store(y + i, LANES, flush(load(x + i, LANES) / divisor));
+    SCALAR for (; i < count; i++) y[i] = flush(x[i] / divisor)[0];
 }
 
 // Adaptive average pooling of outer × length × inner to outer × count × inner, with the pairwise sums of ops._average.
 // `sums` is workspace for half of the longest window.
 void average(const float *x, Size outer, Size length, Size count, Size inner, float *sums, float *y) {
+    const Size quotient = length / count, remainder = length % count;
     for (Size block = 0; block < outer; block++, x += length * inner) {
-        for (Size window = 0; window < count; window++, y += inner) {
-            Size start = window * length / count, terms = ((window + 1) * length + count - 1) / count - start;
+        // The next window starts at start + rest / count, rounded down. Dividing would take longer than a short window.
+        for (Size start = 0, rest = 0, window = 0; window < count; window++, y += inner) {
             const float *rows = x + start * inner;
+            Size step = quotient + (rest + remainder >= count);
+            start += step, rest += remainder - (step - quotient) * count;
+            Size terms = step + (rest > 0);
             for (Size left = terms; left > 1; left /= 2, rows = sums) {
                 Size half = left / 2 * inner;
-                add(rows, rows + half, half, sums);
-                if (left % 2) add(sums, rows + 2 * half, inner, sums);
+                add_rows(rows, rows + half, half, sums);
+                if (left % 2) add_rows(sums, rows + 2 * half, inner, sums);
             }
-            for (Size i = 0; i < inner; i += LANES)
-                store(y + i, inner - i, flush(load(rows + i, inner - i) / (float)terms));
+            divide_row(rows, (float)terms, inner, y);
         }
     }
 }

@@ -7,6 +7,7 @@
 
 #define INLINE static inline __attribute__((always_inline))
 #define UNROLL _Pragma("clang loop unroll(full)")
+#define SCALAR _Pragma("clang loop vectorize(disable) unroll(disable)")
 
 #ifndef LANES
 #define LANES 16
@@ -69,6 +70,14 @@ INLINE void store(float *y, Size count, Vector x) {
     } else {
         store_part(y, count, x);
     }
+}
+
+// Adds two rows. On very short ones, a scalar loop is several times as fast as partial vectors.
+INLINE void add_rows(const float *first, const float *second, Size count, float *y) {
+    Size i = 0;
+    for (; i + LANES <= count; i += LANES)
+        store(y + i, LANES, load(first + i, LANES) + load(second + i, LANES));
+    SCALAR for (; i < count; i++) y[i] = first[i] + second[i];
 }
 
 INLINE Vector fused(Vector a, Vector b, Vector c) {

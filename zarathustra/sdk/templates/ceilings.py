@@ -32,12 +32,12 @@ MAX_BYTES: Final = 64 * 2**20
 VALUE_WORK, MAX_DEFAULT_WORK = 4_000_000, 400_000_000
 TABLE_WORK: Final = 50_000_000  # at least, for rows
 IMAGE_WORK: Final = 200_000_000  # at least, for inputs with several axes
-# Sentences and photos. The limits leave a fifth or more to spare for MiniLM-L6 (86 MiB, and 33 to 47 million work per
-# token) and for a ViT-Tiny (200,000 per pixel). Higher ones would shrink the test set that operators can score.
+# Sentences and photos. The limits fit MiniLM-L6 (86 MiB, and 33 to 47 million work per token) and ConvNeXt-tiny
+# (106 MiB, and up to 443,000 per pixel). Higher ones would shrink the test set that operators can score.
 PRETRAINED_BYTES: Final = 128 * 2**20
 PRETRAINED_BATCH_SIZE: Final = 8  # work is counted in whole batches for each of a test set's 32 blocks
 TOKEN_WORK, ATTENTION_WORK = 40_000_000, 150_000  # per token, and per pair of tokens
-PIXEL_WORK: Final = 400_000
+PIXEL_WORK: Final = 450_000
 MIN_PHOTO_WORK: Final = 400_000_000  # on small images, reading a ResNet's weights costs the most
 HEADROOM: Final = 2  # contributors may use at least this many times the size and work of the owner's model
 

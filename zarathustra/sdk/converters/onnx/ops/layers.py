@@ -146,7 +146,8 @@ def _normalize(x: Value, size: int, epsilon: float, *, weight: Array | None = No
     The engine's epsilon is fixed. Scaling the input by c has the effect of dividing epsilon by c².
     """
     scale = np.float32(sqrt(np.float32(EPSILON) / max(epsilon, MIN_EPSILON)))
-    rows = affine(x, scale).reshape(squeeze_shape((x.size // size, size), 1))
+    rows = affine(x, scale)
+    rows = rows.reshape(rows.node.shape if rows.node.shape[-1] == size else squeeze_shape((x.size // size, size), 1))
     tensors = {"weight": np.ones(size) if weight is None else weight, "bias": np.zeros(size) if bias is None else bias}
     return apply("LayerNorm", rows, tensors=tensors, normalized_shape=size).reshape(x.shape)
 

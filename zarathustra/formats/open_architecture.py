@@ -162,6 +162,7 @@ def encode_open_architecture(
     max_work: int = DEFAULT_MAX_WORK,
     ops: Collection[str] = OPEN_OPERATIONS.keys(),
     batch_size: int = DEFAULT_BATCH_SIZE,
+    engine: str = FLOAT32,
 ) -> bytes:
     """Return the JSON file that fixes a project's inputs, outputs and limits, but not its model.
 
@@ -170,7 +171,7 @@ def encode_open_architecture(
     """
     document = {
         "format": OPEN_FORMAT if ARCHITECTURE_2_OPS.issuperset(ops) else ARCHITECTURE_3,
-        "engine": FLOAT32,
+        "engine": engine,
         "inputs": [
             {"id": item.id, "shape": item.shape}
             | ({"dtype": "int64", "num_values": item.num_values} if item.is_integer else {})

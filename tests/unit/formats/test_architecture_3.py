@@ -1,6 +1,7 @@
 """Tests for `architecture/3`: which projects get it, and the shapes and arguments of its ops."""
 
 import json
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -44,6 +45,14 @@ def test_next_round_gets_the_later_ops_only_if_the_network_has_them_and_the_owne
 
     assert upgrade_ops(full, OPEN_FORMATS) == encode_open_architecture(*ENDS)
     assert (upgrade_ops(full, OPEN_FORMATS[:1]), upgrade_ops(restricted, OPEN_FORMATS)) == (full, restricted)
+
+
+def test_next_round_changes_nothing_but_the_ops() -> None:
+    raw = encode_open_architecture(*ENDS, max_bytes=999, max_work=9999, ops=ARCHITECTURE_2_OPS, batch_size=8)
+    raw = raw.replace(b'"float32"', b'"float32-large"')
+
+    upgraded = parse_open_architecture(upgrade_ops(raw, OPEN_FORMATS))
+    assert upgraded == replace(parse_open_architecture(raw), ops=frozenset(OPEN_OPERATIONS))
 
 
 @pytest.mark.parametrize(

@@ -79,7 +79,9 @@ def upgrade_ops(architecture: bytes, formats: Collection[str]) -> bytes:
 
 def _encode(project: OpenArchitecture) -> bytes:
     limits = {"max_bytes": project.max_bytes, "max_work": project.max_work, "batch_size": project.batch_size}
-    return encode_open_architecture(project.inputs, project.output_specs, ops=project.ops, **limits)
+    return encode_open_architecture(
+        project.inputs, project.output_specs, ops=project.ops, engine=project.engine, **limits
+    )
 
 
 def import_for_generated_data(model: Any, architecture: bytes, formats: Collection[str] = ()) -> tuple[bytes, bytes]:

@@ -30,6 +30,7 @@ MAX_BYTES: Final = 64 * 2**20
 # Work per sample. It is 0.1 ms on one core for each input value, which admits a transformer with a token for each
 # column and recurrent or convolutional networks on a series, but 10 ms at most.
 VALUE_WORK, MAX_DEFAULT_WORK = 4_000_000, 400_000_000
+MAX_GENERATED_WORK: Final = 200_000_000  # the example's 32 rounds of 1,024 samples then take half of the budget
 TABLE_WORK: Final = 50_000_000  # at least, for rows
 IMAGE_WORK: Final = 200_000_000  # at least, for inputs with several axes
 # Sentences and photos. The limits fit MiniLM-L6 (86 MiB, and 33 to 47 million work per token) and ConvNeXt-tiny
@@ -43,11 +44,18 @@ HEADROOM: Final = 2  # contributors may use at least this many times the size an
 
 
 def describe_open_architecture(
-    inputs: Sequence[Input], outputs: Sequence[Output], formats: Collection[str] = OPEN_FORMATS
+    inputs: Sequence[Input],
+    outputs: Sequence[Output],
+    formats: Collection[str] = OPEN_FORMATS,
+    *,
+    most: int = MAX_DEFAULT_WORK,
 ) -> bytes:
-    """Return an open architecture file with the default limits, and all ops of the network's `formats`."""
+    """Return an open architecture file with the default limits, and all ops of the network's `formats`.
+
+    `max_work` grows with the inputs, up to `most`.
+    """
     least = TABLE_WORK if all(len(item.shape) == 1 for item in inputs) else IMAGE_WORK
-    max_work = min(max(least, VALUE_WORK * sum(prod(item.shape) for item in inputs)), MAX_DEFAULT_WORK)
+    max_work = min(max(least, VALUE_WORK * sum(prod(item.shape) for item in inputs)), most)
     return encode_open_architecture(inputs, outputs, max_bytes=MAX_BYTES, max_work=max_work, ops=_list_ops(formats))
 
 
@@ -104,7 +112,7 @@ def import_for_generated_data(model: Any, architecture: bytes, formats: Collecti
         inputs, outputs = list(signature.inputs), [Output(*one) for one in signature.outputs.items()]
         if len(inputs) == len(outputs) == 1:  # the names in the example's evaluator
             inputs, outputs = [replace(inputs[0], id="x")], [replace(outputs[0], id="y")]
-    return import_own_model(model, describe_open_architecture(inputs, outputs, formats))
+    return import_own_model(model, describe_open_architecture(inputs, outputs, formats, most=MAX_GENERATED_WORK))
 
 
 def import_own_model(

@@ -15,6 +15,7 @@ import pytest
 from click.testing import CliRunner
 from onnxruntime import InferenceSession
 from safetensors.numpy import load
+from sklearn.linear_model import LinearRegression
 
 from tests.kit.chain.deployment import build_record
 from zarathustra.cli.owner.project import project
@@ -23,6 +24,7 @@ from zarathustra.formats.architecture import OPEN_FORMATS
 from zarathustra.formats.model_file import encode_model, read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import parse_preprocessing
+from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.onnx_export.export import export_network
 from zarathustra.sdk.competitions.creation import Draft, Options, build_competition
@@ -165,6 +167,15 @@ def test_init_with_an_onnx_model_creates_an_open_architecture_example(tmp_path: 
     usual = tomllib.loads((tmp_path / "fixed" / "terms.toml").read_text())
     assert local.terms.attempt_blocks > usual["attempt_blocks"]
     assert local.terms.fee == 10**17
+
+
+def test_example_project_for_a_wide_model_fits_the_compute_budget(tmp_path: Path) -> None:
+    create_project(tmp_path, model=LinearRegression().fit(np.eye(2, 100), [0, 1]))
+    local = load_project(tmp_path)
+
+    architecture = parse_open_architecture(local.artefacts.architecture)
+    assert prepare_evaluator(architecture, local.artefacts.evaluator, b"", local.terms.rounds).samples == 1024
+    assert architecture.max_work == 200_000_000
 
 
 def test_probes_scale_the_output_of_a_model_without_tensors() -> None:

@@ -56,7 +56,8 @@ def draw_window_model(seed: int) -> ModelProto:
     random = np.random.default_rng(seed)
     op, rank = ("Conv", "Conv", "ConvTranspose", "MaxPool", "AveragePool")[seed % 5], random.integers(1, 3)
     is_pool = op.endswith("Pool")
-    kernel = random.choice([1, 2, 3, 7, 70 if rank == 1 else 33], rank)
+    longest = 70 if rank == 1 else 5 if op == "ConvTranspose" else 33  # a larger one would exceed the memory limit
+    kernel = random.choice([1, 2, 3, 7, longest], rank)
     dilation = np.where(is_pool | (kernel > 3), 1, random.choice([1, 2, 17, 40], rank))
     reach = dilation * (kernel - 1) + 1
     pads = [(random.random(rank) * reach).astype(int) // (2 if op == "ConvTranspose" else 1) for _ in range(2)]

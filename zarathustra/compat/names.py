@@ -218,6 +218,9 @@ RENAMED: Final[dict[str, str]] = {
         "zarathustra.sdk.competitions.test_set_copies.LocalTestSetStore"
     ),
     "zarathustra.sdk.converters.columns.format_some": "zarathustra.sdk.converters.columns.format_first_values",
+    "zarathustra.sdk.converters.onnx.ops.layers.convert_recurrence": (
+        "zarathustra.sdk.converters.onnx.ops.recurrence.convert_recurrence"
+    ),
     "zarathustra.sdk.converters.onnx.ops.movement.convert_gather": (
         "zarathustra.sdk.converters.onnx.ops.indexing.convert_gather"
     ),

@@ -15,7 +15,7 @@ from numpy.typing import ArrayLike, NDArray
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.model_file import encode_model
+from zarathustra.formats.model_file import MAX_NODES, encode_model
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.ops.costs import Arguments, Shape
 from zarathustra.formats.ops.open_ops import OPEN_OPERATIONS
@@ -23,6 +23,9 @@ from zarathustra.formats.ops.operations import MAX_DIMENSION, MAX_RANK, Integer,
 
 INPUT: Final = "Input"  # the op of a node that stands for an input of the project
 DTYPES: Final = {"F32": np.float32, "U8": np.uint8, "U16": np.uint16, "I32": np.int32}
+FEWER_NODES: Final = (
+    "Use fewer layers or models. A loop over time repeats its ops for each step: shorten it, or use nn.GRU or nn.LSTM"
+)
 
 Array = NDArray[Any]
 
@@ -140,10 +143,13 @@ def replace_input(value: Value, source: Value) -> Value:
 def write_model(outputs: Mapping[str, Value]) -> bytes:
     """Serialize the graph that computes `outputs` as a model file.
 
-    The keys of `outputs` are the project's output ids.
+    The keys of `outputs` are the project's output ids. Raises Invalid(TOO_EXPENSIVE) if the graph has too many nodes.
     """
     ends = [materialize(output) for output in outputs.values()]
     nodes, ids, tensors = _serialize_nodes(ends)
+    if len(nodes) > MAX_NODES:
+        why = f"the converted model has too many ops: {len(nodes):,} against {MAX_NODES:,}. {FEWER_NODES}"
+        raise Invalid(Reason.TOO_EXPENSIVE, why, count=len(nodes), limit=MAX_NODES)
     if len(ends) == 1 and ends[0].op != INPUT:
         return encode_model(nodes, ids, tensors)
     for name, end, source in zip(outputs, ends, ids, strict=True):  # each needs a node of its own, with its id

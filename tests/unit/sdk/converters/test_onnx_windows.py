@@ -117,6 +117,28 @@ def test_atrous_convolution_is_split_if_its_padded_input_would_exceed_the_memory
     assert list_ops(model).count("Conv") == 8
 
 
+@pytest.mark.parametrize(("shape", "dilation"), [((8, 4, 20), 6), ((1500, 14, 14), 12)], ids=["trimmed", "split"])
+def test_square_convolution_stays_one_op_in_an_earlier_project(shape: tuple[int, ...], dilation: int) -> None:
+    model = convolve(shape, (3, 3), dilations=[dilation] * 2, pads=[dilation] * 4)
+
+    assert [node.op for node in read_graph(*convert(model, ARCHITECTURE_2_OPS)).nodes] == ["Conv2d"]
+
+
+@pytest.mark.parametrize("mode", ["SAME_UPPER", "SAME_LOWER"])
+def test_transposed_convolution_with_same_padding_matches_onnx_runtime(mode: str) -> None:
+    node = helper.make_node("ConvTranspose", ["x", "w"], ["y"], auto_pad=mode, strides=[2, 2])
+
+    project, _ = convert(build([node], (2, 4, 5), w=(2, 3, 3, 4)), FORMATS["architecture/3"])
+
+    assert project.output_shapes == ((3, 8, 10),)
+
+
+def test_k_max_pooling_takes_each_maximum_with_one_op() -> None:
+    ops = list_ops(build([helper.make_node("TopK", ["x", "k"], ["y", "at"])], (20, 60), k=[3]))
+
+    assert (ops.count("MaxPool"), ops.count("MaxPool2d")) == (3, 0)
+
+
 def build_encoder_decoder(op: str, direction: str) -> ModelProto:
     """Return two recurrent layers. The first starts from learned states, and the second from the first's last ones."""
     count, gates = 1 + (direction == "bidirectional"), 4 if op == "LSTM" else 3
@@ -141,6 +163,54 @@ def test_initial_and_last_states_match_onnx_runtime(op: str, direction: str) -> 
     assert f"Stateful{op}" in list_ops(build_encoder_decoder(op, direction))
 
 
-def test_initial_state_is_rejected_in_an_earlier_project_with_the_format_that_it_needs() -> None:
-    with pytest.raises(Invalid, match=r"cannot convert GRU: an initial state .* architecture/3"):
-        convert(build_encoder_decoder("GRU", "forward"), ARCHITECTURE_2_OPS)
+def test_initial_state_is_unrolled_in_an_earlier_project() -> None:
+    convert(build_encoder_decoder("GRU", "bidirectional"), ARCHITECTURE_2_OPS)
+
+
+def test_last_cell_is_rejected_in_an_earlier_project_with_the_format_that_it_needs() -> None:
+    model = build_encoder_decoder("LSTM", "forward")
+    del model.graph.node[5].input[4:]  # the encoder starts from zeros
+
+    with pytest.raises(Invalid, match=r"cannot convert LSTM: an LSTM's last cell .* architecture/3.* Use a GRU"):
+        convert(model, ARCHITECTURE_2_OPS)
+
+
+def build_recurrence(op: str, *, steps: int = 6, has_lengths: bool = False, **options: Any) -> ModelProto:
+    """Return a bidirectional layer that gives all its states and the last one. A sequence's length may vary."""
+    gates, inputs = {"RNN": 1, "GRU": 3, "LSTM": 4}[op], ["steps", "w", "r", "b", *["lengths"] * has_lengths]
+    nodes = [
+        helper.make_node("Transpose", ["x"], ["steps"], perm=[1, 0, 2]),
+        helper.make_node("Greater", ["x", "zero"], ["is_positive"]),
+        helper.make_node("Cast", ["is_positive"], ["ones"], to=TensorProto.INT32),
+        helper.make_node("ReduceSum", ["ones", "axes"], ["lengths"], keepdims=0),
+        helper.make_node(op, inputs, ["all", "last"], hidden_size=5, direction="bidirectional", **options),
+        helper.make_node("Unsqueeze", ["last", "first"], ["end"]),
+        helper.make_node("Concat", ["all", "end"], ["both"], axis=0),
+        helper.make_node("Transpose", ["both"], ["y"], perm=[2, 0, 1, 3]),
+    ]
+    weights = {"w": (2, 5 * gates, 1), "r": (2, 5 * gates, 5), "b": (2, 10 * gates)}
+    return build(nodes, (steps, 1), zero=np.float32(0), axes=[1, 2], first=[0], **weights)
+
+
+@pytest.mark.parametrize("has_lengths", [False, True])
+@pytest.mark.parametrize(
+    ("op", "options", "fused"),
+    [
+        ("RNN", {}, 2),
+        ("RNN", {"activations": ["Relu", "Tanh"]}, 1),
+        ("GRU", {"linear_before_reset": 1}, 2),
+        ("GRU", {}, 0),
+        ("GRU", {"linear_before_reset": 1, "activations": ["HardSigmoid", "Tanh"] * 2}, 0),
+        ("LSTM", {}, 2),
+        ("LSTM", {"activations": ["Sigmoid", "Relu", "Relu"] * 2}, 0),
+    ],
+)
+def test_any_usual_cell_matches_onnx_runtime(op: str, options: Any, fused: int, has_lengths: bool) -> None:
+    ops = list_ops(build_recurrence(op, has_lengths=has_lengths, **options))
+
+    assert sum(one.startswith("Stateful") for one in ops) == fused
+
+
+def test_long_unrolled_layer_is_rejected_with_the_cause() -> None:
+    with pytest.raises(Invalid, match=r"too many ops: [\d,]+ against 2,048.* loop over time"):
+        list_ops(build_recurrence("GRU", steps=80))

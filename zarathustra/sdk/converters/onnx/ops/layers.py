@@ -1,15 +1,12 @@
-"""ONNX's matrix products, normalization layers and recurrent layers."""
+"""ONNX's matrix products and normalization layers."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from math import prod, sqrt
 from string import ascii_uppercase
 from typing import Final
 
 import numpy as np
 
-from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import ARCHITECTURE_3
 from zarathustra.scoring.float32.ops import EPSILON
 from zarathustra.sdk.converters.arithmetic import (
     add,
@@ -25,17 +22,10 @@ from zarathustra.sdk.converters.arithmetic import (
 )
 from zarathustra.sdk.converters.builder import Array, Value, apply, require
 from zarathustra.sdk.converters.onnx.ops.elementwise import align_channels
-from zarathustra.sdk.converters.onnx.registry import Call, Tensor, converts
-from zarathustra.sdk.converters.shaping import broadcast, concatenate, squeeze_shape, take, transpose
+from zarathustra.sdk.converters.onnx.registry import Tensor, converts
+from zarathustra.sdk.converters.shaping import broadcast, squeeze_shape, transpose
 
 MIN_EPSILON: Final = 1e-24
-# The ONNX position of each of the engine's gates, and the only activations that the engine supports.
-GATES: Final[Mapping[str, tuple[int, ...]]] = {"LSTM": (0, 2, 3, 1), "GRU": (1, 0, 2)}
-ACTIVATIONS: Final[Mapping[str, list[str]]] = {"LSTM": ["Sigmoid", "Tanh", "Tanh"], "GRU": ["Sigmoid", "Tanh"]}
-NEEDS_STATE: Final = (
-    f"an initial state or a last cell needs the ops StatefulLSTM and StatefulGRU of {ARCHITECTURE_3}, "
-    "which this project does not allow"
-)
 
 
 @converts("MatMul")
@@ -150,77 +140,3 @@ def _normalize(x: Value, size: int, epsilon: float, *, weight: Array | None = No
     rows = rows.reshape(rows.node.shape if rows.node.shape[-1] == size else squeeze_shape((x.size // size, size), 1))
     tensors = {"weight": np.ones(size) if weight is None else weight, "bias": np.zeros(size) if bias is None else bias}
     return apply("LayerNorm", rows, tensors=tensors, normalized_shape=size).reshape(x.shape)
-
-
-# --- recurrence ---
-
-
-@converts("LSTM", "GRU")
-def convert_recurrence(
-    x: Value,
-    weight: Array,
-    recurrence: Array,
-    bias: Array | None = None,
-    lengths: Array | None = None,
-    *initial_states: Tensor | None,
-    call: Call,
-    **options: object,
-) -> list[Value | Invalid]:
-    """Convert an LSTM or GRU node. Return the hidden states of all steps, the last one, and an LSTM's last cell."""
-    direction, is_batch_first = options.pop("direction", "forward"), options.pop("layout", 0)
-    _validate_recurrence(call.op, options)
-    require(all(map(_is_zero, initial_states[2:])), "peepholes are not supported")
-    initial = [*initial_states, None, None][: 2 if call.op == "LSTM" else 1]
-    op = f"Stateful{call.op}" if f"Stateful{call.op}" in call.ops else call.op
-    require(op != call.op or all(map(_is_zero, initial)), NEEDS_STATE)
-    if is_batch_first:
-        x, initial = transpose(x, (1, 0, 2)), [one if one is None else _transpose(one, (1, 0, 2)) for one in initial]
-    (steps, rows, _), size = x.shape, recurrence.shape[-1]
-    require(lengths is None or (lengths == steps).all(), "sequences of different lengths are not supported")
-    states, last, cells = [], [], []
-    for number in range(len(weight)):
-        order = np.arange(steps)[:: -1 if number == 1 or direction == "reverse" else 1]
-        stored = [weight[number], recurrence[number], *(() if bias is None else np.split(bias[number], 2))]
-        results = []
-        for row in range(rows):
-            start = _stack_states([_select_state(one, number, row, size) for one in initial], x)
-            results.append(_apply_recurrent_layer(op, [take(take(x, order, 0), row, 1), *start], stored))
-        y = concatenate([one.reshape((one.shape[0], 1, 1, size)) for one in results], 2)
-        states.append(take(y, order, 0))
-        last.append(take(y, steps - 1, 0))
-        cells.append(take(y, -1, 0))
-    y, finals = concatenate(states, 1), [concatenate(last, 0), concatenate(cells, 0)]
-    if is_batch_first:
-        y, finals = transpose(y, (2, 0, 1, 3)), [transpose(one, (1, 0, 2)) for one in finals]
-    return [y, finals[0], finals[1] if op == "StatefulLSTM" else Invalid(Reason.UNKNOWN_OP, NEEDS_STATE)]
-
-
-def _is_zero(tensor: Tensor | None) -> bool:
-    return tensor is None or (not isinstance(tensor, Value) and not tensor.any())
-
-
-def _select_state(states: Tensor | None, direction: int, row: int, size: int) -> Tensor:
-    """Return one sequence's initial hidden state or cell, as 1 × size."""
-    if isinstance(states, Value):
-        return take(take(states, direction, 0), [row], 0)
-    return np.zeros((1, size)) if states is None else states[direction, [row]]
-
-
-def _stack_states(states: Sequence[Tensor], like: Value) -> list[Value]:
-    """Return a recurrent op's second input. A state of zeros needs none."""
-    return [] if all(map(_is_zero, states)) else [concatenate([to_value(one, like) for one in states], 0)]
-
-
-def _validate_recurrence(op: str, options: Mapping[str, object]) -> None:
-    require(op == "LSTM" or options.get("linear_before_reset"), "it needs linear_before_reset=1, as torch has it")
-    for name, value in options.items():
-        is_usual = name == "activations" and value in (ACTIVATIONS[op], 2 * ACTIVATIONS[op])
-        is_known = is_usual or name in ("hidden_size", "linear_before_reset") or (name, value) == ("input_forget", 0)
-        require(is_known, f"its attribute {name} is not supported")
-
-
-def _apply_recurrent_layer(op: str, inputs: Sequence[Value], stored: Sequence[Array]) -> Value:
-    names, gates = ("weight_ih_l0", "weight_hh_l0", "bias_ih_l0", "bias_hh_l0"), GATES[op.removeprefix("Stateful")]
-    reordered = [np.concatenate([np.split(one, len(gates))[gate] for gate in gates]) for one in stored]
-    sizes = {"input_size": inputs[0].shape[1], "hidden_size": stored[1].shape[1]}
-    return apply(op, *inputs, tensors=dict(zip(names, reordered, strict=False)), bias=len(stored) > 2, **sizes)

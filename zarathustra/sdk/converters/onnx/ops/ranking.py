@@ -3,6 +3,7 @@
 The engine cannot sort. A short row is ranked by comparing all pairs, and a long one by taking its maximum k times.
 """
 
+from collections.abc import Collection
 from typing import Final
 
 import numpy as np
@@ -26,8 +27,8 @@ from zarathustra.sdk.converters.arithmetic import (
 )
 from zarathustra.sdk.converters.builder import Array, Value, require
 from zarathustra.sdk.converters.onnx.ops.indexing import one_hot, select_rows
-from zarathustra.sdk.converters.onnx.ops.reductions import maximum
-from zarathustra.sdk.converters.onnx.registry import Call, converts
+from zarathustra.sdk.converters.onnx.ops.reductions import pool_maximum
+from zarathustra.sdk.converters.onnx.registry import ALL_OPS, Call, converts
 from zarathustra.sdk.converters.shaping import concatenate, move_axis
 from zarathustra.sdk.converters.ties import mark_ranking
 
@@ -41,16 +42,18 @@ def convert_arg_extremum(
     x: Value, *, axis: int = 0, keepdims: int = 1, select_last_index: int = 0, call: Call
 ) -> Value:
     scores = mark_ranking(move_axis(affine(x, 1 if call.op == "ArgMax" else -1), axis, -1), 1)
-    is_best, positions = equal(scores, maximum(scores, [-1])), np.arange(x.shape[axis])
+    is_best, positions = equal(scores, pool_maximum(scores, [-1], call.ops)), np.arange(x.shape[axis])
     if select_last_index:
-        y = maximum(multiply(is_best, positions), [-1])
+        y = pool_maximum(multiply(is_best, positions), [-1], call.ops)
     else:
-        y = subtract(positions[-1], maximum(multiply(is_best, positions[::-1]), [-1]))
+        y = subtract(positions[-1], pool_maximum(multiply(is_best, positions[::-1]), [-1], call.ops))
     return move_axis(y, -1, axis) if keepdims else y.reshape(y.shape[:-1])
 
 
 @converts("TopK")
-def convert_top_k(x: Value, k: Array | int, *, axis: int = -1, largest: int = 1, sorted_: int = 1) -> list[Value]:
+def convert_top_k(
+    x: Value, k: Array | int, *, axis: int = -1, largest: int = 1, sorted_: int = 1, ops: Collection[str] = ALL_OPS
+) -> list[Value]:
     """Return the k largest or smallest values in order, and their indices. Of equal values, the first one wins."""
     count, size, sign = int(np.asarray(k).item()), x.shape[axis], 1 if largest else -1
     require(count > 0, "the result is an empty tensor")
@@ -63,7 +66,8 @@ def convert_top_k(x: Value, k: Array | int, *, axis: int = -1, largest: int = 1,
         chosen = move_axis(one_hot(_rank(scores), count), 1, 2)
         values, indices = select_rows(chosen, rows.reshape((*shape, 1))), linear(chosen, np.arange(size)[None])
     else:
-        values, indices = affine(_find_largest(affine(rows, sign), count), sign), _locate_largest(scores, count)
+        values = affine(_find_largest(affine(rows, sign), count, ops), sign)
+        indices = _locate_largest(scores, count, ops)
     return [move_axis(y.reshape((*moved.shape[:-1], count)), -1, axis) for y in (values, indices)]
 
 
@@ -90,23 +94,23 @@ def _rank(scores: Value) -> Value:
     return total(is_ahead).reshape(scores.shape)
 
 
-def _find_largest(rows: Value, count: int) -> Value:
+def _find_largest(rows: Value, count: int, ops: Collection[str]) -> Value:
     """Return the largest values of each row. A value is repeated as often as it occurs, and NaN fills its row."""
-    found, lowest = [maximum(rows, [-1])], to_value(-np.inf, rows)
+    found, lowest = [pool_maximum(rows, [-1], ops)], to_value(-np.inf, rows)
     for place in range(1, count):
         is_below = greater(found[-1], rows)
         has_copies = clip(subtract(rows.shape[-1] - place, total(is_below)), low=0)
-        found.append(where(has_copies, found[-1], maximum(where(is_below, rows, lowest), [-1])))
+        found.append(where(has_copies, found[-1], pool_maximum(where(is_below, rows, lowest), [-1], ops)))
     return concatenate(found)
 
 
-def _locate_largest(scores: Value, count: int) -> Value:
+def _locate_largest(scores: Value, count: int, ops: Collection[str]) -> Value:
     """Return the indices of the largest scores of each row."""
     size, zero, lowest = scores.shape[-1], to_value(0, scores), to_value(-np.inf, scores)
     priorities = to_value(np.arange(size, 0, -1), scores)  # break ties, and become 0 once an element is picked
     found: list[Value] = []
     for _ in range(count):
-        best = maximum(where(priorities, scores, lowest) if found else scores, [-1])
-        found.append(maximum(where(_compare(best, scores), zero, priorities), [-1]))
+        best = pool_maximum(where(priorities, scores, lowest) if found else scores, [-1], ops)
+        found.append(pool_maximum(where(_compare(best, scores), zero, priorities), [-1], ops))
         priorities = where(subtract(priorities, found[-1]), priorities, zero)
     return subtract(size, concatenate(found))

@@ -1,6 +1,6 @@
 """ONNX ops that combine the elements of an axis: sums, maxima, softmax and norms."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import reduce
 from math import ceil, prod, sqrt
 from typing import Any, Final
@@ -91,16 +91,17 @@ def convert_reduction(
     is_exact = call.op not in ("ReduceMean", "ReduceL2", "ReduceLogSum", "ReduceLogSumExp")
     require(is_exact or x.dtype.kind not in "iu", "integers are not supported")
     chosen = [int(axis) % x.ndim for axis in np.ravel(axes)] or ([] if noop_with_empty_axes else range(x.ndim))
-    y = _pool_maximum(x, chosen, call) if call.op == "ReduceMax" else REDUCTIONS[call.op](x, chosen)
+    y = pool_maximum(x, chosen, call.ops) if call.op == "ReduceMax" else REDUCTIONS[call.op](x, chosen)
     return _drop_axes(y, () if keepdims else chosen)
 
 
-def _pool_maximum(x: Value, axes: Sequence[int], call: Call) -> Value:
+def pool_maximum(x: Value, axes: Sequence[int], ops: Collection[str]) -> Value:
     """Like `maximum`, but with one MaxPool if that is allowed and each channel is reduced over all its positions."""
+    axes = [axis % x.ndim for axis in axes]
     channels, *space = [axis for axis, size in enumerate(x.shape) if size > 1] or [0]
     kernel = [x.shape[axis] for axis in space]
     is_global = len(space) in (1, 2) and channels not in axes and set(space) <= set(axes)
-    if not is_global or "MaxPool" not in call.ops or max(kernel) > MAX_DIMENSION:
+    if not is_global or "MaxPool" not in ops or max(kernel) > MAX_DIMENSION:
         return maximum(x, axes)
     window: dict[str, Any] = {"kernel": kernel, "stride": kernel, "before": [0] * len(space), "after": [0] * len(space)}
     y = apply("MaxPool", x.reshape((x.shape[channels], *kernel)), **window)
@@ -114,7 +115,7 @@ def _drop_axes(x: Value, axes: Sequence[int]) -> Value:
 @converts("GlobalAveragePool", "GlobalMaxPool")
 def convert_global_pool(x: Value, *, call: Call) -> Value:
     axes = range(2, x.ndim)
-    return mean(x, axes) if call.op == "GlobalAveragePool" else _pool_maximum(x, axes, call)
+    return mean(x, axes) if call.op == "GlobalAveragePool" else pool_maximum(x, axes, call.ops)
 
 
 @converts("Max", "Min")

@@ -66,9 +66,13 @@ def read_windows(
         before, after = pads[axis::rank] if pads and auto_pad == "NOTSET" else (0, 0)
         if auto_pad.startswith("SAME"):
             missing = max(0, (size - 1) // stride * stride + dilation * (kernel - 1) + 1 - size)
-            before, after = sorted((missing // 2, missing - missing // 2), reverse=auto_pad == "SAME_LOWER")
+            before, after = _split_padding(missing, auto_pad)
         windows.append(Window(kernel, stride, dilation, before, after))
     return windows
+
+
+def _split_padding(width: int, auto_pad: str) -> list[int]:
+    return sorted((width // 2, width - width // 2), reverse=auto_pad == "SAME_LOWER")
 
 
 def _describe_square(op: str, windows: Sequence[Window]) -> dict[str, int]:
@@ -101,6 +105,10 @@ class _Convolution:
     def square_op(self) -> str:
         return f"Conv{len(self.windows)}d"
 
+    @property
+    def square(self) -> dict[str, int]:
+        return _describe_square(self.square_op, self.windows)
+
     def apply(self, op: str, x: Value, **window: Any) -> Value:
         channels = {"in_channels": x.shape[1], "out_channels": len(self.weight), "groups": self.groups}
         tensors = {"weight": self.weight, "bias": self.bias}
@@ -121,7 +129,9 @@ def convert_convolution(
     layer = _Convolution(weight, bias, group, read_windows(x, **options | {"kernel_shape": weight.shape[2:]}))
     if "Conv" in ops:
         x, layer = _absorb_padding(x, layer)
-    return _convolve(x, _trim(layer, x.shape[2:]) if any(one.dilation > 1 for one in layer.windows) else layer, ops)
+    trimmed = _trim(layer, x.shape[2:]) if any(one.dilation > 1 for one in layer.windows) else layer
+    loses_its_op = "Conv" not in ops and layer.square and not trimmed.square
+    return _convolve(x, layer if loses_its_op else trimmed, ops)
 
 
 def _convolve(x: Value, layer: _Convolution, ops: Collection[str]) -> Value:
@@ -129,12 +139,13 @@ def _convolve(x: Value, layer: _Convolution, ops: Collection[str]) -> Value:
     channels, windows = x.shape[1], layer.windows
     padded = prod(size + one.before + one.after for size, one in zip(x.shape[2:], windows, strict=True))
     is_mostly_padding = padded > 2 * prod(x.shape[2:])  # as in DeepLab's atrous convolutions
-    if is_mostly_padding and channels * padded > MAX_PADDED_ELEMENTS and layer.groups == 1 < channels:
+    may_split = layer.groups == 1 < channels and ("Conv" in ops or not layer.square)  # as 0.3.0 priced a square one
+    if is_mostly_padding and channels * padded > MAX_PADDED_ELEMENTS and may_split:
         halves = zip(np.array_split(range(channels), 2), (layer.bias, None), strict=True)
         parts = [(take(x, half, 1), replace(layer, weight=layer.weight[:, half], bias=bias)) for half, bias in halves]
         return add(*(_convolve(part, own, ops) for part, own in parts))
-    if square := _describe_square(layer.square_op, windows):
-        return layer.apply(layer.square_op, x, **square)
+    if layer.square:
+        return layer.apply(layer.square_op, x, **layer.square)
     if "Conv" in ops:
         return layer.apply("Conv", x, **_describe_per_axis(windows))
     side, stride = max(one.reach for one in windows), int(np.gcd.reduce([one.stride for one in windows]))
@@ -216,7 +227,6 @@ def convert_transposed_convolution(
     **options: Any,
 ) -> Value:
     require(weight.ndim in (3, 4), "only one or two spatial dimensions are supported")
-    require(not options.get("auto_pad", "").startswith("SAME"), "auto_pad is not supported")
     windows = read_windows(x, **options | {"kernel_shape": weight.shape[2:]})
     op = f"ConvTranspose{len(windows)}d"
     if square := _describe_square(op, [replace(one, before=0, after=0) for one in windows]):
@@ -225,7 +235,11 @@ def convert_transposed_convolution(
     else:
         y = _convolve_spread_input(x, _Convolution(weight, None, group, windows), ops)
     for axis, (one, extra) in enumerate(zip(windows, output_padding or [0] * len(windows), strict=True), 2):
-        y = pad(y, axis, (-one.before, extra - one.after))
+        before, after, surplus = one.before, one.after, one.reach + extra - one.stride
+        if (mode := options.get("auto_pad", "")).startswith("SAME"):  # the output is `stride` times the input
+            require(surplus >= 0, "auto_pad needs a kernel that is at least as long as the stride")
+            before, after = _split_padding(surplus, mode)
+        y = pad(y, axis, (-before, extra - after))
     return y if bias is None else add(y, align_channels(bias, y))
 
 

@@ -31,6 +31,8 @@ def shrink_batch(op: str, inputs: Sequence[Tensor | None], batch_size: int) -> S
     if op in BATCHED_OPS:
         like = find_value(*inputs)
         return [_shrink_rows(given, like, batch_size) if isinstance(given, np.ndarray) else given for given in inputs]
+    if op == "ScatterND" and x is not None and isinstance(others[0], np.ndarray) and others[1] is not None:
+        return _shrink_assignment(x, others[0], others[1], batch_size)
     if not isinstance(x, Value) or not others or not isinstance(constant := others[0], np.ndarray):
         return inputs
     if op == "Reshape":
@@ -47,6 +49,17 @@ def _shrink_rows(constant: Array, like: Value, batch_size: int) -> Array:
     """Return the first sample's part of a constant that has as many rows for each sample as `like` has."""
     is_batch = constant.ndim >= like.ndim > 0 and len(constant) == batch_size * like.shape[0]
     return take_first_sample(constant, batch_size) if is_batch else constant
+
+
+def _shrink_assignment(data: Tensor, indices: Array, updates: Tensor, batch_size: int) -> list[Tensor]:
+    """Adapt the ScatterND of `outputs[:, step] = y` or `outputs[step] = y`, by which a decoder collects its outputs."""
+    is_counting = len(indices) == batch_size and (np.arange(batch_size) == indices[..., 0].T).all()
+    if is_counting and (updates.shape[0] == 1 or (isinstance(data, Value) and data.shape[0] == 1)):
+        return [one if isinstance(one, Value) else one[:1] for one in (data, indices, updates)]
+    if not isinstance(data, Value):
+        shape = (*data.shape[: indices.shape[-1]], *updates.shape[indices.ndim - 1 :])
+        data = data[tuple(map(slice, shape))]
+    return [data, indices, updates]
 
 
 def take_first_sample(constant: Array, batch_size: int) -> Array:

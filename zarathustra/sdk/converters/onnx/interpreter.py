@@ -68,14 +68,15 @@ class Interpreter:
         return scope
 
     def _try_node(self, node: NodeProto, inputs: list[Operand], scope: Scope) -> Sequence[Result]:
+        advice = ". Try exporting with a dynamic batch size" if self.batch_size > 1 else ""
         try:
             if is_selecting(node, inputs):
                 return self._run_selecting(node, inputs, scope)
             return self._run_node(node, [given for given in inputs if not isinstance(given, Selection)], scope)
         except Invalid as error:
-            return [error] * len(node.output)
+            is_misfit = advice and "cannot be reshaped" in error.message and not error.details
+            return [Invalid(error.reason, error.message + advice) if is_misfit else error] * len(node.output)
         except (*MALFORMED, defs.SchemaError) as error:
-            advice = ". Try exporting with a dynamic batch size" if self.batch_size > 1 else ""
             why = f"the node is malformed: {summarize(error)}{advice}"
             return [Invalid(Reason.BAD_GRAPH, why)] * len(node.output)
 

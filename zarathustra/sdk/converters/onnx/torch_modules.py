@@ -1,10 +1,10 @@
 """Converts a torch module through `torch.onnx`. Needs torch and onnxscript; the module itself is never changed."""
 
-import copy
 import inspect
 import logging
 import warnings
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from functools import partial
 from typing import Any, Final
@@ -13,6 +13,8 @@ import numpy as np
 import torch
 from onnx import ModelProto
 from torch import Tensor, nn
+from torch.nn.utils.rnn import PackedSequence
+from torch.overrides import TorchFunctionMode
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -22,12 +24,29 @@ from zarathustra.formats.ops.costs import Shape
 from zarathustra.sdk.converters.builder import Array
 from zarathustra.sdk.converters.loading import summarize
 from zarathustra.sdk.converters.onnx.conversion import BATCH_SIZE, Conversion, convert_onnx, describe_onnx
-from zarathustra.sdk.converters.torch.verification import flatten_outputs
+from zarathustra.sdk.converters.torch.verification import copy_module, flatten_outputs
 
 BRANCHING: Final = (
     "its control flow depends on the data. Remove shortcuts such as `if mask.any():`, loop over all experts, and "
     "replace other conditions with `torch.where`"
 )
+READ_DATA: Final = inspect.getattr_static(Tensor, "data").__get__
+PACKED: Final = (
+    "it uses `pack_padded_sequence`. Run the layer on the padded batch and take its output at `lengths - 1`, or pass "
+    "a file from `torch.onnx.export(dynamo=False)`"
+)
+
+
+class DataAsDetach(TorchFunctionMode):
+    """Reads `tensor.data` as `tensor.detach()`, because torch's exporter crashes the process on the former.
+
+    Models use it for EEGNet's max-norm constraint, and to create an RNN's first state.
+    """
+
+    def __torch_function__(
+        self, func: Callable[..., Any], types: Any, args: Sequence[Any] = (), kwargs: dict[str, Any] | None = None
+    ) -> Any:
+        return args[0].detach() if func == READ_DATA else func(*args, **kwargs or {})
 
 
 class Prepared(nn.Module):
@@ -35,11 +54,12 @@ class Prepared(nn.Module):
 
     def __init__(self, module: nn.Module) -> None:
         super().__init__()
-        self.model = copy.deepcopy(module).to("cpu", torch.float32)
+        self.model = copy_module(module).to("cpu", torch.float32)
         self.eval()
 
     def forward(self, *inputs: Tensor) -> list[Tensor]:
-        return flatten_outputs(self.model(*inputs))
+        with DataAsDetach() if torch.onnx.is_in_onnx_export() else nullcontext():
+            return flatten_outputs(self.model(*inputs))
 
 
 class Masked(nn.Module):
@@ -98,11 +118,20 @@ def _export(module: Prepared, examples: Sequence[Array]) -> ModelProto:
         while cause.__cause__ is not None:
             cause = cause.__cause__
         why = BRANCHING if "guard on data-dependent" in str(cause) else summarize(cause)
+        why = PACKED if _packs_sequences(module, inputs) else why
         raise Invalid(Reason.UNKNOWN_OP, f"torch cannot export the module to ONNX: {why}") from error
     finally:
         logger.setLevel(level)
     model: ModelProto = program.model_proto
     return model
+
+
+def _packs_sequences(module: Prepared, inputs: Sequence[Tensor]) -> bool:
+    seen: list[object] = []
+    for layer in module.modules():
+        layer.register_forward_pre_hook(lambda _, given: seen.extend(given))
+    _call_without_gradients(module, inputs)
+    return any(isinstance(one, PackedSequence) for one in seen)
 
 
 def _run_in_batches(module: Prepared, shapes: Sequence[Shape], batches: Sequence[Array]) -> list[Array]:

@@ -4,7 +4,6 @@ The module is traced on an example. Each torch call that depends on an input bec
 during the trace and stored as constants. The result is then verified against the module on other inputs.
 """
 
-import copy
 import json
 import warnings
 from collections.abc import Callable, Mapping, Sequence
@@ -26,7 +25,7 @@ from zarathustra.sdk.converters.torch.draft import Draft
 from zarathustra.sdk.converters.torch.libraries import simplify
 from zarathustra.sdk.converters.torch.naming import choose_ids
 from zarathustra.sdk.converters.torch.recorder import Recorder
-from zarathustra.sdk.converters.torch.verification import SAMPLES, flatten_outputs, verify
+from zarathustra.sdk.converters.torch.verification import SAMPLES, copy_module, flatten_outputs, verify
 from zarathustra.store.unixfs import compute_cid
 
 ADVICE = "use a smaller model, smaller inputs (fewer pixels or tokens), or the engine float32-large"
@@ -103,7 +102,7 @@ def _convert(
         if warning := describe_small_columns(engine, batch.detach().cpu().float().numpy()):
             warnings.warn(warning, stacklevel=4)
     examples = [_repeat_first_sample(one) for one in batches]
-    original = copy.deepcopy(module).to("cpu", torch.float32).eval()
+    original = copy_module(module).to("cpu", torch.float32).eval()
     with torch.no_grad():
         document, tensors = _trace(original, examples, engine)
         # A second trace with perturbed weights exposes errors that zeros would hide, and finds the trainable nodes.
@@ -138,7 +137,7 @@ def _repeat_first_sample(example: Tensor) -> Tensor:
 
 def _trace(module: nn.Module, examples: Sequence[Tensor], engine: str) -> tuple[Document, Tensors]:
     """Trace a copy of the module. Return the architecture and its tensors, verified against the original."""
-    traced, recorder = copy.deepcopy(module), Recorder()
+    traced, recorder = copy_module(module), Recorder()
     simplify(traced)
     outputs = flatten_outputs(recorder.run(traced, [one.clone() for one in examples]))
     _validate_parameter_count(recorder.parts, engine)

@@ -1,17 +1,20 @@
 """Checks a conversion: the operators' engine must give the original module's outputs on varied inputs."""
 
+import copy
 from collections.abc import Sequence
 from typing import Any, Final
 
 import numpy as np
 import torch
 from torch import Tensor, nn
+from torch.utils._pytree import tree_leaves
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.engines import build_graph
+from zarathustra.sdk.converters.loading import summarize
 
 SAMPLES: Final = 3  # per batch; more than one, to detect a module that mixes samples
 BATCHES: Final = 4  # for a cheap model; others get one
@@ -40,6 +43,17 @@ def verify(architecture: Architecture, tensors: Tensors, module: nn.Module, exam
             if not difference <= limit:
                 message = "the converted module computes something else"
                 raise Invalid(Reason.BAD_SHAPE, message, difference=f"{difference:.3g}", allowed=f"{limit:.3g}")
+
+
+def copy_module(module: nn.Module) -> nn.Module:
+    """Return a deep copy, even of a module that holds computed tensors, as `weight_norm` or a stored state does."""
+    held = tree_leaves([vars(part) for part in module.modules()])
+    computed = {id(one): one.detach().clone() for one in held if isinstance(one, Tensor) and not one.is_leaf}
+    try:
+        return copy.deepcopy(module, computed)
+    except Exception as error:  # the user's attributes may raise anything
+        why = f"the module cannot be copied: {summarize(error)}. Delete the attributes that `forward` does not need"
+        raise Invalid(Reason.BAD_ARGUMENT, why) from error
 
 
 def flatten_outputs(outputs: Any) -> list[Tensor]:

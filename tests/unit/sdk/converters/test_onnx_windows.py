@@ -139,6 +139,42 @@ def test_k_max_pooling_takes_each_maximum_with_one_op() -> None:
     assert (ops.count("MaxPool"), ops.count("MaxPool2d")) == (3, 0)
 
 
+def build_forecaster(length: int, windows: list[dict[str, Any]], kept: range, channels: int = 8) -> ModelProto:
+    """Return convolutions, with a residual connection around those that keep the length, and a slice of their steps."""
+    nodes, weights, last, size = [], {}, "x", length
+    for level, window in enumerate(windows):
+        (kernel,), (dilation,), (stride,) = (window[name] for name in ("kernel_shape", "dilations", "strides"))
+        count = (size + sum(window["pads"]) - dilation * (kernel - 1) - 1) // stride + 1
+        nodes += [
+            helper.make_node("Conv", [last, f"w{level}"], [f"c{level}"], **window),
+            helper.make_node("Tanh", [f"c{level}"], [f"t{level}"]),
+            helper.make_node("Add", [f"t{level}", last if count == size else f"c{level}"], [f"y{level}"]),
+        ]
+        weights[f"w{level}"], last, size = (channels, channels, kernel), f"y{level}", count
+    nodes.append(helper.make_node("Slice", [last, "start", "stop", "axis", "step"], ["y"]))
+    return build(nodes, (channels, length), start=[kept.start], stop=[kept.stop], step=[kept.step], axis=[2], **weights)
+
+
+@pytest.mark.parametrize("channels", [1, 8])
+def test_wavenet_computes_only_the_steps_that_its_last_one_needs(channels: int) -> None:
+    windows = [{"kernel_shape": [2], "dilations": [2**n], "strides": [1], "pads": [2**n, 0]} for n in range(8)]
+
+    graph = read_graph(*convert(build_forecaster(256, windows, range(255, 256), channels), FORMATS["architecture/3"]))
+
+    assert [node.cost.shape[1] for node in graph.nodes if node.op == "Conv"] == [128, 64, 32, 16, 8, 4, 2, 1]
+
+
+def test_random_slices_of_convolutions_match_onnx_runtime() -> None:
+    for seed in range(100 if IS_NIGHTLY else 12):
+        random, windows = np.random.default_rng(seed), []
+        for kernel, dilation, stride in random.choice([1, 1, 2, 3, 4], (3, 3)).tolist():
+            width = dilation * (kernel - 1) + int(random.choice([0, 0, 3]))
+            pads = [before := int(random.integers(width + 1)), width - before]
+            windows.append({"kernel_shape": [kernel], "dilations": [dilation], "strides": [stride], "pads": pads})
+        kept = range(*[(-1, 999, 1), (0, 1, 1), (1, 999, 4), (-6, 999, 2)][seed % 4])
+        convert(build_forecaster(130, windows, kept), FORMATS["architecture/3"])
+
+
 def build_encoder_decoder(op: str, direction: str) -> ModelProto:
     """Return two recurrent layers. The first starts from learned states, and the second from the first's last ones."""
     count, gates = 1 + (direction == "bidirectional"), 4 if op == "LSTM" else 3

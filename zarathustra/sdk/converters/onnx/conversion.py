@@ -29,7 +29,7 @@ from zarathustra.sdk.converters.onnx.loading import (
     load_model,
     read_opsets,
 )
-from zarathustra.sdk.converters.onnx.optimization import optimize_transformer
+from zarathustra.sdk.converters.onnx.optimization import optimize_convolutions, optimize_transformer
 from zarathustra.sdk.converters.onnx.outputs import (
     choose_outputs,
     ends_in_probabilities,
@@ -87,6 +87,7 @@ def convert_onnx(
     bindings, results = _convert_graph(model, architecture.inputs, preprocessing, architecture.ops)
     names = choose_outputs(results, architecture)
     outputs = optimize_transformer([require_value(name, results[name]) for name in names], architecture)
+    outputs = optimize_convolutions(outputs, architecture)
     run = partial(_run_original, _prepare_original(model, names), bindings, [output.shape for output in outputs])
     classes = find_classes(model.graph, outputs[0].size)
     is_probabilities = ends_in_probabilities(outputs[0]) or _sums_to_one(

@@ -1,4 +1,4 @@
-"""Makes a converted transformer cheaper: fuses its attention, and removes needless work around it.
+"""Makes a converted network cheaper: skips unused time steps, fuses attention, and removes needless work around it.
 
 A rule takes a node and the readers of all nodes, and returns a cheaper way to compute the node, or None. Rules may
 change the last bits of a result, so graphs without attention, such as a scaler before trees, are left as they are.
@@ -23,12 +23,21 @@ from zarathustra.formats.ops.float32_prices import ELEMENTWISE_OPS
 from zarathustra.sdk.converters.arithmetic import affine, to_value
 from zarathustra.sdk.converters.builder import Node, Value, materialize, sort_nodes, write_model
 from zarathustra.sdk.converters.onnx.attention import Readers, fuse_attention
+from zarathustra.sdk.converters.onnx.receptive_field import skip_unused_steps
 from zarathustra.sdk.converters.onnx.views import MOVES, get_output, is_anchor, rebuild_linear, trace
 
 MAX_TRACED: Final = 2**25  # elements of one node, for each of which a rule may hold an index
 ROWWISE_OPS: Final = (*ELEMENTWISE_OPS, "Linear", "LayerNorm", "Affine", "Attention")
 
 Rule = Callable[[Node, Readers], Value | None]
+
+
+def optimize_convolutions(outputs: list[Value], architecture: OpenArchitecture) -> list[Value]:
+    """Return outputs whose 1D convolutions skip the time steps that nothing reads, if that lowers the price."""
+    with suppress(Invalid):  # a result is beyond an op's limits
+        if "Conv" in architecture.ops and (skipping := skip_unused_steps(outputs)) is not outputs:
+            return min(outputs, skipping, key=partial(_measure_work, architecture))
+    return outputs
 
 
 def optimize_transformer(outputs: list[Value], architecture: OpenArchitecture) -> list[Value]:

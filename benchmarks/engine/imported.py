@@ -28,6 +28,7 @@ from numpy.typing import NDArray
 
 from benchmarks.engine.families import FAMILIES, VOCABULARY
 from tools.models import HOME, MODELS
+from zarathustra.formats.architecture import OPEN_FORMATS
 from zarathustra.formats.model_file import measure_usage, read_model
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import OpenArchitecture, Output, parse_open_architecture
@@ -78,10 +79,10 @@ def export_model(name: str) -> Model:
         names = {"input_names": ["x"], "dynamic_axes": {"x": {0: "samples"}}}
         cast(Any, torch.onnx).export(module, (x[:1],), file, opset_version=20, dynamo=False, **names)
     item, outputs = Input("x", shape[1:], has_tokens, VOCABULARY), [Output("y", tuple(module(x[:1]).shape[1:]))]
-    is_media = has_tokens or len(item.shape) == 3
-    project = (
-        describe_pretrained_architecture(item, outputs) if is_media else describe_open_architecture([item], outputs)
-    )
+    if has_tokens or len(item.shape) == 3:
+        project = describe_pretrained_architecture(item, outputs, OPEN_FORMATS)
+    else:
+        project = describe_open_architecture([item], outputs, OPEN_FORMATS)
     return Model(file.getvalue(), {"x": x.numpy()}, parse_open_architecture(project))
 
 

@@ -30,6 +30,10 @@ def test_new_project_needs_exactly_the_formats_of_its_network(formats: tuple[str
     assert ("Conv" in parse_open_architecture(raw).ops) is ("architecture/3" in formats)
 
 
+def test_caller_that_names_no_formats_gets_the_format_of_release_0_3_0() -> None:
+    assert json.loads(describe_open_architecture(*ENDS))["format"] == "architecture/2"
+
+
 @pytest.mark.parametrize("op", ARCHITECTURE_3_OPERATIONS)
 def test_architecture_2_cannot_list_a_later_op(op: str) -> None:
     """Release 0.3.0 rejects such a project, so this one must too."""

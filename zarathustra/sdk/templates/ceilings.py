@@ -46,13 +46,13 @@ HEADROOM: Final = 2  # contributors may use at least this many times the size an
 def describe_open_architecture(
     inputs: Sequence[Input],
     outputs: Sequence[Output],
-    formats: Collection[str] = OPEN_FORMATS,
+    formats: Collection[str] = (),
     *,
     most: int = MAX_DEFAULT_WORK,
 ) -> bytes:
     """Return an open architecture file with the default limits, and all ops of the network's `formats`.
 
-    `max_work` grows with the inputs, up to `most`.
+    It is an `architecture/2` unless `formats` lists `architecture/3`. `max_work` grows with the inputs, up to `most`.
     """
     least = TABLE_WORK if all(len(item.shape) == 1 for item in inputs) else IMAGE_WORK
     max_work = min(max(least, VALUE_WORK * sum(prod(item.shape) for item in inputs)), most)

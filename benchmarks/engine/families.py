@@ -214,12 +214,14 @@ def build_deeplab(channels: int = 576, width: int = 256) -> nn.Module:
 
 
 def build_tcn(width: int = 32) -> nn.Module:
+    """Build a TCN that reads all time steps. With only the last one, the importer would skip most of the work."""
+
     def causal(dilation: int) -> nn.Module:
         layer = nn.Conv1d(width, width, 3, padding=2 * dilation, dilation=dilation)
         return Apply(lambda x, layer: layer(x)[..., : -2 * dilation].relu(), layer)
 
     levels = [nn.Sequential(residual(causal(2**level), causal(2**level)), nn.ReLU()) for level in range(7)]
-    return nn.Sequential(nn.Conv1d(8, width, 1), *levels, Apply(lambda x: x[..., -1]), nn.Linear(width, 1))
+    return nn.Sequential(nn.Conv1d(8, width, 1), *levels, Apply(lambda x: x.mean(2)), nn.Linear(width, 1))
 
 
 def build_wavenet(width: int = 32, depth: int = 9) -> nn.Module:

@@ -80,18 +80,21 @@ contract GuaranteeClaimsTest is PrizeTest {
     }
 
     function test_overturn_takes_back_the_whole_prize_and_the_bond_replaces_the_last_fee() public {
-        publish(HALF, 1);
-        releaseAndCheck(Code.UNAVAILABLE);
-        releaseAndCheck(Code.VALID);
-        claimAs(winner, 0, FULL_GAIN);
-        claimAs(rival, 1, FALSE_GAIN);
-        pass(CLAIM_TIME);
-        enterModel(1);
-        overturn(certifyHead(Code.VALID, FALSE_GAIN));
-        assertEq(abi.encode(project().poolFree, project().budgetFree), abi.encode(PRIZE, 0));
+        overturnClaimThatUsedTheLastFee();
         holdout.settle(id);
         assertWinnerIsPaidAndRivalLoses(1);
         assertOwnerPaid(PRIZE, 4);
+    }
+
+    function test_overturned_claim_adds_no_fee_to_a_project_that_has_ended() public {
+        overturnClaimThatUsedTheLastFee();
+        passBlocks(project().openUntil - vm.getBlockNumber());
+        uint256 before = vm.snapshotState();
+        settleAndAssertNoFeeIsReplaced();
+
+        vm.revertToState(before);
+        close(); // a closed project rejects top-ups, which would lock every bond
+        settleAndAssertNoFeeIsReplaced();
     }
 
     function test_claim_without_a_verdict_loses_its_bond_after_six_days() public {
@@ -187,6 +190,24 @@ contract GuaranteeClaimsTest is PrizeTest {
         assertEq(abi.encode(wealthOf(author), wealthOf(rival)), abi.encode(PRIZE, FUNDS));
     }
 
+    /// @dev Attack: a payer's code burns the gas of the keeper that refunds it.
+    function test_refund_to_a_payer_with_code_must_be_requested_by_the_payer() public {
+        winWithRelayedClaim();
+        vm.etch(rival, hex"00");
+        vm.expectRevert(abi.encodeWithSelector(IHoldout.RefundNeedsAuthor.selector, rival));
+        holdout.refund(id, 1);
+        vm.prank(rival);
+        holdout.refund(id, 1);
+        assertEq(wealthOf(rival), FUNDS);
+    }
+
+    /// @dev Attack: an author delegates its account to code, so that keepers cannot refund its payer.
+    function test_anyone_can_refund_the_payer_of_an_author_with_code() public {
+        vm.etch(winWithRelayedClaim(), hex"00");
+        holdout.refund(id, 1);
+        assertEq(wealthOf(rival), FUNDS);
+    }
+
     /// @dev Attack: a payer understates the gain so that another claim ranks higher, or a stranger uses the signature.
     function test_claimFor_is_bound_to_the_signed_minimum_and_payer() public {
         (address author, bytes32 commitment) = goToRelayedClaim();
@@ -210,6 +231,35 @@ contract GuaranteeClaimsTest is PrizeTest {
     }
 
     // ---- steps
+
+    function overturnClaimThatUsedTheLastFee() private {
+        publish(HALF, 1);
+        releaseAndCheck(Code.UNAVAILABLE);
+        releaseAndCheck(Code.VALID);
+        claimAs(winner, 0, FULL_GAIN);
+        claimAs(rival, 1, FALSE_GAIN);
+        pass(CLAIM_TIME);
+        enterModel(1);
+        overturn(certifyHead(Code.VALID, FALSE_GAIN));
+        assertEq(abi.encode(project().poolFree, project().budgetFree), abi.encode(PRIZE, 0));
+    }
+
+    function settleAndAssertNoFeeIsReplaced() private {
+        holdout.settle(id);
+        assertEq(uint256(project().budgetFree), 0);
+        drain();
+        assertEq(abi.encode(wealthOf(winner), wealthOf(rival)), abi.encode(FUNDS, FUNDS - CLAIM_BOND));
+        assertOwnerPaid(0, 4);
+    }
+
+    /// @dev The rival pays the bond.
+    function winWithRelayedClaim() private returns (address author) {
+        bytes32 commitment;
+        (author, commitment) = goToRelayedClaim();
+        claimFor(rival, commitment, FULL_GAIN, 0, signClaim(AUTHOR_KEY, commitment, 0, rival));
+        pass(CLAIM_TIME);
+        win(FULL_GAIN);
+    }
 
     function goToRelayedClaim() private returns (address author, bytes32 commitment) {
         publish(HALF, 0);

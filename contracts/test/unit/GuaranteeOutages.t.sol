@@ -87,6 +87,22 @@ contract GuaranteeOutagesTest is PrizeTest {
         assertEverythingGoesBack(2);
     }
 
+    /// @dev Attack: a rival holds the turn with a false claim, and ends the competition in the next short outage.
+    function test_each_claim_waits_its_own_90_days_for_operators() public {
+        goToTurn(HALF, FULL_GAIN, 1);
+        setOperatorsMissing(true);
+        pass(89 days);
+        setOperatorsMissing(false);
+        holdout.skip(id); // the rival stayed silent
+
+        setOperatorsMissing(true);
+        pass(90 days - 12);
+        vm.expectRevert(IHoldout.Blocked.selector);
+        holdout.skip(id);
+        setOperatorsMissing(false);
+        win(FULL_GAIN);
+    }
+
     function test_owner_who_cannot_release_for_90_days_keeps_the_guarantee() public {
         publish(HALF, 0);
         setOperatorsMissing(true);
@@ -138,6 +154,20 @@ contract GuaranteeOutagesTest is PrizeTest {
         pass(TURN_TIME);
         vm.expectRevert(abi.encodeWithSelector(IHoldout.ProlongTooEarly.selector, until));
         holdout.prolong(id);
+    }
+
+    /// @dev Attack: a rival skips the best claim as soon as a prolonged claim period ends.
+    function test_first_turn_starts_when_the_prolonged_claim_period_ends() public {
+        publish(HALF, 0);
+        releaseAndCheck(Code.VALID);
+        claimAs(winner, 0, FULL_GAIN);
+        pass(CLAIM_TIME - 12);
+        freezeFor(5 days, true, address(0));
+        uint40 turnUntil = competition().claimsUntil + TURN_TIME;
+        passUntil(turnUntil - 12);
+        vm.expectRevert(abi.encodeWithSelector(IHoldout.TurnNotOver.selector, turnUntil));
+        holdout.skip(id);
+        win(FULL_GAIN);
     }
 
     function test_prolong_cannot_reopen_a_finished_competition() public {

@@ -1,4 +1,4 @@
-"""Snapshots the public interface that users of a release rely on: the Python API, the commands and the portal's routes.
+"""Snapshots the public interface that users of a release rely on: the Python API, the commands and the HTTP routes.
 
 `tests/golden/promises` has a snapshot for each release, and a test checks that today's code still offers all of it. To
 record a release, run this in its checkout:
@@ -17,6 +17,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
+from unittest.mock import Mock
 
 import click
 
@@ -55,7 +56,8 @@ def read_promises(earlier: Promises | None = None) -> Promises:
 
     Only the snapshots up to 0.3.0 have such names.
     """
-    facts = {*_read_api(), *_read_commands(), *_read_routes(), *_read_modules(earlier.offers if earlier else ())}
+    facts = {*_read_api(), *_read_commands(), *_read_portal_routes(), *_read_relayer_and_gateway_routes()}
+    facts.update(_read_modules(earlier.offers if earlier else ()))
     needs = frozenset(fact for fact in facts if NEEDS in fact)
     return Promises(frozenset(facts) - needs, needs)
 
@@ -159,7 +161,29 @@ def _describe_command(path: str, command: click.Command) -> Iterator[str]:
             yield from _describe_command(f"{path} {name}", child)
 
 
-def _read_routes() -> Iterator[str]:
+def _read_relayer_and_gateway_routes() -> Iterator[str]:
+    from services.gateway.files.private import OwnFiles
+    from services.gateway.files.public import PublicFiles
+    from services.gateway.handlers import UploadService
+    from services.gateway.records.routes import RecordRoutes, build_handshake_route
+    from services.relayer.handlers import Api
+
+    stub = Mock()  # takes the place of `self`, because listing routes calls no handler
+    services = {
+        "relayer": Api.build_routes(stub),
+        "gateway": [
+            *UploadService.build_routes(stub),
+            *PublicFiles.build_routes(stub),
+            *OwnFiles.build_routes(stub),
+            RecordRoutes.build_route(stub),
+            build_handshake_route(stub),
+        ],
+    }
+    for service, routes in services.items():
+        yield from (f"{service} {route.method} {route.path}" for route in routes)
+
+
+def _read_portal_routes() -> Iterator[str]:
     from services.portal.api.endpoints import ENDPOINTS, build_document
 
     document = build_document(ENDPOINTS)

@@ -21,6 +21,11 @@ def test_new_snapshot_has_the_public_api_and_no_internal_module() -> None:
     assert [offer for offer in offers if offer.startswith("zarathustra.sdk")] == []
 
 
+def test_new_snapshot_has_the_routes_of_the_relayer_and_the_gateway() -> None:
+    offers = read_promises().offers
+    assert {"relayer POST /v1/projects/{project}/claims", "gateway GET /ipfs/{cid}"} <= offers
+
+
 def test_removals_and_new_required_arguments_are_breaking_but_additions_are_not() -> None:
     then = Promises(frozenset({"f", "f(a)", "f(a) is number 0", "f(d)", "f(d) is None"}), frozenset())
     now = Promises(frozenset({"f", "f(b)", "f(d)", "g"}), frozenset({"f needs b", "f needs d", "g needs c"}))

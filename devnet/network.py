@@ -60,6 +60,7 @@ from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 
 READY_SECONDS = 300.0  # usually 15 s, but minutes on a busy machine
+POLL_SECONDS = "0.5"  # half a block; polling is most of what an idle network does
 TAKEOVER_BLOCKS = 3  # how long one of several aggregators waits for another's turn
 SETTINGS: Mapping[str, type[object]] = {
     "indexer": IndexerSettings,
@@ -328,7 +329,7 @@ class SpecBuilder:
             "services.gateway",
             OPERATORS=format_operators(keys.operator_id for keys in site.operators),
             PUBLIC_LISTEN=site.gateway_url.removeprefix("http://"),
-            POLL_SECONDS="0.2",
+            POLL_SECONDS=POLL_SECONDS,
             REQUESTS_PER_MINUTE="600",  # all users of the network have one IP address
         )
 
@@ -348,11 +349,11 @@ class SpecBuilder:
             DAILY_GAS_BUDGET="10 ETH",
             BATCH_SECONDS="0",
             DEADLINE_MARGIN_SECONDS="2",
-            POLL_SECONDS="0.5",
+            POLL_SECONDS=POLL_SECONDS,
         )
 
     def indexer(self) -> ProcessSpec:
-        return self.service("indexer", "services.indexer", CONFIRMATIONS="0", POLL_INTERVAL_MS="200")
+        return self.service("indexer", "services.indexer", CONFIRMATIONS="0", POLL_INTERVAL_MS="500")
 
     def notifier(self) -> ProcessSpec:
         operators = ",".join(keys.operator_id.hex() for keys in self._devnet.operators)
@@ -418,7 +419,7 @@ class SpecBuilder:
         )
 
     def _operator_settings(self, keys: OperatorKeys) -> dict[str, str]:
-        return {**_signing_key_settings(keys), "POLL_SECONDS": "0.2", "RETRY_DELAY_MS": "200"}
+        return {**_signing_key_settings(keys), "POLL_SECONDS": POLL_SECONDS, "RETRY_DELAY_MS": "200"}
 
 
 def _signing_key_settings(keys: OperatorKeys) -> dict[str, str]:

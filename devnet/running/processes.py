@@ -46,7 +46,8 @@ class Process(Program):
         """Start the child process; its output goes to the log file."""
         # Of our own environment, pass on only what is needed to find Python and a home directory.
         base = {name: os.environ[name] for name in ("PATH", "HOME", "LANG", "TMPDIR") if name in os.environ}
-        environment = {**base, "PYTHONPATH": str(ROOT), **self.spec.environment}
+        # NumPy's idle threads would spin in each of twenty processes that share the machine.
+        environment = {**base, "PYTHONPATH": str(ROOT), "OMP_NUM_THREADS": "1", **self.spec.environment}
         self._child = await spawn_child(self.spec.command, self.log_file, environment=environment, directory=ROOT)
         return self._child
 

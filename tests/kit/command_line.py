@@ -1,9 +1,6 @@
-"""Helpers for CLI tests: a working folder with keys and an open project, and `zarathustra` as a subprocess."""
+"""Helpers for CLI tests: a working folder with keys and an open project, and `zarathustra` in it."""
 
-import asyncio
 import os
-import signal
-import sys
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -11,7 +8,7 @@ from pathlib import Path
 from devnet.example import load_artefacts
 from tests.kit.chain.accounts import TERMS
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict
-from tests.kit.paths import ROOT
+from tests.kit.forked_cli import Command, fork_command
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import within
 from zarathustra.sdk.network.client import open_client
@@ -44,7 +41,7 @@ async def fill_folder(
         yield network
 
 
-async def start_command(folder: Path, account: str, *arguments: str) -> asyncio.subprocess.Process:
+async def start_command(folder: Path, account: str, *arguments: str) -> Command:
     """Start `zarathustra` with an account's key and tickets."""
     options = {
         "ZARATHUSTRA_NETWORK": "network.json",
@@ -53,14 +50,7 @@ async def start_command(folder: Path, account: str, *arguments: str) -> asyncio.
         "ZARATHUSTRA_TICKETS": f"tickets of {account}",
         "XDG_CONFIG_HOME": str(folder),
     }
-    return await asyncio.create_subprocess_exec(
-        *(sys.executable, "-m", "zarathustra.cli", *arguments),
-        cwd=folder,
-        env={**os.environ, **options, "PYTHONPATH": str(ROOT), "PYTHONUNBUFFERED": "1"},
-        stdout=asyncio.subprocess.PIPE,
-        stderr=asyncio.subprocess.PIPE,
-        preexec_fn=heed_interrupts,
-    )
+    return await fork_command(arguments, folder, {**os.environ, **options})
 
 
 async def run_command(folder: Path, account: str, *arguments: str, status: int = 0) -> tuple[str, str]:
@@ -69,8 +59,3 @@ async def run_command(folder: Path, account: str, *arguments: str, status: int =
     out, err = await within(process.communicate())
     assert process.returncode == status, err.decode()
     return out.decode(), err.decode()
-
-
-def heed_interrupts() -> None:
-    """Restore the default SIGINT handler, because a process that a script starts in the background ignores SIGINT."""
-    signal.signal(signal.SIGINT, signal.SIG_DFL)

@@ -9,7 +9,6 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 import numpy as np
-import pytest
 import pytest_asyncio
 from safetensors.numpy import load
 
@@ -75,7 +74,6 @@ async def shell(anvil: Anvil, market: TestMarket, tmp_path: Path, monkeypatch) -
                 yield Shell(await contest.publish(), tmp_path)
 
 
-@pytest.mark.slow
 async def test_commands_show_winner_and_loser_each_stage_and_the_next_step(shell: Shell) -> None:
     contest = shell.contest
     assert "open for registration until" in await shell.run("winner", "project", "show", "1")

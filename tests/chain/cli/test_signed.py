@@ -76,7 +76,6 @@ async def test_signed_submission_is_paid_and_revealed_by_another_account(shell: 
     assert "not_disputable" in await shell.run("payer", "submission", "dispute", "1", "1", status=1)
 
 
-@pytest.mark.slow
 async def test_open_project_accepts_a_sponsor_and_metadata_but_not_a_gate(shell: Shell) -> None:
     payer, center = map(format_address, (compute_address(PAYER), shell.market.deployment.attestation_center))
     await shell.run("owner", "project", "sponsor", "1", payer, "9")

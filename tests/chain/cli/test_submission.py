@@ -1,6 +1,5 @@
 """Tests of `zarathustra submission` as a subprocess, including interrupting and resuming it."""
 
-import asyncio
 import json
 import re
 import signal
@@ -15,6 +14,7 @@ from devnet.parts.anvil import Anvil
 from tests.kit.chain.accounts import TERMS
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, TestMarket
 from tests.kit.command_line import fill_folder, start_command
+from tests.kit.forked_cli import Command
 from tests.kit.waiting import until, within
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.types import Cid, ProjectId, Wei
@@ -52,10 +52,10 @@ class Shell:
     def tickets(self) -> list[Path]:
         return sorted((self.folder / TICKETS).glob("*.json"))
 
-    async def start(self, *arguments: str) -> asyncio.subprocess.Process:
+    async def start(self, *arguments: str) -> Command:
         return await start_command(self.folder, "contributor", self.group, *arguments)
 
-    async def finish(self, process: asyncio.subprocess.Process) -> Run:
+    async def finish(self, process: Command) -> Run:
         out, err = await within(process.communicate())
         return Run(process.returncode or 0, out.decode(), err.decode())
 
@@ -78,10 +78,7 @@ async def shell(anvil: Anvil, market: TestMarket, tmp_path: Path) -> AsyncIterat
         yield Shell(market.rpc, network, tmp_path)
 
 
-@pytest.mark.parametrize(
-    "signal_number",
-    [signal.SIGINT, *(pytest.param(one, marks=pytest.mark.slow) for one in (signal.SIGTERM, signal.SIGKILL))],
-)
+@pytest.mark.parametrize("signal_number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
 async def test_resume_after_an_interrupted_commit_pays_one_bond(shell: Shell, signal_number: signal.Signals) -> None:
     before = await shell.fetch_paid()
     await shell.rpc.call("evm_setAutomine", False)
@@ -157,7 +154,7 @@ async def test_resume_reports_a_malformed_ticket_and_finishes_the_others(shell: 
     ("signal_number", "command"),
     [
         (signal.SIGINT, ("top-up", "1", "--pool", "7 wei")),
-        pytest.param(signal.SIGKILL, ("publish", "mine", "--yes"), marks=pytest.mark.slow),
+        (signal.SIGKILL, ("publish", "mine", "--yes")),
     ],
 )
 async def test_payment_rerun_after_an_interrupted_broadcast_pays_once(

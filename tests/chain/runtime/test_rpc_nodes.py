@@ -7,17 +7,15 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-import pytest_asyncio
 
 from devnet.parts.anvil import Anvil
-from tests.kit.chain.market import deploy_record
+from tests.kit.chain.market import TestMarket
 from tests.kit.metrics import count
 from tests.kit.paths import ROOT
 from tests.kit.waiting import until, within
 from zarathustra.chain import abi
 from zarathustra.chain.deployments.deployment import DeployedContract, DeploymentRecord, dump_record
 from zarathustra.chain.nodes.quantities import parse_quantity
-from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber
@@ -45,9 +43,9 @@ ENVIRONMENTS = {
 }
 
 
-@pytest_asyncio.fixture
-async def record(rpc: HttpRpc) -> DeploymentRecord:
-    return await deploy_record(rpc)
+@pytest.fixture
+def record(market: TestMarket) -> DeploymentRecord:
+    return market.record
 
 
 def forge(record: DeploymentRecord) -> DeploymentRecord:

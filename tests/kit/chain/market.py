@@ -161,11 +161,12 @@ class TestMarket:
     def tasks(self) -> ChainTaskReader:
         return ChainTaskReader(self.rpc, self.deployment)
 
-    async def register_operators(self) -> None:
+    async def register_operators(self, *, is_sealed: bool = True) -> None:
         """Register OPERATOR_KEYS so that each key's index is its slot, and seal the operator set."""
         for keys in OPERATOR_KEYS:
             await self.governance.register_operator(self._build_registration(keys), value=STAKE)
-        await self.governance.seal_operator_set()
+        if is_sealed:
+            await self.governance.seal_operator_set()
 
     async def offer_token(self, faucet: Sender, *, name: str = PLAIN) -> DevelopmentToken:
         """Deploy a token from `contracts/devtokens` and allow projects to pay in it. `faucet` gets the whole supply."""

@@ -110,7 +110,6 @@ async def test_funded_account_pays_its_own_way_and_is_ranked_unless_it_is_privat
     assert "registered, but not on the public leaderboard" in entrants.warnings
 
 
-@pytest.mark.slow
 async def test_model_left_with_the_relayer_wins_while_its_author_is_away(contest):
     async def is_revealed() -> bool:
         return (await contest.fetch()).phase is Phase.VERIFICATION
@@ -137,7 +136,6 @@ async def test_model_left_with_the_relayer_wins_while_its_author_is_away(contest
         assert [(await entrants.resume(number)).stage for number in (0, 1)] == [Stage.WON, Stage.OUTRANKED]
 
 
-@pytest.mark.slow
 async def test_webhook_gets_a_secret_and_a_rejected_address_does_not_undo_the_entry(contest):
     async with run_relayer(contest, webhook_networks=("127.0.0.0/8",), in_background=True) as relayer:
         entrants = await open_entrants(contest, relayer)
@@ -147,7 +145,6 @@ async def test_webhook_gets_a_secret_and_a_rejected_address_does_not_undo_the_en
     assert "You will get no reminders" in entrants.warnings
 
 
-@pytest.mark.slow
 async def test_refused_entrant_is_told_to_pay_and_does_so_by_default_once_it_has_eth(contest):
     async with run_relayer(contest, entries_per_competition=1, in_background=True) as relayer:
         entrants = await open_entrants(contest, relayer)
@@ -159,7 +156,6 @@ async def test_refused_entrant_is_told_to_pay_and_does_so_by_default_once_it_has
         assert (await entrants.enter(1, BEST)).relayer == ""
 
 
-@pytest.mark.slow
 async def test_entrant_is_told_at_once_if_the_relayer_cannot_lend_the_bond(contest):
     async with run_relayer(contest, in_background=True) as relayer:
         entrants = await open_entrants(contest, relayer)
@@ -171,7 +167,6 @@ async def test_entrant_is_told_at_once_if_the_relayer_cannot_lend_the_bond(conte
     assert "resume --pay" in entrants.warnings
 
 
-@pytest.mark.slow
 async def test_entrant_reveals_the_model_if_the_relayer_lets_half_of_the_turn_pass(contest):
     async with run_relayer(contest, in_background=True) as relayer:
         entrants = await open_entrants(contest, relayer)
@@ -188,7 +183,6 @@ async def test_entrant_reveals_the_model_if_the_relayer_lets_half_of_the_turn_pa
     assert (await entrants.resume(0)).stage is Stage.VERIFYING
 
 
-@pytest.mark.slow
 async def test_losing_model_stays_private_and_its_ticket_is_kept_until_the_score_is_ranked(contest):
     async with run_relayer(contest, in_background=True) as relayer:
         entrants = await open_entrants(contest, relayer)

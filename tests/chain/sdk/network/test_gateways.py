@@ -211,7 +211,6 @@ async def until_found(download: Any) -> Any:
     return found[0]
 
 
-@pytest.mark.slow
 async def test_continuous_project_runs_on_the_gateways_that_have_room(
     market: TestMarket, network: Network, sites: list[GatewaySite]
 ) -> None:

@@ -72,7 +72,6 @@ async def test_false_slow_and_revoked_claims_get_no_bond_and_the_next_model_does
         ]
 
 
-@pytest.mark.slow
 async def test_evaluator_that_disagrees_with_the_operators_lends_nothing(contest):
     async with run_relayer(contest) as running:
         [entrant] = await register_all(running, contest, [BEST])
@@ -83,7 +82,6 @@ async def test_evaluator_that_disagrees_with_the_operators_lends_nothing(contest
         assert (await contest.fetch()).claims == 0
 
 
-@pytest.mark.slow
 async def test_ascending_claims_cannot_use_up_the_bonds_before_the_best_model_arrives(contest):
     ladder = [square_parameters(noise=noise) for noise in (0.9, 0.8, 0.7, 0.6)]
     async with run_relayer(contest, max_bonds=(f"ETH={4 * PRIZE_TERMS.bond / 10**18}",)) as running:  # two bonds
@@ -113,7 +111,6 @@ async def test_ascending_claims_cannot_use_up_the_bonds_before_the_best_model_ar
         assert running.relayer.bonds.compute_exposure(ZERO_ADDRESS) == 2 * PRIZE_TERMS.bond
 
 
-@pytest.mark.slow
 async def test_lost_bonds_count_against_the_limit_in_other_competitions(prepared):
     states = []
     async with run_relayer(prepared, max_bonds=(f"ETH={2 * PRIZE_TERMS.bond / 10**18}",)) as running:
@@ -191,7 +188,6 @@ async def test_flood_of_entries_stays_within_the_budget_and_leaves_gas_for_the_w
         assert FUNDS - await fetch_balance(contest, RELAYER) <= budget
 
 
-@pytest.mark.slow
 async def test_registration_that_a_reorg_removed_is_sent_again(contest):
     rpc = contest.market.rpc
     async with run_relayer(contest) as running:

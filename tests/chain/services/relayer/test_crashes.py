@@ -106,7 +106,6 @@ async def test_relayer_killed_at_any_step_sends_each_transaction_once(contest, a
         assert running.relayer.bonds.compute_exposure(ZERO_ADDRESS) == 0
 
 
-@pytest.mark.slow
 async def test_claim_that_is_still_pending_at_the_restart_is_paid_once(contest):
     rpc = contest.market.rpc
     async with run_relayer(contest) as running:

@@ -16,7 +16,7 @@ JUNK = [square_parameters(noise=2.0 + number) for number in range(3)]
 HUGE_GAIN = 2**32 - 1
 
 
-@pytest.mark.parametrize("is_poison", [False, pytest.param(True, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("is_poison", [False, True])
 async def test_sender_of_junk_gets_one_turn_at_the_evaluator_like_everybody(contest, monkeypatch, is_poison):
     order = []
 
@@ -38,7 +38,6 @@ async def test_sender_of_junk_gets_one_turn_at_the_evaluator_like_everybody(cont
     assert order[:2] == [JUNK[0], BEST]
 
 
-@pytest.mark.slow
 async def test_competition_is_scored_again_after_a_failure_while_another_has_a_long_queue(prepared, monkeypatch):
     monkeypatch.setattr(scoring, "MIN_BACKOFF_SECONDS", 0)
     monkeypatch.setattr(scoring, "BACKOFF_FACTOR", 0)
@@ -63,7 +62,7 @@ async def test_competition_is_scored_again_after_a_failure_while_another_has_a_l
 
 @pytest.mark.parametrize(
     "limits",
-    [{"max_stored_bytes": 8 * len(BEST)}, pytest.param({"entries_per_competition": 2}, marks=pytest.mark.slow)],
+    [{"max_stored_bytes": 8 * len(BEST)}, {"entries_per_competition": 2}],
 )
 async def test_models_that_are_left_early_leave_room_for_claims_after_the_release(contest, limits):
     async with run_relayer(contest) as running:
@@ -77,7 +76,6 @@ async def test_models_that_are_left_early_leave_room_for_claims_after_the_releas
         assert (await honest.leave_model()).state is EntryState.HELD
 
 
-@pytest.mark.slow
 async def test_model_that_cannot_be_scored_frees_its_room(contest):
     async def time_out(_request):
         raise Retry(Reason.TIMEOUT, "too slow")

@@ -13,7 +13,6 @@ from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.relaying.responses import EntryState
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
-pytestmark = pytest.mark.slow
 
 
 async def let_task_expire(contest: Contest) -> None:

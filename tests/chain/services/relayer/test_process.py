@@ -5,8 +5,6 @@ import os
 import sys
 from pathlib import Path
 
-import pytest
-
 from tests.kit.chain.anvil import mine
 from tests.kit.chain.competition import BEST, Contest
 from tests.kit.relayer import RELAYER, RELAYER_KEY, FreeEntrant, fetch_balance, release_with_real_check, run_relayer
@@ -73,7 +71,6 @@ async def kill_during_next_transaction(contest: Contest, settings: dict[str, str
     await rpc.call("evm_setAutomine", True)
 
 
-@pytest.mark.slow
 async def test_process_that_is_killed_during_each_transaction_pays_the_winner_and_logs_no_secret(contest, anvil):
     settings, log = write_settings(contest, anvil.url), contest.folder / "log"
     async with run_relayer(contest) as running:

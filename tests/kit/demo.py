@@ -13,6 +13,7 @@ import psutil
 
 from devnet.paths import ROOT
 
+START_SECONDS = 600.0  # with three test runs sharing two cores, startup takes 250 s
 GONE_SECONDS = 20.0
 
 

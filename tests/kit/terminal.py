@@ -1,12 +1,20 @@
 """Runs shell commands against `devnet up`, as a reader of the tutorial does."""
 
+import asyncio
+import signal
 import subprocess
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
+import psutil
+
+from tests.kit.chain.time_travel import skip_to_the_first_turn
+from tests.kit.demo import wait_until_gone
 from zarathustra import Zarathustra
 
 STEP_SECONDS = 600
+INTERRUPTED = 130
 
 
 def run_command(command: str) -> str:
@@ -22,17 +30,22 @@ def run_command(command: str) -> str:
     return ended.stdout
 
 
-def pass_deadline(project_id: int) -> None:
+@contextmanager
+def skip_waiting(project_id: int) -> Iterator[None]:
+    """Move the chain's clock past a competition's deadline, and past its claim period once somebody has claimed."""
     owner = Zarathustra.from_profile("owner")
-    project = owner.project(project_id)
-    project.wait_until_open(timeout=STEP_SECONDS)
-    release_from = project.competition.release_from
-    owner.read(lambda reader: reader.rpc.call("evm_setNextBlockTimestamp", release_from))
+    owner.project(project_id).wait_until_open(timeout=STEP_SECONDS)
+    # If the block fails, the thread ends with the network.
+    pool = ThreadPoolExecutor(1)
+    skipping = pool.submit(owner.read, lambda reader: skip_to_the_first_turn(reader, project_id))
+    pool.shutdown(wait=False)
+    yield
+    skipping.result(STEP_SECONDS)
 
 
 @contextmanager
 def run_network(command: str) -> Iterator[str]:
-    """Run `devnet up` in the background, and yield what it prints until it is ready."""
+    """Run `devnet up` in the background, and yield what it prints until it is ready. Ctrl-C must leave no process."""
     with subprocess.Popen(command.split(), stdout=subprocess.PIPE, text=True) as network:  # noqa: S603
         try:
             printed = ""
@@ -41,6 +54,10 @@ def run_network(command: str) -> Iterator[str]:
                 assert line, printed
                 printed += line
             yield printed
+            family = psutil.Process(network.pid).children(recursive=True)
         finally:
-            network.terminate()
+            network.send_signal(signal.SIGINT)
             network.communicate()
+    assert network.returncode == INTERRUPTED
+    assert len(family) >= 14
+    assert asyncio.run(wait_until_gone(family)) == []

@@ -1,24 +1,32 @@
-"""End-to-end test of three full sites, one of which is destroyed in the middle of a competition."""
+"""End-to-end tests of three full sites, each with its own evaluator. The last test destroys one of them."""
 
 import asyncio
 import shutil
+from collections.abc import AsyncIterator
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 import aiohttp
 import pytest
+import pytest_asyncio
 from rich.console import Console
 
 from devnet.accounts import open_account
-from devnet.competition import choose_period, prepare
+from devnet.competition import Plan, prepare
+from devnet.demo import TERMS
 from devnet.diamonds import LIGHTGBM, XGBOOST
+from devnet.example import load_artefacts
 from devnet.network import READY_SECONDS, Devnet, build_specs, run_devnet
+from devnet.running.ledger import fetch_events
 from devnet.running.progress import Progress
 from devnet.separate import separate_evaluators
 from devnet.sites import Site
+from tests.kit.chain.time_travel import skip_to_the_first_turn
+from tests.kit.scoring.artefacts import PYTHON_EVALUATOR
 from zarathustra.chain.calls import fetch_head
 from zarathustra.core.entrant import Stage
+from zarathustra.core.events import OperatorJailed, OperatorSlashed, TaskRejected
 from zarathustra.core.types import ZERO_ADDRESS, Address
 from zarathustra.sdk.accounts.gasless import withdraw_to
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
@@ -34,26 +42,54 @@ from zarathustra.sdk.submissions.retrying import log_notice
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.keys import EcdsaSecretKey
 
-RUN_SECONDS = 1_200.0
+pytestmark = pytest.mark.asyncio(loop_scope="module")
+
+RUN_SECONDS = 600.0
+REGISTRATION_SECONDS = 900
+# This evaluator's losses depend on NumPy's memory address, so they differ between processes.
+NONDETERMINISTIC = PYTHON_EVALUATOR.replace(b"[:, 0]", b"[:, 0] + (id(np) >> 12) % 9973 / 9973")
 WALLET = Address(bytes(range(20)))
 
 
-@pytest.mark.slow
-async def test_free_entrant_is_paid_and_the_winner_predicts_after_a_site_is_destroyed(tmp_path: Path) -> None:
-    (work := tmp_path / "work").mkdir()
-    plan, tickets, period_s = await prepare(work), TicketFolder(work / "tickets"), 2 * choose_period()
-    specs = partial(separate_evaluators, build_specs)
+@pytest_asyncio.fixture(scope="module", loop_scope="module")
+async def devnet(plan: Plan, tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Devnet]:
+    """The network. It starts after the training in `plan`, because it uses CPU time even while it waits."""
+    folder, specs = tmp_path_factory.mktemp("sites"), partial(separate_evaluators, build_specs)
+    async with run_devnet(folder, Progress(Console()), site_count=3, has_relayer=True, choose_specs=specs) as running:
+        yield running
+
+
+@pytest_asyncio.fixture(scope="module", loop_scope="module")
+async def plan(tmp_path_factory: pytest.TempPathFactory) -> Plan:
+    return await prepare(tmp_path_factory.mktemp("work"))
+
+
+async def test_nondeterministic_evaluator_makes_attesters_abstain_and_nobody_is_slashed(devnet: Devnet) -> None:
+    logs = [devnet.directory / "logs" / f"validator-{number}.log" for number in (1, 2, 3)]
+    async with open_account(devnet) as owner, asyncio.timeout(RUN_SECONDS):
+        artefacts = replace(load_artefacts(), evaluator=NONDETERMINISTIC)
+        await publish_project(owner, artefacts, replace(TERMS, attempt_blocks=50, rounds=16))
+        while sum("score_mismatch" in log.read_text() for log in logs) < 2:
+            await asyncio.sleep(0.2)
+        events = await fetch_events(owner.reader.rpc, devnet.network.deployment)
+    lines = [line for log in logs for line in log.read_text().splitlines()]
+    assert all("Abstained" in line for line in lines if "score_mismatch" in line)
+    assert not any("Evaluation not proven" in line for line in lines)
+    assert not any(isinstance(event.fact, TaskRejected | OperatorSlashed | OperatorJailed) for event in events)
+
+
+async def test_free_entrant_is_paid_and_the_winner_predicts_after_a_site_is_destroyed(
+    plan: Plan, devnet: Devnet, tmp_path: Path
+) -> None:
+    tickets = TicketFolder(tmp_path)
     async with (
-        run_devnet(
-            tmp_path, Progress(Console()), site_count=3, has_relayer=True, period_s=period_s, choose_specs=specs
-        ) as devnet,
         asyncio.timeout(RUN_SECONDS),
         open_account(devnet) as owner,
         open_account(devnet) as rival,
         open_client(devnet.network, EcdsaSecretKey.generate()) as entrant,  # has no ETH
     ):
         assert owner.writer is entrant.writer is None  # neither has an IPFS node
-        deadline = (await fetch_head(devnet.rpc)).timestamp_s + period_s
+        deadline = (await fetch_head(devnet.rpc)).timestamp_s + REGISTRATION_SECONDS
         terms = replace(plan.project.terms, deadline=deadline, seed_delay=2, dispute_blocks=3)
         project_id = await publish_project(owner, plan.project.artefacts, terms, test_set=plan.project.test_set)
         assert await share_labels(owner.reader, plan.project, project_id, log_notice) == devnet.relayer_url
@@ -63,10 +99,12 @@ async def test_free_entrant_is_paid_and_the_winner_predicts_after_a_site_is_dest
         await wait_for_project_open(owner.reader, project_id)
 
         await destroy(devnet, devnet.sites[0])
+        skipping = asyncio.create_task(skip_to_the_first_turn(owner.reader, project_id, claims=2))
         await wait_for_time(owner.reader, deadline)
         await release_test_set(owner, project_id, plan.project.test_set, wait=True)
         resuming = (Entrant(one, tickets, project_id).resume(until_final=True) for one in (entrant, rival))
         assert [position.stage for position in await asyncio.gather(*resuming)] == [Stage.WON, Stage.OUTRANKED]
+        await skipping
         await withdraw_to(entrant, ZERO_ADDRESS, WALLET)
         assert await owner.reader.market.fetch_balance(WALLET) > terms.guaranteed
 

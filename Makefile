@@ -21,10 +21,10 @@ demo: packages ## run a competition on real data, and f(x) = x² with lying oper
 devnet: packages ## keep a network running and print how to use it
 	@$(RUN) -m devnet up $(ARGS)
 
-test: prepare ## every check and every test tier
+test: prepare ## the gate: every check but the slow ones
 	@$(RUN) -m tools.checks $(ARGS)
 
-nightly: prepare ## the same, what takes too long for every change, and tests on geth, Kubo, Prometheus and Kubernetes
+nightly: prepare ## the same, and then the slow checks; ARGS=--resume goes on after a stop
 	@$(RUN) -m tools.checks --nightly $(ARGS)
 
 lint: prepare ## format, lint, types and layers only

@@ -1,5 +1,6 @@
 """Shared pytest setup. Every test must be in a tier's folder, and the lowest tiers may not open connections."""
 
+import gc
 import os
 import socket
 from collections.abc import Iterator
@@ -8,20 +9,30 @@ from pathlib import Path
 import pytest
 import structlog
 
+pytest_plugins = ["tests.kit.downloads"]
+
+DOWNLOADS = frozenset({"emulated_arm", "hub", "kubo_url"})  # fixtures
 SOCKETLESS_TIERS = frozenset({"unit", "property", "golden"})
 TIERS = SOCKETLESS_TIERS | {"conformance", "sandbox", "chain", "bus", "simnet", "e2e", "k8s", "containers"}
 TESTS = Path(__file__).parent
 
 # torch reads both variables at import. Busy-waiting threads would take the CPU from other checks.
 os.environ |= {"OMP_NUM_THREADS": "1", "OMP_WAIT_POLICY": "passive"}
+# By default, the garbage collector scans the imported libraries again and again.
+gc.set_threshold(50_000, 20, 20)
 
 
+@pytest.hookimpl(tryfirst=True)  # before `-m` selects by marker
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         if find_tier(item) not in TIERS:
-            raise pytest.UsageError(f"{item.nodeid} is in the folder of no tier, and would never run")
-        if item.get_closest_marker("slow") and os.environ.get("SLOW_TESTS") != "all":
-            item.add_marker(pytest.mark.skip(reason="slow: set SLOW_TESTS=all"))
+            raise pytest.UsageError(f"{item.nodeid} is in the folder of no tier")
+        if find_tier(item) == "containers" or not DOWNLOADS.isdisjoint(item.fixturenames):
+            item.add_marker(pytest.mark.slow)
+
+
+def pytest_collection_finish() -> None:
+    gc.freeze()
 
 
 def find_tier(item: pytest.Item) -> str:

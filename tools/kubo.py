@@ -1,14 +1,12 @@
-"""Runs the store conformance suite against a real Kubo node: `python -m tools.kubo`, part of the nightly run.
+"""Runs a real Kubo node for the store conformance suite.
 
 The variable KUBO names the program. Without it, Kubo is built once from the Go module proxy into `.cache`, which takes
-minutes. If that fails too, the suite is skipped with the reason. The node listens on loopback, joins no network, and
-stops with the run.
+minutes. The node listens on loopback, and joins no network.
 """
 
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Iterator, Mapping
@@ -22,7 +20,6 @@ VERSION: Final = "0.42.0"  # the one that made `tests/golden/cids.json`
 PACKAGE: Final = "github.com/ipfs/kubo/cmd/ipfs"
 BINARY_VARIABLE: Final = "KUBO"
 BUILT: Final = ROOT / ".cache" / f"kubo-{VERSION}"
-SUITE: Final = ("tests/conformance/store", "-k", "kubo")
 START_SECONDS: Final = 60.0  # usually 1
 STOP_SECONDS: Final = 10.0
 POLL_SECONDS: Final = 0.05
@@ -34,18 +31,6 @@ SOURCE: Final = f'//go:build tools\n\npackage tools\n\nimport _ "{PACKAGE}"\n'
 
 class NoKuboError(Exception):
     """Kubo is not installed, and cannot be built."""
-
-
-def main() -> int:
-    """Run the suite, and return its exit status; 0 if it has to be skipped."""
-    try:
-        program = find_kubo()
-    except NoKuboError as error:
-        print(f"the suite on Kubo: 1 skipped\n{error}")
-        return 0
-    with run_node(program) as url:
-        command = (sys.executable, "-m", "pytest", "-q", *SUITE)
-        return subprocess.run(command, check=False, cwd=ROOT, env={**os.environ, "IPFS_API_URL": url}).returncode
 
 
 def find_kubo(environment: Mapping[str, str] = os.environ, built: Path = BUILT) -> Path:
@@ -104,7 +89,3 @@ def wait_for_address(node: subprocess.Popen[bytes], file: Path) -> str:
             return f"http://{host}:{port}"
         time.sleep(POLL_SECONDS)
     raise RuntimeError("Kubo does not start")
-
-
-if __name__ == "__main__":
-    sys.exit(main())

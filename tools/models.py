@@ -1,7 +1,6 @@
-"""Tests that Hugging Face models keep their outputs, and win competitions: `python -m tools.models`, run nightly.
+"""Downloads pinned Hugging Face models, their libraries and a set of labelled sentences, for tests and benchmarks.
 
-The models, their libraries and a set of labelled sentences are downloaded into `.cache`, apart from the project's own
-packages. If huggingface.co is unreachable, the tests are skipped.
+Everything goes into `.cache`, apart from the project's own packages.
 """
 
 import os
@@ -17,14 +16,6 @@ from tools.paths import ROOT
 PACKAGES: Final = ROOT / ".cache" / "hub" / "packages"
 HOME: Final = ROOT / ".cache" / "hub" / "home"
 LOCK: Final = ROOT / "locks" / "models.txt"  # the libraries' dependencies that `.venv` lacks
-SUITES: Final = (
-    "tests/unit/sdk/converters/test_public_models.py",
-    "tests/unit/sdk/converters/test_torch_language.py",
-    "tests/unit/sdk/converters/test_onnx_public.py",
-    "tests/unit/sdk/converters/test_pretrained.py",
-    "tests/e2e/devnet/test_examples.py",
-    "tests/e2e/devnet/test_pretrained.py",
-)
 # The source distribution of VADER has sentences that people rated for sentiment. It is not installed.
 SENTENCES: Final = ROOT / ".cache" / "hub" / "vaderSentiment-3.3.2.tar.gz"
 VADER: Final = "vaderSentiment==3.3.2 --hash=sha256:5d7c06e027fc8b99238edb0d53d970cf97066ef97654009890b83703849632f9"
@@ -57,19 +48,16 @@ MODELS: Final = {
 }
 
 
-def main() -> int:
-    """Return the exit status of the tests."""
-    return subprocess.run([sys.executable, "-m", "pytest", "-q", *SUITES], check=False, env=prepare_hub()).returncode
-
-
 def prepare_hub() -> dict[str, str]:
-    """Install the libraries and fetch the models. Return the environment in which a process finds them."""
+    """Install the libraries and fetch the models. Return the environment in which a process finds them.
+
+    It sets HF_HUB_OFFLINE if the hub had all models.
+    """
     install = (BIN / "uv", "pip", "install", "-q", "--python", sys.executable, "--target", PACKAGES, "--no-deps")
     subprocess.run([*install, "--require-hashes", "-r", LOCK], check=True)
     environment = {**os.environ, "PYTHONPATH": str(PACKAGES), "HF_HOME": str(HOME), "HF_HUB_DISABLE_PROGRESS_BARS": "1"}
     if all(fetch(name, revision, files, environment) for name, (revision, *files) in MODELS.items()):
-        environment |= {"PUBLIC_MODELS": "1", "HF_HUB_OFFLINE": "1", "EXAMPLES": "smollm2"}
-        environment["RATED_SENTENCES"] = str(fetch_sentences())
+        environment["HF_HUB_OFFLINE"] = "1"
     return environment
 
 
@@ -102,7 +90,3 @@ def fetch(name: str, revision: str, files: list[str], environment: Mapping[str, 
     main.parent.mkdir(exist_ok=True)
     main.write_text(revision)
     return True
-
-
-if __name__ == "__main__":
-    sys.exit(main())

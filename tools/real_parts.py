@@ -1,4 +1,4 @@
-"""Programs that no lock file installs, for the tests that the gate skips without them: `python -m tools.real_parts`.
+"""Programs that no lock file installs, for the tests that are skipped without them: `python -m tools.real_parts`.
 
     geth       ◀ the Go module proxy     the chain adapters, and the demo, on the code that most of Ethereum runs
     promtool   ◀ Debian                  the alerts, on histories
@@ -78,7 +78,7 @@ def install_kubernetes(folder: Path) -> Path:
 
 
 def install_kubo(folder: Path) -> Path:
-    """Install Kubo from conda-forge, and return its path. If this fails, `tools.kubo` builds it."""
+    """Install Kubo from conda-forge, and return its path. If this fails, the tests build it."""
     return install_kubernetes(folder) / "ipfs"
 
 

@@ -11,7 +11,7 @@ import signal
 import subprocess
 import tempfile
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -23,14 +23,14 @@ KILL_AFTER_S = 10.0  # a command that ignores SIGTERM for longer is killed
 
 @dataclass(frozen=True)
 class Check:
-    """A command to run as a check. `--only` selects checks by their `tier`."""
+    """A command to run as a check. `--only` selects checks by their `name` or `tier`."""
 
     name: str
     tier: str
     command: Sequence[str]
     directory: Path = ROOT
     cores: int = 1
-    deadline_s: float = 2_400.0  # ends a hung check; three `make test` runs on two cores need 1,000
+    deadline_s: float = 1_800.0  # ends a hung check, and keeps the parts of the nightly run short
     environment: Mapping[str, str] = field(default_factory=dict)
 
 
@@ -42,14 +42,26 @@ class Result:
     skipped: int = 0  # the number of skipped tests in the command's output
 
 
-async def run_checks(checks: Sequence[Check], *, cores: int, environment: Mapping[str, str]) -> list[Result]:
+async def run_checks(
+    checks: Sequence[Check],
+    *,
+    cores: int,
+    environment: Mapping[str, str],
+    on_result: Callable[[Result], None] = lambda _result: None,
+) -> list[Result]:
     """Run all checks, and return their results in the same order. Cancelling this stops the running ones."""
+
+    async def run(check: Check) -> Result:
+        result = await _run(check, slots, environment)
+        on_result(result)
+        return result
+
     slots = _Cores(cores)
     tasks = []
     try:
         for check in checks:
             await slots.enter(check)
-            tasks.append(asyncio.create_task(_run(check, slots, environment)))
+            tasks.append(asyncio.create_task(run(check)))
         return list(await asyncio.gather(*tasks))
     finally:
         for task in tasks:

@@ -35,4 +35,4 @@ jobs:
       - name: Install the Helm chart; only root may mount what pods mount
         run: |
           eval "$(.venv/bin/python -m tools.real_parts)"
-          sudo --preserve-env=KUBERNETES_PROGRAMS .venv/bin/python -m pytest -q tests/k8s/deploy/test_install.py
+          sudo --preserve-env=KUBERNETES_PROGRAMS .venv/bin/python -m pytest -q -m slow tests/k8s

@@ -1,11 +1,9 @@
 """Test data for model import: the diamonds table in several common forms, and a check of imported predictions."""
 
-import os
 from typing import Any
 
 import numpy as np
 import pandas as pd
-import pytest
 from scipy.special import softmax
 
 from devnet.diamonds import TABLE
@@ -15,8 +13,6 @@ from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.preprocessing import RawColumn, RawPreprocessing, Target
 from zarathustra.sdk.converters import import_model
 from zarathustra.starter_kit.table import build_frame
-
-nightly = pytest.mark.skipif(os.environ.get("IMPORT_CASES") != "all", reason="slow: set IMPORT_CASES=all")
 
 ROWS, TRAINING = 900, 600  # the later rows have categories and values that the model has not seen
 TEXTS = ["color", "clarity", "mine"]

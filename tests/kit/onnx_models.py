@@ -1,10 +1,8 @@
 """Helpers for ONNX import tests: build an open architecture, and run imported models on it."""
 
-import os
 from collections.abc import Sequence
 
 import numpy as np
-import pytest
 
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.nodes import Input
@@ -17,9 +15,6 @@ from zarathustra.formats.open_architecture import (
 from zarathustra.formats.ops.prices import FLOAT32_PRICE
 from zarathustra.scoring.float32.graph import Graph
 from zarathustra.sdk.converters.builder import Array, Value, write_model
-
-IS_NIGHTLY = os.environ.get("ONNX_CASES") == "all"
-nightly = pytest.mark.skipif(not IS_NIGHTLY, reason="slow: set ONNX_CASES=all")
 
 
 def build_project(inputs: Sequence[Input], shape: tuple[int, ...] = (1,)) -> OpenArchitecture:

@@ -3,7 +3,6 @@
 import asyncio
 import io
 import json
-import os
 from collections.abc import Iterator
 from contextlib import contextmanager, redirect_stdout
 from dataclasses import dataclass
@@ -27,8 +26,6 @@ ADMIN = format_checksum(compute_address(OWNER_KEY))
 RECIPIENT = format_checksum(Address(b"\x4e" * 20))
 RESTAKED = 100 * ETHER
 EPOCH_BLOCKS = 25
-
-nightly = pytest.mark.skipif(os.environ.get("RESTAKING") != "all", reason="slow: set RESTAKING=all")
 
 
 def build_account(number: int) -> EcdsaSecretKey:

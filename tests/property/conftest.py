@@ -1,13 +1,10 @@
-"""Hypothesis settings. The gate tests the same examples in every run, and `PROPERTY_SEEDS=random` tests new ones."""
-
-import os
+"""Hypothesis settings. The gate tests the same examples in every run, and `--hypothesis-profile=random` new ones."""
 
 from hypothesis import HealthCheck, settings
 
-settings.register_profile(
-    "untimed",  # a busy machine must not fail correct tests
-    deadline=None,
-    suppress_health_check=[HealthCheck.too_slow],
-    derandomize=os.environ.get("PROPERTY_SEEDS") != "random",
-)
-settings.load_profile("untimed")
+# A busy machine must not fail correct tests.
+UNTIMED = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
+
+settings.register_profile("random", UNTIMED, derandomize=False)
+settings.register_profile("fixed", UNTIMED, derandomize=True)
+settings.load_profile("fixed")

@@ -1,10 +1,6 @@
-"""Tests the contributor's client with real operators and keepers. Nobody who stays online loses more than a fee.
-
-`make test` runs the popular project with five contributors, and `make nightly` with CONTRIBUTORS=16.
-"""
+"""Tests the contributor's client with real operators and keepers. Nobody who stays online loses more than a fee."""
 
 import asyncio
-import os
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -17,6 +13,7 @@ from tests.kit.simnet.connections import OperatorStore
 from tests.kit.simnet.evaluator import ENGINE, _score
 from tests.kit.simnet.net import POLL_S, Simnet
 from tests.kit.simnet.projects import ARTEFACTS, BEST_PARAMETERS, FIRST, TERMS, open_project
+from tests.kit.sizes import sizes
 from zarathustra.chain.nodes.rpc import Call
 from zarathustra.core.errors import Retry
 from zarathustra.core.events import BondReturned, SubmissionExtended, TaskOpened
@@ -33,8 +30,6 @@ from zarathustra.sdk.submissions.retrying import Notice
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.store.unixfs import compute_cid
-
-CONTRIBUTORS = int(os.environ.get("CONTRIBUTORS", "5"))
 
 
 def is_down(period_s: int, phase_s: int = 0) -> bool:
@@ -93,20 +88,23 @@ async def contribute(net: Simnet, project_id: ProjectId, number: int, folder: Pa
     return entered.index, compute_cid(model), notices
 
 
-async def test_contributors_lose_at_most_a_fee_and_no_model_leaks_despite_outages(net: Simnet, tmp_path: Path) -> None:
-    store, rewards = OwnersStore(net), (CONTRIBUTORS + 1) // 3  # the pool runs out before the last contributors
+@sizes("contributors", 5, 16)
+async def test_contributors_lose_at_most_a_fee_and_no_model_leaks_despite_outages(
+    net: Simnet, tmp_path: Path, contributors: int
+) -> None:
+    store, rewards = OwnersStore(net), (contributors + 1) // 3  # the pool runs out before the last contributors
     async with serve_drop_box(net.rpc, net.deployment, net.artefacts, store) as (url, _runtime):
         metadata = ARTEFACTS.metadata.replace(b"}", f', "dropBox": "{url}"}}'.encode())
         artefacts = replace(ARTEFACTS, parameters=square_parameters(noise=1.0), metadata=metadata)
         project = await open_project(
             net, artefacts=artefacts, terms=replace(TERMS, pool=Wei(rewards * TERMS.max_reward))
         )
-        people = [contribute(net, project.project_id, number, tmp_path) for number in range(CONTRIBUTORS)]
+        people = [contribute(net, project.project_id, number, tmp_path) for number in range(contributors)]
         entries = await asyncio.gather(*people)
     await net.wait_blocks(3)
 
     returned = {fact.index: fact.amount for fact in net.facts(BondReturned)}
-    assert len(returned) == CONTRIBUTORS == (await net.fetch_project(project.project_id)).submission_count - 1
+    assert len(returned) == contributors == (await net.fetch_project(project.project_id)).submission_count - 1
     assert min(returned.values()) == TERMS.bond - TERMS.fee
     with_task = {fact.submission_index for fact in net.facts(TaskOpened)}
     assert store.seen == {cid for index, cid, _ in entries if index in with_task}

@@ -1,10 +1,9 @@
 """Tests that killing any service between any two records changes neither the record ids nor the chain.
 
-There are 225 crash points. By default, a fixed sample of up to two per kind and service is tested.
-SIMNET_CRASH_POINTS=all tests all of them, which takes a few minutes. The JUnit report records the number tested.
+There are 225 crash points. The gate tests a fixed sample of up to two per kind and service, and the nightly run all of
+them. The JUnit report records the number tested.
 """
 
-import os
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
@@ -21,6 +20,7 @@ from tests.kit.simnet.crashes import (
     run_with_absence,
 )
 from tests.kit.simnet.stage import Stage
+from tests.kit.sizes import sizes
 
 POINTS_PER_MOMENT = 2  # per service
 
@@ -47,12 +47,12 @@ def test_two_fault_free_runs_produce_the_same_records(undisturbed: Undisturbed) 
     assert {service for service, _ in passed} == set(SERVICES)
 
 
+@sizes("is_all", False, True)
 @pytest.mark.parametrize("service", SERVICES)
 def test_killing_a_service_between_records_produces_the_same_records(
-    undisturbed: Undisturbed, service: str, record_testsuite_property: Callable[[str, object], None]
+    undisturbed: Undisturbed, service: str, is_all: bool, record_testsuite_property: Callable[[str, object], None]
 ) -> None:
     points = list_points(undisturbed.passed, service)
-    is_all = os.environ.get("SIMNET_CRASH_POINTS") == "all"
     chosen = points if is_all else choose_points(points, POINTS_PER_MOMENT)
     record_testsuite_property(f"crash points of {service}", f"{len(chosen)} of {len(points)}")
 

@@ -1,9 +1,5 @@
-"""Runs scripted competitions in the fault simulator, and tests that its invariants detect operators who break a rule.
+"""Runs scripted competitions in the fault simulator, and tests that it detects operators who break a rule."""
 
-The gate runs one script. The others need COMPETITIONS=all.
-"""
-
-import os
 from collections.abc import Callable
 from dataclasses import replace
 
@@ -19,8 +15,6 @@ from tests.kit.simulator.plan import Plan, draw_plan
 from tests.kit.simulator.script import Cheat, Outage, Owner, Part, Script
 from zarathustra.core.outcomes import Outcome
 from zarathustra.operator.input_store import InputStore
-
-nightly = pytest.mark.skipif(os.environ.get("COMPETITIONS") != "all", reason="slow: set COMPETITIONS=all")
 
 CALM, NO_UPLOADS = Outage(), Outage((Part.UPLOADS,))
 UNTIL_FIRST_TASK = (CALM, CALM, CALM)  # the check, the claim period and the first turn
@@ -44,7 +38,7 @@ def test_true_claim_is_paid_despite_a_hostile_owner_a_false_claim_outages_and_fa
     assert result.outcomes == (BASELINE, CHECK, Outcome.INVALID, WON)
 
 
-@nightly
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("script", "outcomes"),
     [
@@ -65,7 +59,7 @@ def test_invariants_hold(stage: Stage, script: Script, outcomes: tuple[Outcome, 
     assert result.outcomes == (BASELINE, *outcomes)
 
 
-@nightly
+@pytest.mark.slow
 def test_true_claim_survives_an_outage_if_a_third_of_the_operators_still_run_the_third_release(stage: Stage) -> None:
     script = replace(OLD_MODEL_IS_LATE, cheats=(Cheat.WITHHELD,), outages=(CALM,) * 4 + (NO_UPLOADS,))
 
@@ -75,7 +69,7 @@ def test_true_claim_survives_an_outage_if_a_third_of_the_operators_still_run_the
     assert result.outcomes == (BASELINE, Outcome.UNAVAILABLE, WON)
 
 
-@nightly
+@pytest.mark.slow
 @pytest.mark.parametrize("script", [MODEL_IS_LATE, OLD_MODEL_IS_LATE], ids=["with a check", "as in 0.3.0"])
 def test_simulator_detects_the_unpaid_claim_if_operators_give_up_early(stage: Stage, script: Script) -> None:
     result = play(stage, script, lambda net: net.outdated.update((1, 2, 3)))
@@ -84,7 +78,7 @@ def test_simulator_detects_the_unpaid_claim_if_operators_give_up_early(stage: St
     assert Outcome.UNAVAILABLE in result.outcomes
 
 
-@nightly
+@pytest.mark.slow
 def test_simulator_detects_the_unpaid_claim_if_validators_do_not_keep_the_test_set(
     stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -98,7 +92,7 @@ def test_simulator_detects_the_unpaid_claim_if_validators_do_not_keep_the_test_s
     assert result.outcomes[2] is Outcome.EXPIRED
 
 
-@nightly
+@pytest.mark.slow
 def test_simulator_detects_the_kept_bond_if_all_operators_confirm_a_false_claim(stage: Stage) -> None:
     def collude(net: Simnet) -> None:
         for operator in net.operators:

@@ -12,7 +12,6 @@ from tests.kit.restaking import (
     Folder,
     build_account,
     get_address,
-    nightly,
     open_folder,
 )
 from tests.kit.simnet.accounts import ETHER
@@ -128,7 +127,7 @@ async def test_keeper_slashes_conflicting_votes_in_eigenlayer(net: Simnet, folde
     assert [count_sent(net, call) for call in ("slashBacking", "redistribute", "readBacking")] == [1, 1, 0]
 
 
-@nightly
+@pytest.mark.slow
 async def test_slash_waits_out_an_eigenlayer_pause_for_free_despite_restart_and_exit(
     net: Simnet, folder: Folder
 ) -> None:
@@ -173,7 +172,7 @@ async def test_shared_fees_are_moved_into_the_vault_and_wait_there_for_a_whole_d
     assert await client.reader.market.fetch_balance(vault.address) == early.amount
 
 
-@nightly
+@pytest.mark.slow
 async def test_leaving_operator_that_deallocates_loses_its_votes_even_if_too_few_stay(
     net: Simnet, folder: Folder
 ) -> None:
@@ -185,7 +184,9 @@ async def test_leaving_operator_that_deallocates_loses_its_votes_even_if_too_few
     await wait_for_votes(net, [VOTES] * 2)
 
 
-@pytest.mark.parametrize("code", ["0x5f5ffd", pytest.param("0x5b5f56", marks=nightly)], ids=["reverts", "burns gas"])
+@pytest.mark.parametrize(
+    "code", ["0x5f5ffd", pytest.param("0x5b5f56", marks=pytest.mark.slow)], ids=["reverts", "burns gas"]
+)
 async def test_sealing_continues_without_stake_reads_when_eigenlayer_is_broken(
     net: Simnet, folder: Folder, code: str
 ) -> None:

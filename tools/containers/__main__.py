@@ -13,7 +13,8 @@ from typing import Final
 from tools.containers import docker, kubernetes
 from tools.containers.node import Node, boot_node, find_node, list_missing_requirements, succeeds
 from tools.containers.packages import PROGRAMS, fetch_packages, run
-from tools.paths import ROOT
+from tools.containers.suites import SUITES
+from tools.selection import NIGHTLY
 
 # Local clusters, by the prefix of their context, and the command that copies an image from Docker into each.
 LOCAL_CLUSTERS: Final = {
@@ -34,7 +35,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tools.containers", description=__doc__)
     commands = parser.add_subparsers(dest="command", required=True)
     test = commands.add_parser("test", help="run a suite; further arguments go to pytest")
-    test.add_argument("suite", choices=("compose", "chart"))
+    test.add_argument("suite", choices=SUITES)
     test.add_argument("rest", nargs=argparse.REMAINDER)
     commands.add_parser("up", help="start a node, and keep it").add_argument("--kubernetes", action="store_true")
     commands.add_parser("run", help="run a command that uses the node").add_argument("rest", nargs=argparse.REMAINDER)
@@ -62,16 +63,16 @@ def main() -> int:
 
 def run_suite(suite: str, options: Sequence[str]) -> int:
     """Run a suite on the running node, or else on the user's Docker and cluster, or else on a temporary node."""
-    files = sorted((ROOT / "tests" / "containers" / "deploy").glob(f"test_{suite}*.py"))
-    pytest = [sys.executable, "-m", "pytest", *map(str, files), *options]
+    pytest = [sys.executable, "-m", "pytest", "-m", NIGHTLY, str(SUITES[suite]), *options]
+    is_chart = suite.startswith("chart")
     is_kept = find_node() is not None
-    if not is_kept and (own := find_own_setup(needs_cluster=suite == "chart")):
+    if not is_kept and (own := find_own_setup(needs_cluster=is_chart)):
         return _call(pytest, own)
     if missing := list_missing_requirements():
-        wanted = "local Docker and cluster" if suite == "chart" else "local Docker"
+        wanted = "local Docker and cluster" if is_chart else "local Docker"
         return _call(pytest, {"CONTAINERS_MISSING": f"no {wanted}, and an isolated node needs {', '.join(missing)}"})
     try:
-        return run_with_node(start_node(with_kubernetes=suite == "chart"), pytest)
+        return run_with_node(start_node(with_kubernetes=is_chart), pytest)
     finally:
         if not is_kept and (node := find_node()):
             node.stop()

@@ -1,7 +1,6 @@
 """Tests of Kafka client behaviour that only a real broker can show."""
 
 import asyncio
-import os
 from contextlib import suppress
 from pathlib import Path
 
@@ -65,7 +64,7 @@ async def test_members_with_the_same_instance_id_eventually_share_the_partitions
             task.cancel()
 
 
-@pytest.mark.skipif(os.environ.get("OUTAGES") != "all", reason="slow: set OUTAGES=all")
+@pytest.mark.slow
 async def test_producer_waits_while_the_only_broker_is_fenced(tmp_path: Path) -> None:
     """The broker's heartbeat interval exceeds its session timeout, so it is fenced half of the time."""
     broker = KafkaBroker(tmp_path, extra_properties="broker.heartbeat.interval.ms=6000\n")

@@ -11,7 +11,7 @@ from services.performer.restaking import RestakingWatcher
 from tests.kit.paths import ROOT
 from tests.kit.portal.market import MarketChain
 from tests.kit.portal.site import open_site
-from tests.kit.restaking import ADMIN, RECIPIENT, RESTAKED, Folder, build_account, get_address, nightly, open_folder
+from tests.kit.restaking import ADMIN, RECIPIENT, RESTAKED, Folder, build_account, get_address, open_folder
 from zarathustra.chain.deployments.deploy_parameters import load_parameters
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.restaking.deploy import _validate_delay
@@ -67,7 +67,7 @@ def test_deploy_with_an_invalid_config_table_gives_the_cause_and_sends_nothing(f
     assert count_transactions(folder, 0) == before
 
 
-@nightly
+@pytest.mark.slow
 def test_proposer_schedules_the_adapter_once_if_the_deployer_has_no_role(folder: Folder) -> None:
     timelock = ("[timelock]", "delay_s = 60", f'proposers = ["{ADMIN}"]', f'executors = ["{ADMIN}"]')
     installed = folder.deploy(*timelock, by=1)["eigenlayer"]

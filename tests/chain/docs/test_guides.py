@@ -1,11 +1,10 @@
 """Runs every command in the owner and contributor guides, in order and as written.
 
-Training and scoring a model take a minute with torch, so they only run with GUIDES=all, which `make nightly` sets.
+Training and scoring a model take a minute with torch, so only the nightly run includes those steps.
 Otherwise an untrained model is submitted. The output shown in the guides is not compared.
 """
 
 import asyncio
-import os
 import re
 import shlex
 from collections.abc import Iterator
@@ -22,6 +21,7 @@ from tests.kit.chain.live_network import run_network
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, OWNER
 from tests.kit.paths import ROOT
 from tests.kit.simnet.projects import TERMS
+from tests.kit.sizes import sizes
 from zarathustra import Zarathustra
 from zarathustra.cli.main import main
 from zarathustra.core.errors import Invalid
@@ -40,7 +40,6 @@ PASSWORD = "correct horse"
 # Blocks marked `py` need published models, so tests/unit/sdk/converters/test_public_models.py runs them instead.
 BLOCK = re.compile(r"^```(console|python)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 COLUMNS = 80
-IS_WHOLE = os.environ.get("GUIDES") == "all"
 
 
 @pytest.fixture
@@ -54,17 +53,17 @@ def network(anvil: Anvil, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> It
         yield file
 
 
-def run_guide(name: str) -> None:
+def run_guide(name: str, *, with_torch: bool) -> None:
     """Run a guide's commands and programs, and fail at the first error."""
     blocks = BLOCK.findall((ROOT / "docs" / "guides" / name).read_text(encoding="utf-8"))
     assert blocks
     for language, text in blocks:
         if language == "python":
-            if IS_WHOLE:
+            if with_torch:
                 exec(compile(text, name, "exec"), {})  # noqa: S102  (the guide's own program)
             continue
         for line in re.findall(r"^\$ .*", text, re.MULTILINE):
-            if "dry-run" in line and not IS_WHOLE:
+            if "dry-run" in line and not with_torch:
                 continue
             if "verify" in line:  # it would fail, because this network's operators make up their scores
                 continue
@@ -85,19 +84,23 @@ def keep_key(path: Path, key: EcdsaSecretKey) -> None:
     save_ecdsa_keystore(path, key, PASSWORD, cost=KeystoreCost.DEVELOPMENT)
 
 
+@sizes("with_torch", False, True)
 def test_owner_following_the_guide_publishes_and_recovers_unspent_funds(
-    network: NetworkFile, capsys: pytest.CaptureFixture[str]
+    with_torch: bool, network: NetworkFile, capsys: pytest.CaptureFixture[str]
 ) -> None:
     # An existing keystore that is fast to decrypt.
     keep_key(Path("home/zarathustra/keys/default.json"), ACCOUNTS[CONTRIBUTOR])
-    run_guide("owner.md")
+    run_guide("owner.md", with_torch=with_torch)
     out = capsys.readouterr().out
     assert "OPEN, champion 0 at +0.900000" in out
     assert "withdrawn  8.45 ETH" in out
     assert find_width(out) <= COLUMNS
 
 
-def test_contributor_following_the_guide_is_paid(network: NetworkFile, capsys: pytest.CaptureFixture[str]) -> None:
+@sizes("with_torch", False, True)
+def test_contributor_following_the_guide_is_paid(
+    with_torch: bool, network: NetworkFile, capsys: pytest.CaptureFixture[str]
+) -> None:
     async def open_project() -> None:
         async with open_client(network.network, ACCOUNTS[OWNER], poll_seconds=0.01) as client:
             project_id = await publish_project(client, load_artefacts(), replace(TERMS, attempt_blocks=20))
@@ -107,9 +110,9 @@ def test_contributor_following_the_guide_is_paid(network: NetworkFile, capsys: p
     keep_key(Path("key.json"), ACCOUNTS[CONTRIBUTOR])
     Path("model.safetensors").write_bytes(build_random_parameters(load_artefacts().architecture, seed=7))
     capsys.readouterr()  # discard the setup's output
-    run_guide("contributor.md")
+    run_guide("contributor.md", with_torch=with_torch)
     out = capsys.readouterr().out
-    assert ("IMPROVED: it would be the new champion" in out) == IS_WHOLE
+    assert ("IMPROVED: it would be the new champion" in out) == with_torch
     assert "settled: IMPROVED" in out
     assert "withdrawn  2.2 ETH" in out
     assert find_width(out) <= COLUMNS

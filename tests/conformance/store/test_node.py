@@ -17,7 +17,7 @@ async def store(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator
     if request.param == "memory":
         yield MemoryBlocks()
         return
-    async with open_node(request.param, tmp_path) as url, Node(url) as node:
+    async with open_node(request, tmp_path) as url, Node(url) as node:
         yield node
 
 

@@ -11,7 +11,7 @@ import aiohttp
 import ipfshttpclient
 import pytest
 
-from tests.kit.store.stores import open_node
+from tests.kit.store.stores import NODES, open_node
 from zarathustra.core.errors import Retry
 from zarathustra.store.cid import Codec, compute_block_id
 from zarathustra.store.endpoints import format_multiaddr
@@ -21,9 +21,9 @@ from zarathustra.store.unixfs import CHUNK_BYTES, LAYOUT_V0, build_file, compute
 from zarathustra.store.writer import CONTENT_STORE, Writer
 
 
-@pytest.fixture(params=["embedded", "kubo"])
+@pytest.fixture(params=NODES)
 async def url(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[str]:
-    async with open_node(request.param, tmp_path) as opened:
+    async with open_node(request, tmp_path) as opened:
         yield opened
 
 

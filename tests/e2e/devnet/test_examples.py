@@ -1,11 +1,9 @@
 """End-to-end tests of the examples. Each is published and trained by its script, and must become the champion.
 
-This takes minutes, so it only runs with EXAMPLES=all (as in `make nightly`) or a list of example names.
-`tests/unit/examples` has the quick checks. `python -m tools.models` runs the example that downloads a pretrained model.
+`tests/unit/examples` has the quick checks.
 """
 
 import asyncio
-import os
 import shutil
 import sys
 from dataclasses import replace
@@ -30,19 +28,23 @@ EXAMPLES = {
     **dict.fromkeys(("tabular", "transformer", "heating"), ARCHITECTURE),
     **dict.fromkeys(("adapter", "digits", "language"), "."),
 }
-FROM_HUB = {"smollm2": "."}
 PLAY_SECONDS = 900.0
 ATTEMPT_BLOCKS = 200  # one-second blocks; generous because all operators share this machine
 
 
-CHOSEN = os.environ.get("EXAMPLES", "").replace("all", ",".join(EXAMPLES)).split(",")
-
-
-@pytest.mark.skipif(CHOSEN == [""], reason="takes minutes; `make nightly` runs it")
+@pytest.mark.slow
 async def test_models_trained_by_the_example_scripts_become_champions(tmp_path: Path) -> None:
+    await assert_become_champions(EXAMPLES, tmp_path)
+
+
+@pytest.mark.usefixtures("hub")
+async def test_fine_tuned_language_model_becomes_champion(tmp_path: Path) -> None:
+    await assert_become_champions({"smollm2": "."}, tmp_path)
+
+
+async def assert_become_champions(examples: dict[str, str], tmp_path: Path) -> None:
     async with run_devnet(tmp_path, Progress(Console())) as devnet:
-        for name in CHOSEN:
-            source = (EXAMPLES | FROM_HUB)[name]
+        for name, source in examples.items():
             folder = shutil.copytree(ROOT / "examples" / name, tmp_path / "examples" / name)
             for writer in folder.glob("write_*.py"):  # these generate files that are not committed
                 await run_script(writer, folder)

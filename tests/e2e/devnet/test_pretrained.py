@@ -1,13 +1,11 @@
 """Pretrained models win competitions on sentences and photos, with the default ceilings, fees and operators.
 
-`python -m tools.models` downloads the models and the sentences, and runs this. The sentences are from the movie reviews
-of Pang and Lee (2004), as people rated them for Hutto and Gilbert (2014), "VADER: A Parsimonious Rule-based Model for
-Sentiment Analysis of Social Media Text".
+The sentences are from the movie reviews of Pang and Lee (2004), as people rated them for Hutto and Gilbert (2014),
+"VADER: A Parsimonious Rule-based Model for Sentiment Analysis of Social Media Text".
 """
 
 import asyncio
 import csv
-import os
 import re
 import subprocess
 import sys
@@ -24,6 +22,7 @@ from devnet.accounts import open_account
 from devnet.network import Devnet, run_devnet
 from devnet.running.progress import Progress
 from tests.kit.media import write_rotated_photos
+from tools.models import fetch_sentences
 from zarathustra.chain.calls import fetch_head
 from zarathustra.core.entrant import Stage
 from zarathustra.sdk.competitions.entering import Entrant, register
@@ -38,7 +37,7 @@ from zarathustra.sdk.submissions.contributor import withdraw
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.starter_kit.pretrained_training import ENCODER
 
-pytestmark = pytest.mark.skipif("RATED_SENTENCES" not in os.environ, reason="`python -m tools.models` runs it")
+pytestmark = pytest.mark.usefixtures("hub")
 
 PAPER = "vaderSentiment-3.3.2/additional_resources/hutto_ICWSM_2014.tar.gz"
 REVIEWS = "hutto_ICWSM_2014/movieReviewSnippets_GroundTruth.txt"
@@ -74,7 +73,7 @@ def create_and_train(work: Path, name: str) -> None:
 
 
 def load_reviews() -> pd.DataFrame:
-    with tarfile.open(os.environ["RATED_SENTENCES"]) as outer, tarfile.open(fileobj=outer.extractfile(PAPER)) as inner:
+    with tarfile.open(fetch_sentences()) as outer, tarfile.open(fileobj=outer.extractfile(PAPER)) as inner:
         rows = pd.read_csv(inner.extractfile(REVIEWS), sep="\t", names=["rating", "review"], quoting=csv.QUOTE_NONE)
     return pd.DataFrame({"review": rows.review, "sentiment": (rows.rating > 0).map({True: "good", False: "bad"})})
 

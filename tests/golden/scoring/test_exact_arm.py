@@ -1,8 +1,8 @@
 import pytest
 
-from benchmarks.exact.arm import compare, is_installed
+from benchmarks.exact.arm import compare
 
 
-@pytest.mark.skipif(not is_installed(), reason="no emulated ARM: `python -m benchmarks.exact.arm` installs it")
+@pytest.mark.usefixtures("emulated_arm")
 def test_digests_on_emulated_arm_match_the_pinned_ones() -> None:
     assert compare() == []

@@ -4,7 +4,6 @@ from importlib import import_module
 from typing import Any
 
 import numpy as np
-import pytest
 
 from tests.kit.paths import ROOT
 from zarathustra.formats.architecture import parse_architecture
@@ -22,14 +21,12 @@ def test_digests_on_this_machine_match_the_pinned_ones() -> None:
 
 
 def test_digests_with_torch_instead_of_numpy_match_the_pinned_ones() -> None:
-    pytest.importorskip("array_api_compat")
 
     assert compute_digests(import_module("array_api_compat.torch")) == DIGESTS
 
 
 def test_policy_plays_the_same_episodes_with_torch_instead_of_numpy() -> None:
     """Each action changes the policy's next observation, so a one-bit difference would be amplified."""
-    pytest.importorskip("array_api_compat")
 
     by_numpy, by_torch = play(np), play(import_module("array_api_compat.torch"))
 

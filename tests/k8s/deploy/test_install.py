@@ -11,6 +11,8 @@ from pathlib import Path
 from statistics import median_low
 from typing import Any
 
+import pytest
+
 from deploy.monitoring.dashboards import DASHBOARDS
 from devnet.bootstrap import FAUCET
 from devnet.demo import TERMS
@@ -64,6 +66,7 @@ EMPTY = {  # panels that stay empty without failures, better models or fee claim
 }
 
 
+@pytest.mark.slow
 async def test_testnet_keeps_settling_through_install_upgrade_and_scaling(tmp_path: Path) -> None:
     programs = find_programs()
     write_kafka(tmp_path / "opt")

@@ -19,6 +19,7 @@ from zarathustra.sdk.operators.kubernetes import Kubernetes
 from zarathustra.sdk.operators.service_settings import build_settings
 
 
+@pytest.mark.slow
 async def test_install_in_a_new_namespace_provides_all_mounts_and_keeps_its_keys(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -1,13 +1,12 @@
 """Pytest marks that choose which release of the contracts the `market` fixture deploys."""
 
-import os
-
 import pytest
 
 from zarathustra.chain.contract_releases import NEWEST, THIRD
 
 on_old_contracts = pytest.mark.parametrize("market", [THIRD], ids=["0.3.0"], indirect=True)
-_nightly = pytest.mark.skipif(os.environ.get("OLD_CONTRACTS") != "all", reason="slow: set OLD_CONTRACTS=all")
 on_both_contracts = pytest.mark.parametrize(
-    "market", [pytest.param(NEWEST, id="current"), pytest.param(THIRD, id="0.3.0", marks=_nightly)], indirect=True
+    "market",
+    [pytest.param(NEWEST, id="current"), pytest.param(THIRD, id="0.3.0", marks=pytest.mark.slow)],
+    indirect=True,
 )

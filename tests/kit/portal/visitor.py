@@ -1,21 +1,15 @@
 """A simulated portal user with a browser and a wallet."""
 
-import os
 import re
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final
 
-import pytest
 from playwright.async_api import Download, Page, expect
 
 from tests.kit.portal.browser import DEADLINE_MS, list_errors, list_violations, wait_for_text
 from tests.kit.portal.live import Wallet
 from tests.kit.portal.site import Site
 from zarathustra.core.types import Address
-
-IS_NIGHTLY: Final = os.environ.get("BROWSER_CASES") == "all"
-nightly: Final = pytest.mark.skipif(not IS_NIGHTLY, reason="slow: set BROWSER_CASES=all")
 
 
 @dataclass
@@ -101,13 +95,10 @@ class Visitor:
         await wait_for_text(self.tab, text)
 
     async def inspect(self, text: str) -> None:
-        """Wait for a text, then check the page's accessibility, width and console. Nightly runs save a screenshot."""
+        """Wait for a text, then check the page's accessibility, width and console. Saves a screenshot."""
         await self.sees(text)
-        if IS_NIGHTLY:
-            name = re.sub(r"\W+", "-", text.lower())[:40]
-            await self.tab.screenshot(
-                path=self.folder / f"{name}.png", full_page=not await self.tab.is_visible("dialog")
-            )
+        name = re.sub(r"\W+", "-", text.lower())[:40]
+        await self.tab.screenshot(path=self.folder / f"{name}.png", full_page=not await self.tab.is_visible("dialog"))
         assert await list_violations(self.tab) == [], text
         assert await self.tab.evaluate("document.documentElement.scrollWidth <= innerWidth"), text
         assert await list_errors(self.tab) == [], text

@@ -1,6 +1,5 @@
-"""The stores that the conformance suite tests: in-memory, embedded over HTTP, and Kubo if IPFS_API_URL is set."""
+"""The stores that the conformance suite tests: in-memory, embedded over HTTP, and Kubo."""
 
-import os
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
@@ -21,7 +20,8 @@ from zarathustra.store.unixfs import MAX_BLOCK_BYTES
 from zarathustra.store.writer import Writer
 from zarathustra.telemetry.metrics import Metrics
 
-KINDS = ("memory", "embedded", "kubo")
+NODES = ("embedded", pytest.param("kubo", marks=pytest.mark.slow))
+KINDS = ("memory", *NODES)
 LIMITS = FetchLimits(block_seconds=10, total_seconds=60)
 
 
@@ -38,25 +38,23 @@ class Store:
 
 
 @asynccontextmanager
-async def open_store(kind: str, directory: Path) -> AsyncIterator[Store]:
-    if kind == "memory":
+async def open_store(request: pytest.FixtureRequest, directory: Path) -> AsyncIterator[Store]:
+    """Open the store that a fixture's parameter from KINDS names."""
+    if request.param == "memory":
         elsewhere = MemoryStore()
         own = MemoryStore(source=elsewhere)
         yield Store(own, own, elsewhere)
         return
-    async with open_node(kind, directory) as url, Fetcher([rpc_endpoint(url)], limits=LIMITS) as reader:
+    async with open_node(request, directory) as url, Fetcher([rpc_endpoint(url)], limits=LIMITS) as reader:
         elsewhere = MemoryStore()
         yield Store(reader, Writer(url, source=elsewhere), elsewhere)
 
 
 @asynccontextmanager
-async def open_node(kind: str, directory: Path) -> AsyncIterator[str]:
-    """Open a store node of this kind and yield its RPC URL. Skips the test for Kubo if IPFS_API_URL is not set."""
-    if kind == "kubo":
-        url = os.environ.get("IPFS_API_URL")
-        if not url:
-            pytest.skip("IPFS_API_URL names no Kubo; the suite ran on the other stores")
-        yield url
+async def open_node(request: pytest.FixtureRequest, directory: Path) -> AsyncIterator[str]:
+    """Open the store node that a fixture's parameter from NODES names, and yield its RPC URL."""
+    if request.param == "kubo":
+        yield request.getfixturevalue("kubo_url")
         return
     async with serve_store(directory) as url:
         yield url

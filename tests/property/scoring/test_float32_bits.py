@@ -1,7 +1,6 @@
 """Property tests that the float32 engine is bit-identical to its NumPy reference implementation.
 
-They cover every instruction set, batch size and worker count. Set FLOAT32_NETWORKS=10000 for the nightly sample size,
-which also enables the tests on emulated ARM.
+They cover every instruction set, batch size and worker count.
 """
 
 import json
@@ -14,13 +13,13 @@ from benchmarks.exact.networks import SPECIALS, build_network
 from tests.kit.scoring.float32 import (
     FAMILIES,
     FORESTS,
-    IS_NIGHTLY,
-    NETWORKS,
+    NIGHTLY_NETWORKS,
     SAMPLES,
     WIDE_TILES,
     compute_bits,
     digest_in_subprocess,
     digest_network,
+    on_random_networks,
 )
 from tests.kit.scoring.fused_graphs import RULES
 from tools.kernels import FLAGS, LIBRARIES, TARGETS, compile_kernels
@@ -55,14 +54,14 @@ def test_sampled_networks_cover_every_op() -> None:
     assert {node.op for architecture in architectures for node in architecture.nodes} == OPERATIONS.keys()
 
 
-@pytest.mark.parametrize(
-    ("family", "count"),
-    [("small", NETWORKS), ("large", NETWORKS // 10), ("fused", NETWORKS // 2), ("large fused", NETWORKS // 50)],
-)
-def test_graph_is_bit_identical_across_builds_and_batch_sizes(builds: list[Kernels], family: str, count: int) -> None:
+@on_random_networks
+@pytest.mark.parametrize(("family", "share"), [("small", 1), ("large", 10), ("fused", 2), ("large fused", 50)])
+def test_graph_is_bit_identical_across_builds_and_batch_sizes(
+    builds: list[Kernels], family: str, share: int, networks: int
+) -> None:
     reference = load_kernels() if family == "large" else Kernels()
 
-    for seed in range(count):
+    for seed in range(networks // share):
         expected = digest_network(seed, family, reference)
         for number, kernels in enumerate(builds):
             batch = 1 + (seed + number) % SAMPLES
@@ -70,11 +69,12 @@ def test_graph_is_bit_identical_across_builds_and_batch_sizes(builds: list[Kerne
 
 
 @pytest.mark.parametrize("op", ["Exp", "Log", "Sqrt", "Reciprocal", "Round"])
-def test_function_is_bit_identical_over_the_range_of_float32(builds: list[Kernels], op: str) -> None:
+@on_random_networks
+def test_function_is_bit_identical_over_the_range_of_float32(builds: list[Kernels], op: str, networks: int) -> None:
     inputs = (Input("x", (1,), False),)
     nodes = parse_nodes([{"id": "y", "op": op, "in": ["x"]}], inputs, RULES)
     architecture = build_architecture(inputs, nodes, ("y",), engine=FLOAT32)
-    spread = np.arange(0, 2**32, 2**32 // (2000 * NETWORKS) | 1).astype(np.uint32).view(np.float32)
+    spread = np.arange(0, 2**32, 2**32 // (2000 * networks) | 1).astype(np.uint32).view(np.float32)
     roots = np.sqrt(np.float32(2.0) ** np.arange(-9, 9, dtype=np.float32))  # where Log's range reduction switches
     x = np.concatenate([spread, SPECIALS, np.nextafter(roots, 0), roots, np.nextafter(roots, 99)], dtype=np.float32)
 
@@ -83,8 +83,9 @@ def test_function_is_bit_identical_over_the_range_of_float32(builds: list[Kernel
     assert all(np.array_equal(bits, expected) for bits in found)
 
 
-def test_scores_and_losses_are_independent_of_the_worker_count() -> None:
-    results = [score_network(seed, workers=1) for seed in range(NETWORKS // 5)]
+@on_random_networks
+def test_scores_and_losses_are_independent_of_the_worker_count(networks: int) -> None:
+    results = [score_network(seed, workers=1) for seed in range(networks // 5)]
 
     assert [score_network(seed, workers=2 + seed % 2) for seed in range(len(results))] == results
     assert len(set(results)) > len(results) / 3  # the rest are rejected or always hit the loss cap
@@ -110,14 +111,10 @@ def score_network(seed: int, *, workers: int) -> object:
     return sum((run.scores for run in runs), ()), np.concatenate([run.losses for run in runs]).tobytes()
 
 
-@pytest.mark.skipif(not IS_NIGHTLY, reason="nightly: it installs an emulator with micromamba")
-@pytest.mark.parametrize(
-    ("family", "count"),
-    [("small", NETWORKS // 20), ("large", NETWORKS // 500), ("fused", NETWORKS // 20), (FORESTS, NETWORKS // 20)],
-)
-def test_graph_is_bit_identical_on_emulated_arm(family: str, count: int) -> None:
-    if not arm.is_installed():
-        arm.install()
+@pytest.mark.usefixtures("emulated_arm")
+@pytest.mark.parametrize(("family", "share"), [("small", 20), ("large", 500), ("fused", 20), (FORESTS, 20)])
+def test_graph_is_bit_identical_on_emulated_arm(family: str, share: int) -> None:
+    count = NIGHTLY_NETWORKS // share
 
     run = digest_in_subprocess(arm.COMMAND, LIBRARIES / "kernels-neon.so", family, range(count), {})
 

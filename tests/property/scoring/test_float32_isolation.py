@@ -8,7 +8,7 @@ import pytest
 from benchmarks.exact.cases import KINDS, build_architecture, draw
 from benchmarks.exact.networks import SPECIALS, Family, build_network
 from benchmarks.models.corners import Case
-from tests.kit.scoring.float32 import FAMILIES, NETWORKS, SAMPLES, compute_bits
+from tests.kit.scoring.float32 import FAMILIES, SAMPLES, compute_bits, on_random_networks
 from zarathustra.formats.architecture import FLOAT32, Architecture
 from zarathustra.formats.evaluators.evaluator import Samples
 from zarathustra.formats.ops.operations import OPERATIONS
@@ -57,8 +57,9 @@ def corrupt(architecture: Architecture, samples: Samples, where: tuple[object, .
     return changed
 
 
-def test_output_of_a_sample_is_independent_of_other_samples() -> None:
-    for seed in range(NETWORKS):
+@on_random_networks
+def test_output_of_a_sample_is_independent_of_other_samples(networks: int) -> None:
+    for seed in range(networks):
         architecture, tensors, samples = build_network(seed, SAMPLES, FAMILIES["small"])
         graph, kept = Graph(architecture, tensors), seed % SAMPLES
         changed = corrupt(architecture, corrupt(architecture, samples, np.s_[:kept,], seed), np.s_[kept + 1 :,], seed)
@@ -67,8 +68,9 @@ def test_output_of_a_sample_is_independent_of_other_samples() -> None:
 
 
 @pytest.mark.parametrize("kernels", [load_kernels(), Kernels()], ids=lambda kernels: kernels.name)
-def test_graph_output_at_earlier_positions_is_independent_of_later_tokens(kernels: Kernels) -> None:
-    count, noticed = NETWORKS // (10 if kernels.name == Kernels.name else 2), 0
+@on_random_networks
+def test_graph_output_at_earlier_positions_is_independent_of_later_tokens(kernels: Kernels, networks: int) -> None:
+    count, noticed = networks // (10 if kernels.name == Kernels.name else 2), 0
     for seed in range(count):
         length = 2 + seed * 7 % 59
         architecture, tensors, samples = build_network(seed, 2, replace(SEQUENCES, positions=length))

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from benchmarks.exact.networks import build_network
-from tests.kit.scoring.float32 import FAMILIES, NETWORKS
+from tests.kit.scoring.float32 import FAMILIES, on_random_networks
 from tests.kit.scoring.fused_graphs import RULES, build_fused_graph
 from zarathustra.formats.architecture import FLOAT32, Architecture, build_architecture
 from zarathustra.formats.nodes import Input, parse_nodes
@@ -36,9 +36,10 @@ def compute_bound(architecture: Architecture, samples: int) -> int:
     return 12 * samples * architecture.live_elements + 1024 * len(architecture.nodes)
 
 
-def test_buffers_keep_their_contents_in_an_arena_of_at_most_one_and_a_half_peaks() -> None:
+@on_random_networks
+def test_buffers_keep_their_contents_in_an_arena_of_at_most_one_and_a_half_peaks(networks: int) -> None:
     moves = 0
-    for seed in range(NETWORKS // 2):
+    for seed in range(networks // 2):
         steps, written = list_growing_buffers(seed), set()
         for calls, buffers in Arena(lambda: None).divide(steps):
             moves += len([call() for call in calls])
@@ -84,8 +85,9 @@ def test_graph_that_fragments_a_heap_stays_within_the_bound(kernels: Kernels) ->
     assert graph.arena_bytes <= compute_bound(architecture, 64)
 
 
-def test_random_graphs_have_the_priced_layouts_and_stay_within_the_bound() -> None:
-    for seed in range(NETWORKS):
+@on_random_networks
+def test_random_graphs_have_the_priced_layouts_and_stay_within_the_bound(networks: int) -> None:
+    for seed in range(networks):
         built = build_fused_graph(seed, 9) if seed % 2 else build_network(seed, 9, FAMILIES["small"])
         architecture, tensors, samples = built
         planner, values = Planner(load_kernels()), {item.id: create_input(item) for item in architecture.inputs}

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.kit.scoring.float32 import FORESTS, IS_NIGHTLY, NETWORKS, WIDE_TILES, digest_in_subprocess, digest_network
+from tests.kit.scoring.float32 import FORESTS, NIGHTLY_NETWORKS, WIDE_TILES, digest_in_subprocess, digest_network
 from tools.kernels import LANGUAGE, SOURCES, TARGETS, compile_kernels
 from zarathustra.scoring.float32.native import load_kernels
 
-pytestmark = pytest.mark.skipif(not IS_NIGHTLY, reason="nightly: it needs GCC's libasan and libubsan")
+pytestmark = pytest.mark.slow
 
 SANITIZERS = ("-fsanitize=address", "-fsanitize=undefined", "-fno-sanitize-recover=all")  # Zig ignores a joined list
 FLAGS = (*TARGETS["avx2"], *LANGUAGE, *SANITIZERS, "-O1", "-g", "-fPIC", "-shared", "-nostdlib", "-Wno-psabi")
@@ -34,7 +34,7 @@ def test_kernels_pass_sanitizers_and_stay_bit_identical_on_random_sizes(tmp_path
     compile_kernels((*FLAGS, *tiles), tmp_path / "sanitized.so")
 
     for family, share in {"small": 4, "large": 20, "fused": 4, "large fused": 20, FORESTS: 4}.items():
-        count = NETWORKS // share
+        count = NIGHTLY_NETWORKS // share
         run = fuzz(tmp_path / "sanitized.so", family, count)
 
         assert run.returncode == 0, f"{family} network {len(run.stdout.splitlines())}:\n{run.stderr}"

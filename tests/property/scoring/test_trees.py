@@ -12,7 +12,7 @@ import pytest
 from onnxruntime import InferenceSession
 
 from benchmarks.models.extremes import build_chain
-from tests.kit.scoring.float32 import NETWORKS
+from tests.kit.scoring.float32 import on_random_networks
 from tests.kit.scoring.forests import draw_forest, parse_forest, predict_plainly, run_forest, walk_forest
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -56,9 +56,10 @@ def run_exported(forest: list[list[Tree]], rows: np.ndarray) -> np.ndarray:
     return InferenceSession(graph.serialize({})).run(None, {"x": rows})[0]
 
 
-def test_trees_match_the_definition_bit_for_bit_for_any_build_and_row_count() -> None:
+@on_random_networks
+def test_trees_match_the_definition_bit_for_bit_for_any_build_and_row_count(networks: int) -> None:
     builds = [Kernels(), *map(NativeKernels, find_libraries())]
-    for seed in range(NETWORKS):
+    for seed in range(networks):
         forest, rows = draw_forest(seed, rows=1 + seed % 70)
         expected = predict_plainly(forest, rows).tobytes()
         for kernels in builds:
@@ -143,8 +144,9 @@ def test_value_equal_to_the_threshold_goes_right() -> None:
         assert run_forest(load_kernels(), [[stump(below(threshold))]], rows).tolist() == [[1], [2]]
 
 
-def test_random_forests_match_onnx_runtime() -> None:
-    for seed in range(NETWORKS // 2):
+@on_random_networks
+def test_random_forests_match_onnx_runtime(networks: int) -> None:
+    for seed in range(networks // 2):
         forest, rows = draw_forest(seed)
 
         np.testing.assert_allclose(run_exported(forest, rows), predict_plainly(forest, rows), atol=1e-5, err_msg=seed)
@@ -156,10 +158,11 @@ def test_forest_with_thousands_of_categories_matches_onnx_runtime() -> None:
     assert run_exported([[stump(categories={0: range(0, 10_000, 2)})]], rows).tolist() == [[2], [2], [1]]
 
 
-def test_forest_with_corrupted_tensors_is_rejected_or_safe_to_traverse() -> None:
+@on_random_networks
+def test_forest_with_corrupted_tensors_is_rejected_or_safe_to_traverse(networks: int) -> None:
     """The C kernel does no checks, so a validated forest must have all indices in range and end in leaves."""
     random, passed = np.random.default_rng(0), 0
-    for seed in range(2 * NETWORKS):
+    for seed in range(2 * networks):
         forest, rows = draw_forest(seed % 50)
         arguments, tensors = encode_forest(forest, rows.shape[1])
         name = random.choice([name for name, tensor in tensors.items() if tensor.dtype.kind != "f"])
@@ -180,7 +183,7 @@ def test_forest_with_corrupted_tensors_is_rejected_or_safe_to_traverse() -> None
         expected = Kernels().sum_trees(parsed, rows)
         assert (load_kernels().sum_trees(parsed, rows) == expected).all()
         assert (build_forest(load_kernels(), parsed)(rows) == expected).all()
-    assert 0.3 * NETWORKS < passed < 1.7 * NETWORKS
+    assert 0.3 * networks < passed < 1.7 * networks
 
 
 @pytest.mark.parametrize(

@@ -2,11 +2,10 @@
 
 The tests repeat in each environment ("place") that operators use. Each program must succeed outside the sandbox, or its
 failure inside would prove nothing. If the environment itself blocks a program, the test is skipped and `make test`
-counts it. `SIEGE_PLACES=all` adds the environments that the default run omits.
+counts it.
 """
 
 import json
-import os
 import subprocess
 import sys
 from functools import lru_cache
@@ -16,10 +15,10 @@ import pytest
 from tests.kit.paths import ROOT
 from tests.kit.sandbox.attacker import ACHIEVED
 from tests.kit.sandbox.corpus import PROGRAMS
+from tests.kit.sizes import slow_except
 
-PLACES = ["--worker", "--nobody --container"]
-if os.environ.get("SIEGE_PLACES") == "all":
-    PLACES += ["--nobody --worker", "--container --worker", "--nobody --container --worker"]
+COMMON = ["--worker", "--nobody --container"]
+PLACES = slow_except([*COMMON, "--nobody --worker", "--container --worker", "--nobody --container --worker"], *COMMON)
 
 
 @lru_cache

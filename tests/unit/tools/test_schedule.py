@@ -8,7 +8,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from tools.checks import build_checks, build_nightly_checks, report
+from tools.checks import report
 from tools.schedule import Check, Result, run_checks
 
 # Records its start, waits until `companions` other checks have started, records its end.
@@ -106,14 +106,3 @@ async def test_cancelled_run_leaves_no_process_running(tmp_path: Path) -> None:
     with pytest.raises(asyncio.CancelledError):
         await running
     assert not (tmp_path / "endless.ended").exists()
-
-
-def test_every_test_tier_folder_is_run() -> None:
-    tiers = {path.name for path in Path("tests").iterdir() if any(path.rglob("test_*.py"))}
-    assert tiers - {check.tier for check in build_checks()} == {"containers"}
-    assert "containers" in {check.tier for check in build_nightly_checks()}
-
-
-def test_check_names_are_unique() -> None:
-    names = [check.name for check in build_checks() + build_nightly_checks()]
-    assert len(names) == len(set(names))

@@ -1,10 +1,9 @@
 """Tests that the reducer skips no record after it leaves its group or the broker loses its latest records.
 
-By default, the tests make the client rejoin its group. With OUTAGES=all (nightly), they also replace a real broker.
+The quick tests make the client rejoin its group, and the slow one replaces a real broker.
 """
 
 import asyncio
-import os
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
@@ -133,7 +132,7 @@ async def test_rebalance_of_an_unused_partition_skips_no_vote(kafka_bootstrap: s
     await check_no_vote_is_skipped(scene, rejoin)
 
 
-@pytest.mark.skipif(os.environ.get("OUTAGES") != "all", reason="slow: set OUTAGES=all")
+@pytest.mark.slow
 async def test_replacing_the_broker_and_the_node_skips_no_vote(tmp_path: Path) -> None:
     broker = KafkaBroker(tmp_path / "kafka")
 

@@ -15,6 +15,7 @@ from devnet.parts.geth import BINARY_VARIABLE, GethError, build_genesis, find_ge
 from devnet.token import MIN_FEE, USDC_MIN_FEE
 from tests.kit.chain.geth import skip_without_geth
 from tests.kit.chain.market import DEV_KEYS, deploy_market
+from tests.kit.sizes import slow_except
 from tests.kit.waiting import until
 from zarathustra.chain.abi import ATTESTATION_CENTER
 from zarathustra.chain.calls import fetch_head
@@ -34,7 +35,7 @@ DEEP_BLOCKS = 260  # beyond the range of BLOCKHASH, so the contract uses EIP-293
 ACCOUNT = Address(b"\xac" * 20)
 
 
-@pytest_asyncio.fixture(params=CHAINS)
+@pytest_asyncio.fixture(params=slow_except(CHAINS, "anvil"))
 async def chain(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[DevelopmentChain]:
     if request.param == "geth":
         skip_without_geth()

@@ -12,7 +12,7 @@ from tests.kit.chain.competition import BEST, PRIZE_TERMS, Contest, prepare_cont
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket
 from tests.kit.portal.browser import open_tab
 from tests.kit.portal.live import open_live_site
-from tests.kit.portal.visitor import Visitor, nightly
+from tests.kit.portal.visitor import Visitor
 from tests.kit.relayer import BOARD_ARTEFACTS, RunningRelayer, fetch_balance, release_with_real_check, run_relayer
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import until
@@ -25,7 +25,7 @@ from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
-pytestmark = nightly
+pytestmark = pytest.mark.slow
 
 KEY = EcdsaSecretKey.from_int(0xF4EE)
 ELSEWHERE = Address(bytes([0x42]) * 20)

@@ -29,7 +29,7 @@ from tests.kit.chain.releases import on_old_contracts
 from tests.kit.command_line import PASSWORD, run_command
 from tests.kit.portal.browser import open_tab
 from tests.kit.portal.live import open_live_site
-from tests.kit.portal.visitor import IS_NIGHTLY, Visitor, nightly
+from tests.kit.portal.visitor import Visitor
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import until
 from zarathustra.chain.abi import MODEL_SUBMISSION
@@ -120,7 +120,7 @@ async def offer_usdc(market: TestMarket, terms: Terms) -> tuple[Terms, Developme
     return replace(terms, token=usdc.address, read_in=Token(usdc.address, "USDC", 6), **amounts), usdc
 
 
-@nightly
+@pytest.mark.slow
 @pytest.mark.parametrize("cast", [(1440, "ETH"), (375, "USDC")], ids=str, indirect=True)
 async def test_competition_owner_winner_and_loser_each_get_their_money(cast: Cast) -> None:
     await prepare(cast)
@@ -141,7 +141,7 @@ async def test_competition_owner_winner_and_loser_each_get_their_money(cast: Cas
     assert [await market.fetch_credit(one.wallet.account, project.token) for one in (cast.owner, cast.winner)] == [0, 0]
 
 
-@nightly
+@pytest.mark.slow
 @on_old_contracts
 async def test_next_entrant_of_a_0_3_0_competition_unblocks_it_and_takes_its_turn(cast: Cast) -> None:
     contest, entrant = cast.contest, cast.loser
@@ -166,7 +166,7 @@ async def test_next_entrant_of_a_0_3_0_competition_unblocks_it_and_takes_its_tur
     await entrant.inspect("No prize")
 
 
-@nightly
+@pytest.mark.slow
 @pytest.mark.parametrize("cast", [(1440, "USDC")], ids=str, indirect=True)
 async def test_claimant_prolongs_its_turn_while_the_token_is_paused_and_extends_on_day_five(cast: Cast) -> None:
     contest, entrant, market = cast.contest, cast.winner, cast.contest.market
@@ -209,13 +209,12 @@ async def choose_files(entrant: Visitor, contest: Contest, number: int, model: b
 
 
 async def tour(visitor: Visitor, pages: dict[str, str]) -> None:
-    """Inspect each page for its text, and return to the current page. Only nightly runs have the time."""
-    if IS_NIGHTLY:
-        start = visitor.tab.url
-        for path, text in pages.items():
-            await visitor.open(path)
-            await visitor.inspect(text)
-        await visitor.tab.goto(start)
+    """Inspect each page for its text, and return to the current page."""
+    start = visitor.tab.url
+    for path, text in pages.items():
+        await visitor.open(path)
+        await visitor.inspect(text)
+    await visitor.tab.goto(start)
 
 
 async def prepare(cast: Cast) -> None:

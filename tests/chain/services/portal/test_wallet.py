@@ -18,7 +18,7 @@ from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, TestM
 from tests.kit.drop_box import FREE, serve_drop_box
 from tests.kit.portal.browser import list_errors, open_tab
 from tests.kit.portal.live import open_live_site
-from tests.kit.portal.visitor import Visitor, nightly
+from tests.kit.portal.visitor import Visitor
 from tests.kit.simnet.connections import OperatorStore
 from tests.kit.waiting import until
 from zarathustra.chain.tokens import TokenContract
@@ -166,7 +166,7 @@ async def test_downloaded_ticket_reveals_in_a_closed_project_with_a_blocked_queu
         assert (await scene.fetch_outcome(2))[0] is SubmissionStatus.EVALUATING
 
 
-@nightly
+@pytest.mark.slow
 async def test_token_project_charges_and_pays_only_in_its_token(
     market: TestMarket, anvil: Anvil, tmp_path: Path
 ) -> None:
@@ -197,7 +197,7 @@ async def test_token_project_charges_and_pays_only_in_its_token(
         assert not any(int(transaction.get("value", "0x0"), 16) for transaction in user.wallet.sent)
 
 
-@nightly
+@pytest.mark.slow
 async def test_account_page_forfeits_an_overtaken_submission_for_one_fee(scene: Scene) -> None:
     await scene.enter_rival()
     await scene.queue()
@@ -208,7 +208,7 @@ async def test_account_page_forfeits_an_overtaken_submission_for_one_fee(scene: 
     await scene.user.sees("Ready to withdraw 0.15 ETH")
 
 
-@nightly
+@pytest.mark.slow
 async def test_account_page_expires_an_unanswered_task_and_prepays_another(scene: Scene) -> None:
     user, market = scene.user, scene.market
     await user.submit(MODEL)
@@ -226,7 +226,7 @@ async def test_account_page_expires_an_unanswered_task_and_prepays_another(scene
     await user.finish(result="The model is uploaded")
 
 
-@nightly
+@pytest.mark.slow
 async def test_exhausted_pool_refunds_the_bond_and_accepts_no_new_one(
     market: TestMarket, anvil: Anvil, tmp_path: Path
 ) -> None:
@@ -244,7 +244,7 @@ async def test_exhausted_pool_refunds_the_bond_and_accepts_no_new_one(
         assert await scene.fetch_outcome(2) == (SubmissionStatus.FINAL, Outcome.CANCELLED)
 
 
-@nightly
+@pytest.mark.slow
 async def test_no_bond_is_paid_when_the_upload_quota_is_exhausted(
     market: TestMarket, anvil: Anvil, tmp_path: Path
 ) -> None:

@@ -25,7 +25,6 @@ from tests.kit.portal.relayer import (
     sign_name,
 )
 from tests.kit.portal.site import Site, open_site
-from tests.kit.portal.visitor import nightly
 from tests.kit.scoring.open_models import open_architecture
 from tests.kit.waiting import within
 from zarathustra.core import events
@@ -214,7 +213,7 @@ async def test_data_tab_shows_the_owners_files_and_never_the_dummy_rows(scene: S
     assert "data.safetensors" not in page
 
 
-@nightly
+@pytest.mark.slow
 @pytest.mark.parametrize("width", [360, 1_280])
 @pytest.mark.parametrize("is_over", [False, True])
 async def test_pages_fit_the_screen_and_are_accessible(scene: Scene, width: int, is_over: bool) -> None:

@@ -1,7 +1,6 @@
 """Property tests that random reorgs leave no trace in the portal's tables."""
 
 import asyncio
-import os
 
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -9,10 +8,10 @@ from hypothesis import strategies as st
 from services.portal.projection.database import open_database
 from tests.kit.portal.databases import read_answers, take
 from tests.kit.portal.market import Facts, MarketChain, enter, name_operator, publish, register
+from tests.kit.sizes import sizes
 from zarathustra.core.outcomes import Outcome
 
 IN_MEMORY = "sqlite://"  # each connection gets a new database
-EXAMPLES = int(os.environ.get("PORTAL_EXAMPLES", "5"))  # the nightly run uses 1000
 HISTORY: list[Facts] = [
     register(name_operator(0)),
     *publish(),
@@ -25,11 +24,12 @@ HISTORY: list[Facts] = [
 STEPS = st.lists(st.tuples(st.integers(1, 9), st.integers(0, 6)), min_size=1, max_size=6)
 
 
-@settings(max_examples=EXAMPLES, deadline=None)
-@given(STEPS, st.integers(1, 40))
-def test_projection_after_random_reorgs_equals_that_of_the_final_chain(
-    steps: list[tuple[int, int]], batch: int
-) -> None:
+@sizes("examples", 5, 1000)
+def test_projection_after_random_reorgs_equals_that_of_the_final_chain(examples: int) -> None:
+    settings(max_examples=examples)(given(STEPS, st.integers(1, 40))(assert_reorgs_leave_no_trace))()
+
+
+def assert_reorgs_leave_no_trace(steps: list[tuple[int, int]], batch: int) -> None:
     chain, height = MarketChain(), 0
     for mined, taken_back in steps:
         chain.mine(*HISTORY[height : height + mined])

@@ -13,7 +13,7 @@ from click.testing import CliRunner
 from safetensors.numpy import load
 from sklearn import metrics as sklearn
 
-from tests.kit.diamonds import nightly
+from tests.kit.sizes import slow_except
 from zarathustra.cli.owner.init import init
 from zarathustra.formats.measures import describe_evaluator
 from zarathustra.sdk.evaluation.holdout import score_test_set
@@ -74,7 +74,7 @@ def write_table(path: Path, options: str) -> None:
     pd.DataFrame({"x": x, "w": random.integers(1, 9, ROWS), **named}).to_csv(path, index=False)
 
 
-@pytest.mark.parametrize("metric", [one if one == "binary-f1" else pytest.param(one, marks=nightly) for one in CASES])
+@pytest.mark.parametrize("metric", slow_except(CASES, "binary-f1"))
 def test_script_operators_and_scikit_learn_agree_on_the_score(metric: str, tmp_path: Path) -> None:
     (options, compute_expected), folder = CASES[metric], tmp_path / "project"
     write_table(tmp_path / "rows.csv", options)

@@ -1,7 +1,4 @@
-"""Tests that imported LightGBM, XGBoost and CatBoost models predict the same as the originals.
-
-Set IMPORT_CASES=all to include the rarer settings.
-"""
+"""Tests that imported LightGBM, XGBoost and CatBoost models predict the same as the originals."""
 
 from pathlib import Path
 from typing import Any
@@ -13,7 +10,7 @@ import pytest
 from catboost import CatBoostClassifier, CatBoostRegressor
 from xgboost import XGBClassifier, XGBRegressor
 
-from tests.kit.diamonds import TABLES, TARGETS, TEXTS, X, assert_same, convert, fit, nightly
+from tests.kit.diamonds import TABLES, TARGETS, TEXTS, X, assert_same, convert, fit
 from tests.kit.onnx_models import build_project, predict
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.nodes import Input
@@ -22,7 +19,7 @@ from zarathustra.sdk.converters import import_model
 
 
 def rare(*values: Any) -> Any:
-    return pytest.param(*values, marks=nightly)
+    return pytest.param(*values, marks=pytest.mark.slow)
 
 
 def build_lightgbm(target: str, **options: Any) -> Any:

@@ -1,10 +1,9 @@
 """Tests that the calendar arithmetic of a model's graph equals pandas', in the operators' engine."""
 
-import os
-
 import numpy as np
 import pandas as pd
 
+from tests.kit.sizes import sizes
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import Output, encode_open_architecture, parse_open_architecture
@@ -27,8 +26,8 @@ def compute_parts(days: np.ndarray, seconds: np.ndarray) -> np.ndarray:
     return np.concatenate([next(iter(graph.compute({"x": part}).values())) for part in np.array_split(rows, 64)])
 
 
-def test_every_part_of_a_date_equals_that_of_pandas() -> None:
-    step = 1 if os.environ.get("IMPORT_CASES") == "all" else 101
+@sizes("step", 101, 1)
+def test_every_part_of_a_date_equals_that_of_pandas(step: int) -> None:
     days = np.concatenate([np.arange(FIRST, LAST, step), np.arange(-37_000, 37_000), [LAST]]).astype(float)
     seconds = np.resize(np.arange(86_400.0), len(days))
     dates = pd.Series(join_dates(days, seconds)).dt

@@ -1,4 +1,4 @@
-"""Tests that a mixture of experts can be imported, however its router is written. ONNX_CASES=all adds slow cases."""
+"""Tests that a mixture of experts can be imported, however its router is written."""
 
 from typing import Any
 
@@ -8,7 +8,8 @@ import torch
 from torch import Tensor, nn
 
 from tests.kit.experts import ROUTERS, Mixture, export, mixtral
-from tests.kit.onnx_models import IS_NIGHTLY, build_project, nightly, predict
+from tests.kit.onnx_models import build_project, predict
+from tests.kit.sizes import slow_except
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.nodes import Input
 from zarathustra.sdk.converters import import_model
@@ -17,7 +18,7 @@ pytestmark = pytest.mark.filterwarnings("ignore")
 
 TABLE, SEQUENCES = (np.random.default_rng(0).standard_normal((64, *shape), np.float32) for shape in ((5,), (3, 5)))
 SAMPLES = pytest.mark.parametrize(
-    "rows", [pytest.param(TABLE, id="table", marks=nightly), pytest.param(SEQUENCES, id="sequences")]
+    "rows", [pytest.param(TABLE, id="table", marks=pytest.mark.slow), pytest.param(SEQUENCES, id="sequences")]
 )
 TRACEABLE = [name for name in ROUTERS if name != mixtral.__name__]  # the old exporter gets `index_add_` wrong
 
@@ -32,8 +33,8 @@ def assert_imports(model: Any, module: nn.Module, rows: np.ndarray) -> None:
 
 
 @SAMPLES
-@pytest.mark.parametrize("is_dynamic", [False, pytest.param(True, marks=nightly)])
-@pytest.mark.parametrize("router", TRACEABLE if IS_NIGHTLY else ["scatter", "indexed_outputs", "masked_loop"])
+@pytest.mark.parametrize("is_dynamic", [False, pytest.param(True, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("router", slow_except(TRACEABLE, "scatter", "indexed_outputs", "masked_loop"))
 def test_traced_mixture_predicts_the_same(router: str, is_dynamic: bool, rows: np.ndarray) -> None:
     module = Mixture(router)
     example = torch.from_numpy(rows).repeat_interleave(2, 0)  # the exporter fixes a count of exactly one selected row
@@ -41,7 +42,7 @@ def test_traced_mixture_predicts_the_same(router: str, is_dynamic: bool, rows: n
     assert_imports(export(module, example, is_dynamic=is_dynamic), module, rows)
 
 
-@nightly
+@pytest.mark.slow
 @pytest.mark.parametrize("router", ROUTERS)
 def test_mixture_predicts_the_same_as_a_module_and_from_the_new_exporter(router: str) -> None:
     module = Mixture(router)

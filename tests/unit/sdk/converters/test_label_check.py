@@ -16,7 +16,6 @@ from sklearn.metrics import root_mean_squared_error
 from sklearn.tree import DecisionTreeRegressor
 from xgboost import XGBRegressor
 
-from tests.kit.diamonds import nightly
 from tests.kit.onnx_models import build_project, predict
 from tests.kit.table_competitions import create
 from zarathustra import OpenFolder
@@ -43,8 +42,6 @@ def pull(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Entry]:
     folders: dict[str, Path] = {}
 
     def pull_project(name: str) -> Entry:
-        if name not in ("price", "churn") and nightly.args[0]:
-            pytest.skip(nightly.kwargs["reason"])
         if name not in folders:
             columns, options = TABLES[name]
             folders[name] = create(tmp_path_factory.mktemp(name), pd.DataFrame(columns), **options).folder

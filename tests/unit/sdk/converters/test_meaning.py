@@ -1,7 +1,6 @@
 """Tests that a model keeps its meaning: its classes, its missing categories, its threshold and its folds.
 
-Each model is fitted as its users fit it, and compared with its own library by class name. Set IMPORT_CASES=all for all
-combinations of libraries and labels.
+Each model is fitted as its users fit it, and compared with its own library by class name.
 """
 
 import warnings
@@ -23,7 +22,6 @@ from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import OneHotEncoder, StandardScaler
 from sklearn.svm import LinearSVC
 
-from tests.kit.diamonds import nightly
 from tests.kit.shops import CATBOOST, LIGHTGBM, PLAIN, PUBLIC, SALES, TABLE, XGBOOST, enter, fit, rank
 from zarathustra.core.errors import Invalid
 
@@ -33,7 +31,7 @@ NATIVE = {"num_threads": 1, "verbose": -1, "min_data_per_group": 5}
 
 
 def list_cases(common: set[tuple[str, str]], *names: Any) -> list[Any]:
-    return [pytest.param(*case, marks=[nightly] * (case not in common)) for case in product(*names)]
+    return [pytest.param(*case, marks=[pytest.mark.slow] * (case not in common)) for case in product(*names)]
 
 
 # ---- classes

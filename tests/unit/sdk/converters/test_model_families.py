@@ -6,12 +6,13 @@ from onnxruntime import InferenceSession
 
 from benchmarks.engine.families import FAMILIES
 from benchmarks.engine.imported import export_model
-from tests.kit.onnx_models import nightly, predict
+from tests.kit.onnx_models import predict
+from tests.kit.sizes import slow_except
 
 QUICK = ("FT-Transformer", "LSTM-2-layers", "TCN", "WaveNet", "EEGNet", "MoE")
 
 
-@pytest.mark.parametrize("name", [name if name in QUICK else pytest.param(name, marks=nightly) for name in FAMILIES])
+@pytest.mark.parametrize("name", slow_except(FAMILIES, *QUICK))
 def test_family_fits_the_default_ceilings_and_predicts_as_onnx_runtime(name: str) -> None:
     model = export_model(name)
     x = model.samples["x"][:2]

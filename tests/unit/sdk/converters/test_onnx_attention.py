@@ -13,7 +13,8 @@ from onnx import ModelProto, numpy_helper, parser
 from torch import Tensor, nn
 from torch.nn import functional
 
-from tests.kit.onnx_models import IS_NIGHTLY, build_project, nightly, predict
+from tests.kit.onnx_models import build_project, predict
+from tests.kit.sizes import slow_except
 from zarathustra.formats.model_file import measure_usage, read_graph
 from zarathustra.formats.nodes import Input, Node
 from zarathustra.sdk.converters import describe_model, import_model
@@ -128,7 +129,7 @@ def write_random_attention(s: Script) -> tuple[str, bool]:
     return s.merge_heads(s("MatMul", weights, scale(v))), mask not in ("none", "zeros")
 
 
-@pytest.mark.parametrize("seed", range(200 if IS_NIGHTLY else 16))
+@pytest.mark.parametrize("seed", slow_except(range(200), *range(16)))
 def test_fused_attention_computes_the_same_for_less_work(seed: int) -> None:
     script = Script(seed)
     y, is_causal = write_random_attention(script)
@@ -284,8 +285,8 @@ MODULES: dict[str, Callable[[], nn.Module]] = {
 }
 
 
-@pytest.mark.parametrize("name", MODULES if IS_NIGHTLY else list(MODULES)[:2])
-@pytest.mark.parametrize("route", ["old", *(pytest.param(one, marks=nightly) for one in ("dynamo", "module"))])
+@pytest.mark.parametrize("name", slow_except(MODULES, *list(MODULES)[:2]))
+@pytest.mark.parametrize("route", ["old", *(pytest.param(one, marks=pytest.mark.slow) for one in ("dynamo", "module"))])
 def test_torch_attention_is_fused_and_needs_no_transpose(name: str, route: str) -> None:
     torch.manual_seed(0)
     module = MODULES[name]().eval()

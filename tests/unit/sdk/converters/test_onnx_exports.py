@@ -1,4 +1,4 @@
-"""Tests that models from real ONNX exporters predict the same after import. ONNX_CASES=all adds slow cases."""
+"""Tests that models from real ONNX exporters predict the same after import."""
 
 import copy
 import io
@@ -21,7 +21,8 @@ from torch import Tensor, nn
 
 from benchmarks.exact.cases import CASES, KINDS, build_architecture, draw
 from benchmarks.models.corners import Case
-from tests.kit.onnx_models import IS_NIGHTLY, build_project, compute, nightly, predict
+from tests.kit.onnx_models import build_project, compute, predict
+from tests.kit.sizes import slow_except
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.nodes import Input
@@ -60,11 +61,11 @@ def import_pipeline(model: Any, count: int) -> tuple[bytes, RawPreprocessing]:
     [
         prepare(LogisticRegression()),
         prepare(SVC(break_ties=True)),
-        pytest.param(prepare(RidgeClassifier()), marks=nightly),
-        pytest.param(prepare(MLPClassifier((8,), max_iter=20, random_state=0)), marks=nightly),
-        pytest.param(prepare(SVC(probability=True, random_state=0)), marks=nightly),
-        pytest.param(prepare(RandomForestClassifier(5, max_depth=4, random_state=0)), marks=nightly),
-        pytest.param(make_pipeline(HistGradientBoostingClassifier(max_iter=5)), marks=nightly),
+        pytest.param(prepare(RidgeClassifier()), marks=pytest.mark.slow),
+        pytest.param(prepare(MLPClassifier((8,), max_iter=20, random_state=0)), marks=pytest.mark.slow),
+        pytest.param(prepare(SVC(probability=True, random_state=0)), marks=pytest.mark.slow),
+        pytest.param(prepare(RandomForestClassifier(5, max_depth=4, random_state=0)), marks=pytest.mark.slow),
+        pytest.param(make_pipeline(HistGradientBoostingClassifier(max_iter=5)), marks=pytest.mark.slow),
     ],
     ids=lambda model: type(model[-1]).__name__,
 )
@@ -77,7 +78,7 @@ def test_imported_skl2onnx_pipeline_predicts_the_same_classes(model: Any, count:
     assert (found == wanted).mean() >= 0.99
 
 
-@nightly
+@pytest.mark.slow
 def test_imported_catboost_export_predicts_the_same(tmp_path: Path) -> None:
     from catboost import CatBoostRegressor
 
@@ -109,7 +110,7 @@ def test_exported_champion_runs_in_onnx_runtime_and_can_be_reimported(model: Any
         np.testing.assert_allclose(again - again[:, :1], logits - logits[:, :1], atol=1e-4)
 
 
-@pytest.mark.parametrize("case", CASES if IS_NIGHTLY else CASES[::5], ids=str)
+@pytest.mark.parametrize("case", slow_except(CASES, *CASES[::5]), ids=str)
 def test_exported_op_can_be_reimported(case: Case) -> None:
     graph = build_architecture(case)
     tensors, samples = draw(graph, KINDS["plain"], np.random.default_rng(1), 3)
@@ -180,9 +181,9 @@ def assert_imports(model: Any, module: nn.Module, rows: np.ndarray) -> None:
 MODULES = ["tabular", "lstm", "gru", "transformer", "conv1d", "conv2d"]
 
 
-@pytest.mark.parametrize("name", MODULES if IS_NIGHTLY else MODULES[:2])
-@pytest.mark.parametrize("batch_size", [pytest.param(1, marks=nightly), 4])
-@pytest.mark.parametrize("dynamo", [False, pytest.param(True, marks=nightly)])
+@pytest.mark.parametrize("name", slow_except(MODULES, *MODULES[:2]))
+@pytest.mark.parametrize("batch_size", [pytest.param(1, marks=pytest.mark.slow), 4])
+@pytest.mark.parametrize("dynamo", [False, pytest.param(True, marks=pytest.mark.slow)])
 def test_imported_torch_export_matches_the_module(name: str, batch_size: int, dynamo: bool) -> None:
     module, rows = build_module(name)
     file, example = io.BytesIO(), (torch.from_numpy(rows[:batch_size]),)
@@ -191,7 +192,7 @@ def test_imported_torch_export_matches_the_module(name: str, batch_size: int, dy
     assert_imports(file.getvalue(), module, rows)
 
 
-@nightly
+@pytest.mark.slow
 @pytest.mark.parametrize("name", MODULES)
 def test_float64_module_in_training_mode_is_imported_without_being_modified(name: str) -> None:
     module, rows = build_module(name)
@@ -212,7 +213,7 @@ class Function(nn.Module):
         return self.function(x)
 
 
-@nightly
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("layer", "match"),
     [

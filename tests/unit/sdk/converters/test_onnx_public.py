@@ -1,6 +1,5 @@
-"""Tests for importing public pretrained models. `python -m tools.models` downloads them and runs these tests."""
+"""Tests for importing public pretrained models."""
 
-import os
 from typing import Any
 
 import numpy as np
@@ -12,7 +11,7 @@ from tests.kit.onnx_models import build_project, predict
 from zarathustra.formats.nodes import Input
 from zarathustra.sdk.converters import import_model
 
-pytestmark = pytest.mark.skipif("PUBLIC_MODELS" not in os.environ, reason="`python -m tools.models` fetches models")
+pytestmark = pytest.mark.usefixtures("hub")
 
 RANDOM = np.random.default_rng(0)
 TEXT = [Input("input_ids", (16,), True, 30_522), Input("attention_mask", (16,), True, 2)]

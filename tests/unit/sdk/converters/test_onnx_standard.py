@@ -1,7 +1,4 @@
-"""Run ONNX's official node tests: each model must be converted correctly or rejected.
-
-A sample of the tests runs by default. Set ONNX_CASES=all to run all of them.
-"""
+"""Run ONNX's official node tests: each model must be converted correctly or rejected."""
 
 import pkgutil
 import random
@@ -13,24 +10,24 @@ from importlib import import_module
 
 import numpy as np
 import onnx
+import pytest
 from onnx import numpy_helper
 from onnx.backend.test.case import node as standard
 from onnx.backend.test.case.test_case import TestCase as Case
 
-from tests.kit.onnx_models import IS_NIGHTLY, build_project, compute, list_inputs
+from tests.kit.onnx_models import build_project, compute, list_inputs
 from zarathustra.core.errors import Invalid
 from zarathustra.sdk.converters.builder import Array
 from zarathustra.sdk.converters.onnx import convert_onnx
 
-MIN_RIGHT = 1_200 if IS_NIGHTLY else 50
 SAMPLED_OPS, SAMPLED_CASES = 40, 120
 SLOW_TO_GENERATE = {"attention", "averagepool", "lppool", "maxpool"}
 
 
-def list_cases() -> list[Case]:
+def list_cases(*, is_sample: bool) -> list[Case]:
     """Return the tests of all ops, or of a seeded sample. Importing an op's module generates its tests."""
     with warnings.catch_warnings(action="ignore"):
-        if IS_NIGHTLY:
+        if not is_sample:
             return standard.collect_testcases()
         names = sorted({module.name for module in pkgutil.iter_modules(standard.__path__)} - SLOW_TO_GENERATE)
         for name in random.Random(0).sample(names, SAMPLED_OPS):
@@ -92,12 +89,13 @@ def is_close(found: Array, expected: Array, case: Case) -> bool:
     return found.shape == numbers.shape and np.allclose(found, numbers, case.rtol, margin, equal_nan=True)
 
 
-def test_standard_onnx_node_tests_pass_or_are_rejected() -> None:
+@pytest.mark.parametrize(("is_sample", "min_right"), [(True, 50), pytest.param(False, 1_200, marks=pytest.mark.slow)])
+def test_standard_onnx_node_tests_pass_or_are_rejected(is_sample: bool, min_right: int) -> None:
     names = defaultdict(list)
-    for case in list_cases():
+    for case in list_cases(is_sample=is_sample):
         for verdict in judge(case):
             names[verdict].append(case.name)
 
     right, _ = names.pop("right"), names.pop("refused")
     assert not names
-    assert len(right) >= MIN_RIGHT
+    assert len(right) >= min_right

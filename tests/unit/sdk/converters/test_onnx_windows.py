@@ -7,7 +7,8 @@ import numpy as np
 import pytest
 from onnx import ModelProto, TensorProto, helper, numpy_helper
 
-from tests.kit.onnx_models import IS_NIGHTLY, build_project, predict
+from tests.kit.onnx_models import build_project, predict
+from tests.kit.sizes import sizes
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.model_file import read_graph, read_model
 from zarathustra.formats.nodes import Input
@@ -74,8 +75,9 @@ def draw_window_model(seed: int) -> ModelProto:
 
 
 @pytest.mark.parametrize("name", FORMATS)
-def test_random_windows_match_onnx_runtime(name: str) -> None:
-    for seed in range(2000 if IS_NIGHTLY else 30):
+@sizes("count", 30, 2000)
+def test_random_windows_match_onnx_runtime(name: str, count: int) -> None:
+    for seed in range(count):
         convert(draw_window_model(seed), FORMATS[name])
 
 
@@ -164,8 +166,9 @@ def test_wavenet_computes_only_the_steps_that_its_last_one_needs(channels: int) 
     assert [node.cost.shape[1] for node in graph.nodes if node.op == "Conv"] == [128, 64, 32, 16, 8, 4, 2, 1]
 
 
-def test_random_slices_of_convolutions_match_onnx_runtime() -> None:
-    for seed in range(100 if IS_NIGHTLY else 12):
+@sizes("count", 12, 100)
+def test_random_slices_of_convolutions_match_onnx_runtime(count: int) -> None:
+    for seed in range(count):
         random, windows = np.random.default_rng(seed), []
         for kernel, dilation, stride in random.choice([1, 1, 2, 3, 4], (3, 3)).tolist():
             width = dilation * (kernel - 1) + int(random.choice([0, 0, 3]))

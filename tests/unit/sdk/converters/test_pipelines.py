@@ -1,7 +1,4 @@
-"""Tests that pipelines with their own code, bins, splines and dummy columns predict as in scikit-learn.
-
-Set IMPORT_CASES=all to include the rarer combinations.
-"""
+"""Tests that pipelines with their own code, bins, splines and dummy columns predict as in scikit-learn."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -28,7 +25,6 @@ from sklearn.preprocessing import (
 )
 from xgboost import XGBRegressor
 
-from tests.kit.diamonds import nightly
 from tests.kit.shops import CATBOOST, COLUMNS, LIGHTGBM, PLAIN, PUBLIC, SALES, TABLE, XGBOOST, X, enter, fit
 from tests.kit.table_competitions import create
 from zarathustra import OpenFolder
@@ -179,7 +175,7 @@ RARE = {
 }
 
 
-@pytest.mark.parametrize("name", [*COMMON, *(pytest.param(name, marks=nightly) for name in RARE)])
+@pytest.mark.parametrize("name", [*COMMON, *(pytest.param(name, marks=pytest.mark.slow) for name in RARE)])
 def test_imported_pipeline_predicts_the_same_for_unseen_rows(name: str) -> None:
     model, table = (COMMON | RARE)[name]()
     np.testing.assert_allclose(enter(fit(model, table)), model.predict(table), rtol=1e-4, atol=1e-4)
@@ -216,7 +212,7 @@ def test_column_that_was_made_outside_the_pipeline_is_refused(model: Any, table:
         enter(fit(model, table))
 
 
-@nightly
+@pytest.mark.slow
 def test_traced_pipeline_predicts_the_same_from_raw_rows_and_as_exported_onnx(tmp_path: Path) -> None:
     competition = create(tmp_path, TABLE.assign(y=SALES), holdout=0.6)
     rows = competition.public

@@ -1,9 +1,5 @@
-"""Tests that models of transformers, timm and torchvision enter with the default ceilings, and keep their predictions.
+"""Tests that transformers, timm and torchvision models fit the default ceilings, and keep their predictions."""
 
-`python -m tools.models` installs those libraries, and runs these tests.
-"""
-
-import os
 from pathlib import Path
 from typing import Any
 
@@ -23,7 +19,7 @@ from zarathustra.sdk.datasets.tokens import read_tokenizer
 from zarathustra.sdk.templates.ceilings import describe_pretrained_architecture
 from zarathustra.starter_kit.pretrained_training import ENCODER
 
-pytestmark = pytest.mark.skipif("PUBLIC_MODELS" not in os.environ, reason="`python -m tools.models` fetches models")
+pytestmark = pytest.mark.usefixtures("hub")
 
 TEXTS, TARGET = build_reviews(12).review.to_numpy(object), Target("label", ("bad", "good"))
 SMALL = {"hidden_size": 32, "num_hidden_layers": 1, "num_attention_heads": 2, "initializer_range": 0.5}

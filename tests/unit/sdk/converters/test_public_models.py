@@ -1,9 +1,5 @@
-"""Tests that the owner's guide turns public pretrained models into projects without changing their outputs.
+"""Tests that the owner's guide turns public pretrained models into projects without changing their outputs."""
 
-`python -m tools.models` installs the libraries and downloads the models. Without them, the tests are skipped.
-"""
-
-import os
 import re
 from collections.abc import Callable
 from pathlib import Path
@@ -24,10 +20,7 @@ from zarathustra.sdk.files.weights import encode_model, fit_parameters
 from zarathustra.sdk.projects.folder import load_artefacts
 from zarathustra.sdk.templates.folders import create_project
 
-VARIABLE = "PUBLIC_MODELS"
-pytestmark = pytest.mark.skipif(
-    VARIABLE not in os.environ, reason="`python -m tools.models` fetches models; it found no hub"
-)
+pytestmark = pytest.mark.usefixtures("hub")
 
 GUIDE = ROOT / "docs" / "guides" / "owner.md"
 IMAGES, SENTENCES = re.findall(r"^```py\n(.*?)^```$", GUIDE.read_text(encoding="utf-8"), re.MULTILINE | re.DOTALL)

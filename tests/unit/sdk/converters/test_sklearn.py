@@ -1,7 +1,4 @@
-"""Tests that imported scikit-learn estimators and pipelines predict the same as the originals.
-
-Set IMPORT_CASES=all to include the rarer estimators.
-"""
+"""Tests that imported scikit-learn estimators and pipelines predict the same as the originals."""
 
 from typing import Any
 
@@ -22,7 +19,7 @@ from sklearn.neural_network import MLPClassifier
 from sklearn.pipeline import make_pipeline
 from xgboost import XGBRegressor
 
-from tests.kit.diamonds import NUMBERS, TEXTS, assert_same, convert, fit, nightly
+from tests.kit.diamonds import NUMBERS, TEXTS, assert_same, convert, fit
 from tests.kit.onnx_models import build_project, predict
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.nodes import Input
@@ -141,7 +138,7 @@ RARE = {
 }
 
 
-@pytest.mark.parametrize("name", [*COMMON, *(pytest.param(name, marks=nightly) for name in RARE)])
+@pytest.mark.parametrize("name", [*COMMON, *(pytest.param(name, marks=pytest.mark.slow) for name in RARE)])
 def test_imported_estimator_predicts_the_same(name: str) -> None:
     model, table, target = (COMMON | RARE)[name]
     assert_same(fit(model, table, target), table, target)

@@ -1,7 +1,6 @@
 """Tests for converting language models: handwritten norms, rotary positions, grouped heads and tied weights."""
 
 import json
-import os
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
@@ -228,7 +227,7 @@ FAMILIES = {
 }
 
 
-@pytest.mark.skipif("PUBLIC_MODELS" not in os.environ, reason="`python -m tools.models` installs transformers")
+@pytest.mark.usefixtures("hub")
 @pytest.mark.parametrize("family", FAMILIES)
 @pytest.mark.parametrize("length", [24, 300])
 def test_transformers_model_converts_without_changes(family: str, length: int, tmp_path: Path) -> None:

@@ -1,7 +1,4 @@
-"""Tests that a pipeline's own pandas and numpy code computes the same columns in the graph, also for unseen rows.
-
-Set IMPORT_CASES=all to include the rarer expressions.
-"""
+"""Tests that a pipeline's own pandas and numpy code computes the same columns in the graph, also for unseen rows."""
 
 import math
 import sys
@@ -15,7 +12,6 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from tests.kit.diamonds import nightly
 from tests.kit.shops import COLUMNS, PUBLIC, SALES, TABLE, X
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.nodes import Input
@@ -207,7 +203,9 @@ RARE_CLOSE: dict[str, Code] = {
 
 
 def list_cases(common: dict[str, Code], rare: dict[str, Code]) -> list[Any]:
-    return [pytest.param(code, id=name, marks=[nightly] * (name in rare)) for name, code in (common | rare).items()]
+    return [
+        pytest.param(code, id=name, marks=[pytest.mark.slow] * (name in rare)) for name, code in (common | rare).items()
+    ]
 
 
 @pytest.mark.parametrize("code", list_cases(EXACT, RARE_EXACT))

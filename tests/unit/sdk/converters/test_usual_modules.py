@@ -9,7 +9,7 @@ import torch
 from torch import Tensor, nn
 from torch.nn.utils.rnn import pack_padded_sequence, pad_packed_sequence
 
-from tests.kit.onnx_models import build_project, nightly, predict
+from tests.kit.onnx_models import build_project, predict
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.nodes import Input
 from zarathustra.sdk.converters import import_model
@@ -54,7 +54,7 @@ class MaxNormConvolution(nn.Conv1d):
         return super().forward(x)
 
 
-@nightly
+@pytest.mark.slow
 def test_module_with_weight_norm_and_a_max_norm_constraint_is_imported() -> None:
     module = nn.Sequential(nn.utils.weight_norm(nn.Conv1d(6, 4, 1)), MaxNormConvolution(4, 3, 1))
 
@@ -94,7 +94,7 @@ class Packed(nn.Module):
         return pad_packed_sequence(states, batch_first=True)[0].sum(1) + torch.cat([last[0], last[1]], 1)
 
 
-@nightly
+@pytest.mark.slow
 def test_packed_sequences_are_rejected_in_a_module_with_an_export_that_works() -> None:
     module = Packed()
 

@@ -1,7 +1,6 @@
 """Tests for creating a language model project from a text file, and for the errors on unusable text."""
 
 import json
-from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
@@ -55,7 +54,6 @@ def test_byte_level_text_project_is_scored_in_bits_per_byte(tmp_path: Path) -> N
     assert (find_format(written.evaluator), find_level(written.evaluator)) == (EVALUATOR_4, LEVEL)
 
 
-@pytest.mark.skipif(find_spec("tokenizers") is None, reason="`python -m tools.models` installs tokenizers")
 def test_tokenizer_is_bundled_with_the_data(tmp_path: Path) -> None:
     rules = json.dumps(RULES)
     start = build_text_start(write(tmp_path, "a.txt", TEXT), write(tmp_path, "tokenizer.json", rules))
@@ -79,8 +77,6 @@ def test_tokenizer_is_bundled_with_the_data(tmp_path: Path) -> None:
 def test_unsuitable_text_project_input_is_rejected_with_a_reason(
     text: str | bytes, rules: str | bytes | None, reason: Reason, message: str, tmp_path: Path
 ) -> None:
-    if rules is not None:
-        pytest.importorskip("tokenizers")
     tokenizer = None if rules is None else write(tmp_path, "tokenizer.json", rules)
     with pytest.raises(Invalid, match=message) as caught:
         build_text_start(write(tmp_path, "a.txt", text), tokenizer)

@@ -1,0 +1,44 @@
+"""Fixtures for programs and models that no lock file installs. `tests/conftest.py` marks their tests as slow."""
+
+import os
+import shutil
+from collections.abc import Iterator
+
+import pytest
+
+from tools import kubo, models
+
+
+@pytest.fixture(scope="session")
+def kubo_url() -> Iterator[str]:
+    """The RPC URL of a Kubo node that joins no network."""
+    try:
+        program = kubo.find_kubo()
+    except kubo.NoKuboError as error:
+        pytest.skip(str(error))
+    with kubo.run_node(program) as url:
+        yield url
+
+
+@pytest.fixture(scope="session")
+def hub() -> Iterator[None]:
+    """Make the pinned Hugging Face models and their libraries available to this process and its children."""
+    environment = models.prepare_hub()
+    if "HF_HUB_OFFLINE" not in environment:
+        pytest.skip("the models could not be downloaded from huggingface.co")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.syspath_prepend(models.PACKAGES)
+        for name, value in environment.items() - os.environ.items():
+            patch.setenv(name, value)
+        yield
+
+
+@pytest.fixture(scope="session")
+def emulated_arm() -> None:
+    """Install an ARM emulator with its own Python."""
+    from benchmarks.exact import arm
+
+    if not arm.is_installed():
+        if shutil.which("micromamba") is None:
+            pytest.skip("no micromamba to install an ARM emulator with")
+        arm.install()

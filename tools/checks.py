@@ -25,12 +25,12 @@ SOLHINT_ARGUMENTS = ("--disc", "--max-warnings", "0", "src/**/*.sol")  # --disc:
 LINT = "lint"
 CONTRACT_TESTS = "contracts"
 SLOW = "nightly"
-# Compiling all tests with the deployment settings takes twelve minutes. So `make test` uses quick settings for the same
+# Compiling all tests with the deployment settings takes twenty minutes. So `make test` uses quick settings for the same
 # sources, and tests the deployed bytecode on a real chain in `chain` and `e2e`. The nightly run tests both.
 QUICK = {"FOUNDRY_PROFILE": "quick"}
 
 FUZZ_RUNS = 10_000  # of each fuzz test in the nightly run; 256 in the gate
-FAULTS = 20_000  # the simulator runs one history per 200 faults
+FAULTS, FAULT_PARTS = 25_000, 4  # in each part; the simulator runs one history per 200 faults
 COMPETITION_FAULTS = 10_000
 
 # The paths below `tests` of each check, longest check first. A name starts with its tier.
@@ -53,7 +53,9 @@ NIGHTLY_TESTS = {
     "slow-chain": ["chain"],
     "slow-simnet": ["simnet"],
     "slow-converters": ["unit/sdk"],
-    "slow-float32": ["property/scoring"],
+    "float32-bits": ["property/scoring/test_float32_bits.py"],
+    "float32-sanitizers": ["property/scoring/test_float32_sanitizers.py"],
+    "float32-other": ["property/scoring"],
     "slow-other": ["."],
 }
 NIGHTLY_NETWORK_TESTS = {
@@ -90,20 +92,20 @@ def build_checks() -> list[Check]:
 
 def build_nightly_checks() -> list[Check]:
     """List the parts of the nightly run that are too slow for every change."""
-    seed = ("--seed", str(choose_seed()))
     paths = {**NIGHTLY_TESTS, **NIGHTLY_NETWORK_TESTS, "containers": ["containers"]}
     tests = build_commands(paths, NIGHTLY)  # `tools.containers` runs the last of them, in a suite for each file
     deployed = (find_forge(), "test", "--no-match-path", "test/invariants/*")  # `invariants` runs those
     return [
-        Check("contracts-deployed", SLOW, deployed, CONTRACTS, environment={"FOUNDRY_FUZZ_RUNS": str(FUZZ_RUNS)}),
+        Check("contracts-build", SLOW, (find_forge(), "build"), CONTRACTS),
         *(Check(name, SLOW, tests[name]) for name in NIGHTLY_TESTS),
         _python("random-properties", "-m", "pytest", "-q", "tests/property", "--hypothesis-profile=random"),
-        _python("faults", "-m", "tests.simnet", *seed, "--faults", str(FAULTS)),
-        _python("competitions", "-m", "tests.simnet", "--competitions", *seed, "--faults", str(COMPETITION_FAULTS)),
+        *(_simulate(f"faults-{part}", FAULTS, part) for part in range(1, FAULT_PARTS + 1)),
+        _simulate("competitions", COMPETITION_FAULTS, 0, "--competitions"),
         _python("prices", "-m", "benchmarks.models.search", "20000", "--max-ratio", "10"),  # 2 needs a quiet machine
         _python("ceilings", "-m", "benchmarks.models.ceilings"),
         _python("abi", "contracts/tools/export_abi.py", "--check"),
         _python("coverage", "-m", "tools.contracts.coverage"),
+        Check("contracts-fuzz", SLOW, deployed, CONTRACTS, CORES, environment={"FOUNDRY_FUZZ_RUNS": str(FUZZ_RUNS)}),
         _python("invariants", "-m", "tools.contracts.campaign", cores=CORES),
         *(Check(name, SLOW, tests[name], cores=CORES) for name in NIGHTLY_NETWORK_TESTS),
         _python("chaos", "-m", "devnet", "chaos", cores=CORES),
@@ -115,9 +117,10 @@ def _python(name: str, *arguments: str, cores: int = 1) -> Check:
     return Check(name, SLOW, (sys.executable, *arguments), cores=cores)
 
 
-def choose_seed() -> int:
-    """Derive the simulator's first seed from today's date, so that each night tests different histories."""
-    return datetime.now(UTC).toordinal() * FAULTS
+def _simulate(name: str, faults: int, part: int, *options: str) -> Check:
+    """Build a run of the fault simulator. Its seeds follow from today's date, so each night tests new histories."""
+    seed = (datetime.now(UTC).toordinal() * (FAULT_PARTS + 1) + part) * FAULTS
+    return _python(name, "-m", "tests.simnet", *options, "--seed", str(seed), "--faults", str(faults))
 
 
 def main() -> int:

@@ -12,7 +12,7 @@ from tests.kit.simulator.campaign import describe_failure, find_shortest, run_ca
 from tests.kit.simulator.history import Result, run_history
 from tests.kit.simulator.plan import Plan, draw_plan
 
-FAULTS = 200  # the nightly run has 20,000
+FAULTS = 200  # the nightly run has 100,000
 
 
 def test_every_invariant_holds_under_many_faults(stage: Stage) -> None:

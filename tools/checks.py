@@ -25,14 +25,22 @@ SOLHINT_ARGUMENTS = ("--disc", "--max-warnings", "0", "src/**/*.sol")  # --disc:
 LINT = "lint"
 CONTRACT_TESTS = "contracts"
 SLOW = "nightly"
-# Compiling all tests with the deployment settings takes twenty minutes. So `make test` uses quick settings for the same
-# sources, and tests the deployed bytecode on a real chain in `chain` and `e2e`. The nightly run tests both.
+# Compiling all tests with the deployment settings takes over half an hour. So `make test` uses quick settings for the
+# same sources, and tests the deployed bytecode on a real chain in `chain` and `e2e`. The nightly run tests both.
 QUICK = {"FOUNDRY_PROFILE": "quick"}
 
 FUZZ_RUNS = 10_000  # of each fuzz test in the nightly run; 256 in the gate
 FAULTS, FAULT_PARTS = 25_000, 4  # in each part; the simulator runs one history per 200 faults
 COMPETITION_FAULTS = 10_000
 
+# With the deployment settings, solc runs out of memory if it compiles all contract tests at once.
+CONTRACT_PARTS = {
+    "contracts-attestation": "unit/Att*",
+    "contracts-governance": "unit/Avs*",
+    "contracts-market": "unit/ModelSubmission*",
+    "contracts-guarantees": "unit/Guarantee*",
+    "contracts-holdout": "unit/Holdout*",
+}
 # The paths below `tests` of each check, longest check first. A name starts with its tier.
 GATE_TESTS = {
     "e2e": ["e2e"],
@@ -53,6 +61,7 @@ NIGHTLY_TESTS = {
     "slow-chain": ["chain"],
     "slow-simnet": ["simnet"],
     "slow-converters": ["unit/sdk"],
+    "portal-histories": ["property/services/portal"],
     "float32-bits": ["property/scoring/test_float32_bits.py"],
     "float32-sanitizers": ["property/scoring/test_float32_sanitizers.py"],
     "float32-other": ["property/scoring"],
@@ -94,9 +103,7 @@ def build_nightly_checks() -> list[Check]:
     """List the parts of the nightly run that are too slow for every change."""
     paths = {**NIGHTLY_TESTS, **NIGHTLY_NETWORK_TESTS, "containers": ["containers"]}
     tests = build_commands(paths, NIGHTLY)  # `tools.containers` runs the last of them, in a suite for each file
-    deployed = (find_forge(), "test", "--no-match-path", "test/invariants/*")  # `invariants` runs those
     return [
-        Check("contracts-build", SLOW, (find_forge(), "build"), CONTRACTS),
         *(Check(name, SLOW, tests[name]) for name in NIGHTLY_TESTS),
         _python("random-properties", "-m", "pytest", "-q", "tests/property", "--hypothesis-profile=random"),
         *(_simulate(f"faults-{part}", FAULTS, part) for part in range(1, FAULT_PARTS + 1)),
@@ -105,12 +112,21 @@ def build_nightly_checks() -> list[Check]:
         _python("ceilings", "-m", "benchmarks.models.ceilings"),
         _python("abi", "contracts/tools/export_abi.py", "--check"),
         _python("coverage", "-m", "tools.contracts.coverage"),
-        Check("contracts-fuzz", SLOW, deployed, CONTRACTS, CORES, environment={"FOUNDRY_FUZZ_RUNS": str(FUZZ_RUNS)}),
+        *(_test_as_deployed(name, "--match-path", f"test/{files}") for name, files in CONTRACT_PARTS.items()),
+        _test_as_deployed(
+            "contracts-other", "--no-match-path", f"test/{{{','.join(CONTRACT_PARTS.values())},invariants/*}}"
+        ),
         _python("invariants", "-m", "tools.contracts.campaign", cores=CORES),
         *(Check(name, SLOW, tests[name], cores=CORES) for name in NIGHTLY_NETWORK_TESTS),
         _python("chaos", "-m", "devnet", "chaos", cores=CORES),
         *(_python(suite, "-m", "tools.containers", "test", suite, "-q", cores=CORES) for suite in SUITES),
     ]
+
+
+def _test_as_deployed(name: str, *selection: str) -> Check:
+    """Build a check of contracts with the deployment settings. It runs alone, because it writes forge's cache."""
+    command = (find_forge(), "test", *selection)
+    return Check(name, SLOW, command, CONTRACTS, CORES, environment={"FOUNDRY_FUZZ_RUNS": str(FUZZ_RUNS)})
 
 
 def _python(name: str, *arguments: str, cores: int = 1) -> Check:

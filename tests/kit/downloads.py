@@ -1,7 +1,9 @@
 """Fixtures for programs and models that no lock file installs. `tests/conftest.py` marks their tests as slow."""
 
+import importlib
 import os
 import shutil
+import sys
 from collections.abc import Iterator
 
 import pytest
@@ -30,6 +32,8 @@ def hub() -> Iterator[None]:
         patch.syspath_prepend(models.PACKAGES)
         for name, value in environment.items() - os.environ.items():
             patch.setenv(name, value)
+        if constants := sys.modules.get("huggingface_hub.constants"):  # an earlier test has read the old variables
+            importlib.reload(constants)
         yield
 
 

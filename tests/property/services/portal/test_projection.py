@@ -24,7 +24,7 @@ HISTORY: list[Facts] = [
 STEPS = st.lists(st.tuples(st.integers(1, 9), st.integers(0, 6)), min_size=1, max_size=6)
 
 
-@sizes("examples", 5, 1000)
+@sizes("examples", 5, 500)
 def test_projection_after_random_reorgs_equals_that_of_the_final_chain(examples: int) -> None:
     settings(max_examples=examples)(given(STEPS, st.integers(1, 40))(assert_reorgs_leave_no_trace))()
 

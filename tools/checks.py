@@ -18,6 +18,7 @@ from tools.selection import GATE, NIGHTLY, build_commands
 
 CORES = os.cpu_count() or 1
 SPARE = 2  # extra parallel checks in the gate, because many tests wait for a process or a block
+NETWORK_CORES = 3  # a network polls for as long as it runs, so slowing it down with other checks wastes CPU time
 PROGRESS_FILE = ROOT / ".cache" / "checks.json"
 NODE_BIN = CONTRACTS / PACKAGES / ".bin"
 SOLHINT_ARGUMENTS = ("--disc", "--max-warnings", "0", "src/**/*.sol")  # --disc: no update check
@@ -44,9 +45,9 @@ CONTRACT_PARTS = {
 # The paths below `tests` of each check, longest check first. A name starts with its tier.
 GATE_TESTS = {
     "e2e": ["e2e"],
+    "simnet": ["simnet"],
     "chain-services": ["chain/services", "chain/cli"],
     "chain-other": ["chain"],
-    "simnet": ["simnet"],
     "conformance": ["conformance"],
     "unit-sdk": ["unit/sdk"],
     "unit-other": ["."],
@@ -80,7 +81,10 @@ def build_checks() -> list[Check]:
     python = sys.executable
     forge = find_forge()
     c_files, headers = ([str(path) for path in sorted(SOURCES.glob(pattern))] for pattern in ("*.c", "*.h"))
-    tests = [Check(name, name.partition("-")[0], command) for name, command in build_commands(GATE_TESTS, GATE).items()]
+    tests = [
+        Check(name, name.partition("-")[0], command, cores=NETWORK_CORES if name == "e2e" else 1)
+        for name, command in build_commands(GATE_TESTS, GATE).items()
+    ]
     return [
         Check("format", LINT, (str(BIN / "ruff"), "format", "--check", ".")),
         Check("lint", LINT, (str(BIN / "ruff"), "check", ".")),

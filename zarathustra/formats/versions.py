@@ -37,9 +37,9 @@ JSON_FORMATS: Final = (EVALUATOR_1, *OPT_IN_EVALUATORS)
 
 DECLARATION: Final = f"from {__name__} import EVALUATOR_3"
 # Only docstrings, comments and imports may come first. So a match is never inside a string, where earlier releases
-# would accept it.
+# would accept it. The empty alternatives keep Python before 3.11.5 from consuming part of a repetition that fails.
 _DECLARED: Final = re.compile(
-    rb'(?:(?:"""(?:[^"\\]|\\.|"(?!""))*+"""|(?!%b\b)(?:import|from) [\w.,* ]++)?[ \t]*+(?:#[^\r\n]*+)?\r?\n)*+%b\b'
+    rb'(?:(?:"""(?:[^"\\]|\\.|"(?!"")|)*+"""|(?!%b\b)(?:import|from) [\w.,* ]++)?[ \t]*+(?:#[^\r\n]*+)?\r?\n|)*+%b\b'
     % (2 * (re.escape(DECLARATION).encode(),)),
     re.DOTALL,
 )

@@ -116,7 +116,7 @@ async def certify(market: TestMarket, site: GatewaySite) -> None:
     task = await market.open_task()
     seed = market.deployment.derive_seed(task, await market.tasks.fetch_seed_header(task.seed_block))
     async with Node(site.store_url) as node, OwnGateway(site.private_url, node) as source:
-        found = await Assessor(source, evaluate).assess(task, seed, gives_up_on_challenger=False)
+        found = await until_found(lambda: Assessor(source, evaluate).assess(task, seed, gives_up_on_challenger=False))
     report = await Writer(site.store_url, source=market.artefacts).add(found.report, is_pinned=False)
     scores = found.scores
     numbers = scores.champion_score, scores.challenger_score, scores.gain_lower_bound

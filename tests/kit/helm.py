@@ -33,7 +33,7 @@ def run_helm(*arguments: str | Path) -> str:
 def render(*values: Path, release: str = "net") -> list[Object]:
     """Render the chart with the given values files and return all Kubernetes objects. Raises HelmError."""
     files = [f"--values={file}" for file in values]
-    return [each for each in yaml.safe_load_all(run_helm("template", release, CHART, *files)) if each]
+    return [each for each in yaml.load_all(run_helm("template", release, CHART, *files), yaml.CSafeLoader) if each]
 
 
 def find(objects: list[Object], kind: str, name: str) -> Object:

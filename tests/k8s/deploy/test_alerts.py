@@ -1,9 +1,10 @@
 """Tests with promtool that each Prometheus alert fires when it should, and only then."""
 
+import json
 import os
 import shutil
 import subprocess
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 import pytest
@@ -16,33 +17,39 @@ ALERTS = CHART / "monitoring" / "alerts.yaml"
 PROMTOOL = os.environ.get("PROMTOOL") or shutil.which("promtool")
 MINUTES = 88  # the time at which alerts are evaluated
 
+pytestmark = pytest.mark.skipif(PROMTOOL is None, reason="no promtool: install Prometheus, or set PROMTOOL")
+
+
+def test_prometheus_accepts_the_whole_file() -> None:
+    run_promtool("check", "rules", ALERTS)
+
 
 def test_every_alert_fires_on_bad_metrics_and_stays_silent_on_good_ones(tmp_path: Path) -> None:
-    evaluate(
-        tmp_path,
-        (
-            build_test(alert, series, is_firing=is_firing)
-            for alert, history in HISTORIES.items()
-            for series, is_firing in ((history.fires, True), (history.is_silent, False))
-        ),
-    )
+    evaluate(tmp_path, {alert: [(one.fires, True), (one.is_silent, False)] for alert, one in HISTORIES.items()})
 
 
 def test_alert_fires_on_the_first_event_of_its_kind(tmp_path: Path) -> None:
-    evaluate(tmp_path, (build_test(alert, series, is_firing=True) for alert, series in FIRST_EVENTS.items()))
+    evaluate(tmp_path, {alert: [(series, True)] for alert, series in FIRST_EVENTS.items()})
 
 
 def test_service_down_alert_fires_when_a_service_leaves_discovery(tmp_path: Path) -> None:
-    evaluate(tmp_path, (build_test("ServiceDown", series, is_firing=is_firing) for series, is_firing in GONE))
+    evaluate(tmp_path, {"ServiceDown": GONE})
 
 
-def evaluate(tmp_path: Path, tests: Iterable[dict[str, object]]) -> None:
-    """Run the cases with `promtool test rules`. Skips the test if promtool is not installed."""
-    if PROMTOOL is None:
-        pytest.skip("no promtool: install Prometheus, or name the program in PROMTOOL")
-    file = tmp_path / "alerts.test.yaml"
-    file.write_text(yaml.safe_dump({"rule_files": [str(ALERTS)], "evaluation_interval": "1m", "tests": [*tests]}))
-    done = subprocess.run([PROMTOOL, "test", "rules", file], capture_output=True, text=True, check=False)  # noqa: S603  # our own arguments
+def evaluate(folder: Path, cases: Mapping[str, Iterable[tuple[Series, bool]]]) -> None:
+    """Check whether each alert fires on its series. It gets its own rule file, because promtool runs all of a file."""
+    groups = yaml.safe_load(ALERTS.read_text())["groups"]
+    for alert, examples in cases.items():
+        rules = [rule for group in groups for rule in group["rules"] if rule["alert"] == alert]
+        assert rules
+        (folder / f"{alert}.rules").write_text(json.dumps({"groups": [{"name": alert, "rules": rules}]}))
+        tests = [build_test(alert, series, is_firing=is_firing) for series, is_firing in examples]
+        (folder / f"{alert}.test").write_text(json.dumps({"rule_files": [f"{alert}.rules"], "tests": tests}))
+    run_promtool("test", "rules", *folder.glob("*.test"))
+
+
+def run_promtool(*arguments: str | Path) -> None:
+    done = subprocess.run([PROMTOOL, *arguments], capture_output=True, text=True, check=False)  # noqa: S603  # our own arguments
     assert done.returncode == 0, done.stdout + done.stderr
 
 

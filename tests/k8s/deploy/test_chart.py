@@ -1,5 +1,6 @@
 """Tests of the rendered Helm chart with every toggle, and of its error messages for invalid values."""
 
+import json
 import subprocess
 import tomllib
 from pathlib import Path
@@ -57,9 +58,9 @@ def test_strict_helm_lint_passes() -> None:
 def test_objects_match_the_schemas_with_every_toggle(
     version: str, rendered: dict[str, list[Object]], tmp_path: Path
 ) -> None:
-    texts = {yaml.safe_dump(each) for objects in rendered.values() for each in objects if each["kind"] not in CUSTOM}
+    texts = {json.dumps(each) for objects in rendered.values() for each in objects if each["kind"] not in CUSTOM}
     file = tmp_path / "objects.yaml"
-    file.write_text("---\n".join(texts))  # deduplicated, because most toggles change few objects
+    file.write_text("\n---\n".join(texts))  # deduplicated, because most toggles change few objects
     command = [PROGRAMS / "kubernetes-validate", "--strict", "--quiet", "-k", version, file]
     done = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603  # our own arguments
     assert done.returncode == 0, done.stdout + done.stderr

@@ -64,7 +64,7 @@ from zarathustra.wire.codec import decode
 F = TypeVar("F")
 
 BLOCK_S: Final = 2.0
-POLL_S: Final = 0.25  # short enough that a restarted service catches up long before the next block
+POLL_S: Final = 0.5  # short enough that a restarted service catches up long before the next block
 RESTART_S: Final = 1.0
 PATIENCE_BLOCKS: Final = 80  # the timeout of a wait; twice what the longest test needs
 

@@ -203,8 +203,8 @@ def exclusive_lock(path: Path) -> Iterator[None]:
 
 
 def fingerprint() -> str:
-    """Hash the Python version and the lock files, which decide what gets installed."""
-    digest = hashlib.sha256(sys.version.encode())
+    """Hash the lock files and the path of the environment's Python, which stays the same until `.venv` is deleted."""
+    digest = hashlib.sha256(bytes((BIN / "python").resolve()))
     for lock in LOCKS:
         digest.update(lock.read_bytes())
     return digest.hexdigest()

@@ -147,7 +147,7 @@ def _build_site_table(outcomes: Outcomes) -> Table:
 def _build_gas_table(outcomes: Outcomes) -> Table:
     table = Table(title="Gas of each transaction")
     table.add_column("function")
-    for name in ("count", "least", "most"):
+    for name in ("count", "minimum", "maximum"):
         table.add_column(name, justify="right")
     for use in outcomes.gas:
         table.add_row(use.function, str(use.count), f"{use.minimum:,}", f"{use.maximum:,}")
@@ -161,7 +161,7 @@ def _build_timing_table(progress: Progress, devnet: Devnet, peak: MemoryPeak) ->
     for name, seconds in progress.seconds.items():
         table.add_row(name, f"{seconds:.1f} s")
     restarts = {process.spec.name: process.restarts for process in devnet.supervisor.processes if process.restarts}
-    table.add_row("services started again", ", ".join(f"{name} ×{n}" for name, n in restarts.items()) or "none")
+    table.add_row("restarted services", ", ".join(f"{name} ×{n}" for name, n in restarts.items()) or "none")
     table.add_row(f"peak memory of {peak.processes} processes", f"{peak.pss // MIB:,} MiB")
     return table
 

@@ -30,7 +30,6 @@ SLOW = "nightly"
 # same sources, and tests the deployed bytecode on a real chain in `chain` and `e2e`. The nightly run tests both.
 QUICK = {"FOUNDRY_PROFILE": "quick"}
 
-FUZZ_RUNS = 10_000  # of each fuzz test in the nightly run; 256 in the gate
 FAULTS, FAULT_PARTS = 25_000, 4  # in each part; the simulator runs one history per 200 faults
 COMPETITION_FAULTS = 10_000
 
@@ -130,7 +129,7 @@ def build_nightly_checks() -> list[Check]:
 def _test_as_deployed(name: str, *selection: str) -> Check:
     """Build a check of contracts with the deployment settings. It runs alone, because it writes forge's cache."""
     command = (find_forge(), "test", *selection)
-    return Check(name, SLOW, command, CONTRACTS, CORES, environment={"FOUNDRY_FUZZ_RUNS": str(FUZZ_RUNS)})
+    return Check(name, SLOW, command, CONTRACTS, CORES, environment={"FOUNDRY_PROFILE": "nightly"})
 
 
 def _python(name: str, *arguments: str, cores: int = 1) -> Check:

@@ -5,11 +5,11 @@ The contracts are those of 0.3.0, with Gateways added. The old services' code co
 
 import asyncio
 import subprocess
-import tarfile
 from dataclasses import replace
 from io import BytesIO
 from pathlib import Path
 from typing import Any
+from zipfile import ZipFile
 
 import pytest
 from rich.console import Console
@@ -63,10 +63,10 @@ async def test_old_and_new_operators_sign_one_certificate(tmp_path: Path, monkey
 
 
 def extract_release(folder: Path) -> Path:
-    command = ["git", "archive", RELEASE, "zarathustra", "services", "proto"]
+    command = ["git", "archive", "--format=zip", RELEASE, "zarathustra", "services", "proto"]
     archive = subprocess.run(command, cwd=ROOT, check=True, capture_output=True).stdout  # noqa: S603
-    with tarfile.open(fileobj=BytesIO(archive)) as files:
-        files.extractall(folder, filter="data")
+    with ZipFile(BytesIO(archive)) as files:
+        files.extractall(folder)
     return folder
 
 

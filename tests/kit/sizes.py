@@ -14,3 +14,7 @@ def sizes(name: str, gate: object, nightly: object) -> pytest.MarkDecorator:
 def slow_except(cases: Iterable[Any], *quick: Any) -> list[Any]:
     """Return all cases for `parametrize`, and mark those that are not `quick` as slow."""
     return [pytest.param(case, marks=() if case in quick else pytest.mark.slow) for case in cases]
+
+
+NIGHTLY_NETWORKS = 10_000
+on_random_networks = sizes("networks", 100, NIGHTLY_NETWORKS)  # more expensive tests use a fraction of this number

@@ -18,7 +18,6 @@ from benchmarks.exact.networks import Family, build_network
 from tests.kit.paths import ROOT
 from tests.kit.scoring.forests import draw_forest, run_forest, walk_forest
 from tests.kit.scoring.fused_graphs import build_fused_graph
-from tests.kit.sizes import sizes
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import FLOAT32, Architecture
 from zarathustra.formats.evaluators.evaluator import Samples
@@ -27,8 +26,6 @@ from zarathustra.scoring.float32.graph import Graph
 from zarathustra.scoring.float32.native import NativeKernels
 from zarathustra.scoring.float32.reference import Array, Kernels
 
-NIGHTLY_NETWORKS = 10_000
-on_random_networks = sizes("networks", 100, NIGHTLY_NETWORKS)  # more expensive tests use a fraction of this number
 SAMPLES = 7  # more than the rows of a tile
 FAMILIES = {
     "small": Family(FLOAT32),

@@ -13,15 +13,14 @@ from benchmarks.exact.networks import SPECIALS, build_network
 from tests.kit.scoring.float32 import (
     FAMILIES,
     FORESTS,
-    NIGHTLY_NETWORKS,
     SAMPLES,
     WIDE_TILES,
     compute_bits,
     digest_in_subprocess,
     digest_network,
-    on_random_networks,
 )
 from tests.kit.scoring.fused_graphs import RULES
+from tests.kit.sizes import NIGHTLY_NETWORKS, on_random_networks
 from tools.kernels import FLAGS, LIBRARIES, TARGETS, compile_kernels
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Seed

@@ -8,7 +8,8 @@ import pytest
 from benchmarks.exact.cases import KINDS, build_architecture, draw
 from benchmarks.exact.networks import SPECIALS, Family, build_network
 from benchmarks.models.corners import Case
-from tests.kit.scoring.float32 import FAMILIES, SAMPLES, compute_bits, on_random_networks
+from tests.kit.scoring.float32 import FAMILIES, SAMPLES, compute_bits
+from tests.kit.sizes import on_random_networks
 from zarathustra.formats.architecture import FLOAT32, Architecture
 from zarathustra.formats.evaluators.evaluator import Samples
 from zarathustra.formats.ops.operations import OPERATIONS

@@ -8,8 +8,9 @@ import numpy as np
 import pytest
 
 from benchmarks.exact.networks import build_network
-from tests.kit.scoring.float32 import FAMILIES, on_random_networks
+from tests.kit.scoring.float32 import FAMILIES
 from tests.kit.scoring.fused_graphs import RULES, build_fused_graph
+from tests.kit.sizes import on_random_networks
 from zarathustra.formats.architecture import FLOAT32, Architecture, build_architecture
 from zarathustra.formats.nodes import Input, parse_nodes
 from zarathustra.formats.ops.float32_prices import estimate_bytes

@@ -11,7 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.kit.scoring.float32 import FORESTS, NIGHTLY_NETWORKS, WIDE_TILES, digest_in_subprocess, digest_network
+from tests.kit.scoring.float32 import FORESTS, WIDE_TILES, digest_in_subprocess, digest_network
+from tests.kit.sizes import NIGHTLY_NETWORKS
 from tools.kernels import LANGUAGE, SOURCES, TARGETS, compile_kernels
 from zarathustra.scoring.float32.native import load_kernels
 

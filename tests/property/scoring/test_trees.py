@@ -12,8 +12,8 @@ import pytest
 from onnxruntime import InferenceSession
 
 from benchmarks.models.extremes import build_chain
-from tests.kit.scoring.float32 import on_random_networks
 from tests.kit.scoring.forests import draw_forest, parse_forest, predict_plainly, run_forest, walk_forest
+from tests.kit.sizes import on_random_networks
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.model_file import encode_model, read_model

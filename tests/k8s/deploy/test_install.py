@@ -44,6 +44,7 @@ VALUES = (
     f"--values={TESTNET}",
     f"--values={SIGNERS}",
     "--set=settings.SIGNER_CA_FILE.key=ca.crt",
+    "--set=settings.PEER_NETWORKS=127.77.0.0/16",  # the fake node's pods
     "--set=services.validator.replicas=1",
     "--set=testnet.contributor=false",  # it would run again in each of a dozen revisions
 )

@@ -108,7 +108,7 @@ async def run_control_plane(programs: Path, directory: Path) -> AsyncIterator[Ap
             "--leader-elect=false",
             # By default, the autoscaler syncs every 15 s and waits 5 minutes before it scales down.
             "--horizontal-pod-autoscaler-sync-period=1s",
-            "--horizontal-pod-autoscaler-downscale-stabilization=10s",
+            "--horizontal-pod-autoscaler-downscale-stabilization=90s",  # a new replica must have time to start
             # Disable the node controllers, and the endpoint controllers, which reject loopback addresses.
             f"--controllers=*,{','.join(f'-{name}-controller' for name in LEFT_OUT)}",
         ],

@@ -1,4 +1,4 @@
-"""A stand-in for prometheus-adapter that serves `external.metrics.k8s.io` according to the chart's rule.
+"""A stand-in for prometheus-adapter that serves `external.metrics.k8s.io` according to the chart's rules.
 
 autoscaler ─▶ API server ─▶ APIService ─▶ this server ─▶ the rule's query ─▶ Prometheus
 """
@@ -26,14 +26,18 @@ RULES: Final = CHART / "monitoring" / "prometheus-adapter.yaml"
 @asynccontextmanager
 async def serve_external_metrics(api: Api, prometheus: Prometheus) -> AsyncIterator[None]:
     """Serve external metrics to the autoscaler for the duration of the block."""
-    (rule,) = yaml.safe_load(RULES.read_text())["rules"]["external"]
+    rules = {  # a rule without a name keeps that of its series
+        rule["name"]["as"] if "name" in rule else rule["seriesQuery"].partition("{")[0]: rule["metricsQuery"]
+        for rule in yaml.safe_load(RULES.read_text())["rules"]["external"]
+    }
 
     async def answer(request: web.Request) -> web.Response:
         matchers = [f'namespace="{request.match_info["namespace"]}"']
         matchers += [f'{name}="{value}"' for name, value in _parse_selector(request.query["labelSelector"])]
-        found = await prometheus.ask(rule["metricsQuery"].replace("<<.LabelMatchers>>", ",".join(matchers)))
+        name = request.match_info["name"]
+        query = rules[name].replace("<<.Series>>", name).replace("<<.LabelMatchers>>", ",".join(matchers))
+        found = await prometheus.ask(query)
         now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
-        name = rule["name"]["as"]
         items = [{"metricName": name, "metricLabels": {}, "timestamp": now, "value": one["value"][1]} for one in found]
         return web.json_response({"kind": "ExternalMetricValueList", "apiVersion": VERSION, "items": items})
 
@@ -42,7 +46,7 @@ async def serve_external_metrics(api: Api, prometheus: Prometheus) -> AsyncItera
 
     app = web.Application()
     app.router.add_get(f"/apis/{VERSION}", list_resources)
-    app.router.add_get(f"/apis/{VERSION}/namespaces/{{namespace}}/{rule['name']['as']}", answer)
+    app.router.add_get(f"/apis/{VERSION}/namespaces/{{namespace}}/{{name}}", answer)
     port = find_free_port()
     runner = web.AppRunner(app, access_log=None)
     await runner.setup()

@@ -12,6 +12,7 @@ import asyncio
 import base64
 import json
 import os
+import re
 import time
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
@@ -28,7 +29,7 @@ from tests.kit.paths import ROOT
 
 PATCH: Final = "application/strategic-merge-patch+json"
 NODE: Final = "node"
-EVERYWHERE: Final = "0.0.0.0"  # noqa: S104  # what containers listen on
+EVERYWHERE: Final = re.compile(r"\b0\.0\.0\.0\b")  # what containers listen on
 TMP: Final = "/tmp"  # noqa: S108  # a path in containers
 RESTART_SECONDS: Final = 1.0
 READY_AGAIN_SECONDS: Final = 1.0  # the probe interval, regardless of the pod's spec
@@ -229,7 +230,7 @@ class _Pod:
         mounts = sorted(container.get("volumeMounts", []), key=lambda mount: mount["mountPath"] == TMP)
         pairs = [text for mount in mounts for text in (str(volumes[mount["name"]]), mount["mountPath"])]
         command = container.get("command") or [str(ROOT / ".venv/bin/python"), "-m"]  # our images' entry point
-        words = [text.replace(EVERYWHERE, self.address) for text in (*command, *container.get("args", []))]
+        words = [EVERYWHERE.sub(self.address, text) for text in (*command, *container.get("args", []))]
         environment = {
             "PATH": f"{ROOT / '.venv/bin'}:{fetch_anvil().parent}:{os.environ['PATH']}",
             "HOME": TMP,
@@ -250,7 +251,7 @@ class _Pod:
         for kind, place in entry.get("valueFrom", {}).items():
             data = await self._fetch_data(kind.removesuffix("KeyRef"), place["name"])
             return (data or {})[place["key"]].decode()
-        return str(entry.get("value", "")).replace(EVERYWHERE, self.address)
+        return EVERYWHERE.sub(self.address, str(entry.get("value", "")))
 
     async def _watch(self, container: Any) -> None:
         """Update the pod's status whenever the result of its readiness probe changes."""

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 import structlog
+from hypothesis import HealthCheck, settings
 
 pytest_plugins = ["tests.kit.downloads"]
 
@@ -20,6 +21,12 @@ TESTS = Path(__file__).parent
 os.environ |= {"OMP_NUM_THREADS": "1", "OMP_WAIT_POLICY": "passive"}
 # By default, the garbage collector scans the imported libraries again and again.
 gc.set_threshold(50_000, 20, 20)
+
+# The gate tests the same examples in every run, and `--hypothesis-profile=random` new ones.
+UNTIMED = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])  # the machine may be busy
+settings.register_profile("random", UNTIMED, derandomize=False)
+settings.register_profile("fixed", UNTIMED, derandomize=True)
+settings.load_profile("fixed")
 
 
 @pytest.hookimpl(tryfirst=True)  # before `-m` selects by marker

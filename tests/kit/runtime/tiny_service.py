@@ -26,11 +26,17 @@ async def ignore_cancellation() -> None:
             await asyncio.Event().wait()
 
 
+def block_forever() -> None:
+    """Block in short waits. Python would never handle a signal that arrives just before an endless one."""
+    while True:
+        threading.Event().wait(0.1)
+
+
 HANGS = {
     "stuck thread": lambda: threading.Thread(target=threading.Event().wait).start(),
     "stuck executor": lambda: asyncio.get_running_loop().run_in_executor(None, threading.Event().wait),
     "stuck task": lambda: asyncio.create_task(ignore_cancellation()),
-    "blocked loop": lambda: threading.Event().wait(),
+    "blocked loop": block_forever,
 }
 
 

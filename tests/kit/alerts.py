@@ -7,7 +7,14 @@ times, and `_` is a missing sample.
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+import yaml
+
+from tests.kit.helm import CHART
+
 Series = Mapping[str, str]
+
+ALERTS_FILE = CHART / "monitoring" / "alerts.yaml"
+ALERTS = [rule for group in yaml.safe_load(ALERTS_FILE.read_text())["groups"] for rule in group["rules"]]
 
 UP = 'up{job="zarathustra", instance="a"}'
 START = 'process_start_time_seconds{job="zarathustra", instance="a"}'

@@ -8,12 +8,9 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 import pytest
-import yaml
 
-from tests.kit.alerts import FIRST_EVENTS, GONE, HISTORIES, Series
-from tests.kit.helm import CHART
+from tests.kit.alerts import ALERTS, ALERTS_FILE, FIRST_EVENTS, GONE, HISTORIES, Series
 
-ALERTS = CHART / "monitoring" / "alerts.yaml"
 PROMTOOL = os.environ.get("PROMTOOL") or shutil.which("promtool")
 MINUTES = 88  # the time at which alerts are evaluated
 
@@ -21,7 +18,7 @@ pytestmark = pytest.mark.skipif(PROMTOOL is None, reason="no promtool: install P
 
 
 def test_prometheus_accepts_the_whole_file() -> None:
-    run_promtool("check", "rules", ALERTS)
+    run_promtool("check", "rules", ALERTS_FILE)
 
 
 def test_every_alert_fires_on_bad_metrics_and_stays_silent_on_good_ones(tmp_path: Path) -> None:
@@ -37,10 +34,9 @@ def test_service_down_alert_fires_when_a_service_leaves_discovery(tmp_path: Path
 
 
 def evaluate(folder: Path, cases: Mapping[str, Iterable[tuple[Series, bool]]]) -> None:
-    """Check whether each alert fires on its series. It gets its own rule file, because promtool runs all of a file."""
-    groups = yaml.safe_load(ALERTS.read_text())["groups"]
+    """Test each alert in its own rule file, because promtool evaluates every rule in a file for every case."""
     for alert, examples in cases.items():
-        rules = [rule for group in groups for rule in group["rules"] if rule["alert"] == alert]
+        rules = [rule for rule in ALERTS if rule["alert"] == alert]
         assert rules
         (folder / f"{alert}.rules").write_text(json.dumps({"groups": [{"name": alert, "rules": rules}]}))
         tests = [build_test(alert, series, is_firing=is_firing) for series, is_firing in examples]

@@ -6,11 +6,9 @@ from functools import cache
 from typing import Any, get_args
 
 import pytest
-import yaml
 
 from deploy.monitoring.dashboards import DASHBOARDS
-from tests.kit.alerts import HISTORIES
-from tests.kit.helm import CHART
+from tests.kit.alerts import ALERTS, HISTORIES
 from tests.kit.paths import ROOT
 from tools.documents import read_sources
 from tools.pages.metrics import find_metrics
@@ -18,11 +16,6 @@ from tools.pages.settings import SERVICES
 from zarathustra.core import events
 from zarathustra.telemetry.metrics import build_full_name
 
-ALERTS = [
-    rule
-    for group in yaml.safe_load((CHART / "monitoring/alerts.yaml").read_text())["groups"]
-    for rule in group["rules"]
-]
 OF_HISTOGRAMS = ("_bucket", "_count", "_sum")
 OF_EVERY_SERVICE = {  # exported by the client library or by Prometheus
     "process_start_time_seconds", "process_resident_memory_bytes", "process_cpu_seconds_total", "up",

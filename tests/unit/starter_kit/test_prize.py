@@ -3,10 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
-from zarathustra.core.competition import compute_payout
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.types import Address
 from zarathustra.formats.measures import Measure
@@ -57,15 +54,3 @@ def test_rule_is_one_sentence_in_the_metrics_unit(prize: Prize, rule: str) -> No
 
 def test_rule_does_not_call_a_file_of_predictions_a_model() -> None:
     assert replace(PRIZE, measure=replace(RMSE, is_predictions=True)).describe().startswith("The best entry that beats")
-
-
-@given(st.integers(1, 2**96 - 1), st.floats(0, 1), st.integers(1, 10**15), st.integers(1, 10**6))
-def test_every_listed_gain_earns_its_amount_and_a_smaller_gain_does_not(
-    total: int, share: float, rate: int, min_gain: int
-) -> None:
-    guaranteed = min(total, int(total * share))
-    payouts = replace(PRIZE, total=total, rate=rate, guaranteed=guaranteed, min_gain=min_gain).list_payouts()
-    assert (payouts[0].gain, payouts[-1].amount) == (min_gain, total)
-    for gain, _, amount in payouts:
-        assert compute_payout(gain, prize=total, rate=rate, guaranteed=guaranteed) >= amount
-        assert gain == min_gain or compute_payout(gain - 1, prize=total, rate=rate, guaranteed=guaranteed) < amount

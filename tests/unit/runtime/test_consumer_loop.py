@@ -989,6 +989,68 @@ async def test_premature_record_is_requeued_without_using_an_attempt(world: Worl
         assert int(record.headers[Header.NOT_BEFORE]) > called_ms
 
 
+@pytest.mark.parametrize("lane", [lane_by_key, no_lane])
+async def test_copies_of_a_requeued_record_are_merged(world: World, lane: Lane) -> None:
+    """After a crash, all uncommitted retries of a record are delivered again."""
+    for attempt in range(2, 7):
+        requeue(world, 1, attempt=attempt)
+
+    async with world.running(Route(failing(lambda _: busy()), lane)):
+        await world.poll_some_more()
+        assert not world.get_committed(Partition(RETRY, 0))  # so another crash loses nothing
+        world.clock.advance(FAR_MS - START_MS)
+        await until(lambda: world.get_committed(Partition(RETRY, 0)) == 5)
+    assert world.notes.retried == [(1, 2)]
+
+    async with world.running(Route(handle_echo, lane)):
+        await until(lambda: pass_time(world) and world.get_committed(Partition(RETRY, 0)) == 6)
+    assert world.get_numbers(OUT) == [1]
+
+
+async def test_merged_copy_keeps_the_order_of_its_lane(world: World) -> None:
+    world.send(7)
+    world.send(2, key=b"lane")
+    requeue(world, 1)
+    requeue(world, 1)
+
+    async with world.running(handle_echo):
+        await until(lambda: world.get_committed() == 2)
+        assert world.get_numbers(OUT) == [7]
+        await until(lambda: pass_time(world) and world.get_numbers(OUT) == [7, 1, 2])
+
+
+async def test_different_records_at_a_reused_offset_are_both_retried(world: World) -> None:
+    requeue(world, 1)
+    requeue(world, 2)
+
+    async with world.running(handle_echo):
+        await world.poll_some_more()
+        await until(lambda: pass_time(world) and world.get_numbers(OUT) == [1, 2])
+
+
+async def test_retry_that_arrives_before_its_acknowledgement_is_kept(world: World) -> None:
+    class LateProducer:
+        async def send(self, records: Sequence[Record]) -> None:
+            await world.broker.producer().send(records)
+            await world.poll_some_more()
+
+    failures = [None, busy()]
+    requeue(world, 1)
+
+    async with world.consumer() as consumer, asyncio.TaskGroup() as tasks:
+        loop = world.build(consumer, failing(lambda _: failures.pop()), producer=LateProducer())
+        tasks.create_task(loop.run(stop := asyncio.Event()))
+        await until(lambda: pass_time(world) and world.get_committed(Partition(RETRY, 0)) == 2)
+        stop.set()
+    assert world.get_numbers(OUT) == [1]
+
+
+def requeue(world: World, value: int, *, attempt: int = 2) -> None:
+    """Put a record on the retry topic, as if it had come from the input's first offset."""
+    original = Delivery(Record(IN, b"lane", str(value).encode()), 0, 0, 0)
+    world.broker.append(build_retry(original, busy(), topic=RETRY, attempt=attempt, not_before_ms=FAR_MS))
+
+
 def pass_time(world: World) -> bool:
     world.clock.advance(1_000)
     return True

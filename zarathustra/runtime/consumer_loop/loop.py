@@ -14,14 +14,14 @@ Guarantees:
   acknowledged, so a crash can repeat work but never lose it.
 - Records in one lane (by default, the same topic and key) are handled in order, one at a time. That holds across
   retries and restarts; see `lanes`.
+- Copies of a requeued record are merged, so crashes do not multiply its retries; see `waiting`.
 - No record is started after its partition has been revoked.
 - In-flight work is bounded. At the limit, partitions are paused but polling continues, so the consumer stays in its
   group even if a handler waits for a long time.
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Iterable, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from random import Random
 from typing import Final
@@ -35,6 +35,7 @@ from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings
 from zarathustra.runtime.consumer_loop.handling import Clock, Handling, Job, NotBegunError, wait_for_first
 from zarathustra.runtime.consumer_loop.observer import LoopObserver, SilentObserver
 from zarathustra.runtime.consumer_loop.routes import Routes, as_route
+from zarathustra.runtime.consumer_loop.waiting import WaitingRetries
 
 CANCEL_GRACE_S: Final = 5.0  # how long to wait for a handler that ignores its cancellation
 
@@ -78,6 +79,7 @@ class ConsumerLoop:
         routes = {topic: as_route(handler) for topic, handler in handlers.items()}
         self._handling = Handling(producer, routes, settings, clock=clock, random=random, observer=self._observer)
         self._work: dict[Partition, _PartitionWork] = {}
+        self._waiting = WaitingRetries()
         self._read_to_end: set[Partition] = set()  # retry partitions fully read since their assignment
         self._may_begin_lanes = asyncio.Event()
         self._failures: list[Exception] = []
@@ -219,29 +221,26 @@ class ConsumerLoop:
 
     async def _process(self, work: _PartitionWork, job: Job) -> None:
         """Handle a record after those that must precede it, and return once Kafka has acknowledged its output."""
-        async with self._wait_for_retry_backlog(work, job), self._handling.in_turn(job, work.closing):
-            # Checked last: an earlier record of this lane may have failed during the wait.
-            if work.closing.is_set() or self._failures:
-                raise NotBegunError
-            await self._handling.attempt(job)
+        lanes = self._handling.lanes
+        retry_lane = job.lane if job.is_put_back else None
+        if retry_lane is not None:
+            lanes.open(retry_lane, job.delivery, job.not_before_ms)
+        if job.is_put_back and not self._waiting.add(job):
+            return  # the copy that waits is not committed yet, and will close the lane
 
-    @asynccontextmanager
-    async def _wait_for_retry_backlog(self, work: _PartitionWork, job: Job) -> AsyncIterator[None]:
-        """Context manager that delays a record until the retry topic has been read, if the record's order matters.
-
-        If the record is itself a retry, later records with the same key wait until the `with` block exits.
-        """
-        if job.lane is None:
-            yield
-            return
-        if job.is_put_back:
-            self._handling.lanes.open(job.lane, job.delivery, job.not_before_ms)
         try:
-            await wait_for_first(self._may_begin_lanes.wait(), work.closing.wait(), self._wake.wait())
-            yield
+            if job.lane is not None:  # the retry topic may still hold an earlier record of the lane
+                await wait_for_first(self._may_begin_lanes.wait(), work.closing.wait(), self._wake.wait())
+            async with self._handling.in_turn(job, work.closing):
+                # Checked last: an earlier record of this lane may have failed during the wait.
+                if work.closing.is_set() or self._failures:
+                    raise NotBegunError
+                self._waiting.discard(job)  # its own next retry can arrive before this attempt returns
+                await self._handling.attempt(job)
         finally:
-            if job.is_put_back:
-                self._handling.lanes.close(job.lane, job.delivery)
+            self._waiting.discard(job)
+            if retry_lane is not None:
+                lanes.close(retry_lane, job.delivery)
 
     def _fail(self, error: Exception) -> None:
         self._failures.append(error)

@@ -7,6 +7,7 @@ hostile owner, hostile entrants and long outages.
 """
 
 import argparse
+import gc
 import logging
 import sys
 import time
@@ -31,6 +32,8 @@ def main() -> int:
     arguments = parser.parse_args()
     level = logging.getLevelNamesMapping()[arguments.log.upper()]
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(level))
+    gc.freeze()  # as in conftest.py
+    gc.set_threshold(50_000, 20, 20)
     failed = 0
     with TemporaryDirectory() as directory, open_in_real_time(Path(directory)) as stage:
         run = partial(run_history, stage)

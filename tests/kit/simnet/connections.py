@@ -5,6 +5,7 @@ lost: nothing more is committed, sent or broadcast.
 """
 
 import asyncio
+import math
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -367,5 +368,6 @@ def open_lifetime(name: str, broker: MemoryBroker, crash_plan: CrashPlan, ailmen
 
 
 async def _never() -> NoReturn:
-    await asyncio.get_running_loop().create_future()
+    # Without a timer, nothing would refer to the task, and the garbage collector would destroy it in another's context.
+    await asyncio.sleep(math.inf)
     raise AssertionError("a wait without an end has ended")

@@ -30,6 +30,7 @@ class LoopTelemetry:
         self._dropped = metrics.counter("dropped_records", "Records dropped without a dead letter", ["topic", "reason"])
         self._bus_errors = metrics.counter("bus_errors", "Failed Kafka requests")
         self._lag = metrics.gauge("lag_records", "Consumer lag, in records", ["topic", "partition"])
+        self._reported_lags: dict[Partition, int] = {}
         self._open = metrics.gauge("records_in_flight", "Records in flight")
         metrics.gauge(
             "packed_batches", "Record batches skipped because they were compressed or too short"
@@ -70,6 +71,9 @@ class LoopTelemetry:
         self._log.warning("Bus did not answer", reason=error.reason.code, error=str(error))
 
     def on_lags(self, lags: Mapping[Partition, int]) -> None:
+        if lags == self._reported_lags:
+            return
+        self._reported_lags = dict(lags)
         self._lag.clear()  # a partition that moved to another replica must not be counted here too
         for partition, lag in lags.items():
             self._lag.labels(topic=partition.topic, partition=str(partition.number)).set(lag)

@@ -10,7 +10,7 @@ from tests.kit.simnet.services import build_assess, build_performer, build_valid
 from tests.kit.simnet.stage import Stage
 from tests.kit.simulator.campaign import describe_failure, find_shortest, run_campaign
 from tests.kit.simulator.history import Result, run_history
-from tests.kit.simulator.plan import Plan, draw_plan
+from tests.kit.simulator.plan import Fault, Kind, Plan, draw_plan
 
 FAULTS = 200  # the nightly run has 100,000
 
@@ -21,7 +21,9 @@ def test_every_invariant_holds_under_many_faults(stage: Stage) -> None:
 
 
 def test_same_seed_gives_the_same_records_at_the_same_times(stage: Stage) -> None:
+    """The plan begins with the deepest reorg, which must leave the chain that the next history starts from intact."""
     plan = draw_plan(7, 40)
+    plan = replace(plan, faults=(Fault(0, Kind.REORGANISED, "", 6), *plan.faults))
 
     assert run_history(stage, plan).trace == run_history(stage, plan).trace
 

@@ -148,6 +148,7 @@ class Simnet:
     open_tracer: Callable[[str], Tracer] = lambda _service: SILENT  # called when a service starts
     outdated: set[int] = field(default_factory=set)  # operators that treat competitions as release 0.3.0 does
     head: BlockNumber = field(default=BlockNumber(0))
+    snapshot_block: BlockNumber = field(default=BlockNumber(0))  # the head from which this run started
     own_brokers: dict[int, LateBroker] = field(default_factory=dict)  # by operator; all other services share `broker`
 
     def __post_init__(self) -> None:

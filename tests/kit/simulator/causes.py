@@ -90,11 +90,13 @@ class Causes:
         rpc = self._net.rpc
         async with self._net.changing_chain:
             head = await self._net.reader.fetch_block_number()
-            oldest_first = range(head - fault.size + 1, head + 1)
+            # Reverting to the snapshot would not restore its own blocks, and anvil forgets the states before it.
+            depth = min(fault.size, head - self._net.snapshot_block)
+            oldest_first = range(head - depth + 1, head + 1)
             blocks = [await rpc.call("eth_getBlockByNumber", hex(number), False) for number in oldest_first]
             names = [name for block in blocks for name in block["transactions"]]
             transactions = [await rpc.call("eth_getRawTransactionByHash", name) for name in names]
-            await reorganise(rpc, fault.size)
+            await reorganise(rpc, depth)
         for transaction in transactions:
             with suppress(Retry, Invalid):  # the pool already has a newer transaction with this nonce
                 await rpc.call("eth_sendRawTransaction", transaction)

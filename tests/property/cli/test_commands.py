@@ -30,7 +30,9 @@ WORDS = st.sampled_from([
     "show", "list", "use", "init", "--json", "-1", "1",
 ])  # fmt: skip
 
-in_one_folder = settings(suppress_health_check=[HealthCheck.function_scoped_fixture], deadline=None, max_examples=50)
+in_one_folder = settings(
+    suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow], max_examples=50
+)
 
 
 @pytest.fixture(autouse=True)

@@ -1,7 +1,7 @@
 """Runs the contracts' invariant tests on many random histories, and checks that these reach every important state.
 
       python -m tools.contracts.campaign                          1,000 histories of 100 calls each: the nightly run
-      FOUNDRY_PROFILE=quick python -m tools.contracts.campaign    100 histories, as in `make test`
+      FOUNDRY_PROFILE=quick python -m tools.contracts.campaign    10 histories, as in `make test`
 
 Histories in which nothing happens prove nothing. So the run also fails if any goal was never reached, such as an
 outcome, the end of a dispute, a slash or an exit.

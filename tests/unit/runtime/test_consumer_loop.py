@@ -1028,21 +1028,48 @@ async def test_different_records_at_a_reused_offset_are_both_retried(world: Worl
         await until(lambda: pass_time(world) and world.get_numbers(OUT) == [1, 2])
 
 
-async def test_retry_that_arrives_before_its_acknowledgement_is_kept(world: World) -> None:
+async def test_retry_that_arrives_before_its_acknowledgement_stays_first_in_its_lane(world: World) -> None:
     class LateProducer:
         async def send(self, records: Sequence[Record]) -> None:
             await world.broker.producer().send(records)
             await world.poll_some_more()
 
-    failures = [None, busy()]
+    failures = {1: busy()}
     requeue(world, 1)
 
     async with world.consumer() as consumer, asyncio.TaskGroup() as tasks:
-        loop = world.build(consumer, failing(lambda _: failures.pop()), producer=LateProducer())
+        loop = world.build(consumer, failing(lambda n: failures.pop(n, None)), producer=LateProducer())
         tasks.create_task(loop.run(stop := asyncio.Event()))
-        await until(lambda: pass_time(world) and world.get_committed(Partition(RETRY, 0)) == 2)
+        world.clock.advance(FAR_MS - START_MS)
+        await until(lambda: world.get_committed(Partition(RETRY, 0)) == 1)
+        world.send(7)
+        world.send(2, key=b"lane")
+        await until(lambda: world.get_committed() == 2)
+        await until(lambda: pass_time(world) and has_records(world, OUT, 3))
         stop.set()
-    assert world.get_numbers(OUT) == [1]
+    assert world.get_numbers(OUT) == [7, 1, 2]
+
+
+async def test_waiting_retry_is_not_committed_after_a_rewind(world: World) -> None:
+    requeue(world, 1)
+
+    async with world.running(handle_echo) as consumer:
+        await world.poll_some_more()
+        consumer.assign(consumer.get_assignment())  # reads again from the committed offsets
+        await world.poll_some_more()
+
+    assert world.notes.most_put_back == 1
+    assert not world.get_committed(Partition(RETRY, 0))
+
+
+async def test_replayed_dead_letter_keeps_its_attempts_beside_an_exhausted_copy(world: World) -> None:
+    failures = [None, busy(), busy()]
+    requeue(world, 1, attempt=SETTINGS.max_attempts)
+    requeue(world, 1, attempt=1)
+
+    async with world.running(failing(lambda _: failures.pop())):
+        await world.poll_some_more()
+        await until(lambda: pass_time(world) and world.get_numbers(OUT) == [1])
 
 
 def requeue(world: World, value: int, *, attempt: int = 2) -> None:

@@ -5,7 +5,7 @@ none left on that topic. The retry topic therefore holds them in order, even aft
 """
 
 import asyncio
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from heapq import heappop, heappush
@@ -23,6 +23,7 @@ class _PendingRetries:
 
     announced: dict[Place, int] = field(default_factory=dict)  # published, not yet delivered again
     opened: dict[Place, int] = field(default_factory=dict)
+    copies: Counter[Place] = field(default_factory=Counter)  # of each opened record
     # Heaps per partition; may hold stale entries.
     offsets: dict[int, list[int]] = field(default_factory=lambda: defaultdict(list))
     last_ms: int = 0  # the latest of these times
@@ -80,15 +81,19 @@ class Lanes:
         waiting.add(_position(delivery), due_ms)
         waiting.announced.pop(_position(delivery), None)
         waiting.opened[_position(delivery)] = due_ms
+        waiting.copies[_position(delivery)] += 1
 
     def close(self, lane: LaneKey, delivery: Delivery) -> None:
         """Stop tracking a retried record, so that it no longer blocks later records with the same key.
 
-        Call this when the record has finished, was requeued again, or moves to another consumer. It can be called twice
-        for one record, if a consumer crashed between requeuing the record and committing its offset.
+        Call this when the record has finished, was requeued again, or moves to another consumer. A record blocks until
+        each of its copies is closed: its next retry can come back before Kafka has acknowledged it.
         """
-        waiting = self._waiting.get(lane, _PendingRetries())
-        waiting.opened.pop(_position(delivery), None)
+        waiting, place = self._waiting.get(lane, _PendingRetries()), _position(delivery)
+        waiting.copies[place] -= 1
+        if waiting.copies[place] <= 0:
+            del waiting.copies[place]
+            waiting.opened.pop(place, None)
         self._drop_if_empty(lane, waiting)
 
     def forget_announced(self) -> None:

@@ -21,7 +21,8 @@ Guarantees:
 """
 
 import asyncio
-from collections.abc import Iterable, Sequence
+from collections.abc import AsyncIterator, Iterable, Sequence
+from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from random import Random
 from typing import Final
@@ -50,6 +51,7 @@ class _PartitionWork:
 
     partition: Partition
     tracker: OffsetTracker = field(default_factory=OffsetTracker)
+    waiting: WaitingRetries = field(default_factory=WaitingRetries)  # only records that hold back this `tracker`
     tasks: set[asyncio.Task[None]] = field(default_factory=set)
     closing: asyncio.Event = field(default_factory=asyncio.Event)  # once set, no further record begins
 
@@ -79,7 +81,6 @@ class ConsumerLoop:
         routes = {topic: as_route(handler) for topic, handler in handlers.items()}
         self._handling = Handling(producer, routes, settings, clock=clock, random=random, observer=self._observer)
         self._work: dict[Partition, _PartitionWork] = {}
-        self._waiting = WaitingRetries()
         self._read_to_end: set[Partition] = set()  # retry partitions fully read since their assignment
         self._may_begin_lanes = asyncio.Event()
         self._failures: list[Exception] = []
@@ -195,18 +196,20 @@ class ConsumerLoop:
         partition = delivery.get_partition()
         work = self._work.setdefault(partition, _PartitionWork(partition))
         if work.tracker.has_passed(delivery.offset):  # the broker truncated its log, so the client rewound
-            work.tracker = OffsetTracker()
+            work.tracker, work.waiting = OffsetTracker(), WaitingRetries()
         work.tracker.start(delivery.offset)
-        task = asyncio.create_task(self._run_record(work, work.tracker, delivery))
+        task = asyncio.create_task(self._run_record(work, work.tracker, work.waiting, delivery))
         work.tasks.add(task)
         task.add_done_callback(work.tasks.discard)
 
-    async def _run_record(self, work: _PartitionWork, tracker: OffsetTracker, delivery: Delivery) -> None:
+    async def _run_record(
+        self, work: _PartitionWork, tracker: OffsetTracker, waiting: WaitingRetries, delivery: Delivery
+    ) -> None:
         """Process a record and track its completion. This is the only method that catches every exception."""
         try:
             job = await self._handling.open(delivery)
             if job is not None:
-                await self._process(work, job)
+                await self._process(work, waiting, job)
         except NotBegunError:
             pass
         except asyncio.CancelledError:
@@ -219,28 +222,35 @@ class ConsumerLoop:
             tracker.finish(delivery.offset)
             self._progress.set()
 
-    async def _process(self, work: _PartitionWork, job: Job) -> None:
+    async def _process(self, work: _PartitionWork, waiting: WaitingRetries, job: Job) -> None:
         """Handle a record after those that must precede it, and return once Kafka has acknowledged its output."""
-        lanes = self._handling.lanes
-        retry_lane = job.lane if job.is_put_back else None
-        if retry_lane is not None:
-            lanes.open(retry_lane, job.delivery, job.not_before_ms)
-        if job.is_put_back and not self._waiting.add(job):
-            return  # the copy that waits is not committed yet, and will close the lane
-
-        try:
-            if job.lane is not None:  # the retry topic may still hold an earlier record of the lane
-                await wait_for_first(self._may_begin_lanes.wait(), work.closing.wait(), self._wake.wait())
+        async with self._wait_for_retry_backlog(work, job):
+            if job.is_put_back and not waiting.add(job):
+                return  # nothing is lost: the copy that waits is not committed yet
             async with self._handling.in_turn(job, work.closing):
+                waiting.discard(job)  # its own next retry can arrive before this attempt returns
                 # Checked last: an earlier record of this lane may have failed during the wait.
                 if work.closing.is_set() or self._failures:
                     raise NotBegunError
-                self._waiting.discard(job)  # its own next retry can arrive before this attempt returns
                 await self._handling.attempt(job)
+
+    @asynccontextmanager
+    async def _wait_for_retry_backlog(self, work: _PartitionWork, job: Job) -> AsyncIterator[None]:
+        """Context manager that delays a record until the retry topic has been read, if the record's order matters.
+
+        If the record is itself a retry, later records with the same key wait until the `with` block exits.
+        """
+        if job.lane is None:
+            yield
+            return
+        if job.is_put_back:
+            self._handling.lanes.open(job.lane, job.delivery, job.not_before_ms)
+        try:
+            await wait_for_first(self._may_begin_lanes.wait(), work.closing.wait(), self._wake.wait())
+            yield
         finally:
-            self._waiting.discard(job)
-            if retry_lane is not None:
-                lanes.close(retry_lane, job.delivery)
+            if job.is_put_back:
+                self._handling.lanes.close(job.lane, job.delivery)
 
     def _fail(self, error: Exception) -> None:
         self._failures.append(error)

@@ -16,8 +16,12 @@ class WaitingRetries:
         self._jobs: dict[Hashable, Job] = {}
 
     def add(self, job: Job) -> bool:
-        """Add a job, unless a copy of its record is already waiting. Return whether it was added."""
-        return self._jobs.setdefault(_identify(job), job) is job
+        """Add a job, unless a copy with at least as many attempts left is waiting. Return whether it was added."""
+        copy = self._jobs.get(identity := _identify(job))
+        if copy is not None and copy.attempt <= job.attempt:
+            return False
+        self._jobs[identity] = job
+        return True
 
     def discard(self, job: Job) -> None:
         """Remove this job if it is present, but never a copy of it."""

@@ -21,9 +21,8 @@ from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_arc
 from zarathustra.formats.report import ZERO, compute_scores
 from zarathustra.formats.work import prepare_evaluator, validate_work
 from zarathustra.scoring.engines import build_graph
-from zarathustra.scoring.float32 import digest as float32_digest
 from zarathustra.scoring.holdout import score_blocks, validate_baseline
-from zarathustra.scoring.legacy_exact.digest import name_engine
+from zarathustra.sdk.evaluation.self_tests import run_self_tests
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
@@ -72,8 +71,7 @@ def validate_test_set(artefacts: Artefacts, test_set: bytes) -> None:
 
 
 def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes]) -> list[Scores]:
-    name_engine()  # runs the engine's self-test, because a bond depends on the last digit
-    float32_digest.name_engine()
+    run_self_tests()
     architecture = parse_any_architecture(artefacts.architecture)
     evaluator = _load_evaluator_with_test_set(architecture, artefacts.evaluator, test_set)
 

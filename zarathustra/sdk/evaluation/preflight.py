@@ -26,16 +26,15 @@ from zarathustra.formats.python_evaluator import is_python, parse_python_evaluat
 from zarathustra.formats.versions import find_level
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.engines import build_graph
-from zarathustra.scoring.float32 import digest as float32_digest
 from zarathustra.scoring.holdout import score_blocks, validate_baseline
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.legacy_exact.digest import name_engine
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.scoring.worker_environment import PLAIN
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.evaluation.power_analysis import Advice, advise
 from zarathustra.sdk.evaluation.probes import NEIGHBOUR, build_invalid_probes, build_probes
 from zarathustra.sdk.evaluation.rare_data import validate_sampled_data
+from zarathustra.sdk.evaluation.self_tests import run_self_tests
 from zarathustra.sdk.evaluation.win_probability import Pool, Rule, estimate_promotion_probability
 from zarathustra.sdk.projects.defaults import compute_scoring_work
 from zarathustra.sdk.projects.definition import Artefacts, Terms
@@ -314,8 +313,7 @@ async def score_in_process(job: ScoringJob) -> ModelRun:
     """
 
     def score() -> ModelRun:
-        name_engine()  # the engines' self-tests
-        float32_digest.name_engine()
+        run_self_tests()
         architecture = parse_any_architecture(job.architecture)
         evaluator = prepare_evaluator(architecture, job.evaluator, job.data, job.rounds)
         model, tensors = read_model(architecture, job.parameters, job.base)

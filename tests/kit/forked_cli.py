@@ -1,4 +1,4 @@
-"""Runs `zarathustra` in a fork of a server that has imported its commands, which saves a second or two per command.
+"""Runs `zarathustra` in a fork of a server that has imported its commands, which saves seconds per command.
 
 The command is a real process, so it has its own folder, environment, output and signals.
 """
@@ -16,7 +16,8 @@ from pathlib import Path
 from zarathustra.cli.main import PLACES, main
 
 FORKS = multiprocessing.get_context("forkserver")
-FORKS.set_forkserver_preload([__name__, *(f"zarathustra.cli.{module}" for module, _ in PLACES.values())])
+COMMAND_MODULES = [f"zarathustra.cli.{module}" for module, _ in PLACES.values()]
+FORKS.set_forkserver_preload([__name__, *COMMAND_MODULES, "tests.kit.preloaded"])
 
 
 class Command:

@@ -91,12 +91,12 @@ class Ledger:
 
 def build_bloom(items: list[bytes]) -> int:
     """Build a logs bloom filter according to the Yellow Paper, independently of the production code."""
-    bits = [False] * BLOOM_BITS
+    places = set()
     for item in items:
         digest = keccak(item)
         for pair in range(3):
-            bits[(digest[2 * pair] * 256 + digest[2 * pair + 1]) % BLOOM_BITS] = True
-    return sum(1 << place for place, bit in enumerate(bits) if bit)
+            places.add((digest[2 * pair] * 256 + digest[2 * pair + 1]) % BLOOM_BITS)
+    return sum(1 << place for place in places)
 
 
 def _hex(data: bytes) -> str:

@@ -1,0 +1,8 @@
+"""Work that commands put off until they need it. The fork server imports this module, and so does it only once."""
+
+import ipfshttpclient  # noqa: F401
+
+import zarathustra.chain.nodes.web3_provider  # noqa: F401  # web3, with eth_account, eth_keyfile and py_ecc
+from zarathustra.sdk.evaluation.self_tests import run_self_tests
+
+run_self_tests()

@@ -19,51 +19,15 @@ contract ProtocolTest is Test {
         campaign.setUp();
     }
 
-    function invariant_1_money__any_history__is_somebodys() public view {
-        campaign.checkMoney();
-    }
-
-    function invariant_2_tasks__any_history__end_once() public view {
-        campaign.checkEnds();
-    }
-
-    function invariant_3_champion__any_history__moves_by_certificates() public view {
-        campaign.checkChampions();
-    }
-
-    function invariant_4_votes__any_history__decide_one_way() public view {
-        campaign.checkVotes();
-    }
-
-    function invariant_5_exits__any_history__stay_open() public view {
-        campaign.checkExits();
-    }
-
-    function invariant_6_keys__any_history__register_once() public view {
-        campaign.checkKeys();
-    }
-
-    function invariant_7_slashes__any_history__take_at_most_the_stake() public view {
-        campaign.checkStakes();
-    }
-
-    function invariant_8_withdrawals__any_history__need_no_running_system() public view {
-        campaign.checkWithdrawals();
-    }
-
-    function invariant_9_queues__any_history__keep_their_order() public view {
-        campaign.checkQueues();
-    }
-
-    function invariant_10_claims__any_history__pay_at_most_the_fee() public view {
-        campaign.checkFees();
+    /// @dev One function checks all ten, because forge would run the same histories again for each function.
+    function invariant_money_stakes_tasks_and_queues_match_the_model() public view {
+        campaign.checkAll();
     }
 
     /// @dev Called by forge after each sequence.
     function afterInvariant() public {
         string memory path = vm.envOr("CAMPAIGN_REPORT", "");
         if (bytes(path).length != 0) vm.writeLine(path, campaign.report());
-        campaign.checkAll();
         campaign.drain();
     }
 

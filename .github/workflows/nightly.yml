@@ -15,9 +15,39 @@ concurrency:
   cancel-in-progress: false
 
 jobs:
-  nightly:
+  parts:
     runs-on: ubuntu-24.04
-    timeout-minutes: 350
+    timeout-minutes: 15
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - run: make prepare
+      - id: list
+        name: List the parts of the nightly run
+        run: |
+          .venv/bin/python - >> "$GITHUB_OUTPUT" <<'END'
+          import json
+          from tools.checks import build_nightly_checks
+          print("names=" + json.dumps([check.name for check in build_nightly_checks()]))
+          END
+
+  # Each part has its own job, because all of them together take longer than a job may.
+  nightly:
+    needs: parts
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.parts.outputs.names) }}
+    env:
+      PART: ${{ matrix.part }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -29,10 +59,12 @@ jobs:
       - name: Let `make nightly` install the real parts of its tests, from Go, Debian and conda-forge
         uses: mamba-org/setup-micromamba@v3
       - name: Start a local cluster for the chart's tests
+        if: startsWith(matrix.part, 'chart')
         uses: helm/kind-action@v1
       - run: sudo apt-get update
-      - run: make nightly
+      - run: make nightly ARGS="--only $PART"
       - name: Install the Helm chart; only root may mount what pods mount
+        if: matrix.part == 'kubernetes'
         run: |
           eval "$(.venv/bin/python -m tools.real_parts)"
           sudo --preserve-env=KUBERNETES_PROGRAMS .venv/bin/python -m pytest -q -m slow tests/k8s

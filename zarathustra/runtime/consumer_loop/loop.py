@@ -13,7 +13,7 @@ Guarantees:
 - Processing is at least once. An offset is committed only after the output of its record and of all earlier records is
   acknowledged, so a crash can repeat work but never lose it.
 - Records in one lane (by default, the same topic and key) are handled in order, one at a time. That holds across
-  retries and restarts; see `lanes`.
+  retries and restarts, unless `max_put_back` retries are waiting at once; see `lanes`.
 - Copies of a requeued record are merged, so crashes do not multiply its retries; see `waiting`.
 - No record is started after its partition has been revoked.
 - In-flight work is bounded. At the limit, partitions are paused but polling continues, so the consumer stays in its

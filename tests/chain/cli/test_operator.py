@@ -277,6 +277,8 @@ def test_gateway_is_published_only_if_it_names_the_operator_and_doctor_keeps_che
     assert diagnose(0)["gateway"] == "not used"  # as on a shared cluster
     monkeypatch.setenv("GATEWAY_URL", "http://gateway:9100")
     assert diagnose(FAILED)["gateway"] == "bad_setting"
+    save_network(replace(shell.network, record=replace(shell.network.record, gateways=None)), Path("network.json"))
+    assert "no Gateways contract" in diagnose(0)["gateway"]  # as in a deployment from before 0.4.0
 
 
 def test_gateways_are_added_once_to_a_deployment_that_lacks_them(shell: Shell) -> None:

@@ -173,6 +173,8 @@ async def check_store(setup: Setup) -> str:
 
 async def check_gateway(setup: Setup) -> str:
     """Check the published gateway from outside. An operator on a shared cluster needs none."""
+    if setup.reader.deployment.gateways is None:
+        return "not used: this network has no Gateways contract, so its operators share one Kafka cluster"
     if url := await fetch_gateway_url(setup.reader, setup.keys.operator_id):
         if setup.has_private_peers:
             return f"{url}, {PRIVATE}"

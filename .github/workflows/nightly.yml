@@ -34,7 +34,8 @@ jobs:
           .venv/bin/python - >> "$GITHUB_OUTPUT" <<'END'
           import json
           from tools.checks import build_nightly_checks
-          print("names=" + json.dumps([check.name for check in build_nightly_checks()]))
+          # The gate's check `k8s` runs here too, because only `make nightly` installs promtool for the alerts' tests.
+          print("names=" + json.dumps(["k8s", *(check.name for check in build_nightly_checks())]))
           END
 
   # Each part has its own job, because all of them together take longer than a job may.

@@ -46,6 +46,14 @@ async def test_closed_clients_leave_no_open_connections(kafka_bootstrap: str) ->
     await until(lambda: not is_connected())
 
 
+async def test_joining_a_group_takes_one_rebalance(kafka_bootstrap: str) -> None:
+    """With two rebalances for each join, two replicas that start together may never get their partitions."""
+    access, group = BusAccess(kafka_bootstrap), unique_name("group")
+    await create_topics(access, profile=Profile.TEST, groups=[group])
+    async with KafkaConsumer(access, group=group, topics=[group_topics(group).retry], instance_id="pod-0") as one:
+        assert one._consumer._coordinator.generation == 1
+
+
 async def test_members_with_the_same_instance_id_eventually_share_the_partitions(kafka_bootstrap: str) -> None:
     """Replicas that share a KAFKA_INSTANCE_ID are one member to the broker, and could evict each other forever."""
     access, group = BusAccess(kafka_bootstrap), unique_name("group")

@@ -1,4 +1,4 @@
-"""Parser for `metadata/1`: a project's title, description and links. It is only displayed, never evaluated.
+"""Parser for `metadata/1`: a project's title, description and links. Operators never read it.
 
     {"format": "metadata/1",
      "title": "f(x) = x²",
@@ -12,12 +12,16 @@ A competition with a public leaderboard has `"leaderboard": {"rows": 1024, "inpu
 are secret until the test set is released, so their CID serves as a commitment.
 
 The link `"preprocessing": "ipfs://CID"` points to the project's `preprocessing/1` file.
+
+`"releaseKey": "0x…"` is the public key to which a competition's entries are encrypted.
+
+An owner can replace the file at any time, but not the terms in it: see `merge_metadata`.
 """
 
 import json
 import re
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from typing import Final
 from unicodedata import bidirectional, category
 
@@ -37,6 +41,7 @@ MAX_ADDRESS: Final = 2_000  # characters; longer ones do not work in every brows
 MAX_ITEMS: Final = 32  # of tags and of links
 PREPROCESSING_LINK: Final = "preprocessing"
 LEADERBOARD: Final = "leaderboard"
+RELEASE_KEY: Final = "releaseKey"
 IPFS: Final = "ipfs://"
 LINK_SCHEMES: Final = ("https", "http", "ipfs")  # others, such as javascript: and file:, run code or read local files
 DROP_BOX_SCHEMES: Final = ("https", "http")  # contributors' tools upload weights to this URL
@@ -78,6 +83,7 @@ class Metadata:
     baseline_score: Micro | None = None
     margin: Micro | None = None
     leaderboard: LeaderboardSplit | None = None
+    release_key: bytes | None = None
 
     @property
     def preprocessing_cid(self) -> Cid | None:
@@ -104,6 +110,26 @@ def parse_metadata(raw: bytes) -> Metadata:
         baseline_score=_find_score(document.get("baselineScore")),
         margin=_find_score(document.get("margin")),
         leaderboard=_find_leaderboard(document.get(LEADERBOARD)),
+        release_key=_find_release_key(document.get(RELEASE_KEY)),
+    )
+
+
+def merge_metadata(published: Metadata, latest: Metadata) -> Metadata:
+    """Return the metadata that applies, given the file that a project was created with and its latest replacement.
+
+    Only the title, description, tags, links and upload service can change. People enter under the rest, such as the
+    licence and the score to beat, so it stays as published. A link to the preprocessing can be added but not replaced.
+    """
+    links = dict(latest.links or {})
+    if published.preprocessing_cid is not None:
+        links[PREPROCESSING_LINK] = IPFS + published.preprocessing_cid
+    return replace(
+        published,
+        title=latest.title,
+        description=latest.description,
+        tags=latest.tags,
+        links=links,
+        drop_box=latest.drop_box,
     )
 
 
@@ -158,6 +184,11 @@ def _find_leaderboard(value: object) -> LeaderboardSplit | None:
             is_valid = CID.fullmatch(inputs) and CID.fullmatch(labels)
             return LeaderboardSplit(rows, Cid(inputs), Cid(labels)) if is_valid else None
     return None
+
+
+def _find_release_key(value: object) -> bytes | None:
+    """Return the public key, or None if it is malformed. Earlier releases accepted any value under this key."""
+    return bytes.fromhex(value[2:]) if isinstance(value, str) and re.fullmatch("0x[0-9a-f]{64}", value) else None
 
 
 def _parse_links(value: object) -> Mapping[str, str]:

@@ -4,12 +4,13 @@
     header         JSON: {"<name>": {"dtype": "F32", "shape": […], "data_offsets": [from, to]}, …}
     data           the tensors' bytes, without gaps or overlaps
 
-`__metadata__` maps strings to strings. Only model files use it, for their graph.
+`__metadata__` maps strings to strings. It holds a model file's graph, a test set's release key, or a salt.
 
 The safetensors library accepts extra tensors and 90 MB headers, whereas this reader requires exactly the expected
 tensors. It also rejects everything that the library rejects, so other tools can load any file that operators accept.
 """
 
+import json
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from math import prod
@@ -70,6 +71,15 @@ def read_tensors(
 def read_metadata(raw: bytes) -> dict[str, str]:
     """Return a file's `__metadata__`. Raises Invalid(BAD_HEADER)."""
     return _parse_metadata(_split_header_and_data(raw)[0].get("__metadata__", {}))
+
+
+def add_metadata(raw: bytes, entries: Mapping[str, str]) -> bytes:
+    """Return the file with these entries in its `__metadata__`. Raises Invalid(BAD_HEADER)."""
+    header, data = _split_header_and_data(raw)
+    metadata = {**_parse_metadata(header.pop("__metadata__", {})), **entries}
+    text = json.dumps({"__metadata__": metadata, **header}, separators=(",", ":")).encode()
+    text += b" " * (-len(text) % LENGTH_BYTES)  # keeps the tensors aligned
+    return b"".join((len(text).to_bytes(LENGTH_BYTES, "little"), text, data))
 
 
 def find_shapes(raw: bytes) -> dict[str, Shape]:

@@ -15,6 +15,7 @@ from zarathustra.formats.metadata import (
     MAX_TEXT,
     MAX_TITLE,
     Metadata,
+    merge_metadata,
     parse_metadata,
 )
 
@@ -180,3 +181,15 @@ def test_invalid_link_is_rejected(address: Any) -> None:
 @pytest.mark.parametrize("address", [*BAD_ADDRESSES[1:], "ipfs://bafkdrop"])
 def test_invalid_upload_service_is_rejected(address: str) -> None:
     assert read_refusal(write(dropBox=address)) is Reason.BAD_JSON
+
+
+def test_replacement_changes_the_texts_but_not_the_terms() -> None:
+    def parse(title: str, number: int) -> Metadata:
+        terms = {"licence": f"L{number}", "baselineScore": number, "margin": number, "releaseKey": f"0x{number:064x}"}
+        links = {"preprocessing": f"ipfs://b{number}", title: "https://example.org"}
+        return parse_metadata(json.dumps({**WHOLE, **terms, "title": title, "links": links}).encode())
+
+    merged = merge_metadata(parse("First", 1), parse("Second", 2))
+
+    assert merged == parse("Second", 1)
+    assert merged.release_key == bytes(31) + b"\1"

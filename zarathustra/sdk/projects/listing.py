@@ -7,11 +7,11 @@ from typing import Final
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.gates import GateNamed
 from zarathustra.core.competition import Competition
-from zarathustra.core.errors import ZarathustraError
+from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.project import Project, Submission
 from zarathustra.core.types import Cid, Micro, ProjectId, SubmissionIndex, Wei
-from zarathustra.formats.metadata import MAX_BYTES, Metadata, parse_metadata
+from zarathustra.formats.metadata import MAX_BYTES, Metadata, merge_metadata, parse_metadata
 from zarathustra.sdk.network.client import Reader
 
 MAX_SHOWN: Final = 20  # the latest submissions; a project may have thousands
@@ -123,13 +123,25 @@ async def list_projects(reader: Reader, *, limit: int) -> list[Listing]:
 
 
 async def fetch_metadata(reader: Reader, project_id: ProjectId, project: Project) -> Metadata | None:
-    """Return a project's metadata, or None if it is malformed or cannot be fetched quickly."""
+    """Return a project's latest metadata with its published terms, or None if it cannot be read quickly."""
     cid = await fetch_metadata_cid(reader, project_id, project)
     try:
         async with asyncio.timeout(METADATA_SECONDS):
-            return await load_metadata(reader, cid)
+            published = await fetch_published_metadata(reader, project)
+            return merge_metadata(published, await load_metadata(reader, cid))
     except (ZarathustraError, TimeoutError):
         return None
+
+
+async def fetch_published_metadata(reader: Reader, project: Project) -> Metadata:
+    """Return the metadata that a project was created with, which fixes its terms. A malformed file has no terms.
+
+    Raises Retry if no IPFS node serves it.
+    """
+    try:
+        return await load_metadata(reader, project.params.metadata_cid)
+    except Invalid:
+        return Metadata(title="")
 
 
 async def load_metadata(reader: Reader, cid: Cid) -> Metadata:

@@ -8,6 +8,7 @@ import asyncio
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, replace
+from hashlib import sha256
 from typing import Final, TypeVar
 
 import aiohttp
@@ -33,6 +34,7 @@ from zarathustra.relaying.responses import (
     Names,
     Offer,
     Placement,
+    Quote,
     Ranking,
     RankingRow,
     RelayerInfo,
@@ -78,6 +80,10 @@ class RelayerClient:
         if info.chain_id != self.deployment.chain_id:
             raise Invalid(Reason.RELAYER_DECLINED, "the relayer serves another chain", relayer=self.url)
         return info
+
+    async def fetch_quote(self, request: messages.QuoteRequest) -> Quote:
+        """Return a competition's price. Raises Invalid(RELAYER_DECLINED) if the relayer would not see it through."""
+        return await self.call(Quote, "POST", "quotes", request)
 
     async def fetch_offer(self, project_id: ProjectId) -> Offer:
         """Return whether the relayer registers entries, lends bonds and keeps the leaderboard of a competition."""
@@ -204,6 +210,15 @@ class RelayedAccount:
     account: Address
     sign: Sign
 
+    async def report_payment(
+        self, project_id: ProjectId, transaction_hash: bytes, quoted: messages.QuoteRequest
+    ) -> Offer:
+        """Tell the relayer that the account's mined transfer pays for a competition."""
+        terms = transaction_hash, quoted.entrants, quoted.model_bytes
+        request = messages.PaymentRequest(self.account, *terms, self.sign(self.digests.payment(project_id, *terms)))
+        offer = await self.client.call(Offer, "POST", f"projects/{project_id}/payments", request)
+        return replace(offer, detail=_clean(offer.detail))
+
     async def register(self, project_id: ProjectId, commitment: bytes) -> Entry:
         """Queue a commitment for the next batch of registrations. Confirm on chain that it arrives."""
         signature = self.sign(self.digests.registration(project_id, commitment))
@@ -217,7 +232,9 @@ class RelayedAccount:
         request = messages.PredictionsRequest(self.account, file_hash, signature)
         return await self.client.call(Placement, "POST", f"projects/{project_id}/predictions", request, file)
 
-    async def put_claim(self, project_id: ProjectId, model: bytes, cid: Cid, salt: bytes, min_gain: Micro) -> Entry:
+    async def put_claim(
+        self, project_id: ProjectId, model: bytes, cid: Cid, salt: bytes, min_gain: Micro, *, is_private: bool = False
+    ) -> Entry:
         """Leave a registered model with the relayer, which scores it, and claims and reveals it if it could win.
 
         `min_gain` is the gain that the author measured, or the project's minimum before the release. Before the
@@ -225,8 +242,22 @@ class RelayedAccount:
         """
         commitment = self.digests.commitment(project_id, self.account, cid, salt)
         signature = self.sign(self.digests.claim(project_id, commitment, min_gain))
-        request = messages.ClaimRequest(self.account, cid, salt, min_gain, signature)
+        request = messages.ClaimRequest(self.account, cid, salt, min_gain, signature, is_private)
         return _clean_entry(await self.client.call(Entry, "POST", f"projects/{project_id}/claims", request, model))
+
+    async def put_encrypted(
+        self, project_id: ProjectId, commitment: bytes, ciphertext: bytes, min_gain: Micro, *, is_private: bool = False
+    ) -> Entry:
+        """Leave a registered model as `put_claim` does, but as a file from `encrypt_entry`, which nobody can copy."""
+        file_hash = sha256(ciphertext).digest()
+        signature = self.sign(self.digests.encrypted(project_id, commitment, file_hash, is_private=is_private))
+        consent = self.sign(self.digests.claim(project_id, commitment, min_gain))
+        request = messages.EncryptedRequest(
+            self.account, commitment, file_hash, is_private, signature, min_gain, consent
+        )
+        return _clean_entry(
+            await self.client.call(Entry, "POST", f"projects/{project_id}/encrypted", request, ciphertext)
+        )
 
     async def report_score(self, project_id: ProjectId, commitment: bytes, score: Micro) -> None:
         """Report a registered model's score on the test set for the final ranking, and keep the model private."""

@@ -15,12 +15,14 @@ from zarathustra.core.digests import Domain, hash_struct, typed_data_digest
 from zarathustra.core.errors import Invalid
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, Cid, Digest, EcdsaSignature, Micro, ProjectId
+from zarathustra.core.types import Address, Cid, Digest, EcdsaSignature, Micro, ProjectId, Wei
 from zarathustra.formats.metadata import expect_address
 from zarathustra.signing.ecdsa import recover_address
 
 REGISTRATION_TYPE: Final = "Registration(uint256 projectId,bytes32 commitment)"
 PREDICTIONS_TYPE: Final = "Predictions(uint256 projectId,bytes32 fileHash)"
+ENCRYPTED_TYPE: Final = "EncryptedEntry(uint256 projectId,bytes32 commitment,bytes32 fileHash,uint8 isPrivate)"
+PAYMENT_TYPE: Final = "Payment(uint256 projectId,bytes32 transactionHash,uint32 entrants,uint32 modelBytes)"
 SCORE_TYPE: Final = "TestScore(uint256 projectId,bytes32 commitment,int64 score)"
 CODE_TYPE: Final = "CodeLink(uint256 projectId,string url,uint40 time)"
 NAME_TYPE: Final = "DisplayName(string name,uint40 time)"
@@ -29,6 +31,31 @@ SUBSCRIPTION_TYPE: Final = "Subscription(string target,uint40 time)"
 MESSAGE_HEADER: Final = "X-Signed-Message"  # carries the JSON of a request whose body is a file
 MAX_NAME: Final = 32  # characters
 MAX_CODE_URL: Final = 300
+DEFAULT_ENTRANTS: Final = 100
+DEFAULT_MODEL_BYTES: Final = 5 << 20
+
+
+@dataclass(frozen=True)
+class QuoteRequest:
+    """Asks for the price of a competition, which need not exist yet. `model_bytes` is a model's typical size."""
+
+    owner: Address
+    token: Address
+    prize: Wei
+    bond: Wei
+    entrants: int = DEFAULT_ENTRANTS
+    model_bytes: int = DEFAULT_MODEL_BYTES
+
+
+@dataclass(frozen=True)
+class PaymentRequest:
+    """Assigns a transfer of ETH from `account` to the relayer to a competition, with the size that was quoted."""
+
+    account: Address
+    transaction_hash: bytes
+    entrants: int
+    model_bytes: int
+    signature: EcdsaSignature
 
 
 @dataclass(frozen=True)
@@ -51,13 +78,33 @@ class PredictionsRequest:
 
 @dataclass(frozen=True)
 class ClaimRequest:
-    """Accompanies a model, and lets the relayer claim any gain of at least `min_gain` with it."""
+    """Accompanies a model, and lets the relayer claim any gain of at least `min_gain` with it.
+
+    Clients of 0.4.0 omit `is_private`. Their score is shown if they have sent predictions or reported a score.
+    """
 
     account: Address
     parameters_cid: Cid
     salt: bytes
     min_gain: Micro
     signature: EcdsaSignature
+    is_private: bool | None = None
+
+
+@dataclass(frozen=True)
+class EncryptedRequest:
+    """Accompanies a model and its salt that are encrypted to the release key. `file_hash` is the ciphertext's SHA-256.
+
+    `claim_signature` lets the relayer claim any gain of at least `min_gain` with the model.
+    """
+
+    account: Address
+    commitment: bytes
+    file_hash: bytes
+    is_private: bool
+    signature: EcdsaSignature
+    min_gain: Micro
+    claim_signature: EcdsaSignature
 
 
 @dataclass(frozen=True)
@@ -123,6 +170,12 @@ class Digests:
 
     def predictions(self, project_id: ProjectId, file_hash: bytes) -> Digest:
         return self._for_relayer(PREDICTIONS_TYPE, project_id, file_hash)
+
+    def encrypted(self, project_id: ProjectId, commitment: bytes, file_hash: bytes, *, is_private: bool) -> Digest:
+        return self._for_relayer(ENCRYPTED_TYPE, project_id, commitment, file_hash, int(is_private))
+
+    def payment(self, project_id: ProjectId, transaction_hash: bytes, entrants: int, model_bytes: int) -> Digest:
+        return self._for_relayer(PAYMENT_TYPE, project_id, transaction_hash, entrants, model_bytes)
 
     def score(self, project_id: ProjectId, commitment: bytes, score: Micro) -> Digest:
         return self._for_relayer(SCORE_TYPE, project_id, commitment, score)

@@ -2,9 +2,12 @@
 
 from dataclasses import dataclass
 from enum import StrEnum
+from typing import Final
 
-from zarathustra.core.types import Address, EcdsaSignature, Micro, ProjectId
+from zarathustra.core.types import Address, EcdsaSignature, Micro, ProjectId, Wei
 from zarathustra.relaying.messages import CodeRequest, NameRequest
+
+PROTOCOL: Final = 2  # adds quotes, encrypted entries, payees and invitations to the routes of 0.4.0
 
 
 @dataclass(frozen=True)
@@ -15,16 +18,38 @@ class RelayerInfo:
     chain_id: int
     has_email: bool
     projects: tuple[ProjectId, ...]
+    protocol: int = 1
+
+
+@dataclass(frozen=True)
+class Quote:
+    """The price, in ETH, for which the relayer at `address` serves a competition to its end.
+
+    It reserves a bond and `stored_bytes`, and prepays `registrations` at `gas_price`, or fewer if gas gets more
+    expensive.
+    """
+
+    address: Address
+    price: Wei
+    gas_price: Wei
+    registrations: int
+    stored_bytes: int
 
 
 @dataclass(frozen=True)
 class Offer:
-    """A relayer's services in one competition. If it no longer `registers` or `lends`, `detail` says why."""
+    """A relayer's services in one competition. If it no longer `registers` or `lends`, `detail` says why.
+
+    `lends` means that it takes models, also where there is no prize. It keeps the latest `encrypted_per_account`
+    encrypted models of an account, which is 0 for a relayer of 0.4.0. `paid` is what it has received for this.
+    """
 
     registers: bool
     lends: bool
     has_leaderboard: bool
     detail: str = ""
+    encrypted_per_account: int = 0
+    paid: Wei = Wei(0)
 
 
 class EntryState(StrEnum):
@@ -34,7 +59,7 @@ class EntryState(StrEnum):
     REGISTERED = "registered"
     MISSED = "missed"  # the deadline passed before it was registered
     HELD = "held"  # the relayer has the model, and has not scored it yet
-    SCORED = "scored"  # it beats the baseline, and is claimed if it is the relayer's best when the next bond is due
+    SCORED = "scored"  # it has no bond: the relayer has better models, is about to claim, or there is no prize
     CLAIMED = "claimed"  # the relayer has paid the bond, and does everything else
     WON = "won"
     LOST = "lost"  # it does not beat the baseline, or another model won
@@ -43,13 +68,19 @@ class EntryState(StrEnum):
 
 @dataclass(frozen=True)
 class Entry:
-    """One model of an account. `score` and `gain` are the relayer's own results on the test set."""
+    """One model of an account. `score` and `gain` are the relayer's own results on the test set, unless private.
+
+    `needs_model` means that the relayer could not decrypt it, so its author must send it again after the release.
+    `replaced` is set in the response to an upload: the commitment whose model the relayer deleted to make room.
+    """
 
     commitment: bytes
     state: EntryState
     detail: str = ""
     score: Micro | None = None
     gain: Micro | None = None
+    needs_model: bool = False
+    replaced: bytes | None = None
 
 
 class WithdrawalState(StrEnum):
@@ -63,13 +94,17 @@ class WithdrawalState(StrEnum):
 
 @dataclass(frozen=True)
 class AccountStatus:
-    """An account's entries and withdrawal in one competition, with the token and nonce to sign for a withdrawal."""
+    """An account's entries and withdrawal in one competition, with the token and nonce to sign for a withdrawal.
+
+    `payee` is where the relayer will send a prize, by a signed payee or withdrawal. `withdrawal` tracks either.
+    """
 
     entries: tuple[Entry, ...]
     token: Address
     withdrawal_nonce: int
     withdrawal: WithdrawalState = WithdrawalState.NONE
     withdrawal_detail: str = ""
+    payee: Address | None = None
 
 
 @dataclass(frozen=True)
@@ -99,7 +134,7 @@ class BoardRow:
 
 @dataclass(frozen=True)
 class Board:
-    """The public leaderboard. No money depends on it. Once it `is_published`, its labels and predictions are public."""
+    """The public leaderboard. Once it `is_published`, its labels and predictions are public."""
 
     split_rows: int
     is_published: bool

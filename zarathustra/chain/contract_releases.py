@@ -25,6 +25,8 @@ class Release:
     protects_contributors: bool = False  # overtaken submissions risk one fee; its market has `forfeit` and `extend`
     has_guarantees: bool = False  # its Holdout has version 2 competitions, and its market has signed withdrawals
     has_separate_desk: bool = False  # ProjectDesk is deployed like the other contracts, and not by ModelSubmission
+    has_payer_claims: bool = False  # one movable claim per entry and payer, signed payees, and bonds for further tasks
+    has_invitations: bool = False  # a competition can be by invitation, have no prize, or guarantee one above a margin
 
     @property
     def contracts(self) -> tuple[str, ...]:

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import Final, Literal
+from typing import Any, Final, Literal
 
 from zarathustra.chain.abi import Contract
 from zarathustra.chain.calls import ViewCall, fetch_head, fetch_view, fetch_views
@@ -12,10 +12,14 @@ from zarathustra.chain.port import Deployment, Receipt
 from zarathustra.chain.sending.transactions import Sender
 from zarathustra.core.competition import (
     FREE_CLAIM_TASKS,
+    NO_ADMISSION,
     NO_COMPETITION,
+    Admission,
+    Choice,
     Claim,
     Competition,
     Details,
+    Payee,
     Periods,
     Phase,
     Registration,
@@ -26,9 +30,10 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import ClaimEntered, ClaimMade
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, Cid, Micro, ProjectId, SubmissionIndex, Wei
+from zarathustra.core.types import ZERO_ADDRESS, Address, Cid, Micro, ProjectId, SubmissionIndex, Wei
 
 CLAIMS_PER_CALL: Final = 500  # stays far below the gas that nodes allow a view
+PAYERS_PER_BATCH: Final = 50  # nodes limit the size of a batch
 
 
 def require_holdout(deployment: Deployment, project_id: ProjectId) -> Contract:
@@ -58,8 +63,14 @@ class HoldoutReader:
             competition = view.parse_struct(await fetch_view(self._rpc, view), Competition)
             return competition if competition.phase is Phase.NONE else replace(competition, details=Details(version=1))
         details, head = self._build_view(project_id, "detailsOf", project_id), await fetch_head(self._rpc)
-        state, more = await fetch_views(self._rpc, head.block_hash, [view, details])
-        return replace(view.parse_struct(state, Competition), details=details.parse_struct(more, Details))
+        slots = self._build_view(project_id, "slotsOf", project_id)
+        views = [view, details, slots] if self._has_invitations(project_id) else [view, details]
+        state, more, *rest = await fetch_views(self._rpc, head.block_hash, views)
+        return replace(
+            view.parse_struct(state, Competition),
+            details=details.parse_struct(more, Details),
+            slots=slots.parse(rest[0])[0] if rest else 0,
+        )
 
     async def fetch_claim(self, project_id: ProjectId, number: int) -> Claim:
         """Return an entrant's claim to have beaten the baseline. Raises Retry if this node has not seen it yet."""
@@ -77,12 +88,52 @@ class HoldoutReader:
     async def fetch_claim_page(self, project_id: ProjectId, first: int, count: int) -> tuple[Claim, ...]:
         """Return up to `count` of the entrants' claims to have won a competition, starting with number `first`."""
         view = self._build_view(project_id, "claimsOf", project_id, first, count)
-        return view.parse_structs(await fetch_view(self._rpc, view), Claim)
+        if not self._has_guarantees(project_id):
+            return view.parse_structs(await fetch_view(self._rpc, view), Claim)
+        block = (await fetch_head(self._rpc)).block_hash  # a reorg must not pair a claim with another claim's payer
+        claims = view.parse_structs((await fetch_views(self._rpc, block, [view]))[0], Claim)
+        payers = [self._build_view(project_id, "payerOf", project_id, first + step) for step in range(len(claims))]
+        answers = []
+        for start in range(0, len(payers), PAYERS_PER_BATCH):
+            answers += await fetch_views(self._rpc, block, payers[start : start + PAYERS_PER_BATCH])
+        rows = zip(claims, payers, answers, strict=True)
+        return tuple(replace(claim, payer=payer.parse(answer)[0]) for claim, payer, answer in rows)
 
     async def fetch_entry(self, project_id: ProjectId, author: Address, commitment: bytes) -> Registration:
-        """Return when a model was registered for a competition, and the number of its author's claim to win."""
-        view = self._build_view(project_id, "entryOf", project_id, author, commitment)
-        return Registration(*view.parse(await fetch_view(self._rpc, view)))
+        """Return when a model was registered for a competition. To find one's own claim, use `fetch_claim_number`."""
+        return Registration(*await self._fetch(project_id, "entryOf", author, commitment))
+
+    async def fetch_claim_number(
+        self, project_id: ProjectId, author: Address, commitment: bytes, payer: Address
+    ) -> int:
+        """Return the number of the claim that `payer` holds on an entry, or 0 if it holds none."""
+        if self._has_payer_claims(project_id):
+            return int((await self._fetch(project_id, "claimOf", author, commitment, payer))[0])
+        number = (await self.fetch_entry(project_id, author, commitment)).number
+        return number if number and (await self.fetch_claim(project_id, number)).payer == payer else 0
+
+    async def fetch_payee(self, project_id: ProjectId, author: Address) -> Payee:
+        """Return the account that gets an author's prize. By default it is the author, with sequence number 0."""
+        if not self._has_payer_claims(project_id):
+            return Payee(author, 0)
+        return Payee(*await self._fetch(project_id, "payeeOf", author))
+
+    async def fetch_choice(self, project_id: ProjectId, author: Address) -> Choice:
+        """Return the entries that count for an invited author. The sequence number is 0 until it has joined."""
+        if not self._has_invitations(project_id):
+            return Choice((), 0)
+        return Choice(*await self._fetch(project_id, "choiceOf", author))
+
+    async def fetch_code_account(self, project_id: ProjectId, code: Address) -> Address | None:
+        """Return the account that used the join code with this address, or None if the code is unused."""
+        if not self._has_invitations(project_id):
+            return None
+        (account,) = await self._fetch(project_id, "accountOf", code)
+        return None if account == ZERO_ADDRESS else Address(account)
+
+    async def fetch_needs_bond(self, project_id: ProjectId) -> bool:
+        """Return whether the claim that is being verified needs `add_bond` before another task can be bought for it."""
+        return self._has_payer_claims(project_id) and bool((await self._fetch(project_id, "needsBond"))[0])
 
     async def fetch_periods(self, project_id: ProjectId) -> Periods:
         """Return the competition time limits of the market that holds a project."""
@@ -100,8 +151,7 @@ class HoldoutReader:
         """Return the account that paid a claim's bond and gets its refund. It is usually the claim's author."""
         if not self._has_guarantees(project_id):
             return (await self.fetch_claim(project_id, number)).author
-        view = self._build_view(project_id, "payerOf", project_id, number)
-        return Address(view.parse(await fetch_view(self._rpc, view))[0])
+        return Address((await self._fetch(project_id, "payerOf", number))[0])
 
     async def fetch_is_competition(self, project_id: ProjectId) -> bool:
         """Return whether a project's gate is its market's Holdout contract."""
@@ -115,8 +165,7 @@ class HoldoutReader:
         """Return whether a submission is the check of a test set, a claim that follows such a check, or neither."""
         if not self._has_guarantees(project_id):
             return TaskKind.OTHER
-        view = self._build_view(project_id, "taskKindOf", project_id, index)
-        return TaskKind(view.parse(await fetch_view(self._rpc, view))[0])
+        return TaskKind((await self._fetch(project_id, "taskKindOf", index))[0])
 
     async def fetch_tasks_left(self, project_id: ProjectId, index: SubmissionIndex) -> int:
         """Return how many free and prepaid evaluation tasks a check or a later claim has, counting the running one."""
@@ -128,6 +177,17 @@ class HoldoutReader:
 
     def _has_guarantees(self, project_id: ProjectId) -> bool:
         return self._deployment.get_release(project_id).has_guarantees
+
+    def _has_payer_claims(self, project_id: ProjectId) -> bool:
+        return self._deployment.get_release(project_id).has_payer_claims
+
+    def _has_invitations(self, project_id: ProjectId) -> bool:
+        return self._deployment.get_release(project_id).has_invitations
+
+    async def _fetch(self, project_id: ProjectId, function: str, *arguments: object) -> tuple[Any, ...]:
+        """Call a view whose first argument is the project, and return its decoded results."""
+        view = self._build_view(project_id, function, project_id, *arguments)
+        return view.parse(await fetch_view(self._rpc, view))
 
     def _build_view(self, project_id: ProjectId, function: str, *arguments: object) -> ViewCall:
         return ViewCall(require_holdout(self._deployment, project_id), function, arguments)
@@ -152,13 +212,23 @@ class HoldoutContract:
         return (await self._bind_holdout(project_id).send("open", project_id, seal, deadline)).receipt
 
     async def open_with_guarantee(
-        self, project_id: ProjectId, seal: bytes, deadline: int, guaranteed: Wei, params: ProjectParams
+        self,
+        project_id: ProjectId,
+        seal: bytes,
+        deadline: int,
+        guaranteed: Wei,
+        params: ProjectParams,
+        *,
+        slots: int = 0,
     ) -> Receipt:
         """Start a competition whose winner gets at least `guaranteed`, and whose test set operators check.
 
-        Only the project's owner may call. `params` are those with which the project was created.
+        Only the project's owner may call. `params` are those with which the project was created. With
+        `slots`, only accounts with a join code can enter, each with that many entries.
         """
         arguments = project_id, seal, deadline, guaranteed, params  # the struct `Terms` takes its fields from `params`
+        if slots:
+            return (await self._bind_holdout(project_id).send("openByInvitation", *arguments, slots)).receipt
         return (await self._bind_holdout(project_id).send("openWithGuarantee", *arguments)).receipt
 
     async def release(self, project_id: ProjectId, data: bytes) -> Receipt:
@@ -180,6 +250,33 @@ class HoldoutContract:
         """Register pairs of an author and a commitment in one transaction, skipping those that are registered."""
         authors, commitments = [author for author, _ in entries], [commitment for _, commitment in entries]
         return (await self._bind_holdout(project_id).send("registerMany", project_id, authors, commitments)).receipt
+
+    async def choose(
+        self,
+        project_id: ProjectId,
+        author: Address,
+        choice: Choice,
+        *,
+        signature: bytes = b"",
+        admission: Admission | None = None,
+    ) -> Receipt:
+        """Register the entries that count for an invited author, in place of its earlier ones.
+
+        `signature` is the author's signature of `core.digests.choice_digest`, unless the author is the sender. Only its
+        first choice needs an `admission`.
+        """
+        arguments = project_id, author, choice.commitments, choice.sequence, signature, admission or NO_ADMISSION
+        return (await self._bind_holdout(project_id).send("choose", *arguments)).receipt
+
+    async def set_payee(
+        self, project_id: ProjectId, author: Address, payee: Payee, *, signature: bytes = b""
+    ) -> Receipt:
+        """Name the account that is credited with an author's prize.
+
+        `signature` is the author's signature of `core.digests.payee_digest`, unless the author is the sender.
+        """
+        arguments = project_id, author, payee.address, payee.sequence, signature
+        return (await self._bind_holdout(project_id).send("setPayee", *arguments)).receipt
 
     async def claim(self, project_id: ProjectId, commitment: bytes, gain: Micro, *, value: Wei) -> int:
         """Claim that a registered model beats the baseline by at least `gain`, and return the claim's number.
@@ -209,6 +306,31 @@ class HoldoutContract:
             await self._bind_holdout(project_id).send("claimFor", *arguments, value=value), ClaimMade
         ).number
 
+    async def move_claim(
+        self,
+        project_id: ProjectId,
+        number: int,
+        author: Address,
+        commitment: bytes,
+        gain: Micro,
+        *,
+        min_gain: int = 0,
+        signature: bytes = b"",
+    ) -> Receipt:
+        """Move a claim that the sender paid to an entry that ranks higher, while claims are open.
+
+        `min_gain` and `signature` are as in `claim_for`. The sender's own entry needs neither.
+        """
+        arguments = project_id, number, author, commitment, gain, min_gain, signature
+        return (await self._bind_holdout(project_id).send("moveClaim", *arguments)).receipt
+
+    async def add_bond(self, project_id: ProjectId, *, value: Wei) -> Receipt:
+        """Add a bond to the claim that is being verified, so that six more tasks can be bought for it.
+
+        Any refund goes to the claim's payer. `value` is the project's bond if it pays in ETH, else 0.
+        """
+        return (await self._bind_holdout(project_id).send("addBond", project_id, value=value)).receipt
+
     async def enter_and_reveal(self, project_id: ProjectId, parameters_cid: Cid, salt: bytes) -> SubmissionIndex:
         """Reveal the best claim's model, which opens its evaluation task, and return the submission's index.
 
@@ -228,8 +350,10 @@ class HoldoutContract:
         """
         return find_fact(await self._bind_holdout(project_id).send("enter", project_id), ClaimEntered).index
 
-    async def refund(self, project_id: ProjectId, number: int) -> Receipt:
-        """Return the bond that a competition entrant paid with claim `number`, minus any part that was forfeited."""
+    async def refund(self, project_id: ProjectId, number: int, *, to: Address | None = None) -> Receipt:
+        """Return a claim's bond to its payer, unless it was forfeited. The payer can have it sent `to` elsewhere."""
+        if to is not None:
+            return (await self._bind_holdout(project_id).send("refundTo", project_id, number, to)).receipt
         return (await self._bind_holdout(project_id).send("refund", project_id, number)).receipt
 
     async def send_if_due(self, function: Literal["skip", "settle", "prolong"], project_id: ProjectId) -> bool:

@@ -4,13 +4,17 @@ from dataclasses import dataclass
 from enum import IntEnum
 from typing import Final, NamedTuple
 
-from zarathustra.core.types import ZERO32, Address, Micro, SubmissionIndex, Wei
+from zarathustra.core.types import ZERO32, ZERO_ADDRESS, Address, Micro, SubmissionIndex, Wei
 
 CHECKED_VERSION: Final = 2  # of a competition that was opened with `openWithGuarantee`
 # These three apply to such competitions, and mirror `Holdout.sol`.
 FREE_CLAIM_TASKS: Final = 6  # evaluation tasks that a claim or a check gets before it expires
 BOND_DIVISOR: Final = 20  # the bond is at least the prize divided by this
 BUDGET_FEES: Final = 4  # the owner deposits the fees of the baseline, the check, one more check and the winner
+# These three apply from contracts 0.5.0 on.
+TASKS_PER_BOND: Final = 6  # further tasks that can be bought for a claim, for each bond that it holds
+MAX_MARGIN: Final = 10_000  # the highest minimum gain of a competition with a guarantee, in millionths
+MAX_SLOTS: Final = 2  # the most entries that count for an invited account
 
 
 class Phase(IntEnum):
@@ -117,6 +121,7 @@ class Competition:
         best: The number of the best standing claim, or of the winner; 0 if there is none.
         index: The submission in which that claim is verified, or the test set is checked.
         details: The version of the competition's rules, its guaranteed prize, and the owner's deadlines.
+        slots: How many entries count for each invited account; 0 if the competition is open to everyone.
     """
 
     phase: Phase
@@ -130,6 +135,7 @@ class Competition:
     best: int
     index: SubmissionIndex
     details: Details = Details()
+    slots: int = 0
 
     @property
     def has_check(self) -> bool:
@@ -169,8 +175,8 @@ class Periods(NamedTuple):
 class Registration(NamedTuple):
     """An entrant's registration of a model's hash in a competition.
 
-    `registered_at` is the Unix time of the registration, or 0 if the hash is not registered. `number` identifies the
-    prize claim that was made with this model, or is 0 if there is no such claim.
+    `registered_at` is the Unix time of the registration, or 0 if the hash is not registered. `number` identifies a
+    prize claim that was made with this model, or is 0. Anyone may have paid that claim, and there may be others.
     """
 
     registered_at: int
@@ -181,7 +187,8 @@ class Registration(NamedTuple):
 class Claim:
     """An entrant's claim to a competition's prize, stating that its model beats the baseline by at least `gain`.
 
-    The entrant backs the claim with a deposit, and `bond` is the amount of that deposit that is left.
+    `payer`, by default the author, backs the claim with a deposit, and `bond` is the amount that is left of it. Until
+    claims close, the payer can move the claim to a better entry, so only the payer is fixed.
     """
 
     author: Address
@@ -190,6 +197,39 @@ class Claim:
     gain: Micro
     registered_at: int
     status: ClaimStatus
+    payer: Address = ZERO_ADDRESS
+
+    def __post_init__(self) -> None:
+        if self.payer == ZERO_ADDRESS:
+            object.__setattr__(self, "payer", self.author)
+
+
+@dataclass(frozen=True)
+class Payee:
+    """The account that is credited with an author's prize. One with a higher `sequence` replaces it."""
+
+    address: Address
+    sequence: int
+
+
+@dataclass(frozen=True)
+class Choice:
+    """All the entries that count for an invited account. A choice with a higher `sequence` replaces it."""
+
+    commitments: tuple[bytes, ...]
+    sequence: int
+
+
+@dataclass(frozen=True)
+class Admission:
+    """The public proof that an account is invited: the host signed a join code's address, and the code the account."""
+
+    code: Address
+    host_signature: bytes
+    code_signature: bytes
+
+
+NO_ADMISSION: Final = Admission(ZERO_ADDRESS, b"", b"")  # enough for an account that has joined
 
 
 def compute_payout(gain: int, *, prize: int, rate: int, guaranteed: int = 0) -> Wei:

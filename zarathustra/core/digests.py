@@ -12,6 +12,7 @@ CIDs are hashed as the UTF-8 bytes of their canonical string, because that is wh
 from dataclasses import dataclass
 from functools import cache, lru_cache
 
+from zarathustra.core.competition import Choice, Payee
 from zarathustra.core.keccak import keccak
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.types import (
@@ -48,6 +49,10 @@ CONSENT_TYPE = "SigningConsent(address owner,bytes32 keyHash)"
 ENTRY_TYPE = "Entry(bytes32 commitment,address payer)"
 REVEAL_TYPE = "Reveal(bytes32 commitment,uint32 submissionIndex)"
 CLAIM_TYPE = "Claim(bytes32 commitment,uint32 minGain,address payer)"
+PAYEE_TYPE = "Payee(uint256 projectId,address payee,uint64 sequence)"
+INVITATION_TYPE = "Invitation(uint256 projectId,address code)"
+JOIN_TYPE = "Join(uint256 projectId,address account)"
+CHOICE_TYPE = "Choice(uint256 projectId,bytes32[] commitments,uint64 sequence)"
 WITHDRAWAL_TYPE = "Withdrawal(address account,address token,address to,uint256 nonce,uint40 expiry)"
 TERMS_TYPE = (
     "Terms(string architectureCid,string parametersCid,string evaluatorCid,"
@@ -65,7 +70,7 @@ COMMITMENT_TYPE = (
 WORD_LENGTH = 32
 LENGTHS = {"bytes32": 32, "address": 20}
 RANGES = {"bool": (0, 1), "int64": (-(2**63), 2**63 - 1)}
-RANGES |= {f"uint{bits}": (0, 2**bits - 1) for bits in (8, 16, 32, 40, 256)}
+RANGES |= {f"uint{bits}": (0, 2**bits - 1) for bits in (8, 16, 32, 40, 64, 256)}
 
 EIP2537_G1_LENGTH = 128  # x ‖ y, each 16 zero bytes and 48 bytes big-endian
 
@@ -175,6 +180,27 @@ def claim_digest(domain: Domain, committed: bytes, min_gain: Micro, payer: Addre
     `domain` is that of Holdout.
     """
     return typed_data_digest(domain, hash_struct(CLAIM_TYPE, committed, min_gain, payer))
+
+
+def payee_digest(domain: Domain, project_id: ProjectId, payee: Payee) -> Digest:
+    """Return the digest with which an entrant names the account that gets its prize, in Holdout's domain."""
+    return typed_data_digest(domain, hash_struct(PAYEE_TYPE, project_id, payee.address, payee.sequence))
+
+
+def invitation_digest(domain: Domain, project_id: ProjectId, code: Address) -> Digest:
+    """Return the digest with which a project's owner issues a join code, in Holdout's domain."""
+    return typed_data_digest(domain, hash_struct(INVITATION_TYPE, project_id, code))
+
+
+def join_digest(domain: Domain, project_id: ProjectId, account: Address) -> Digest:
+    """Return the digest with which a join code's key admits an account, in Holdout's domain."""
+    return typed_data_digest(domain, hash_struct(JOIN_TYPE, project_id, account))
+
+
+def choice_digest(domain: Domain, project_id: ProjectId, choice: Choice) -> Digest:
+    """Return the digest with which an invited entrant chooses the entries that count, in Holdout's domain."""
+    commitments = keccak(b"".join(_encode_word("bytes32", one) for one in choice.commitments))
+    return typed_data_digest(domain, hash_struct(CHOICE_TYPE, project_id, commitments, choice.sequence))
 
 
 def withdrawal_digest(domain: Domain, account: Address, token: Address, to: Address, nonce: int, expiry: int) -> Digest:
@@ -307,7 +333,7 @@ def typed_data_digest(domain: Domain, struct_hash: bytes) -> Digest:
 
 
 def hash_struct(struct: str, *values: bytes | int) -> bytes:
-    """Return `keccak(abi.encode(typeHash, …))` for a struct's type string and fields. Pass strings as hashes.
+    """Return `keccak(abi.encode(typeHash, …))` for a struct's type string and fields. Pass dynamic types as hashes.
 
     Raises Invalid if a value does not fit its type.
     """
@@ -322,7 +348,7 @@ def _parse_type(struct: str) -> tuple[bytes, tuple[str, ...]]:
     """Return the type hash of a struct's type string, and the ABI type in which each field is encoded."""
     fields = struct[struct.index("(") + 1 : -1].split(",")
     names = (field.partition(" ")[0] for field in fields)
-    return keccak(struct.encode()), tuple("bytes32" if name == "string" else name for name in names)
+    return keccak(struct.encode()), tuple("bytes32" if name in ("string", "bytes32[]") else name for name in names)
 
 
 def _encode_word(abi_type: str, value: bytes | int) -> bytes:

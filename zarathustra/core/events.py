@@ -599,6 +599,69 @@ class CompetitionEnded:
     forfeited: Wei
 
 
+@dataclass(frozen=True)
+class ClaimMoved:
+    """Event: `payer` moved its claim to a better entry. The claim keeps its number and bond."""
+
+    project_id: ProjectId
+    number: int
+    author: Address
+    commitment: bytes
+    gain: Micro
+    payer: Address
+
+
+@dataclass(frozen=True)
+class BondAdded:
+    """Event: a claim's bond grew by `amount`, so that further evaluation tasks can be bought for it."""
+
+    project_id: ProjectId
+    number: int
+    amount: Wei
+
+
+@dataclass(frozen=True)
+class PayeeSet:
+    """Event: if `author` wins this competition, the prize is credited to `payee`."""
+
+    project_id: ProjectId
+    author: Address
+    payee: Address
+    sequence: int
+
+
+@dataclass(frozen=True)
+class InvitationsRequired:
+    """Event: the competition that was just opened is by invitation, with `slots` entries for each account."""
+
+    project_id: ProjectId
+    slots: int
+
+
+@dataclass(frozen=True)
+class EntrantJoined:
+    """Event: `author` used the join code whose key has the address `code`."""
+
+    project_id: ProjectId
+    author: Address
+    code: Address
+
+
+@dataclass(frozen=True)
+class EntriesChosen:
+    """Event: an invited author chose the entries that count. Its other entries are no longer registered."""
+
+    project_id: ProjectId
+    author: Address
+    first: bytes
+    second: bytes  # zero if the author chose one entry
+    sequence: int
+
+    @property
+    def commitments(self) -> tuple[bytes, ...]:
+        return (self.first, self.second) if any(self.second) else (self.first,)
+
+
 AdministrationFact: TypeAlias = Paused | Unpaused
 GovernanceFact: TypeAlias = (
     OperatorAdmitted

@@ -84,7 +84,7 @@ def test_protobuf_message_has_the_fields_of_its_event_class(name: str) -> None:
 @pytest.mark.parametrize("value_class", STRUCTS, ids=lambda value_class: value_class.__name__)
 def test_abi_struct_has_the_fields_of_its_class(value_class: type) -> None:
     names = [to_snake_case(component.name) for component in STRUCTS[value_class].components]
-    names += ["details"] * (value_class is Competition)  # `detailsOf` returns them
+    names += {Competition: ["details", "slots"], Claim: ["payer"]}.get(value_class, [])  # other views return them
     assert sorted(names) == sorted(field.name for field in dataclasses.fields(value_class))
 
 

@@ -1,0 +1,86 @@
+"""Join codes, with which a host invites entrants to a competition.
+
+A code is a one-time key together with the host's signature of that key's address. The entrant signs its own account
+with the key and publishes only the two signatures, so a relayer or a front-runner cannot use the code for another
+account. In every function, `domain` is that of the Holdout contract.
+"""
+
+import re
+from base64 import b32decode, b32encode
+from dataclasses import dataclass
+from typing import Final
+
+from zarathustra.core.competition import Admission
+from zarathustra.core.digests import Domain, invitation_digest, join_digest
+from zarathustra.core.errors import Invalid
+from zarathustra.core.keccak import keccak
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address, EcdsaSignature, ProjectId
+from zarathustra.signing.ecdsa import compute_address, recover_address, sign_digest
+from zarathustra.signing.keys import EcdsaSecretKey
+
+KEY_LENGTH: Final = 32
+CHECKSUM_LENGTH: Final = 3  # makes 100 bytes with the key and the signature, so base32 needs no padding
+CODE_PATTERN: Final = re.compile(r"join-([0-9]{1,13})-([a-z2-7]{160})")
+
+
+@dataclass(frozen=True)
+class JoinCode:
+    """A secret invitation to one competition, which one account can use."""
+
+    project_id: ProjectId
+    key: EcdsaSecretKey
+    host_signature: EcdsaSignature
+
+    @property
+    def address(self) -> Address:
+        """The code's public identifier, by which the contract records who used it."""
+        return compute_address(self.key)
+
+    def encode(self) -> str:
+        """Return the text that the host hands out. It contains the key, so never log it."""
+        prefix, content = f"join-{self.project_id}-", self.key.reveal() + self.host_signature
+        checksum = keccak(prefix.encode() + content)[:CHECKSUM_LENGTH]
+        return prefix + b32encode(content + checksum).decode().lower()
+
+
+def create_join_code(
+    domain: Domain, project_id: ProjectId, host_key: EcdsaSecretKey, key: EcdsaSecretKey | None = None
+) -> JoinCode:
+    """Create a code with the key of the project's owner. By default, the code's own key is random."""
+    key = key or EcdsaSecretKey.generate()
+    return JoinCode(project_id, key, sign_digest(host_key, invitation_digest(domain, project_id, compute_address(key))))
+
+
+def parse_join_code(text: str) -> JoinCode:
+    """Parse a code, ignoring case and the line breaks that mail programs add. Raises Invalid(BAD_KEY)."""
+    found = CODE_PATTERN.fullmatch("".join(text.lower().split()))
+    if found is None:
+        raise Invalid(Reason.BAD_KEY, "this is not a whole join code: expected `join-PROJECT-` and 160 more characters")
+    content = b32decode(found[2].upper())[:-CHECKSUM_LENGTH]
+    key, signature = EcdsaSecretKey(content[:KEY_LENGTH]), EcdsaSignature(content[KEY_LENGTH:])
+    code = JoinCode(ProjectId(int(found[1])), key, signature)
+    if code.encode() != found[0]:
+        raise Invalid(Reason.BAD_KEY, "the join code has a typo; copy it again")
+    return code
+
+
+def sign_admission(domain: Domain, code: JoinCode, account: Address) -> Admission:
+    """Use a code for an account. The result is safe to publish."""
+    signature = sign_digest(code.key, join_digest(domain, code.project_id, account))
+    return Admission(code.address, code.host_signature, signature)
+
+
+def validate_admission(
+    domain: Domain, project_id: ProjectId, owner: Address, account: Address, admission: Admission
+) -> None:
+    """Raise Invalid(BAD_SIGNATURE) unless the project's owner issued the code, and the code signed this account.
+
+    Only the contract knows whether another account has used the code already.
+    """
+    invitation = invitation_digest(domain, project_id, admission.code)
+    if recover_address(invitation, EcdsaSignature(admission.host_signature)) != owner:
+        raise Invalid(Reason.BAD_SIGNATURE, "the join code was not issued for this competition by its host")
+    joining = join_digest(domain, project_id, account)
+    if recover_address(joining, EcdsaSignature(admission.code_signature)) != admission.code:
+        raise Invalid(Reason.BAD_SIGNATURE, "the join code was signed for another account")

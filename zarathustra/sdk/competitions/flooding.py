@@ -1,0 +1,269 @@
+"""Estimates the gain from flooding: registering many variations of the baseline, and claiming with the luckiest.
+
+A variation shifts or scales all outputs, and adds noise that depends on a hash of the row. Luck grows in proportion to
+the noise and the harm with its square, so one amount of noise is best, and the estimate searches for it.
+"""
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from math import ceil, inf, prod, sqrt
+from statistics import NormalDist
+from typing import Final
+
+import numpy as np
+
+from zarathustra.core.types import Micro
+from zarathustra.formats.evaluators.holdout import BLOCKS
+from zarathustra.formats.model_file import read_model
+from zarathustra.formats.open_architecture import parse_any_architecture
+from zarathustra.formats.preprocessing import Array
+from zarathustra.formats.work import prepare_evaluator
+from zarathustra.scoring.engines import build_graph
+from zarathustra.scoring.metrics import MICRO
+from zarathustra.scoring.rows import RowScorer
+from zarathustra.starter_kit.table import GROUP
+
+VARIATIONS: Final = 10_000
+CONFIDENCE: Final = 0.95
+DEVIATIONS: Final = NormalDist().inv_cdf(CONFIDENCE ** (1 / VARIATIONS))  # of the luckiest variation, above the mean
+MAX_ROWS, MAX_CELLS, MIN_SAMPLE = 50_000, 200_000, 2_000  # a larger test set is sampled
+MAX_COLUMNS: Final = 8  # whose shifts are tried
+MAX_FEATURES: Final = 100  # from which the size of the errors is predicted
+STEPS: Final = tuple(2.0**power for power in range(-8, 3))  # in logits, or in typical errors
+PILOT_DRAWS, FLIP_DRAWS, DRAWS = 12, 48, 128
+
+Variation = Callable[[np.random.Generator], Array]  # samples a variation's outputs
+
+
+@dataclass(frozen=True)
+class Sample:
+    """The baseline's outputs on a `share` of the test set. Inputs, outputs and targets are rows × columns."""
+
+    scorer: RowScorer
+    inputs: Array
+    outputs: Array
+    targets: Array
+    weights: Array | None = None
+    groups: Array | None = None
+    share: float = 1.0
+
+    @property
+    def deviations(self) -> float:
+        """The luck on the whole test set, in standard deviations of a score on this sample."""
+        return DEVIATIONS * sqrt(self.share)
+
+    def measure(self, outputs: Array) -> Array:
+        return self.scorer.measure(outputs, self.targets)
+
+    def score_measured(self, measured: Array) -> float:
+        scores = self.scorer.score(measured, self.targets, self.weights)
+        return -inf if scores is None else float(scores[0])
+
+    def score(self, outputs: Array) -> float:
+        return self.score_measured(self.measure(outputs))
+
+
+def estimate_luck(
+    architecture: bytes, baseline: bytes, evaluator: bytes, test_set: bytes, *, base: bytes = b""
+) -> Micro:
+    """Return the gain that the luckiest of 10,000 variations of the baseline stays below, 19 times in 20.
+
+    It is rounded up to two digits, so that it can be published without revealing a label. Raises Invalid if the
+    baseline cannot be scored on the test set.
+    """
+    declared = parse_any_architecture(architecture)
+    loaded = prepare_evaluator(declared, evaluator, test_set, BLOCKS)
+    if loaded.data is None:
+        raise ValueError("only a competition has a test set")
+    scorer, (model, tensors) = RowScorer.of(*loaded.goals), read_model(declared, baseline, base)
+    (given,), rows = model.inputs, loaded.data.rows
+    if scorer.metric.is_language_model:  # a likelihood gains at most z²/2 nats in total, whatever the noise
+        return _round_up(scorer.unit * DEVIATIONS**2 / 2 / (rows * prod(given.shape)))
+    (targets,) = loaded.compute_targets({name: one for name, one in loaded.data.tensors.items() if name != given.id})
+    chosen = _choose_rows(targets, prod(model.output_shapes[0]), has_classes=scorer.metric.is_classification)
+    columns = {name: values[chosen] for name, values in loaded.data.tensors.items()}
+    inputs = columns[given.id]
+    if inputs.dtype != np.uint8:  # pixels are converted batch by batch
+        inputs = inputs.astype(np.int64 if given.is_integer else np.float64)
+    (outputs,) = build_graph(model, tensors).run({given.id: inputs}).values()
+    features = inputs[:, :MAX_FEATURES] if inputs.ndim == 2 and not given.is_integer else outputs[:, :0]
+    weights, groups = loaded.compute_weights(columns), columns.get(GROUP)
+    return _round_up(compute_luck(Sample(scorer, features, outputs, targets[chosen], weights, groups, chosen.mean())))
+
+
+def compute_luck(sample: Sample) -> float:
+    """Return the gain in score from the best shift and scale, followed by the luckiest noise."""
+    metric, score = sample.scorer.metric, sample.score(sample.outputs)
+    sample = replace(sample, outputs=_recalibrate(sample))
+    if metric.uses_top_class:
+        lucky = [_extrapolate(sample, FLIP_DRAWS, flip) for flip in _list_flips(sample)]
+    elif metric.statistic:
+        lucky = [_simulate(sample, variations) for variations in _list_reorderings(sample)]
+    else:
+        lucky = [_climb(partial(_score_luckiest, sample, shape, None)) for shape in _list_shapes(sample)]
+    if sample.groups is not None:
+        lucky.append(_score_luckiest_by_group(sample, np.unique(sample.groups.ravel(), return_inverse=True)[1]))
+    return max(sample.score(sample.outputs), *lucky) - score
+
+
+def _choose_rows(targets: Array, width: int, *, has_classes: bool) -> Array:
+    """Return a mask of a random sample, in which each target still has two classes."""
+    count = max(MIN_SAMPLE, min(MAX_ROWS, MAX_CELLS // width))
+    is_chosen = np.random.default_rng(0).permutation(len(targets)) < count
+    if has_classes:
+        is_chosen[[*targets.argmin(axis=0), *targets.argmax(axis=0)]] = True
+    return is_chosen
+
+
+def _round_up(gain: float) -> Micro:
+    micro = max(1, ceil(gain * MICRO))
+    return Micro(micro + -micro % 10 ** max(0, len(str(micro)) - 2))
+
+
+def _climb(score: Callable[[float], float]) -> float:
+    """Return the highest score of any step, for a score that rises and then falls."""
+    best = -inf
+    for step in STEPS:
+        if (found := score(step)) < best:
+            break
+        best = found
+    return best
+
+
+def _find_unit(sample: Sample) -> Array:
+    """Return the size of a large change to each output. Of several classes, only the predicted one changes."""
+    outputs, metric = sample.outputs, sample.scorer.metric
+    if metric.needs_raw_values:  # errors are relative
+        return np.asarray(np.abs(outputs) / 2)
+    if metric.is_regression:
+        return np.broadcast_to(np.abs(outputs - sample.targets).mean(axis=0), outputs.shape)
+    if outputs.shape == sample.targets.shape:
+        return np.ones_like(outputs)
+    changed = outputs.argmax(axis=1, keepdims=True) if outputs.shape[1] > 2 else np.ones((len(outputs), 1))
+    return np.asarray(np.arange(outputs.shape[1]) == changed, np.float64)
+
+
+def _recalibrate(sample: Sample) -> Array:
+    """Return the outputs after the best shift of each column and the best scaling, which a few variations find."""
+    outputs, best, width = sample.outputs, sample.score(sample.outputs), sample.outputs.shape[1]
+    unit = _find_unit(sample) if sample.scorer.metric.is_regression else 1
+    for direction in (*(unit * one for one in np.eye(width)[:MAX_COLUMNS]), (outputs - outputs.mean(axis=0)) / 4):
+        start = outputs
+        for sign in (1, -1):
+            for step in STEPS:
+                if (found := sample.score(moved := start + sign * step * direction)) <= best:
+                    break
+                outputs, best = moved, found
+    return outputs
+
+
+def _list_shapes(sample: Sample) -> Iterator[Array]:
+    """Yield ways to distribute noise over the rows. Squared errors gain most where the errors are largest."""
+    yield (unit := _find_unit(sample))
+    if sample.scorer.metric.is_regression and len(unit) >= MIN_SAMPLE // 2:
+        sizes = _predict_error_sizes(sample)[:, None]
+        yield from (8 * unit * (sizes >= limit) for limit in np.quantile(sizes, [0.7, 0.9, 0.98, 0.995]))
+
+
+def _predict_error_sizes(sample: Sample) -> Array:
+    """Predict the size of each row's error from other rows, as an entrant can from the training rows."""
+    from sklearn.ensemble import ExtraTreesRegressor  # an optional dependency, and slow to import
+
+    features = np.nan_to_num(np.hstack([sample.outputs, sample.inputs]))
+    sizes = np.sqrt(sample.measure(sample.outputs).mean(axis=1))
+    forest = ExtraTreesRegressor(20, min_samples_leaf=10, max_features=min(10, features.shape[1]), random_state=0)
+    forest.set_params(bootstrap=True, max_samples=0.4, oob_score=True)
+    return np.asarray(forest.fit(features, sizes).oob_prediction_)
+
+
+def _score_luckiest(sample: Sample, shape: Array, groups: Array | None, step: float) -> float:
+    """Return the score of the luckiest variation that moves each output, or each group, up or down by step × shape."""
+    up, down = (sample.measure(sample.outputs + sign * step * shape) for sign in (1, -1))
+    mean, swing = (up + down) / 2, (up - down) / 2
+    stakes = swing * _compute_slopes(sample, mean) * (1 if sample.weights is None else sample.weights[:, None])
+    if groups is None:
+        return sample.score_measured(mean - swing * _tilt(stakes, sample.deviations))
+    totals = np.column_stack([np.bincount(groups, column) for column in stakes.T])
+    return sample.score_measured(mean - swing * _tilt(totals, DEVIATIONS)[groups])
+
+
+def _compute_slopes(sample: Sample, losses: Array) -> Array:
+    """Return how much a unit of each target's loss counts in the score, up to a common factor."""
+    metric = sample.scorer.metric
+    if metric.divides_by_variance:
+        return np.asarray(1 / sample.targets.var(axis=0))
+    return np.asarray(losses.mean(axis=0).clip(1e-30) ** (-0.5 if metric.takes_root else 0))
+
+
+def _tilt(stakes: Array, deviations: float) -> Array:
+    """Return the mean of each random sign, given that the sum of sign × stake is as rare as this many deviations.
+
+    This is exponential tilting. Unlike a normal approximation, it holds when a few outliers dominate the sum.
+    """
+    means = scaled = stakes * deviations / (np.linalg.norm(stakes) or 1)
+    for _ in range(8):
+        means = np.tanh(scaled).clip(-1 + 1e-9, 1 - 1e-9)
+        reached = sqrt(np.sum(2 * means * np.arctanh(means) + np.log1p(-np.square(means))))  # √(2 · KL divergence)
+        if not 0 < reached < 0.995 * deviations:
+            break
+        scaled = scaled * deviations / reached
+    return np.asarray(means)
+
+
+def _score_luckiest_by_group(sample: Sample, groups: Array) -> float:
+    """Return the luckiest score if the rows of a group move together. A sample is taken to have all groups."""
+    metric, unit = sample.scorer.metric, _find_unit(sample)
+    if not metric.uses_top_class and not metric.statistic:
+        return _climb(partial(_score_luckiest, sample, unit, groups))
+    outputs, unit = (sample.outputs, unit) if metric.uses_top_class else (_compute_rank_logits(sample), unit[:, -1:])
+    moves = [partial(_add_noise, outputs, step * unit, groups) for step in STEPS[3:-1]]
+    return _simulate(replace(sample, share=1.0), moves)
+
+
+def _simulate(sample: Sample, variations: Sequence[Variation]) -> float:
+    """Return the luckiest score of the kind of variation that is most promising after a few draws."""
+    return _extrapolate(sample, DRAWS, max(variations, key=partial(_extrapolate, sample, PILOT_DRAWS)))
+
+
+def _extrapolate(sample: Sample, draws: int, vary: Variation) -> float:
+    """Return the luckiest score of one kind of variation, from the mean and standard deviation of some draws."""
+    random = np.random.default_rng(draws)  # all kinds get the same numbers, which makes them comparable
+    scores = np.array([sample.score(vary(random)) for _ in range(draws)])
+    return float(scores.mean() + sample.deviations * scores.std(ddof=1))
+
+
+def _list_flips(sample: Sample) -> Iterator[Variation]:
+    """Yield variations that predict the runner-up for some of the least certain rows, from a few rows to half."""
+    outputs = sample.outputs
+    if outputs.shape == sample.targets.shape:
+        gaps, flipped = np.abs(outputs), np.where(outputs > 0, -1.0, 1.0)
+    else:
+        gaps = np.diff(np.partition(outputs, -2, axis=1)[:, -2:])
+        flipped = np.where(np.arange(outputs.shape[1]) == outputs.argmax(axis=1, keepdims=True), -inf, outputs)
+
+    def flip(chances: Array, random: np.random.Generator) -> Array:
+        return np.where(random.random(chances.shape) < chances, flipped, outputs)
+
+    for count in np.geomspace(16, gaps.size, 8):
+        is_close = gaps <= np.quantile(gaps, min(1, count / gaps.size))  # with ties, these are more than `count`
+        yield partial(flip, is_close * count / 2 / is_close.sum())
+
+
+def _list_reorderings(sample: Sample) -> Iterator[list[Variation]]:
+    """Yield variations of a ranking, with noise of several sizes: first on all rows, and then near the top."""
+    logits, rows = _compute_rank_logits(sample), np.arange(len(sample.outputs))
+    step = sample.deviations / sqrt(len(rows))
+    for shape in (np.ones_like(logits), 2.0 * (logits * (1 if sample.scorer.positive_class else -1) > 1)):
+        yield [partial(_add_noise, logits, factor * step * shape, rows) for factor in (1, 2, 3, 5, 8, 16)]
+
+
+def _compute_rank_logits(sample: Sample) -> Array:
+    """Return the logit of each row's rank, which orders the rows as the outputs do, on a known scale."""
+    scores = sample.outputs if sample.outputs.shape == sample.targets.shape else np.diff(sample.outputs)
+    ranks = np.column_stack([np.searchsorted(np.sort(column), column) + 0.5 for column in scores.T])
+    return np.asarray(np.log(ranks / (len(ranks) - ranks)))
+
+
+def _add_noise(outputs: Array, sizes: Array, groups: Array, random: np.random.Generator) -> Array:
+    return np.asarray(outputs + sizes * random.standard_normal(outputs.shape)[groups])

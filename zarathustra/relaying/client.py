@@ -15,6 +15,7 @@ import aiohttp
 from yarl import URL
 
 from zarathustra.chain.port import Deployment
+from zarathustra.core.competition import Admission, Choice, Payee
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.keccak import keccak
 from zarathustra.core.limits import MAX_DATA_BYTES
@@ -224,6 +225,21 @@ class RelayedAccount:
         signature = self.sign(self.digests.registration(project_id, commitment))
         request = messages.RegistrationRequest(self.account, commitment, signature)
         return _clean_entry(await self.client.call(Entry, "POST", f"projects/{project_id}/entries", request))
+
+    async def choose(self, project_id: ProjectId, choice: Choice, admission: Admission | None = None) -> None:
+        """Queue an invited account's choice of entries. The first needs an `admission`. Confirm it on chain."""
+        code = None if admission is None else messages.SignedCode(**vars(admission))
+        request = messages.ChoiceRequest(self.account, choice, self.sign(self.digests.choice(project_id, choice)), code)
+        await self.client.request("POST", f"projects/{project_id}/choices", body=encode(request).encode())
+
+    async def set_payee(self, project_id: ProjectId, address: Address, sequence: int) -> None:
+        """Have any prize paid to `address`, after leaving a model. The highest `sequence` counts.
+
+        Markets before contracts 0.5.0 need `withdraw` instead.
+        """
+        payee = Payee(address, sequence)
+        request = messages.PayeeRequest(self.account, payee, self.sign(self.digests.payee(project_id, payee)))
+        await self.client.request("POST", f"projects/{project_id}/payees", body=encode(request).encode())
 
     async def put_predictions(self, project_id: ProjectId, file: bytes) -> Placement:
         """Upload a file from `encode_predictions`, and return its score and the account's place."""

@@ -1,6 +1,6 @@
 """The requests that entrants sign for a relayer. All are EIP-712 messages, so browser wallets can sign them too.
 
-A claim and a withdrawal are verified by the contracts, in their own domains. The other messages use the relayer's
+The contracts verify claims, choices, payees and withdrawals, in their own domains. The other messages use the relayer's
 address as `verifyingContract`, so one relayer cannot replay them at another.
 """
 
@@ -11,6 +11,7 @@ from typing import Final
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.chain.port import Deployment
 from zarathustra.core import digests
+from zarathustra.core.competition import Admission, Choice, Payee
 from zarathustra.core.digests import Domain, hash_struct, typed_data_digest
 from zarathustra.core.errors import Invalid
 from zarathustra.core.keccak import keccak
@@ -45,6 +46,7 @@ class QuoteRequest:
     bond: Wei
     entrants: int = DEFAULT_ENTRANTS
     model_bytes: int = DEFAULT_MODEL_BYTES
+    is_invited: bool = False
 
 
 @dataclass(frozen=True)
@@ -64,6 +66,38 @@ class RegistrationRequest:
 
     account: Address
     commitment: bytes
+    signature: EcdsaSignature
+
+
+@dataclass(frozen=True)
+class SignedCode:
+    """An `Admission` as it is sent: a join code's address, the host's signature of it, and its own of the account."""
+
+    code: Address
+    host_signature: EcdsaSignature
+    code_signature: EcdsaSignature
+
+
+@dataclass(frozen=True)
+class ChoiceRequest:
+    """Asks the relayer to register the entries that count for an invited account. The first one needs a `code`."""
+
+    account: Address
+    choice: Choice
+    signature: EcdsaSignature
+    code: SignedCode | None = None
+
+    @property
+    def admission(self) -> Admission | None:
+        return None if self.code is None else Admission(**vars(self.code))
+
+
+@dataclass(frozen=True)
+class PayeeRequest:
+    """Asks the relayer to have an account's prize credited to another address, and to deliver it there."""
+
+    account: Address
+    payee: Payee
     signature: EcdsaSignature
 
 
@@ -190,8 +224,13 @@ class Digests:
         return self._for_relayer(SUBSCRIPTION_TYPE, keccak(target.encode()), time)
 
     def claim(self, project_id: ProjectId, commitment: bytes, min_gain: Micro) -> Digest:
-        domain = Domain(self.deployment.chain_id, require_holdout(self.deployment, project_id).address)
-        return digests.claim_digest(domain, commitment, min_gain, self.relayer)
+        return digests.claim_digest(self.holdout_domain(project_id), commitment, min_gain, self.relayer)
+
+    def choice(self, project_id: ProjectId, choice: Choice) -> Digest:
+        return digests.choice_digest(self.holdout_domain(project_id), project_id, choice)
+
+    def payee(self, project_id: ProjectId, payee: Payee) -> Digest:
+        return digests.payee_digest(self.holdout_domain(project_id), project_id, payee)
 
     def withdrawal(
         self, project_id: ProjectId, account: Address, token: Address, to: Address, nonce: int, expiry: int
@@ -202,6 +241,9 @@ class Digests:
     def commitment(self, project_id: ProjectId, account: Address, parameters_cid: Cid, salt: bytes) -> bytes:
         market = self.deployment.get_market(project_id).address
         return digests.commitment(self.deployment.chain_id, market, project_id, account, parameters_cid, salt)
+
+    def holdout_domain(self, project_id: ProjectId) -> Domain:
+        return Domain(self.deployment.chain_id, require_holdout(self.deployment, project_id).address)
 
     def _for_relayer(self, struct: str, *values: bytes | int) -> Digest:
         return typed_data_digest(Domain(self.deployment.chain_id, self.relayer), hash_struct(struct, *values))

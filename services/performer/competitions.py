@@ -17,7 +17,8 @@ from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.operator_sender import HoldoutCall, HoldoutSender
 from zarathustra.chain.port import Deployment
-from zarathustra.core.competition import ClaimStatus, Competition, Phase
+from zarathustra.core.competition import Competition, Phase
+from zarathustra.core.duties import CompetitionState, Role, Step, list_duties
 from zarathustra.core.project import ProjectStatus, market_of
 from zarathustra.core.types import BlockNumber, ProjectId
 
@@ -26,14 +27,6 @@ MAX_POLLED: Final = 32
 MAX_REFUNDS: Final = 32
 REORG_BLOCKS: Final = 64  # a reorg up to this depth cannot make us miss a claim or a competition's end
 DISCOVERY_EVENTS: Final = ("GuaranteeOffered", "ClaimMade")
-# The calls that can end or lengthen each phase, in order of preference. Without a check, only the first applies.
-PHASE_CALLS: Final[Mapping[Phase, tuple[str, ...]]] = {
-    Phase.AWAITING_TEST_SET: ("skip", "prolong"),
-    Phase.CHECKING: ("settle",),
-    Phase.CLAIMS: ("skip", "prolong"),
-    Phase.TURN: ("skip", "prolong"),
-    Phase.VERIFICATION: ("settle",),
-}
 
 
 class _ObservedPhase(NamedTuple):
@@ -101,10 +94,11 @@ class CompetitionWatcher:
         return [*filter(None, calls), *await self._find_refunds_or_sweep()]
 
     async def _find_phase_call(self, project_id: ProjectId, competition: Competition) -> HoldoutCall | None:
-        functions = PHASE_CALLS.get(competition.phase, ())
-        for function in functions if competition.has_check else functions[:1]:
-            call = HoldoutCall(market_of(project_id), function, (project_id,))
-            if await self.sender.is_due(call) and (function != "prolong" or await self._has_baseline(project_id)):
+        for duty in list_duties(CompetitionState(competition), Role.KEEPER):
+            call = HoldoutCall(market_of(project_id), duty.step.value, (project_id,))
+            if await self.sender.is_due(call) and (
+                duty.step is not Step.PROLONG or await self._has_baseline(project_id)
+            ):
                 return call
         return None
 
@@ -137,12 +131,12 @@ class CompetitionWatcher:
             return []
         first = self._refunding[project_id] = self._refunding.pop(project_id)
         claims = await self._holdout.fetch_claim_page(project_id, first, MAX_REFUNDS)
-        seen, market = self._watched.get(project_id), market_of(project_id)
-        is_over = seen is None or seen.phase.is_over
+        state = CompetitionState(await self._holdout.fetch_competition(project_id), dict(enumerate(claims, first)))
+        market = market_of(project_id)
         calls = [
-            HoldoutCall(market, "refund", (project_id, number))
-            for number, claim in enumerate(claims, first)
-            if claim.bond and (is_over or claim.status is not ClaimStatus.STANDING)
+            HoldoutCall(market, duty.step.value, (project_id, duty.number))
+            for duty in list_duties(state, Role.KEEPER)
+            if duty.step is Step.REFUND
         ]
         if due := await self._select_due(calls):
             return due

@@ -5,6 +5,7 @@ from enum import StrEnum
 from typing import Final
 
 from zarathustra.core.competition import Claim, ClaimStatus, Competition, Phase
+from zarathustra.core.duties import CompetitionState, Duty, Role, Step, list_duties
 from zarathustra.core.types import Micro, Wei
 
 
@@ -54,10 +55,8 @@ def find_stage_without_claim(competition: Competition, *, has_registered: bool, 
         return Stage.UNREGISTERED if has_unregistered else Stage.REGISTERED
     if not has_registered:
         return Stage.MISSED
-    if competition.phase in (Phase.AWAITING_TEST_SET, Phase.CHECKING):
-        return Stage.REGISTERED
-    if competition.phase is Phase.CLAIMS:
-        return Stage.CLAIMABLE
+    if duties := list_duties(CompetitionState(competition), Role.ENTRANT):
+        return Stage.CLAIMABLE if duties[0].is_due else Stage.REGISTERED
     return Stage.MISSED if competition.is_released else Stage.CALLED_OFF
 
 
@@ -66,14 +65,14 @@ def find_stage_of_claim(competition: Competition, number: int, claim: Claim, *, 
 
     `is_unrevealed` means that the entrant has not revealed its model yet.
     """
-    if claim.status is ClaimStatus.STANDING and not competition.phase.is_over:
-        if competition.best != number or competition.phase is Phase.CLAIMS:
-            return Stage.CLAIMED
-        if competition.phase is Phase.TURN:
-            return Stage.YOUR_TURN
-        return Stage.REVEALING if is_unrevealed else Stage.VERIFYING
-    if claim.bond:
-        return Stage.REFUNDABLE
+    duties = list_duties(CompetitionState(competition, {number: claim}), Role.ENTRANT, claim.author)
+    match next((duty for duty in duties if duty.number == number), None):
+        case Duty(Step.REVEAL, is_due=is_due):
+            return Stage.YOUR_TURN if is_due else Stage.CLAIMED
+        case Duty(Step.SUPPORT):
+            return Stage.REVEALING if is_unrevealed else Stage.VERIFYING
+        case Duty(Step.REFUND):
+            return Stage.REFUNDABLE
     if claim.status is not ClaimStatus.STANDING:
         return Stage.WON if claim.status is ClaimStatus.WON else Stage.FAILED
     return Stage.OUTRANKED if competition.phase is Phase.WON else Stage.CALLED_OFF

@@ -14,11 +14,16 @@ PROMISE: Final = (
     "The prize buys predictions and a promise. The winner is asked to deliver its code, but no contract can enforce "
     "that, or check that the code is any good."
 )
+LOOKS_SHUFFLED: Final = (
+    "These predictions score no better on the public rows than they do in a random order. Check that each one is "
+    "beside its own id, and that it refers to the right class."
+)
+OTHER_CLASS: Final = "(any other)"  # a last class that no row has, so that an entry can predict an unlisted one
 MAX_NAMES: Final = 8
 
 FOLDER: Final = """\
 The owner's files are in `{data}/`. Use any method and any hardware, and write `{predictions}` beside
-`sample_submission.csv`, which lists the ids and has the right columns. The order of the rows does not matter. Wherever
+`sample_submission.csv`, which lists the ids and has the right columns. Rows are matched by id, in any order. Wherever
 this page says "model", it means your file of predictions.
 
 ~~~~text
@@ -55,6 +60,12 @@ def choose_form(setup: PredictionFiles, metric: Metric) -> Form:
     return Form.SCORE if metric.is_binary else Form.PROBABILITY
 
 
+def list_classes(setup: PredictionFiles) -> Sequence[str]:
+    """Return the classes that the owner's data has."""
+    classes = setup.target.classes
+    return classes[:-1] if classes[-1:] == (OTHER_CLASS,) else classes
+
+
 def list_columns(setup: PredictionFiles, metric: Metric) -> Sequence[str]:
     """Return the columns of the sample submission that follow the id."""
     return setup.target.classes if choose_form(setup, metric) is Form.PROBABILITIES else setup.target_names
@@ -62,7 +73,7 @@ def list_columns(setup: PredictionFiles, metric: Metric) -> Sequence[str]:
 
 def describe_columns(setup: PredictionFiles, metric: Metric) -> str:
     """Describe an entry's columns, as in "the columns 'id' and 'churn', the probability of the class 'yes'"."""
-    classes = setup.target.classes
+    classes = list_classes(setup)
     last = repr(classes[-1]) if classes else ""
     meaning = {
         Form.NUMBER: "the predicted number",

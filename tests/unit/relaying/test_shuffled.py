@@ -1,0 +1,21 @@
+"""Tests of noticing predictions that are no better than in a random order."""
+
+import numpy as np
+import pytest
+
+from zarathustra.formats.metrics import METRICS
+from zarathustra.relaying.public_split import PublicSplit, encode_predictions
+from zarathustra.relaying.shuffled import looks_shuffled
+from zarathustra.scoring.rows import RowScorer
+
+
+@pytest.mark.parametrize("name", [name for name, metric in METRICS.items() if not metric.is_language_model])
+def test_only_misordered_predictions_look_shuffled(name):
+    metric, (signal, noise) = METRICS[name], np.random.default_rng(1).normal(size=(2, 300, 1))
+    outputs = signal + (10 if metric.is_regression else -0.5)
+    split = PublicSplit(
+        RowScorer(metric), outputs + noise if metric.is_regression else 1.0 * (outputs > noise), None, 1
+    )
+
+    entries = outputs, np.ones_like(outputs), outputs[::-1]
+    assert [looks_shuffled(split, encode_predictions(one)) for one in entries] == [False, False, True]

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from zarathustra.sdk.api.projects import ProjectHandle
     from zarathustra.sdk.api.submissions import SubmissionHandle
     from zarathustra.sdk.competitions.drafts import Draft, Estimate
+    from zarathustra.sdk.competitions.invitations import Invitation
     from zarathustra.sdk.competitions.leaderboards import Leaderboards
     from zarathustra.sdk.competitions.positions import Position
     from zarathustra.sdk.converters.torch.convert import from_adapted, from_torch, to_torch
@@ -49,6 +50,7 @@ __all__ = [
     "Draft",
     "Estimate",
     "Invalid",
+    "Invitation",
     "Leaderboards",
     "Measure",
     "OpenFolder",
@@ -86,6 +88,7 @@ _MODULES: Final = {
     "Draft": "zarathustra.sdk.competitions.drafts",
     "Estimate": "zarathustra.sdk.competitions.drafts",
     "Invalid": "zarathustra.core.errors",
+    "Invitation": "zarathustra.sdk.competitions.invitations",
     "Leaderboards": "zarathustra.sdk.competitions.leaderboards",
     "Measure": "zarathustra.formats.measures",
     "OpenFolder": "zarathustra.sdk.training.open_folder",

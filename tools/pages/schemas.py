@@ -295,6 +295,7 @@ def build_metadata() -> Schema:
             "dropBox": drop_box | {"description": "the upload service for contributors without an IPFS node"},
             "baselineScore": score | {"description": "the owner's estimate of the baseline's score, in millionths"},
             "margin": score | {"description": "the owner's estimate of the gain that luck can explain, in millionths"},
+            "releaseKey": {"type": "string", "description": "the X25519 public key for encrypted entries, as 0x…"},
             "leaderboard": {
                 "type": "object",
                 "description": "the public leaderboard's split: its `rows`, and the CIDs of its `inputs` and `labels`",

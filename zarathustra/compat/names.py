@@ -313,7 +313,7 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.sdk.templates.public_rows.encode_document": "zarathustra.sdk.projects.documents.encode_document",
     "zarathustra.sdk.templates.public_rows.name_project": "zarathustra.sdk.templates.public_rows.build_default_title",
     "zarathustra.sdk.templates.texts.MANY_REPEATS": "zarathustra.sdk.competitions.texts.MANY_REPEATS",
-    "zarathustra.sdk.templates.texts.MAX_HIDDEN_SEQUENCES": "zarathustra.sdk.competitions.texts.MAX_HIDDEN_SEQUENCES",
+    "zarathustra.sdk.templates.texts.MAX_HIDDEN_SEQUENCES": "zarathustra.sdk.datasets.splits.MAX_HIDDEN_ROWS",
     "zarathustra.sdk.templates.texts.PASSAGE": "zarathustra.sdk.competitions.texts.PASSAGE",
     "zarathustra.sdk.templates.texts.SAMPLED_PASSAGES": "zarathustra.sdk.competitions.texts.SAMPLED_PASSAGES",
     "zarathustra.sdk.templates.texts.build_text_parts": "zarathustra.sdk.competitions.texts.build_text_parts",

@@ -61,4 +61,4 @@ class Offer:
     @property
     def winners(self) -> int:
         """The number of further winners that the project can pay, if each wins the maximum reward."""
-        return 0 if self.obstacle else min(self.pool // self.max_reward, self.budget // self.fee)
+        return 0 if not self.reward else min(self.pool // self.max_reward, self.budget // self.fee)

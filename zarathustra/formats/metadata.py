@@ -6,7 +6,7 @@
      "links": {"paper": "https://…"}, "dropBox": "https://…"}                dropBox: the upload service for weights
 
 In a competition, `licence` is that of the winning model. It may also have the owner's estimates in on-chain millionths:
-`baselineScore`, the baseline's score on unseen rows, and `margin`, the gain that luck can explain.
+`baselineScore`, the baseline's score on unseen rows, and `margin`, by which a proven gain falls short of the plain one.
 
 A competition with a public leaderboard has `"leaderboard": {"rows": 1024, "inputs": CID, "labels": CID}`. The labels
 are secret until the test set is released, so their CID serves as a commitment.
@@ -133,6 +133,22 @@ def merge_metadata(published: Metadata, latest: Metadata) -> Metadata:
     )
 
 
+def restore_terms(published: Metadata, latest: bytes) -> bytes:
+    """Rewrite a replacement file so that it parses to the result of `merge_metadata`. Raises Invalid."""
+    parsed = parse_metadata(latest)
+    if (merged := merge_metadata(published, parsed)) == parsed:
+        return latest
+    terms = {
+        "licence": merged.licence or None,
+        "links": merged.links or None,
+        "baselineScore": merged.baseline_score,
+        "margin": merged.margin,
+        LEADERBOARD: merged.leaderboard and asdict(merged.leaderboard),
+        RELEASE_KEY: merged.release_key and f"0x{merged.release_key.hex()}",
+    }
+    return _set_entries(latest, terms)
+
+
 def link_preprocessing(raw: bytes, cid: Cid | None) -> bytes:
     """Return the metadata file with its preprocessing link set to `cid`, or removed if `cid` is None.
 
@@ -142,22 +158,23 @@ def link_preprocessing(raw: bytes, cid: Cid | None) -> bytes:
     if metadata.preprocessing_cid == cid:
         return raw
     links = {name: link for name, link in (metadata.links or {}).items() if name != PREPROCESSING_LINK}
-    document = {**json.loads(raw), "links": links if cid is None else {**links, PREPROCESSING_LINK: IPFS + cid}}
-    if not document["links"]:
-        del document["links"]
-    linked = (json.dumps(document, ensure_ascii=False, indent=1) + "\n").encode()
-    parse_metadata(linked)  # the link may exceed a limit
-    return linked
+    links |= {} if cid is None else {PREPROCESSING_LINK: IPFS + cid}
+    return _set_entries(raw, {"links": links or None})
 
 
 def set_leaderboard(raw: bytes, split: LeaderboardSplit | None) -> bytes:
     """Return the metadata file with this leaderboard split, or without any if `split` is None. Raises Invalid."""
     if parse_metadata(raw).leaderboard == split:
         return raw
-    document = {name: value for name, value in json.loads(raw).items() if name != LEADERBOARD}
-    document |= {} if split is None else {LEADERBOARD: asdict(split)}
-    changed = (json.dumps(document, ensure_ascii=False, indent=1) + "\n").encode()
-    parse_metadata(changed)  # the entry may exceed a limit
+    return _set_entries(raw, {LEADERBOARD: split and asdict(split)})
+
+
+def _set_entries(raw: bytes, entries: Mapping[str, object]) -> bytes:
+    """Return the file with these entries, and without those that are None."""
+    removed = {name for name, value in entries.items() if value is None}
+    document = {name: value for name, value in {**json.loads(raw), **entries}.items() if name not in removed}
+    changed = (json.dumps(document, ensure_ascii=False, indent=1) + "\n").encode(errors="backslashreplace")
+    parse_metadata(changed)  # an entry may exceed a limit
     return changed
 
 

@@ -43,6 +43,12 @@ def embed_private_key(test_set: bytes, private_key: bytes) -> bytes:
 
 def find_private_key(test_set: bytes, public_key: bytes) -> bytes | None:
     """Return the test set's private key, or None if the file is malformed or has no key that matches `public_key`."""
+    key = find_key_pair(test_set)
+    return key.private if key and key.public == public_key else None
+
+
+def find_key_pair(test_set: bytes) -> KeyPair | None:
+    """Return the key pair whose private half a test set holds, or None if it holds none."""
     try:
         text = read_metadata(test_set).get(FIELD, "")
     except Invalid:
@@ -50,7 +56,7 @@ def find_private_key(test_set: bytes, public_key: bytes) -> bytes | None:
     if not re.fullmatch("[0-9a-f]{64}", text):
         return None
     key = PrivateKey(bytes.fromhex(text))
-    return bytes(key) if bytes(key.public_key) == public_key else None
+    return KeyPair(bytes(key.public_key), bytes(key))
 
 
 def encrypt_entry(public_key: bytes, model: bytes, salt: bytes) -> bytes:

@@ -5,11 +5,12 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from zarathustra.core.competition import compute_payout
+from zarathustra.core.types import Micro
 from zarathustra.formats.measures import Measure, format_number
 
 STEPS: Final = 4  # between the smallest prize and the whole prize
 SHOWN_DIGITS: Final = 4  # of a computed amount, which would otherwise have up to 18 decimals
-ANY_GAIN: Final = 1  # the smallest minimum gain that the contracts allow
+ANY_GAIN: Final = Micro(1)  # the smallest minimum gain that the contracts allow
 OWN_ENTRY: Final = (
     "The owner knows the test set, and could win with an entry of its own. It would get nobody's model that way."
 )
@@ -28,15 +29,15 @@ class Prize:
     """A competition's prize. Scores and gains are in millionths.
 
     Attributes:
-        total: The whole prize.
+        total: The whole prize, which is 0 in a class.
         rate: The amount per millionth of gain, or None if every winner gets the whole prize.
-        min_gain: The smallest gain that wins.
+        min_gain: The smallest gain that wins. With a plain gain, this is the competition's margin.
         measure: The metric, which also says whether a margin for luck is subtracted from a gain.
         format_amount: Formats an amount of the project's token.
         guaranteed: The part of the prize that does not depend on the gain.
         baseline: The baseline's score on the test set, or the owner's estimate of it; None if there is neither.
         is_measured: Whether operators measured `baseline`.
-        margin: The owner's estimate of the margin for luck, if there is one.
+        margin: The owner's estimate of what is subtracted from a gain to prove it. It does not apply to a plain gain.
     """
 
     total: int
@@ -54,6 +55,24 @@ class Prize:
         """Whether the scores in `list_payouts` are estimates. A margin for luck depends on the model."""
         return not (self.is_measured and self.measure.is_plain_gain)
 
+    @property
+    def winning_score(self) -> int | None:
+        """The worst test score that wins, margin included. It is None if that is unknown, or if nothing can be won."""
+        return self._compute_score(self.min_gain) if self.total else None
+
+    def wins(self, gain: int) -> bool:
+        """Return whether the best entry is paid if operators certify this gain."""
+        return self.total > 0 and gain >= self.min_gain
+
+    def describe_winning_score(self) -> str:
+        """Return the score that wins as a phrase, such as "RMSE better than 512.3"; empty if there is none."""
+        if self.winning_score is None:
+            return ""
+        name, score = self.measure.name, self.format_score(self.winning_score)
+        if self.min_gain == ANY_GAIN and self.measure.is_plain_gain:
+            return f"{name} better than {score}"
+        return f"{name} {score} or better, margin included"
+
     def list_payouts(self) -> list[Payout]:
         """Return evenly spaced amounts from the smallest prize to the whole one, with the gain that each takes."""
         least = self._compute_least()
@@ -64,12 +83,16 @@ class Prize:
 
     def describe(self) -> str:
         """Return the prize rule in one sentence."""
+        if not self.total:
+            return f"There is no prize: entries are ranked by their {self.measure.name} on the hidden test set."
         payouts, total = self.list_payouts(), self.format_amount(self.total)
         winner = f"The best {'entry' if self.measure.is_predictions else 'model'} that beats the baseline"
         if self.min_gain > ANY_GAIN:
             winner += f"'s {self.measure.name} by {self.format_gain(self.min_gain)}"
         if not self.measure.is_plain_gain:
             winner += " plus a margin for luck" if self.min_gain > ANY_GAIN else " by more than a margin for luck"
+        elif self.min_gain > ANY_GAIN and self.winning_score is not None:
+            winner += f" (a score of {self.format_score(self.winning_score)})"
         if len(payouts) == 1:
             return f"{winner} wins {total}."
         least = f"at least {self.format_amount(payouts[0].amount)}" if payouts[0].amount else "a share of the prize"

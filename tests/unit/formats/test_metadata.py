@@ -17,6 +17,7 @@ from zarathustra.formats.metadata import (
     Metadata,
     merge_metadata,
     parse_metadata,
+    restore_terms,
 )
 
 WHOLE: dict[str, Any] = {
@@ -192,4 +193,7 @@ def test_replacement_changes_the_texts_but_not_the_terms() -> None:
     merged = merge_metadata(parse("First", 1), parse("Second", 2))
 
     assert merged == parse("Second", 1)
+    assert parse_metadata(restore_terms(merged, raw := json.dumps(WHOLE).encode())) == merge_metadata(
+        merged, parse_metadata(raw)
+    )
     assert merged.release_key == bytes(31) + b"\1"

@@ -54,3 +54,13 @@ def test_rule_is_one_sentence_in_the_metrics_unit(prize: Prize, rule: str) -> No
 
 def test_rule_does_not_call_a_file_of_predictions_a_model() -> None:
     assert replace(PRIZE, measure=replace(RMSE, is_predictions=True)).describe().startswith("The best entry that beats")
+
+
+def test_winning_score_includes_the_margin() -> None:
+    prize = replace(PRIZE, min_gain=1_000)
+
+    assert (prize.winning_score, prize.wins(999), prize.wins(1_000)) == (-299_000, False, True)
+    assert prize.describe_winning_score() == "RMSE about 23,920 or better, margin included"
+    assert "RMSE by 80 (a score of about 23,920) wins" in prize.describe()
+    assert PRIZE.describe_winning_score() == "RMSE better than about 24,000"
+    assert replace(prize, total=0).describe_winning_score() == ""

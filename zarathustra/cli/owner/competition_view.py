@@ -1,7 +1,6 @@
 """The output of `project show` and `project list` for a competition, with scores in the metric's own unit."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 from typing import Final
 
 from zarathustra.chain.deployments.addresses import format_address
@@ -13,6 +12,8 @@ from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.formats.measures import Measure, format_number
 from zarathustra.sdk.competitions.closing import describe_cancel_period
+from zarathustra.sdk.competitions.margins import describe_entry_rules
+from zarathustra.sdk.competitions.prizes import add_baseline
 from zarathustra.sdk.projects.guarantees import build_prize
 from zarathustra.sdk.projects.listing import MAX_SHOWN, Entry, Listing
 
@@ -30,17 +31,21 @@ def describe_competition(found: Listing, competition: Competition, measure: Meas
     is_lost = details.guaranteed and details.ending in (Ending.WITHHELD, Ending.UNUSABLE)
     is_early = competition.phase in (Phase.REGISTRATION, Phase.AWAITING_TEST_SET)
     caveat = GUARANTEE_CAVEAT if details.guaranteed else OWNER_CAVEAT
+    prize = build_prize(project.params, details.guaranteed, found.token, measure)
+    prize = add_baseline(prize, found.metadata, found.baseline_test_score)
     described = {
         "competition": describe_phase(competition),
         "deadline": "" if competition.phase is Phase.REGISTRATION else format_date(competition.deadline),
         "test data": f"{rows}, {'released' if competition.has_data else 'hidden until after the deadline'}",
         "baseline": _describe_baseline(found, measure),
         "champion": f"{winner}. {luck}".removesuffix(". ") if project.champion_index else "",
-        "prize": _describe_prize(found, competition, measure),
+        "prize": prize.describe(),
+        "score to win": "" if competition.phase.is_over else prize.describe_winning_score(),
+        **describe_entry_rules(measure, margin=project.params.min_gain, invited_entries=competition.slots),
         "forfeited": f"{found.format_amount(details.guaranteed)}, to the network's treasury" if is_lost else "",
-        "licence": found.metadata.licence if found.metadata else "",
+        "licence": found.metadata.licence if found.metadata and prize.total else "",
         "can be cancelled": describe_cancel_period(competition) if is_early and competition.has_check else "",
-        "note": "" if competition.phase.is_over else caveat,
+        "note": "" if competition.phase.is_over or not prize.total else caveat,
     }
     return {label: text for label, text in described.items() if text}
 
@@ -88,9 +93,3 @@ def _describe_baseline(found: Listing, measure: Measure) -> str:
     project = found.project
     is_scored = project.head > BASELINE_INDEX and not project.champion_index
     return f"{measure.format_score(project.champion_score)} on training rows" if is_scored else ""
-
-
-def _describe_prize(found: Listing, competition: Competition, measure: Measure) -> str:
-    prize = build_prize(found.project.params, competition.details.guaranteed, found.token, measure)
-    is_measured, margin = found.baseline_test_score is not None, found.metadata.margin if found.metadata else None
-    return replace(prize, baseline=_find_baseline_score(found), is_measured=is_measured, margin=margin).describe()

@@ -32,11 +32,11 @@ from zarathustra.formats.measures import Ceilings, format_number
 from zarathustra.formats.open_architecture import OpenArchitecture, is_open_architecture, parse_any_architecture
 from zarathustra.formats.preprocessing import DataLink
 from zarathustra.sdk.competitions.deadlines import parse_deadline
-from zarathustra.sdk.competitions.drafts import BASELINES, METRICS, Draft, Options
+from zarathustra.sdk.competitions.drafts import BASELINES, METRICS, NOTHING, Draft, Options
 from zarathustra.sdk.competitions.network_defaults import (
     adapt_options,
     check_architecture_support,
-    check_competition_support,
+    check_draft_support,
     has_open_architectures,
     list_engines,
     list_formats,
@@ -58,6 +58,7 @@ COMPETITION_OPTIONS: Final = (
     "deadline",
     "prize",
     "licence",
+    "is_invited",
     "group",
     "time",
     *SCORING_OPTIONS,
@@ -77,17 +78,7 @@ INHERITED_OPTIONS: Final = (
     "is_fixed",
 )
 PREDICTION_OPTIONS: Final = ("solution", "id_column", "links")
-MODEL_OPTIONS: Final = (
-    "holdout",
-    "after",
-    "group",
-    "time",
-    "dropped",
-    "tokenizer",
-    "image_size",
-    "baseline",
-    "is_fixed",
-)
+MODEL_OPTIONS: Final = ("holdout", "after", "dropped", "tokenizer", "image_size", "baseline", "is_fixed")
 PUBLIC_ROWS: Final = (
     "Without --holdout, the test rows and their labels are public. Models can overfit them, and the noise that is "
     "added against this can make a worse model win. To pay for predictions on unseen data, add --holdout 0.3 and "
@@ -155,8 +146,8 @@ class DeadlineType(click.ParamType):
 @click.option(
     "--prize",
     metavar="AMOUNT",
-    help="The prize, such as '2 ETH' or '5000 USDC'. The best model that beats the baseline wins. Without this option, "
-    "only a statistically proven gain is paid.",
+    help="The prize, such as '2 ETH' or '5000 USDC'. The best model that beats the baseline wins. Without this option "
+    "or --invited, only a statistically proven gain is paid.",
 )
 @click.option(
     "--guaranteed", type=float, metavar="SHARE", help="The share of the prize that any winner gets. By default 0.5."
@@ -170,9 +161,26 @@ class DeadlineType(click.ParamType):
 )
 @click.option("--licence", "--license", metavar="NAME", help="The winning model's licence. By default Apache-2.0.")
 @click.option(
-    "--group", metavar="COLUMN", help="Split by this column, so that all rows of one customer, say, stay together."
+    "--invited",
+    "is_invited",
+    is_flag=True,
+    help="Admit only entrants with a join code from `project invite`. Without --prize, this makes a class, which is "
+    "only ranked.",
 )
-@click.option("--time", metavar="COLUMN", help="Use the latest rows by this column as the test set.")
+@click.option(
+    "--entries", type=int, metavar="1|2", help="With --invited: the entries that count for each. By default 1."
+)
+@click.option(
+    "--group",
+    metavar="COLUMN",
+    help="Split by this column, so that all rows of one customer, say, stay together. With --predictions, it separates "
+    "the leaderboard from the test set.",
+)
+@click.option(
+    "--time",
+    metavar="COLUMN",
+    help="Use the latest rows by this column as the test set. With --predictions, the leaderboard gets the earliest.",
+)
 @click.option(
     "--metric",
     type=click.Choice(tuple(METRICS), case_sensitive=False),
@@ -286,6 +294,7 @@ def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_d
         (not is_competition, COMPETITION_OPTIONS, "needs a hidden test set: add --holdout 0.3"),
         (has_data and not is_competition, ("model",), "needs a hidden test set, or models could memorize the rows"),
         ("after" in given, INHERITED_OPTIONS, "cannot be combined with --after, which keeps the last round's setup"),
+        ("is_invited" not in given, ("entries",), "needs --invited"),
         ("prize" not in given, SHARE_OPTIONS, "needs a --prize, such as '2 ETH'"),
         ("deadline" not in given, ("holdout", "after", "predictions"), "needs a --deadline, such as 2027-02-01"),
     )
@@ -340,10 +349,10 @@ def _init_competition(
             show_progress(f"downloading project {after}")
             last = read(network, partial(fetch_finished_round, project_id=ProjectId(after)))
             draft = init_next_round(folder, last, data, options)
-    unsupported = check_competition_support(network, draft.artefacts.evaluator)
-    warnings = [*draft.warnings, *unsupported, *check_architecture_support(folder, network)]
+    warnings = [*draft.warnings, *check_draft_support(folder, draft, options, network)]
     if as_json:
-        echo_json({**_describe_draft(draft, folder), "deadline": options.deadline, "warnings": warnings})
+        rules = {"deadline": options.deadline, "invited_entries": options.invited_entries}
+        echo_json({**_describe_draft(draft, folder), **rules, "warnings": warnings})
     else:
         setup = {} if draft.measure.is_predictions else {"models": _describe_models(draft, network)}
         setup["metric"] = draft.measure.name
@@ -401,13 +410,15 @@ def _echo_estimates(draft: Draft) -> None:
         for one in draft.estimates
     ]
     echo_plain(f"{title} on {validation.rows:,} {kind} rows:")
-    echo_table(("model", measure.name, "prize for this score"), rows)
+    echo_table(("model", measure.name, "" if draft.prize == NOTHING else "prize for this score"), rows)
     click.echo()
     echo_rows({"prize": wrap(draft.describe_gains(), indent=len("prize  "))})
 
 
 def _format_estimate(draft: Draft, reward: int) -> str:
     """Format an estimated reward with three significant digits, unless it is the whole prize."""
+    if draft.prize == NOTHING:
+        return ""
     is_whole = reward == draft.prize.compute_reward(draft.prize.full_gain)
     return draft.token.format(reward if is_whole else int(Context(prec=3).create_decimal(reward)))
 

@@ -47,6 +47,8 @@ MIN_TITLE: Final = 16  # characters; longer titles are cut so that the table fit
             "init": "zarathustra.cli.owner.init:init",
             "check": "zarathustra.cli.owner.publish:check",
             "publish": "zarathustra.cli.owner.publish:publish",
+            "invite": "zarathustra.cli.owner.invite:invite",
+            "pay-relayers": "zarathustra.cli.owner.relayers:pay",
             "release-test-set": "zarathustra.cli.owner.release:release",
             "leaderboard": "zarathustra.cli.reader.leaderboard:leaderboard",
             "start-leaderboard": "zarathustra.cli.owner.leaderboard:start",

@@ -9,6 +9,7 @@ import click
 from zarathustra.cli.context import FOLDER, Account, Steps, signing_options, wrap
 from zarathustra.cli.output import showing_progress
 from zarathustra.cli.owner.check import check, test_set_option, with_scoring_progress
+from zarathustra.cli.owner.relayers import INDENT, payment_options, print_warning, show_paid, show_plan
 from zarathustra.cli.paying import paying_once
 from zarathustra.cli.running import act, read
 from zarathustra.core.competition import Competition
@@ -27,15 +28,16 @@ from zarathustra.sdk.publishing.folders import (
     load_project,
     open_project_payment,
     pay_for_project,
+    plan_free_entry,
     share_labels,
     validate_unpaid,
 )
 from zarathustra.sdk.publishing.owner import check_engine_rounding
-from zarathustra.sdk.submissions.retrying import Notice
+from zarathustra.sdk.publishing.relayer_payments import send_payments
+from zarathustra.sdk.publishing.relayer_quotes import RelayerBudget
 
 __all__ = ["check", "publish", "with_scoring_progress"]
 
-INDENT: Final = 16  # the column where the texts of `Steps` start
 KEEP_IT: Final = (
     "Keep that file secret, and give a copy to a colleague: anybody who has it can release it. Another copy is in your "
     "configuration folder."
@@ -45,18 +47,28 @@ KEEP_IT: Final = (
 @click.command()
 @click.argument("folder", type=FOLDER)
 @test_set_option
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation. Required without a terminal.")
+@payment_options
 @signing_options
-def publish(network: Network, account: Account, folder: Path, test_set: Path | None, yes: bool, as_json: bool) -> None:
+def publish(
+    network: Network,
+    account: Account,
+    folder: Path,
+    test_set: Path | None,
+    entrants: int,
+    max_relayer_price: str | None,
+    yes: bool,
+    as_json: bool,
+) -> None:
     """Publish the project in FOLDER: show the cost, ask for confirmation, and pay pool and budget into escrow.
 
-    A hidden test set is not uploaded; only its hash goes on chain. If the command is interrupted, run it again: it
-    continues, and pays only once.
+    A hidden test set is not uploaded; only its hash goes on chain. For a competition, you also pay up to two relayers,
+    so that entering is free. If the command is interrupted, run it again: it continues, and pays only once.
     """
     if not yes and (as_json or not sys.stdin.isatty()):
         raise click.UsageError(
             "cannot ask for confirmation here; review the project with `project check`, then add --yes"
         )
+    budget = RelayerBudget(entrants, max_relayer_price)
     with showing_progress("reading the project"):
         local = load_project(folder, test_set)
         project = read(network, lambda reader: fit_to_network(reader, local))
@@ -73,20 +85,20 @@ def publish(network: Network, account: Account, folder: Path, test_set: Path | N
             )
         if missing is not None:
             steps.add("not tried", f"the evaluator: {missing.long}", not_tried=missing.code)
+    if plan := read(network, lambda reader: plan_free_entry(reader, address, project, payment, budget)):
+        show_plan(steps, plan)
     if not yes:
         click.confirm("publish", abort=True)
     key = account.unlock()
     with paying_once(payment, as_json=as_json):
         with showing_progress("uploading the public files and paying"):
             project_id = act(network, key, lambda client: pay_for_project(client, project, payment))
+        paid = act(network, key, lambda client: send_payments(client, project_id, plan, print_warning)) if plan else []
+        show_paid(steps, paid)
         competition = read(network, lambda reader: reader.holdout.fetch_competition(project_id))
-        if relayer := read(network, lambda reader: share_labels(reader, project, project_id, _print_warning)):
+        if relayer := read(network, lambda reader: share_labels(reader, project, project_id, print_warning, paid=paid)):
             steps.add("leaderboard", f"kept by {relayer}", relayer=relayer)
         _show_next_steps(steps, project, project_id, competition)
-
-
-def _print_warning(notice: Notice) -> None:
-    click.echo(wrap(f"warning: {notice.text}", indent=0), err=True)
 
 
 def _show_offer(steps: Steps, project: LocalProject) -> None:
@@ -98,8 +110,12 @@ def _show_offer(steps: Steps, project: LocalProject) -> None:
         estimate = parse_metadata(project.artefacts.metadata).baseline_score
         for name, text in describe_competition(project, estimate).items():
             steps.add(name, wrap(text, indent=INDENT))
-        steps.note(deadline=terms.deadline, guaranteed=terms.guaranteed, bond=terms.bond)
-    steps.add("pool", f"{terms.currency.format(terms.pool)}: pays rewards", pool=terms.pool)
+        steps.note(deadline=terms.deadline, guaranteed=terms.guaranteed, bond=terms.bond, min_gain=terms.min_gain)
+    for warning in project.warnings:
+        steps.add("warning", wrap(warning, indent=INDENT))
+    steps.note(pool=terms.pool, warnings=project.warnings)
+    if terms.pool:
+        steps.add("pool", f"{terms.currency.format(terms.pool)}: pays rewards")
     steps.add("budget", f"{terms.currency.format(terms.budget)}: pays evaluations", budget=terms.budget)
 
 
@@ -113,6 +129,8 @@ def _show_next_steps(steps: Steps, project: LocalProject, project_id: ProjectId,
         steps.add("you can cancel", describe_cancel_period(competition), cancel_until=details.cancel_until)
         steps.add("release by", format_date(details.release_until), release_until=details.release_until)
     steps.add("then run", f"zarathustra project watch {project_id} --until-open")
+    if competition.slots:
+        steps.add("for join codes", f"zarathustra project invite {project_id} --names FILE")
     if project.test_set:
         steps.add("after deadline", f"zarathustra project release-test-set {project_id} --wait")
     steps.finish()

@@ -16,11 +16,7 @@ from zarathustra.sdk.api.account import Zarathustra
 from zarathustra.sdk.api.connection import run_sync
 from zarathustra.sdk.competitions.deadlines import Deadline, parse_deadline
 from zarathustra.sdk.competitions.drafts import Draft, Options
-from zarathustra.sdk.competitions.network_defaults import (
-    adapt_options,
-    check_architecture_support,
-    check_competition_support,
-)
+from zarathustra.sdk.competitions.network_defaults import adapt_options, check_draft_support
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import Network, load_network
 from zarathustra.sdk.projects.guarantees import FULL_GAIN, GUARANTEED
@@ -58,6 +54,8 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
     id_column: str = "id",
     links: Mapping[str, str] | None = None,
     image_size: int | None = None,
+    invited: bool = False,
+    entries: int = 1,
 ) -> Draft:
     """Split your data, train a baseline, and write a competition into a folder, as `project init --holdout` does.
 
@@ -72,8 +70,9 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
             A time without a time zone is in UTC.
         target: The column to predict, or a list of numeric columns, whose scores are averaged. A table needs it.
         prize: An amount with its unit, such as "2 ETH" or "5000 USDC". The best model that beats the baseline wins.
-            Without it, only a statistically proven gain is paid, with up to 2 ETH.
-        guaranteed: The share of the prize that the winner gets for any gain.
+            On a large test set, it must do so by a small margin, which rules out luck. Without `prize` and `invited`,
+            only a statistically proven gain is paid, with up to 2 ETH.
+        guaranteed: The share of the prize that any winner gets.
         full_gain: The gain that wins the whole prize, as a share of the baseline's distance from a perfect score.
         licence: The licence of the winning model. By default Apache-2.0.
         holdout: The share of rows to hide.
@@ -83,8 +82,9 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
             log loss.
         positive_class: The class that "binary-f1" and "average-precision" are about. By default 1, true or yes.
         weight: The column with each row's weight in the score. It is not an input.
-        group: Hide whole groups by this column, such as all rows of a customer.
-        time_column: Hide the latest rows by this column.
+        group: Hide whole groups by this column, such as all rows of a customer. With a `solution`, the leaderboard
+            gets whole groups.
+        time_column: Hide the latest rows by this column. With a `solution`, the leaderboard gets the earliest.
         drop: Columns to leave out.
         classes: Treat a numeric target as class labels.
         baseline: "best" for the best model that is tried, or "linear".
@@ -100,6 +100,8 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         links: With a `solution`, the SHA-256 hashes of large data files that you host elsewhere, by their URL.
         image_size: The side in pixels to which a folder's images are resized. By default it is the largest from 64 to
             128 at which the test set fits.
+        invited: Admit only entrants with a join code. Without a `prize`, this makes a class, which is only ranked.
+        entries: How many entries count for each invited account: 1 or 2.
 
     Returns:
         The validation scores, what the prize is likely to buy, and any warnings.
@@ -141,12 +143,13 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         links=[DataLink(url, digest.lower()) for url, digest in (links or {}).items()],
         tokenizer=None if tokenizer is None else Path(tokenizer),
         image_size=image_size,
+        is_invited=invited,
+        entries=entries,
     )
     settings, connect = _find_network(network)
     source = Path(data) if isinstance(data, str | PathLike) else data
     draft = init_competition(Path(folder), source, run_sync(adapt_options(options, settings, connect)))
-    unsupported = check_competition_support(settings, draft.artefacts.evaluator)
-    return replace(draft, warnings=[*draft.warnings, *unsupported, *check_architecture_support(Path(folder), settings)])
+    return replace(draft, warnings=[*draft.warnings, *check_draft_support(Path(folder), draft, options, settings)])
 
 
 def check_project(

@@ -22,6 +22,7 @@ from zarathustra.sdk.competitions.hidden_rows import (
 from zarathustra.sdk.competitions.labels import Encoded, check_target_precision
 from zarathustra.sdk.competitions.layout import lay_out_within_limits
 from zarathustra.sdk.competitions.prediction_files import build_prediction_parts
+from zarathustra.sdk.competitions.sealing import load_secrets
 from zarathustra.sdk.competitions.splitting import load_table_and_split_keys
 from zarathustra.sdk.competitions.texts import build_text_parts
 from zarathustra.sdk.converters.label_check import check_labels
@@ -54,7 +55,7 @@ def init_competition(folder: Path, data: Path | Any, options: Options) -> Draft:
     Raises Invalid if the data or the options are unusable, or if the folder is not empty or cannot be written.
     """
     require_empty(folder)  # before a large file is read
-    draft = build_competition(data, options)
+    draft = build_competition(data, replace(options, secrets=load_secrets(folder)))
     write_draft(folder, draft, options)
     return draft
 
@@ -68,8 +69,8 @@ def write_draft(folder: Path, draft: Draft, options: Options) -> None:
 def build_competition(data: Path | Any, options: Options) -> Draft:
     """Split the data, fit the preprocessing and a baseline on the public part, and propose terms.
 
-    `data` is a path or a table in memory, as `load_table` takes it. The result depends only on the data and the
-    options. Raises Invalid(BAD_DATA | BAD_SETTING) with the cause.
+    `data` is a path or a table in memory, as `load_table` takes it. Apart from its secrets, the result depends only on
+    the data and the options. Raises Invalid(BAD_DATA | BAD_SETTING) with the cause.
     """
     if options.solution is not None:
         if not isinstance(data, Path):

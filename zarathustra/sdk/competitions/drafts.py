@@ -3,13 +3,15 @@
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from decimal import Decimal
+from decimal import Context, Decimal
 from math import sqrt
 from pathlib import Path
+from statistics import stdev
 from typing import Any, Final
 
 from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
+from zarathustra.core.competition import MAX_SLOTS
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import ETH, Token, format_ether
 from zarathustra.core.formatting.rows import format_rows
@@ -19,15 +21,19 @@ from zarathustra.core.types import Micro, Wei
 from zarathustra.formats import metrics
 from zarathustra.formats.evaluators.holdout import BLOCKS, FORMAT, MIN_ROWS
 from zarathustra.formats.measures import Measure, describe_evaluator
-from zarathustra.formats.metadata import MAX_TITLE, LeaderboardSplit, link_preprocessing, set_leaderboard
+from zarathustra.formats.metadata import MAX_TITLE, RELEASE_KEY, link_preprocessing, set_leaderboard
 from zarathustra.formats.preprocessing import DataLink, Preprocessing, encode_preprocessing
+from zarathustra.formats.release_key import embed_private_key
 from zarathustra.formats.versions import EVALUATOR_4
 from zarathustra.formats.work import count_max_rows
+from zarathustra.relaying.public_split import choose_step, round_score
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound
 from zarathustra.sdk.baselines.validation import Progress, Validation
+from zarathustra.sdk.competitions.flooding import estimate_luck
 from zarathustra.sdk.competitions.labels import Encoded
+from zarathustra.sdk.competitions.margins import choose_margin, describe_entry_rules, warn_about_bots, warn_about_copies
+from zarathustra.sdk.competitions.sealing import Secrets, seal_leaderboard
 from zarathustra.sdk.datasets.data_file import DataFile
-from zarathustra.sdk.files.arrays import encode_data_set
 from zarathustra.sdk.network.config import LEGACY_ENGINES
 from zarathustra.sdk.projects.defaults import choose_fee, compute_scoring_work, count_attempt_blocks
 from zarathustra.sdk.projects.definition import Artefacts
@@ -42,8 +48,15 @@ from zarathustra.sdk.projects.guarantees import (
     compute_loss,
     derive_prize,
 )
-from zarathustra.sdk.projects.prizes import MAX_REWARD, Prize, choose_prize, write_prize_terms, write_terms
-from zarathustra.starter_kit.table import INPUT
+from zarathustra.sdk.projects.prizes import (
+    MAX_REWARD,
+    Prize,
+    choose_prize,
+    write_class_terms,
+    write_entry_rules,
+    write_prize_terms,
+    write_terms,
+)
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
 
@@ -51,11 +64,12 @@ from zarathustra.store.unixfs import compute_cid
 METRICS: Final = {one.option: one.name for one in metrics.METRICS.values() if not one.is_language_model}
 BASELINES: Final = ("best", "linear")
 IMAGE_SIDES: Final = range(8, 209)  # at the largest, a data set still holds the smallest test set
-FEW_ROWS: Final = 5_000  # with fewer hidden rows, many real improvements cannot be proven, and luck can decide
+FEW_ROWS: Final = 5_000  # with fewer hidden rows, many real improvements cannot be proven
 LICENCE: Final = "Apache-2.0"
+NOTHING: Final = GuaranteedPrize(Wei(0), Wei(0), Wei(1))  # the prize of a class
 NO_PRIZE: Final = (
     "Without --prize, only a statistically proven gain is paid, and often nobody wins. With --prize '2 ETH', the best "
-    "model that beats the baseline always wins."
+    "model that beats the baseline wins."
 )
 
 Offer = tuple[Prize | GuaranteedPrize, bytes, list[str]]  # the reward rule, the text of terms.toml, and warnings
@@ -85,6 +99,9 @@ class Options:
     for removing the share `full_gain` of the baseline's loss. Without a `prize`, only a proven gain is paid. `min_fee`
     is the network's minimum fee in `token`, and `formats` are those that its operators have enabled. `licence` is that
     of the winning model: by default Apache-2.0, or the last round's.
+
+    With `is_invited`, entrants need a join code, and `entries` of their models count. Without a `prize`, that is a
+    class, which pays nothing. `secrets` are random by default.
     """
 
     deadline: int
@@ -117,6 +134,9 @@ class Options:
     solution: Any = None
     id_column: str = "id"
     links: Sequence[DataLink] = ()
+    is_invited: bool = False
+    entries: int = 1
+    secrets: Secrets | None = None
     progress: Progress = lambda _step: None
 
     def __post_init__(self) -> None:
@@ -140,8 +160,8 @@ class Options:
             ),
             (self.solution is not None or not self.links, "--link needs --predictions"),
             (
-                self.solution is None or not (self.group or self.time or self.dropped or self.tokenizer),
-                "with a solution, you split the data yourself: leave out --group, --time, --drop and --tokenizer",
+                self.solution is None or not (self.dropped or self.tokenizer),
+                "with a solution, you split the data yourself: leave out --drop and --tokenizer",
             ),
             (
                 self.image_size is None or (type(self.image_size) is int and self.image_size in IMAGE_SIDES),
@@ -149,9 +169,26 @@ class Options:
                 "--predictions",
             ),
             (self.licence is None or _is_name(self.licence), f"--licence is a short name, such as {LICENCE} or MIT"),
+            (isinstance(self.is_invited, bool), "invited is True or False"),
+            (type(self.entries) is int and 1 <= self.entries <= MAX_SLOTS, f"--entries is 1 or {MAX_SLOTS}"),
+            (self.is_invited or self.entries == 1, "--entries needs --invited"),
         )
         if problems := [problem for is_fine, problem in rules if not is_fine]:
             raise Invalid(Reason.BAD_SETTING, "; ".join(problems))
+
+    @property
+    def is_plain_gain(self) -> bool:
+        """Whether entries are compared by their scores, and not by their proven gains."""
+        return self.prize is not None or self.is_invited
+
+    @property
+    def has_leaderboard(self) -> bool:
+        """Whether to set rows aside for a public leaderboard. A ranking by score says little about proven gains."""
+        return self.is_plain_gain
+
+    @property
+    def invited_entries(self) -> int:
+        return self.entries if self.is_invited else 0
 
 
 def _is_share(value: object) -> bool:
@@ -181,6 +218,7 @@ class Draft:
         measure: The metric. Its `to_value` converts a score or a gain to the metric's own unit.
         provable_gain: An estimate of the smallest gain that a test set of this size can prove.
         prize: The reward rule. Its `compute_reward` takes a gain, which must be a proven one if no prize was given.
+            Its `min_gain` is the smallest gain that wins.
         token: The currency of the prize. Its `format` shows an amount.
         notes: How the data was read and split, by topic.
         warnings: Problems to look at before you publish.
@@ -210,7 +248,7 @@ class Draft:
         """Return a paragraph on how much better than the baseline a model must be to get paid."""
         measure, prize = self.measure, self.prize
         if isinstance(prize, GuaranteedPrize):
-            baseline = mean_score(self.validation.runs[self.validation.baseline])
+            baseline = _estimate_baseline(self.validation, measure)
             offer = f"{prize.describe(self.token, measure, baseline)} {self.validation.remark}".strip()
             if not prize.guaranteed:
                 return f"{offer}\nYou can cancel until you release the test set."
@@ -274,95 +312,128 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     training, hidden, validation = parts.training, parts.test_set, parts.validation
     if tuple(validation.runs[validation.baseline]) == OUT_OF_RANGE:
         raise Invalid(Reason.BAD_DATA, "the baseline's validation score is out of range: check the data for outliers")
+    secrets = options.secrets or Secrets()
+    test_set = embed_private_key(hidden.content, secrets.release_key.private)
     data = {**parts.evaluator["data"], "cid": compute_cid(training.content), "rows": training.rows}
-    holdout = {"rows": hidden.rows, "codec": parse_cid(compute_cid(hidden.content)).codec.label}
+    holdout = {"rows": hidden.rows, "codec": parse_cid(compute_cid(test_set)).codec.label}
     evaluator = encode_document({**_set_gain_rule(parts.evaluator, options), "data": data, "holdout": holdout})
     preprocessing = encode_preprocessing(parts.preprocessing)
 
     measure = describe_evaluator(evaluator, preprocessing, parts.architecture)
-    scores = {name: mean_score(run) for name, run in validation.runs.items()}
-    baseline, margins = scores[validation.baseline], _estimate_margins(validation, hidden.rows)
-    rivals = [name for name in scores if name != validation.baseline] or [validation.baseline]
-    rival = max(rivals, key=scores.__getitem__)
-    build_offer = _offer_proven_gain if options.prize is None else _offer_prize
-    prize, terms, warnings = build_offer(parts, options, measure, baseline, margins[rival])
+    baseline, margins = _estimate_baseline(validation, measure), _estimate_margins(validation, hidden.rows)
+    provable = _estimate_provable_gain(validation, margins, measure)
+    if options.prize is not None:
+        options.progress("estimating what luck can gain")
+        luck = estimate_luck(parts.architecture, parts.baseline, evaluator, test_set, base=parts.base)
+        prize, terms, warnings = _offer_prize(parts, options, measure, baseline, luck)
+    elif options.is_invited:
+        prize, terms, warnings = _offer_no_prize(parts, options)
+    else:
+        prize, terms, warnings = _offer_proven_gain(parts, options, measure, baseline, provable)
     if choose_prize(measure, baseline).full_gain == MIN_FULL_GAIN:
         warnings.append("The baseline is almost perfect, so there is little to win. Does an input leak the target?")
-    gains = {name: score - baseline - (0 if options.prize else margins[name]) for name, score in scores.items()}
 
-    metadata = _complete_metadata(parts.metadata, options, baseline=baseline, margin=margins[rival])
+    metadata = _complete_metadata(parts.metadata, options, secrets, baseline=baseline, margin=provable)
     metadata = link_preprocessing(metadata, compute_cid(preprocessing))
-    split, inputs, labels = _separate_labels(parts.leaderboard)
+    board = parts.leaderboard
+    split, inputs, labels = seal_leaderboard(board.tensors, secrets.labels_salt) if board else (None, b"", b"")
     files = parts.architecture, parts.baseline, evaluator, set_leaderboard(metadata, split), training.content
-    licensed = "code" if measure.is_predictions else "model"
+    rules = describe_entry_rules(measure, margin=prize.min_gain, invited_entries=options.invited_entries)
+    if prize != NOTHING:
+        licensed = "code" if measure.is_predictions else "model"
+        rules["licence"] = f"{json.loads(metadata)['licence']}, for the winning {licensed}"
     return Draft(
         Artefacts(*files, parts.base, preprocessing, inputs, parts.attachments),
-        hidden.content,
+        test_set,
         terms,
         measure,
         validation,
-        [Estimate(name, score, prize.compute_reward(gains[name])) for name, score in scores.items()],
-        margins[rival],
+        _estimate_rewards(validation, prize, {} if options.is_plain_gain else margins),
+        provable,
         prize,
-        {
-            **parts.notes,
-            **_describe_leaderboard(parts, options),
-            "licence": f"{json.loads(metadata)['licence']}, for the winning {licensed}",
-        },
+        {**parts.notes, **_describe_leaderboard(parts, options), **rules},
         [*parts.warnings, *warnings],
         options.token,
         labels,
     )
 
 
-def _separate_labels(rows: Encoded | None) -> tuple[LeaderboardSplit | None, bytes, bytes]:
-    """Return the metadata entry of the leaderboard's rows, the file of their inputs, and the file of their labels."""
-    if rows is None:
-        return None, b"", b""
-    inputs = encode_data_set({INPUT: rows.inputs})
-    labels = encode_data_set({name: values for name, values in rows.tensors.items() if name != INPUT})
-    return LeaderboardSplit(len(rows.targets), compute_cid(inputs), compute_cid(labels)), inputs, labels
+def _estimate_baseline(validation: Validation, measure: Measure) -> Micro:
+    """Return the baseline's score for publishing.
+
+    Predictions are scored on the hidden rows, where the exact score of a public baseline would be a checksum of the
+    labels. It is therefore rounded as on the leaderboard.
+    """
+    run = validation.runs[validation.baseline]
+    step = choose_step(int(stdev(run) / sqrt(len(run)))) if measure.is_predictions else 1
+    return round_score(mean_score(run), step)
+
+
+def _estimate_provable_gain(validation: Validation, margins: Mapping[str, Micro], measure: Measure) -> Micro:
+    """Return the margin of the baseline's best rival. If it comes from hidden rows, only its first digit is kept."""
+    rivals = [name for name in validation.runs if name != validation.baseline] or [validation.baseline]
+    margin = margins[max(rivals, key=lambda name: mean_score(validation.runs[name]))]
+    return Micro(int(Context(prec=1).create_decimal(margin))) if measure.is_predictions else margin
+
+
+def _estimate_rewards(
+    validation: Validation, prize: Prize | GuaranteedPrize, margins: Mapping[str, Micro]
+) -> list[Estimate]:
+    scores = {name: mean_score(run) for name, run in validation.runs.items()}
+    gains = {name: score - scores[validation.baseline] - margins.get(name, 0) for name, score in scores.items()}
+    return [Estimate(name, scores[name], prize.compute_reward(gain)) for name, gain in gains.items()]
 
 
 def _describe_leaderboard(parts: Parts, options: Options) -> dict[str, str]:
     if parts.leaderboard is not None:
-        return {"leaderboard": f"{len(parts.leaderboard.targets):,} more rows, which never count for the prize"}
-    if options.prize is None or metrics.get_metric(parts.evaluator["metric"]).is_language_model:
+        result = "final ranking" if options.is_invited and options.prize is None else "prize"
+        return {"leaderboard": f"{len(parts.leaderboard.targets):,} more rows, which never count for the {result}"}
+    if not options.has_leaderboard or metrics.get_metric(parts.evaluator["metric"]).is_language_model:
         return {}
     return {"leaderboard": "none before the deadline, because too few rows can be set aside for it"}
 
 
 def _set_gain_rule(evaluator: Mapping[str, Any], options: Options) -> dict[str, Any]:
-    """Return the evaluator with the plain gain if there is a prize. A follow-up round does not inherit the rule."""
-    if options.prize is None:
+    """Return the evaluator with the plain or the proven gain. A follow-up round does not inherit the rule."""
+    if not options.is_plain_gain:
         return {name: value for name, value in evaluator.items() if name != "gain"}
     return {**evaluator, "format": EVALUATOR_4, "gain": "plain"}
 
 
-def _complete_metadata(metadata: bytes, options: Options, *, baseline: Micro, margin: Micro) -> bytes:
-    """Add the winning model's licence, and the estimates from which pages show the score to beat."""
+def _complete_metadata(metadata: bytes, options: Options, secrets: Secrets, *, baseline: Micro, margin: Micro) -> bytes:
+    """Add the winning model's licence, the release key, and the estimates from which pages show the score to beat."""
     document = json.loads(metadata)
     licence = (options.licence or document.get("licence") or LICENCE).strip()
+    document[RELEASE_KEY] = f"0x{secrets.release_key.public.hex()}"
     return encode_document({**document, "licence": licence, "baselineScore": baseline, "margin": margin})
 
 
-def _offer_prize(parts: Parts, options: Options, measure: Measure, baseline: Micro, margin: Micro) -> Offer:
-    """Return the owner's prize with its guaranteed share, the `terms.toml` that offers it, and warnings."""
+def _offer_prize(parts: Parts, options: Options, measure: Measure, baseline: Micro, luck: Micro) -> Offer:
+    """Return the owner's prize with its guaranteed share and margin, the `terms.toml` that offers it, and warnings."""
     token, shares = options.token, {"guaranteed": options.guaranteed, "full_gain": options.full_gain}
     amount = token.parse(str(options.prize))
     exact = {name: Decimal(str(share)) for name, share in shares.items()}
-    prize = derive_prize(amount, baseline_loss=compute_loss(measure, baseline), **exact)
-    work = compute_scoring_work(parts.architecture, samples=_count_samples(parts), rounds=BLOCKS)
-    fee = compute_fee(amount, work=work, min_fee=options.min_fee)
+    loss = compute_loss(measure, baseline)
+    prize = derive_prize(amount, baseline_loss=loss, margin=choose_margin(luck, loss), **exact)
+    fee = _compute_fee(parts, options, amount)
     terms = write_prize_terms(amount, token, measure, baseline=baseline, deadline=options.deadline, fee=fee, **shares)
+    terms += write_entry_rules(margin=prize.min_gain, invited_entries=options.invited_entries)
     warnings = check_fees(amount, fee, token)
-    if _has_few_rows(measure):
-        chance = f": a gain of up to about {measure.format_gain(margin)} in {measure.name} may be chance" * (margin > 0)
-        warnings.append(
-            f"The test set has only {measure.test_rows:,} rows, so luck can decide{chance}. Hide {FEW_ROWS:,} rows or "
-            "more if you can."
-        )
+    if prize.min_gain < luck and options.is_invited:
+        warnings += warn_about_copies(prize, token)
+    elif prize.min_gain < luck:
+        warnings.append(warn_about_bots(luck, prize, measure, token, is_by_time=options.time is not None))
     return prize, terms, warnings
+
+
+def _offer_no_prize(parts: Parts, options: Options) -> Offer:
+    terms = write_class_terms(deadline=options.deadline, fee=_compute_fee(parts, options, NOTHING.amount))
+    return NOTHING, terms + write_entry_rules(invited_entries=options.invited_entries), []
+
+
+def _compute_fee(parts: Parts, options: Options, prize: Wei) -> Wei:
+    work = compute_scoring_work(parts.architecture, samples=_count_samples(parts), rounds=BLOCKS)
+    return compute_fee(prize, work=work, min_fee=options.min_fee)
 
 
 def _offer_proven_gain(parts: Parts, options: Options, measure: Measure, baseline: Micro, margin: Micro) -> Offer:

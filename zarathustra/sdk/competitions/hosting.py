@@ -3,16 +3,19 @@
 from pathlib import Path
 
 from zarathustra.chain.holdout import require_holdout
-from zarathustra.core.competition import Competition
+from zarathustra.core.competition import MAX_MARGIN, MAX_SLOTS, Competition
 from zarathustra.core.errors import Invalid
 from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
 from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout, has_plain_gain
+from zarathustra.formats.measures import ONE
+from zarathustra.formats.metadata import RELEASE_KEY, parse_metadata
+from zarathustra.formats.release_key import find_private_key
 from zarathustra.formats.versions import find_opt_in_format
 from zarathustra.sdk.accounts.profiles import find_folder
 from zarathustra.sdk.competitions.leaderboard_rows import publish_labels
-from zarathustra.sdk.competitions.network_rules import count_open_blocks
+from zarathustra.sdk.competitions.network_rules import count_open_blocks, get_newest_release
 from zarathustra.sdk.competitions.releasing import Release
 from zarathustra.sdk.competitions.test_set_copies import LocalTestSetStore, compute_seal
 from zarathustra.sdk.evaluation.holdout import score_test_set
@@ -25,7 +28,7 @@ from zarathustra.sdk.projects.upload_service import find_competition_uploads, re
 
 def is_competition(artefacts: Artefacts, terms: Terms) -> bool:
     """Return whether a project's evaluator or terms declare a competition on a hidden test set."""
-    return terms.deadline != 0 or terms.guaranteed != 0 or find_holdout(artefacts.evaluator) is not None
+    return any((terms.deadline, terms.guaranteed, terms.invited_entries, find_holdout(artefacts.evaluator)))
 
 
 def validate_competition_terms(artefacts: Artefacts, terms: Terms) -> None:
@@ -39,9 +42,10 @@ def validate_competition_terms(artefacts: Artefacts, terms: Terms) -> None:
         (terms.rounds == BLOCKS, f"rounds: must be {BLOCKS} with a hidden test set"),
         (0 <= terms.guaranteed <= terms.max_reward, "guaranteed: must be at most the prize"),
         (
-            terms.min_gain == 1 or not terms.guaranteed,
-            "min_gain: must be 0.000001, as any gain wins a guaranteed prize",
+            terms.min_gain <= MAX_MARGIN or not terms.guaranteed,
+            f"margin (min_gain): must be at most {MAX_MARGIN / ONE:g}, or it would void the guaranteed prize",
         ),
+        (0 <= terms.invited_entries <= MAX_SLOTS, f"invited_entries: must be 1 or {MAX_SLOTS}"),
     )
     if problems := [problem for is_fine, problem in rules if not is_fine]:
         raise Invalid(Reason.BAD_TERMS, "; ".join(problems))
@@ -61,8 +65,11 @@ async def validate_competition(reader: Reader, artefacts: Artefacts, terms: Term
 
 
 def validate_contracts(network: Network, artefacts: Artefacts, terms: Terms) -> None:
-    """Raise Invalid(EARLIER_CONTRACTS) if the project was built with `--prize`, and the contracts are too old."""
-    release = network.deployment.get_release(ProjectId(network.deployment.newest_market * PROJECTS_OF_MARKET))
+    """Raise Invalid(EARLIER_CONTRACTS) if the contracts are too old for a project's prize or invitations."""
+    release = get_newest_release(network)
+    if terms.invited_entries and not release.has_invitations:
+        why = "this network's contracts are older than 0.5.0 and have no invitations"
+        raise Invalid(Reason.EARLIER_CONTRACTS, f"{why}: run `project init` without --invited, or use another network")
     if (terms.guaranteed or has_plain_gain(artefacts.evaluator)) and not release.has_guarantees:
         why = "this network's contracts are older than 0.4.0 and cannot guarantee a prize"
         raise Invalid(Reason.EARLIER_CONTRACTS, f"{why}: run `project init` without --prize, or use another network")
@@ -74,7 +81,19 @@ async def validate_baseline_on_test_set(artefacts: Artefacts, test_set: bytes) -
         raise Invalid(Reason.WRONG_TEST_SET, "the evaluator declares no hidden test set; see `project init --holdout`")
     if not test_set:
         raise Invalid(Reason.WRONG_TEST_SET, "the evaluator declares a hidden test set, but none was given")
+    validate_release_key(artefacts, test_set)
     await score_test_set(artefacts, test_set)
+
+
+def validate_release_key(artefacts: Artefacts, test_set: bytes) -> None:
+    """Raise Invalid(WRONG_TEST_SET) if the test set would not decrypt entries that use the metadata's release key."""
+    public_key = parse_metadata(artefacts.metadata).release_key
+    if public_key is not None and find_private_key(test_set, public_key) is None:
+        raise Invalid(
+            Reason.WRONG_TEST_SET,
+            "the test set lacks this project's release key, so no encrypted entry could be scored: use the file that "
+            f'`project init` wrote with this folder, or remove "{RELEASE_KEY}" from metadata.json',
+        )
 
 
 def get_newest_holdout(reader: Reader) -> Address:
@@ -83,12 +102,18 @@ def get_newest_holdout(reader: Reader) -> Address:
 
 
 async def open_competition(
-    client: Client, project_id: ProjectId, test_set: bytes, deadline: int, *, guaranteed: Wei | None = None
+    client: Client,
+    project_id: ProjectId,
+    test_set: bytes,
+    deadline: int,
+    *,
+    guaranteed: Wei | None = None,
+    slots: int = 0,
 ) -> None:
     """Store the test set's hash and the deadline on chain. Does nothing if they are already stored.
 
     With `guaranteed`, which may be 0, the competition has the rules of contracts 0.4.0, and its project's terms must
-    satisfy them (see `apply_rules`). Otherwise it runs as in 0.3.0.
+    satisfy them (see `apply_rules`). Otherwise it runs as in 0.3.0. With `slots`, it is by invitation.
     """
     if (await client.reader.holdout.fetch_competition(project_id)).deadline:
         return
@@ -98,7 +123,7 @@ async def open_competition(
             await client.holdout.open(project_id, seal, deadline)
         else:
             params = (await client.reader.market.fetch_project(project_id)).params
-            await client.holdout.open_with_guarantee(project_id, seal, deadline, guaranteed, params)
+            await client.holdout.open_with_guarantee(project_id, seal, deadline, guaranteed, params, slots=slots)
     except Invalid as error:
         if not (await client.reader.holdout.fetch_competition(project_id)).deadline:
             error.add_note(

@@ -26,10 +26,11 @@ from zarathustra.relaying.public_split import encode_predictions
 from zarathustra.relaying.responses import Placement
 from zarathustra.scoring.engines import build_graph
 from zarathustra.sdk.accounts.profiles import find_folder
+from zarathustra.sdk.competitions.sealing import unseal_leaderboard
 from zarathustra.sdk.competitions.test_set_copies import LocalTestSetStore
 from zarathustra.sdk.files.arrays import decode_arrays, encode_data_set
 from zarathustra.sdk.network.client import Client, Reader
-from zarathustra.sdk.network.relayers import find_leaderboard_host, list_relayers_of, sign_in, try_relayers
+from zarathustra.sdk.network.relayers import find_leaderboard_host, list_relayers, sign_in, try_relayers
 from zarathustra.sdk.network.storing import store_named_files
 from zarathustra.sdk.projects.download import fetch_referenced_file
 from zarathustra.sdk.projects.listing import load_metadata
@@ -55,9 +56,12 @@ def save_labels_copy(labels: bytes) -> Path:
     return _open_copies().keep(labels)
 
 
-async def start_leaderboard(reader: Reader, project_id: ProjectId, labels: bytes | None = None) -> str:
+async def start_leaderboard(
+    reader: Reader, project_id: ProjectId, labels: bytes | None = None, *, first: str = ""
+) -> str:
     """Give the leaderboard's labels to one relayer, and return its URL. It is safe to repeat.
 
+    The relayer at the URL `first` is preferred, unless another has the labels already.
     By default, `labels` is the copy that publishing saved. Raises Invalid if they are missing or wrong or no relayer
     takes them, and Retry if the relayers are down.
     """
@@ -74,7 +78,9 @@ async def start_leaderboard(reader: Reader, project_id: ProjectId, labels: bytes
         await relayer.put_labels(project_id, content)
         return relayer.url
 
-    return await try_relayers(await list_relayers_of(reader.network, project_id), put_labels)
+    with suppress(ZarathustraError):
+        first = (await find_leaderboard_host(reader.network, project_id)).url
+    return await try_relayers(list_relayers(reader.network, first=first), put_labels)
 
 
 async def publish_labels(client: Client, project_id: ProjectId) -> None:
@@ -102,8 +108,8 @@ async def append_leaderboard_rows(reader: Reader, project_id: ProjectId, trainin
     """Return a finished competition's training file with the leaderboard's rows at its end, if they can be had."""
     with suppress(ZarathustraError):
         if split := await fetch_split(reader, project_id):
-            rows = decode_arrays(await reader.artefacts.fetch(split.inputs, max_bytes=MAX_DATA_BYTES))
-            rows |= decode_arrays(await fetch_labels(reader, project_id, split))
+            inputs = await reader.artefacts.fetch(split.inputs, max_bytes=MAX_DATA_BYTES)
+            rows = unseal_leaderboard(inputs, await fetch_labels(reader, project_id, split))
             known = decode_arrays(training)
             if _list_row_shapes(rows) == _list_row_shapes(known):
                 return encode_data_set({name: np.concatenate([known[name], rows[name]]) for name in known})

@@ -16,10 +16,13 @@ from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.opt_in import list_open_formats
 from zarathustra.formats.versions import find_opt_in_format
 from zarathustra.sdk.accounts.amounts import resolve_amount
-from zarathustra.sdk.competitions.drafts import Options
+from zarathustra.sdk.competitions.drafts import Draft, Options
+from zarathustra.sdk.competitions.network_rules import MARGIN_DROPPED, get_newest_release
 from zarathustra.sdk.network.client import OpenReader, open_reader
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, Network
 from zarathustra.sdk.projects.folder import ARCHITECTURE
+from zarathustra.sdk.projects.guarantees import GuaranteedPrize
+from zarathustra.starter_kit.prize import ANY_GAIN
 
 
 async def adapt_options(options: Options, network: Network | None, connect: OpenReader = open_reader) -> Options:
@@ -40,13 +43,14 @@ async def adapt_options(options: Options, network: Network | None, connect: Open
 
 async def _resolve_prize(options: Options, network: Network | None, connect: OpenReader) -> Options:
     if options.prize is None:
-        return options
+        min_fee = await _find_min_fee(ETH, network, connect) if options.is_invited else None
+        return replace(options, min_fee=min_fee or options.min_fee)
     try:
         token, amount = await resolve_amount(options.prize, network, connect)
     except Invalid as error:
         raise Invalid(error.reason, f"--prize: {error.message}", **error.details) from error
     if not amount:
-        raise Invalid(Reason.BAD_TERMS, "--prize must be more than 0")
+        raise Invalid(Reason.BAD_TERMS, "--prize must be more than 0. For a class, use --invited without --prize")
     min_fee = await _find_min_fee(token, network, connect)
     if min_fee == 0:
         raise Invalid(Reason.BAD_TERMS, f"--prize: this network does not allow projects that pay in {token.symbol}")
@@ -107,6 +111,17 @@ def check_competition_support(network: Network | None, evaluator: bytes = b"") -
     }
     missing = [name for name, found in needs.items() if not found]
     return [f"You cannot publish this on your network, which lacks {' and '.join(missing)}."] if missing else []
+
+
+def check_draft_support(folder: Path, draft: Draft, options: Options, network: Network | None) -> list[str]:
+    """Return warnings about everything in a new competition that its network does not support."""
+    warnings = check_competition_support(network, draft.artefacts.evaluator)
+    if network is not None and not get_newest_release(network).has_invitations:
+        if options.is_invited:
+            warnings.append("You cannot publish this on your network, which lacks contracts 0.5.0 for --invited.")
+        elif isinstance(draft.prize, GuaranteedPrize) and draft.prize.guaranteed and draft.prize.min_gain > ANY_GAIN:
+            warnings.append(MARGIN_DROPPED)
+    return warnings + check_architecture_support(folder, network)
 
 
 def check_architecture_support(folder: Path, network: Network | None) -> list[str]:

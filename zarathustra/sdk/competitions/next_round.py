@@ -64,6 +64,7 @@ from zarathustra.sdk.competitions.hidden_rows import (
 )
 from zarathustra.sdk.competitions.labels import Encoded, number_groups, select_complete_rows, to_encoded
 from zarathustra.sdk.competitions.leaderboard_rows import append_leaderboard_rows
+from zarathustra.sdk.competitions.sealing import load_secrets
 from zarathustra.sdk.competitions.splitting import find_keys, split_rows
 from zarathustra.sdk.competitions.texts import check_text_overlap, split_text
 from zarathustra.sdk.datasets.categories import list_categories, list_input_categories
@@ -71,7 +72,6 @@ from zarathustra.sdk.datasets.features import HEADER_BYTES, take_rows
 from zarathustra.sdk.datasets.images import load_images
 from zarathustra.sdk.datasets.originals import attach_originals, decode_rows, read_originals
 from zarathustra.sdk.datasets.sources import Kind, is_image_folder, load_fitted_rows, load_rows
-from zarathustra.sdk.datasets.splits import MAX_HIDDEN_ROWS
 from zarathustra.sdk.datasets.tables.cells import POINT
 from zarathustra.sdk.datasets.text_files import load_text_files
 from zarathustra.sdk.datasets.tokens import load_tokens
@@ -149,7 +149,7 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
         parts = _build_next_round_from_text(last, fitted, data, options)
     else:
         parts = _build_next_round_from_rows(last, fitted, data, options)
-    draft = build_draft(parts, options)
+    draft = build_draft(parts, replace(options, secrets=load_secrets(folder)))
     write_draft(folder, draft, options)
     return draft
 
@@ -166,8 +166,8 @@ def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: P
     capacity = (MAX_DATA_BYTES - HEADER_BYTES) // old.row_bytes
     allowed = count_scorable_rows(last.artefacts.architecture, last.evaluator, rows=capacity, row_bytes=old.row_bytes)
     keys = find_keys(columns, target, options)
-    most, outputs = min(MAX_HIDDEN_ROWS, allowed), len(fitted.target.classes) or len(list_targets(fitted))
-    split = split_rows(rows, keys, options, classes=None, most=most, is_first=False, outputs=outputs)
+    outputs = len(fitted.target.classes) or len(list_targets(fitted))
+    split = split_rows(rows, keys, options, classes=None, most=allowed, is_first=False, outputs=outputs)
     notes |= split.notes
     if isinstance(fitted, Tabular) and fitted.group:  # without --group, each new row is a group of its own
         groups = keys if options.group and keys is not None else np.arange(len(columns[target]))

@@ -1,15 +1,18 @@
 """What a published competition pays, in its own token and metric."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.competition import Competition
 from zarathustra.core.formatting.amounts import Token
-from zarathustra.core.types import ProjectId
+from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats.measures import Measure
+from zarathustra.formats.metadata import Metadata
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.guarantees import build_prize
+from zarathustra.sdk.projects.listing import fetch_baseline_test_score, fetch_metadata
 from zarathustra.sdk.projects.scoring import fetch_measure
+from zarathustra.starter_kit.prize import Prize
 
 
 @dataclass(frozen=True)
@@ -20,10 +23,25 @@ class PrizeTerms:
     competition: Competition
     token: Token
     measure: Measure
+    metadata: Metadata | None = None
+    baseline_test_score: Micro | None = None
+
+    @property
+    def prize(self) -> Prize:
+        """The prize, with the score that wins."""
+        prize = build_prize(self.project, self.competition.details.guaranteed, self.token, self.measure)
+        return add_baseline(prize, self.metadata, self.baseline_test_score)
 
     def describe(self) -> str:
-        """Say what the smallest winning gain earns, and which gain earns the whole prize."""
-        return build_prize(self.project, self.competition.details.guaranteed, self.token, self.measure).describe()
+        """Say which score wins, what it earns, and which score earns the whole prize."""
+        return self.prize.describe()
+
+
+def add_baseline(prize: Prize, metadata: Metadata | None, measured: Micro | None) -> Prize:
+    """Return the prize with the baseline's score as operators `measured` it, or else as the owner published it."""
+    if metadata is not None:
+        prize = replace(prize, baseline=metadata.baseline_score, margin=metadata.margin)
+    return prize if measured is None else replace(prize, baseline=measured, is_measured=True)
 
 
 async def fetch_prize_terms(reader: Reader, project_id: ProjectId) -> PrizeTerms:
@@ -31,4 +49,6 @@ async def fetch_prize_terms(reader: Reader, project_id: ProjectId) -> PrizeTerms
     project = await reader.market.fetch_stored_project(project_id)
     competition = await reader.holdout.fetch_competition(project_id)
     token = await reader.tokens.fetch(project.token)
-    return PrizeTerms(project, competition, token, await fetch_measure(reader, project_id))
+    metadata = await fetch_metadata(reader, project_id, await reader.market.fetch_project(project_id))
+    measured = await fetch_baseline_test_score(reader, project_id, competition)
+    return PrizeTerms(project, competition, token, await fetch_measure(reader, project_id), metadata, measured)

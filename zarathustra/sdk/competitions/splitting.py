@@ -121,8 +121,8 @@ def split_rows(
 ) -> Split:
     """Split rows into training and test sets at random, by group or by time. The test set has at most `most` rows.
 
-    In a split by group or time, rows whose group or time is missing are left out. A competition with a prize also gets
-    a leaderboard split, whose size depends on the number of a model's `outputs` per row.
+    In a split by group or time, rows whose group or time is missing are left out. The size of the leaderboard split
+    depends on the number of a model's `outputs` per row.
     """
     known = rows if keys is None else rows[is_present(keys[rows])]
     count = count_hidden_rows(len(known), options.holdout, most=most, spare=MIN_TRAINING_ROWS if is_first else 0)
@@ -136,10 +136,10 @@ def split_rows(
     if len(known) < len(rows):
         notes[f"without {options.group or options.time}"] = f"{format_count(len(rows) - len(known))} left out"
     if count != round(options.holdout * len(known)):
-        limit = f"at least {MIN_ROWS}" if count == MIN_ROWS else f"at most {most:,}"
-        notes["holdout"] = f"adjusted to {len(split.hidden) / len(known):.1%}, because the test set has {limit} rows"
+        limit = f"the test set has at least {MIN_ROWS}" if count == MIN_ROWS else f"operators can score {most:,}"
+        notes["holdout"] = f"adjusted to {len(split.hidden) / len(known):.1%}, because {limit} rows"
     split = replace(split, notes=notes)
-    if options.prize is None:
+    if not options.has_leaderboard:
         return split
     if keys is not None:
         values = keys[split.public]

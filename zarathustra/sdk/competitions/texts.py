@@ -30,7 +30,6 @@ from zarathustra.sdk.templates.texts import (
 PASSAGE: Final = 64  # tokens; shorter passages repeat by chance
 SAMPLED_PASSAGES: Final = 50
 MANY_REPEATS: Final = 0.05
-MAX_HIDDEN_SEQUENCES: Final = 1_000  # enough for a tight bound; owner, entrants and operators all have to score them
 
 
 def build_text_parts(corpus: Path, options: Options) -> Parts:
@@ -63,7 +62,7 @@ def build_text_parts(corpus: Path, options: Options) -> Parts:
         "test set": "the end of the text",
     }
     if test_set.rows < round(options.holdout * rows):
-        notes["holdout"] = f"adjusted to {test_set.rows / rows:.1%}, to keep an evaluation short"
+        notes["holdout"] = f"adjusted to {test_set.rows / rows:.1%}, the most that operators can score"
     if training.rows + test_set.rows < rows:
         notes["too large"] = "the beginning of the text is left out, because a data set cannot hold it"
     return Parts(
@@ -85,7 +84,7 @@ def split_text(fitted: TextPreprocessing, tokens: Array, share: float, *, most: 
 
     Raises Invalid(BAD_DATA) if the text cannot be split that way.
     """
-    rows = count_hidden_rows((tokens.size - 1) // fitted.length, share, most=min(most, MAX_HIDDEN_SEQUENCES), spare=0)
+    rows = count_hidden_rows((tokens.size - 1) // fitted.length, share, most=most, spare=0)
     cut = tokens.size - rows * fitted.length - 1
     return tokens[:cut], tokens[cut:]
 

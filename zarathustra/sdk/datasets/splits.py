@@ -8,11 +8,11 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.evaluators.holdout import BLOCKS, MIN_ROWS
+from zarathustra.formats.evaluators.holdout import BLOCKS, MAX_ROWS, MIN_ROWS
 from zarathustra.formats.preprocessing import Array
 from zarathustra.sdk.datasets.features import Rows
 
-MAX_HIDDEN_ROWS: Final = 15_000  # more rows hardly tighten the confidence bound, and are better used for training
+MAX_HIDDEN_ROWS: Final = MAX_ROWS  # the format's limit; the size and work of a row usually allow fewer
 MIN_TRAINING_ROWS: Final = 200
 FOLDS: Final = 5
 TIME_FOLDS: Final = 2  # earlier folds would be trained on too little history to be representative

@@ -70,6 +70,12 @@ class Terms:
     deadline: int = 0  # for registering models, in Unix seconds; zero unless the test set is hidden
     guaranteed: Wei = Wei(0)  # the part of `max_reward` that a competition's winner gets for any gain
     read_in: Token | None = field(default=None, compare=False, repr=False)  # the token that `terms.toml` was read in
+    invited_entries: int = 0  # how many entries count for each invited account; zero if anybody can enter
+
+    @property
+    def is_class(self) -> bool:
+        """Whether this is a competition by invitation without a prize."""
+        return self.invited_entries > 0 and self.max_reward == 0
 
     @property
     def currency(self) -> Token:

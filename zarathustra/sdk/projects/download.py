@@ -5,12 +5,11 @@ from collections.abc import Mapping
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
-from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.preprocessing import find_attachments
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, DATA, EVALUATOR, METADATA, PREPROCESSING
-from zarathustra.sdk.projects.listing import fetch_metadata_cid
+from zarathustra.sdk.projects.listing import fetch_metadata_file
 from zarathustra.sdk.projects.preprocessing import fetch_linked_preprocessing
 from zarathustra.store.cid import choose_data
 
@@ -18,11 +17,10 @@ from zarathustra.store.cid import choose_data
 async def fetch_files(reader: Reader, project_id: ProjectId, *, attachments: bool = True) -> Mapping[str, bytes]:
     """Download a project's artefacts by file name, with the current champion instead of the initial model."""
     project = await reader.market.fetch_project(project_id)
-    metadata_cid = await fetch_metadata_cid(reader, project_id, project)
     fetch = reader.artefacts.fetch
     architecture = await fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
     evaluator = await fetch(project.params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
-    metadata = await fetch(metadata_cid, max_bytes=MAX_METADATA_BYTES)
+    metadata = await fetch_metadata_file(reader, project_id, project)
     named = {
         BASE: await fetch_referenced_file(reader, architecture),
         DATA: await fetch_referenced_file(reader, evaluator),

@@ -1,6 +1,6 @@
 """A prize with a guaranteed part, and the bond, fee and budget that follow from it.
 
-The best model that beats the baseline wins min(prize, guaranteed + rate × gain), with no margin for luck.
+The best model that beats the baseline by the margin wins min(prize, guaranteed + rate × gain).
 """
 
 from dataclasses import dataclass
@@ -18,7 +18,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, Wei
 from zarathustra.formats.measures import Measure
 from zarathustra.sdk.projects.definition import Terms
-from zarathustra.starter_kit.prize import Prize
+from zarathustra.starter_kit.prize import ANY_GAIN, Prize
 
 GUARANTEED: Final = 0.5  # the default share of the prize that any winner gets
 FULL_GAIN: Final = 0.1  # the default share of the baseline's loss that a model must remove to win everything
@@ -34,15 +34,12 @@ GAS_MIN_FEES: Final = 20  # for the certificate and the keepers' transactions: a
 
 @dataclass(frozen=True)
 class GuaranteedPrize:
-    """A prize of `amount`, which pays `guaranteed` for any gain, and `rate` more for each millionth of it."""
+    """A prize of `amount`, which pays `guaranteed` plus `rate` for each millionth of a gain of at least `min_gain`."""
 
     amount: Wei
     guaranteed: Wei
     rate: Wei
-
-    @property
-    def min_gain(self) -> Micro:
-        return Micro(1)
+    min_gain: Micro = ANY_GAIN
 
     @property
     def full_gain(self) -> Micro:
@@ -51,6 +48,8 @@ class GuaranteedPrize:
 
     def compute_reward(self, gain: int) -> Wei:
         """Return the reward of a winner whose score is `gain` above the baseline's."""
+        if gain < self.min_gain:
+            return Wei(0)
         return compute_payout(Micro(gain), prize=self.amount, rate=self.rate, guaranteed=self.guaranteed)
 
     def describe(self, token: Token, measure: Measure, baseline: int | None) -> str:
@@ -59,16 +58,18 @@ class GuaranteedPrize:
         return prize.describe()
 
 
-def derive_prize(amount: Wei, *, guaranteed: Decimal, full_gain: Decimal, baseline_loss: int) -> GuaranteedPrize:
+def derive_prize(
+    amount: Wei, *, guaranteed: Decimal, full_gain: Decimal, baseline_loss: int, margin: Micro = ANY_GAIN
+) -> GuaranteedPrize:
     """Return the prize whose share `guaranteed` is sure, and that is paid in full at `full_gain` × `baseline_loss`.
 
     Raises Invalid(BAD_TERMS) if the token's smallest unit is too coarse for the rate, because rounding the rate up
     would pay everything for a much smaller gain.
     """
     sure = Wei(int(amount * Fraction(guaranteed)))
-    gain = max(MIN_FULL_GAIN, int(full_gain * baseline_loss))
+    gain = max(MIN_FULL_GAIN, int(full_gain * baseline_loss), 2 * margin)  # leaves the prize room to grow
     rate = max(1, ceil(Context(prec=4, rounding=ROUND_UP).divide(amount - sure, gain)))
-    prize = GuaranteedPrize(amount, sure, Wei(rate))
+    prize = GuaranteedPrize(amount, sure, Wei(rate), max(ANY_GAIN, margin))
     if sure < amount and prize.full_gain < (1 - MAX_RATE_ERROR) * gain:
         raise Invalid(
             Reason.BAD_TERMS,
@@ -104,6 +105,8 @@ def compute_min_bond(prize: Wei, fee: Wei) -> Wei:
 def compute_fee(prize: Wei, *, work: int, min_fee: Wei) -> Wei:
     """Return the default fee: the operators' CPU time for `work`, and as much of their gas as the prize can bear."""
     compute = max(1, ceil(work / WORK_PER_MIN_FEE))
+    if not prize:  # in a class, the operators' gas has no prize to be measured against
+        return Wei(min_fee * (compute + GAS_MIN_FEES))
     affordable = ceil(prize * FEES_SHARE / (PAID_EVALUATIONS * min_fee)) - 1
     return Wei(min_fee * max(compute, min(compute + GAS_MIN_FEES, affordable)))
 
@@ -111,7 +114,7 @@ def compute_fee(prize: Wei, *, work: int, min_fee: Wei) -> Wei:
 def check_fees(prize: Wei, fee: Wei, token: Token) -> list[str]:
     """Return a warning if the evaluations that the owner pays for cost a tenth of the prize or more."""
     cost = PAID_EVALUATIONS * fee
-    if cost < prize * FEES_SHARE:
+    if not prize or cost < prize * FEES_SHARE:
         return []
     return [
         f"The three evaluations that you pay for cost {token.format(cost)}, which is {cost / prize:.0%} of the prize. "

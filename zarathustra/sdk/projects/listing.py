@@ -1,6 +1,7 @@
 """Reads projects for display, with their title, description and latest submissions."""
 
 import asyncio
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
@@ -11,11 +12,12 @@ from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.project import Project, Submission
 from zarathustra.core.types import Cid, Micro, ProjectId, SubmissionIndex, Wei
-from zarathustra.formats.metadata import MAX_BYTES, Metadata, merge_metadata, parse_metadata
+from zarathustra.formats.metadata import MAX_BYTES, Metadata, merge_metadata, parse_metadata, restore_terms
 from zarathustra.sdk.network.client import Reader
 
 MAX_SHOWN: Final = 20  # the latest submissions; a project may have thousands
 METADATA_SECONDS: Final = 5.0  # timeout: unavailable metadata must not hide the project
+NO_TERMS: Final = Metadata(title="")
 
 
 @dataclass(frozen=True)
@@ -71,7 +73,7 @@ async def fetch_listing(reader: Reader, project_id: ProjectId) -> Listing:
         covered=await reader.market.fetch_covered_entries(project_id),
         competition=competition,
         token=await reader.tokens.fetch(project.params.token),
-        baseline_test_score=await _fetch_baseline_test_score(reader, project_id, competition),
+        baseline_test_score=await fetch_baseline_test_score(reader, project_id, competition),
     )
 
 
@@ -80,9 +82,10 @@ async def fetch_project_token(reader: Reader, project_id: ProjectId) -> Token:
     return await reader.tokens.fetch((await reader.market.fetch_stored_project(project_id)).token)
 
 
-async def _fetch_baseline_test_score(
+async def fetch_baseline_test_score(
     reader: Reader, project_id: ProjectId, competition: Competition | None
 ) -> Micro | None:
+    """Return the baseline's score on a competition's test set, or None until operators have measured it."""
     if competition is None or not (competition.has_check and competition.is_released):
         return None
     return (
@@ -123,14 +126,34 @@ async def list_projects(reader: Reader, *, limit: int) -> list[Listing]:
 
 
 async def fetch_metadata(reader: Reader, project_id: ProjectId, project: Project) -> Metadata | None:
-    """Return a project's latest metadata with its published terms, or None if it cannot be read quickly."""
+    """Return a project's latest metadata with its published terms, or None if neither file can be read quickly.
+
+    An unreadable replacement does not hide the terms, and an unreadable original does not let a replacement set them.
+    """
     cid = await fetch_metadata_cid(reader, project_id, project)
+    published = await find_metadata(reader, project.params.metadata_cid)
+    latest = None if cid == project.params.metadata_cid else await find_metadata(reader, cid)
+    return published if latest is None else merge_metadata(published or NO_TERMS, latest)
+
+
+async def fetch_metadata_file(reader: Reader, project_id: ProjectId, project: Project) -> bytes:
+    """Download a project's latest metadata file, with its published terms. Raises Retry if no IPFS node serves it."""
+    cid = await fetch_metadata_cid(reader, project_id, project)
+    latest = await reader.artefacts.fetch(cid, max_bytes=MAX_BYTES)
+    if cid == project.params.metadata_cid:
+        return latest
     try:
+        return restore_terms(await find_metadata(reader, project.params.metadata_cid) or NO_TERMS, latest)
+    except Invalid:
+        return await reader.artefacts.fetch(project.params.metadata_cid, max_bytes=MAX_BYTES)
+
+
+async def find_metadata(reader: Reader, cid: Cid) -> Metadata | None:
+    """Return the metadata with this CID, or None if it is malformed or cannot be fetched quickly."""
+    with suppress(ZarathustraError, TimeoutError):
         async with asyncio.timeout(METADATA_SECONDS):
-            published = await fetch_published_metadata(reader, project)
-            return merge_metadata(published, await load_metadata(reader, cid))
-    except (ZarathustraError, TimeoutError):
-        return None
+            return await load_metadata(reader, cid)
+    return None
 
 
 async def fetch_published_metadata(reader: Reader, project: Project) -> Metadata:
@@ -141,7 +164,7 @@ async def fetch_published_metadata(reader: Reader, project: Project) -> Metadata
     try:
         return await load_metadata(reader, project.params.metadata_cid)
     except Invalid:
-        return Metadata(title="")
+        return NO_TERMS
 
 
 async def load_metadata(reader: Reader, cid: Cid) -> Metadata:

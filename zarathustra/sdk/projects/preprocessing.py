@@ -2,18 +2,17 @@
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import ProjectId
-from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
-from zarathustra.formats.metadata import link_preprocessing, parse_metadata, set_leaderboard
+from zarathustra.formats.metadata import parse_metadata, restore_terms
 from zarathustra.formats.preprocessing import MAX_BYTES
 from zarathustra.sdk.network.client import Reader
-from zarathustra.sdk.projects.listing import fetch_metadata, fetch_metadata_cid
+from zarathustra.sdk.projects.listing import fetch_metadata, fetch_metadata_file
 from zarathustra.store.cid import parse_cid
 
 
 async def fetch_preprocessing(reader: Reader, project_id: ProjectId) -> bytes:
     """Download a project's preprocessing file; empty if it has none. Raises Retry if no IPFS node serves a file."""
-    cid = await fetch_metadata_cid(reader, project_id, await reader.market.fetch_project(project_id))
-    return await fetch_linked_preprocessing(reader, await reader.artefacts.fetch(cid, max_bytes=MAX_METADATA_BYTES))
+    metadata = await fetch_metadata_file(reader, project_id, await reader.market.fetch_project(project_id))
+    return await fetch_linked_preprocessing(reader, metadata)
 
 
 async def fetch_linked_preprocessing(reader: Reader, metadata: bytes) -> bytes:
@@ -28,11 +27,7 @@ async def fetch_linked_preprocessing(reader: Reader, metadata: bytes) -> bytes:
 async def copy_preprocessing_link(reader: Reader, project_id: ProjectId, metadata: bytes) -> bytes:
     """Copy the published link to the preprocessing file into new metadata. Predicting raw rows needs that link.
 
-    The leaderboard split is copied too, because the scores on the public leaderboard depend on it.
+    The licence and the other published terms are copied too, because clients up to 0.4.0 read only the latest file.
     """
     published = await fetch_metadata(reader, project_id, await reader.market.fetch_project(project_id))
-    if published is not None and published.leaderboard is not None:
-        metadata = set_leaderboard(metadata, published.leaderboard)
-    if published is None or published.preprocessing_cid is None:
-        return metadata
-    return link_preprocessing(metadata, published.preprocessing_cid)
+    return metadata if published is None else restore_terms(published, metadata)

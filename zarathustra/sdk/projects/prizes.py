@@ -11,6 +11,7 @@ from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.measures import ONE, Measure
 from zarathustra.sdk.projects.guarantees import MIN_FULL_GAIN, compute_loss, compute_min_bond
 from zarathustra.sdk.projects.terms import MAX_REVEAL_BLOCKS
+from zarathustra.starter_kit.prize import ANY_GAIN
 
 MAX_REWARD: Final = Wei(2 * WEI_PER_ETHER)
 
@@ -21,10 +22,19 @@ deadline = {deadline}  # models register until then; afterwards you release the 
 {token}
 # The best model that beats the baseline wins. The entrants' bond and your budget for fees follow from these values.
 prize = "{prize}"  # held in escrow; you get back what is not won
-guaranteed = {guaranteed}  # the share of the prize that the winner gets for any gain
+guaranteed = {guaranteed}  # the share of the prize that any winner gets
 full_gain = {full_gain}  # the share of baseline_loss that a model must remove to win the whole prize
 baseline_loss = {loss:.6f}  # the distance of the baseline, {baseline}, from a perfect score, as the chain counts it
 fee = "{fee}"  # operators earn this for each evaluation; you pay for three
+"""
+MARGIN: Final = "margin = {margin:.6f}  # a smaller gain in the on-chain score can be luck, and wins nothing\n"
+INVITATIONS: Final = "invited_entries = {entries}  # entrants need a join code, and this many of their entries count\n"
+
+CLASS_TERMS: Final = """\
+# The rules of a competition without a prize. See docs/guides/competition.md.
+
+deadline = {deadline}  # models register until then; afterwards you release the test set
+fee = "{fee}"  # operators earn this for each evaluation; you pay for two
 """
 
 TERMS: Final = """\
@@ -123,6 +133,17 @@ def write_prize_terms(
         baseline=measure.format_score(baseline),
         fee=token.format(fee, grouped=False),
     ).encode()
+
+
+def write_class_terms(*, deadline: int, fee: Wei) -> bytes:
+    """Return the start of the `terms.toml` of a competition without a prize."""
+    return CLASS_TERMS.format(deadline=_format_deadline(deadline), fee=format_ether(fee)).encode()
+
+
+def write_entry_rules(*, margin: Micro = ANY_GAIN, invited_entries: int) -> bytes:
+    """Return the lines of `terms.toml` for a competition's margin and invitations, if it has them."""
+    lines = MARGIN.format(margin=margin / ONE) if margin > ANY_GAIN else ""
+    return (lines + (INVITATIONS.format(entries=invited_entries) if invited_entries else "")).encode()
 
 
 def _format_deadline(deadline: int) -> str:

@@ -4,6 +4,7 @@ The keys are the fields of `Terms`. Amounts are strings such as "0.05 ETH" or "5
 numbers. A missing key has the default in `Terms`, except `dispute_blocks`, which defaults to the network's minimum.
 
 A competition may state a `prize` instead of the terms that follow from it, so that they cannot contradict each other.
+A class has `invited_entries` and no prize.
 """
 
 import json
@@ -30,6 +31,7 @@ from zarathustra.core.types import MAX_SCORE_MICRO, ZERO_ADDRESS, Address, Micro
 from zarathustra.formats.work import MAX_ROUNDS
 from zarathustra.sdk.projects.definition import GuessedToken, Terms
 from zarathustra.sdk.projects.guarantees import FULL_GAIN, GUARANTEED, compute_min_bond, derive_prize
+from zarathustra.starter_kit.prize import ANY_GAIN
 
 MAX_ALPHA_PPM: Final = 499_999
 MIN_QUORUM_BPS: Final = 6_600
@@ -45,8 +47,9 @@ MAX_DIGITS: Final = 20  # of a number in quotes; int() takes quadratic time
 PAYMENTS: Final = ("pool", "budget", "max_reward", "bond", "fee", "reward_rate")
 AMOUNTS: Final = (*PAYMENTS, "prize")
 REQUIRED: Final = ("pool", "budget", "max_reward", "bond", "fee")
-PRIZE_KEYS: Final = ("prize", "guaranteed", "full_gain", "baseline_loss")
+PRIZE_KEYS: Final = ("prize", "guaranteed", "full_gain", "baseline_loss", "margin")
 REQUIRED_WITH_PRIZE: Final = ("baseline_loss", "fee", "deadline")
+REQUIRED_IN_CLASS: Final = ("fee", "deadline")
 DERIVED_FROM_PRIZE: Final = ("pool", "max_reward", "reward_rule", "reward_rate", "min_gain")
 KEYS: Final = frozenset({*(field.name for field in fields(Terms) if field.compare), *PRIZE_KEYS})
 # A network replaces these with its own. They are those of a default deployment, for checks without a network.
@@ -68,6 +71,8 @@ def parse_terms(text: str, limits: MarketLimits, token: Token | None = None) -> 
     values = {name: _parse_value(name, value, currency) for name, value in document.items()}
     if "prize" in values:
         values = _expand_prize(values)
+    elif _is_class(values):
+        values = {**_list_defaults(Wei(0), values["fee"]), **values, "pool": 0, "max_reward": 0, "min_gain": ANY_GAIN}
     elif values.get("reward_rate"):  # the default rule would ignore the rate, and pay everything for any win
         values.setdefault("reward_rule", RewardRule.LINEAR)
     terms = Terms(**{"dispute_blocks": limits.min_dispute_blocks, **values}, read_in=currency)
@@ -83,8 +88,13 @@ def _validate_keys(document: Mapping[str, object]) -> None:
     if extra := [name for name in (DERIVED_FROM_PRIZE if has_prize else PRIZE_KEYS) if name in document]:
         why = "it follows from prize, so leave it out" if has_prize else 'it needs a prize, such as prize = "2 ETH"'
         raise Invalid(Reason.BAD_TERMS, f"{extra[0]}: {why}")
-    if missing := [name for name in (REQUIRED_WITH_PRIZE if has_prize else REQUIRED) if name not in document]:
+    required = REQUIRED_WITH_PRIZE if has_prize else REQUIRED_IN_CLASS if _is_class(document) else REQUIRED
+    if missing := [name for name in required if name not in document]:
         raise Invalid(Reason.BAD_TERMS, f"{' and '.join(missing)} missing")
+
+
+def _is_class(document: Mapping[str, object]) -> bool:
+    return "invited_entries" in document and document.keys().isdisjoint(("prize", *DERIVED_FROM_PRIZE))
 
 
 def _choose_currency(document: Mapping[str, object], token: Token | None) -> Token:
@@ -114,12 +124,10 @@ def _expand_prize(values: Mapping[str, Any]) -> dict[str, Any]:
         guaranteed=values.get("guaranteed", Decimal(str(GUARANTEED))),
         full_gain=values.get("full_gain", Decimal(str(FULL_GAIN))),
         baseline_loss=values["baseline_loss"],
+        margin=values.get("margin", ANY_GAIN),
     )
     return {
-        **PRIZE_TASKS,
-        "budget": BUDGET_FEES * values["fee"],
-        "bond": compute_min_bond(prize.amount, values["fee"]),
-        "tolerance": 0,
+        **_list_defaults(prize.amount, values["fee"]),
         **{name: value for name, value in values.items() if name not in PRIZE_KEYS},
         "pool": prize.amount,
         "max_reward": prize.amount,
@@ -128,6 +136,10 @@ def _expand_prize(values: Mapping[str, Any]) -> dict[str, Any]:
         "reward_rate": prize.rate,
         "min_gain": prize.min_gain,
     }
+
+
+def _list_defaults(prize: Wei, fee: Wei) -> dict[str, int]:
+    return {**PRIZE_TASKS, "budget": BUDGET_FEES * fee, "bond": compute_min_bond(prize, fee), "tolerance": 0}
 
 
 def validate_reward_rate(terms: Terms) -> None:
@@ -184,7 +196,7 @@ def find_problems(terms: Terms, limits: MarketLimits, min_fee: Wei) -> list[str]
             f"budget: must be at least two fees, {show(2 * terms.fee)}, found {show(terms.budget)}",
         ),
         (terms.budget <= MAX_AMOUNT // 2, "budget: too large"),
-        (terms.max_reward > 0, "max_reward: must be more than 0"),
+        (terms.max_reward > 0 or terms.is_class, "max_reward: must be more than 0"),
         (terms.pool >= terms.max_reward, f"pool: must be at least max_reward, {show(terms.max_reward)}"),
         (terms.reward_rule is RewardRule.FIXED or terms.reward_rate > 0, "reward_rate: must be more than 0"),
         (
@@ -318,7 +330,7 @@ _PARSERS: Final[Mapping[str, Callable[[str, object], Any]]] = MappingProxyType(
     {
         **dict.fromkeys(("guaranteed", "full_gain"), _parse_share),
         "baseline_loss": partial(_parse_score, highest=MAX_GAIN // MICRO),
-        **dict.fromkeys(("min_gain", "worse_tolerance", "tolerance"), _parse_score),
+        **dict.fromkeys(("margin", "min_gain", "worse_tolerance", "tolerance"), _parse_score),
         "reward_rule": _parse_rule,
         "deadline": _parse_deadline,
         "owner_pays_misses": _parse_flag,

@@ -15,6 +15,7 @@ from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.model_file import read_graph
 from zarathustra.formats.open_architecture import OpenArchitecture, is_open_architecture, parse_any_architecture
 from zarathustra.formats.versions import EVALUATOR_3, find_level
+from zarathustra.sdk.competitions.margins import describe_entry_rules
 from zarathustra.sdk.evaluation.memorization import Recall
 from zarathustra.sdk.evaluation.power_analysis import Advice
 from zarathustra.sdk.evaluation.preflight import (
@@ -115,7 +116,7 @@ def _describe(report: CheckReport) -> dict[str, str]:
         )
     return rows | {
         "terms": "accepted",
-        "pool": f"{terms.currency.format(terms.pool)}: pays rewards",
+        **({"pool": f"{terms.currency.format(terms.pool)}: pays rewards"} if terms.pool else {}),
         "budget": f"{terms.currency.format(terms.budget)}: pays {terms.budget // terms.fee} evaluations",
         "fee": _describe_fee(project, tried),
         **({"not checked": report.not_checked} if report.not_checked else {}),
@@ -126,9 +127,14 @@ def describe_competition(project: LocalProject, baseline: Micro | None) -> dict[
     """Describe what a competition offers and what its owner commits to, by topic. `baseline` is the score to beat."""
     terms, licence = project.terms, parse_metadata(project.artefacts.metadata).licence
     licensed = "code" if project.measure.is_predictions else "model"
-    return {
+    rules = {
         "rewards": describe_rewards(terms, project.measure, baseline),
+        **describe_entry_rules(project.measure, margin=terms.min_gain, invited_entries=terms.invited_entries),
         "deadline": format_date(terms.deadline),
+    }
+    if terms.is_class:
+        return rules
+    return rules | {
         "bond": f"{terms.currency.format(terms.bond)}: an entrant loses this for a false claim",
         "licence": f"{licence}, for the winning {licensed}" if licence else 'none: add "licence" to metadata.json',
         **({"your part": _describe_commitment(terms, project.rules)} if project.rules and terms.guaranteed else {}),
@@ -147,7 +153,7 @@ def _list_warnings(report: CheckReport) -> list[str]:
     project, terms, tried = report.project, report.project.terms, report.tried
     if not isinstance(tried, CompetitionPreflight):
         return []
-    warnings = check_fees(terms.max_reward, terms.fee, terms.currency)
+    warnings = project.warnings + check_fees(terms.max_reward, terms.fee, terms.currency)
     if tried.needed_blocks > terms.attempt_blocks * terms.max_attempts:
         warnings.append(
             "Operators may not score the largest allowed model in time: lower the ceilings, or hide fewer rows."
@@ -156,10 +162,12 @@ def _list_warnings(report: CheckReport) -> list[str]:
     loss = compute_loss(project.measure, tried.test_score)
     low, high = sorted((loss, loss if estimate is None else compute_loss(project.measure, estimate)))
     if high > MAX_LOSS_RATIO * low + MIN_FULL_GAIN:
-        in_terms = f", and baseline_loss = {loss / ONE:.6f} in terms.toml" if project.measure.is_plain_gain else ""
+        loss = Micro(int(float(f"{loss:.3g}")))  # the exact score on the hidden rows must not be published
+        has_prize = project.measure.is_plain_gain and not terms.is_class
+        in_terms = f", and baseline_loss = {loss / ONE:.6f} in terms.toml" if has_prize else ""
         warnings.append(
             "The baseline scores differently than `project init` estimated. If you have replaced it, set "
-            f'"baselineScore": {tried.test_score} in metadata.json{in_terms}.'
+            f'"baselineScore": {(project.measure.best or 0) - loss} in metadata.json{in_terms}.'
         )
     return warnings
 
@@ -234,12 +242,10 @@ def _warn_of_split_improvements(project: LocalProject, tried: Preflight | Compet
 
 def describe_rewards(terms: Terms, measure: Measure, baseline: Micro | None = None) -> str:
     """Describe the smallest gain that is paid, and the gain that earns the maximum reward."""
-    if measure.is_plain_gain and terms.min_gain == 1:
+    if measure.is_plain_gain:
         prize = build_prize(terms, terms.guaranteed, terms.currency, measure)
         return replace(prize, baseline=baseline).describe()
-    least = (
-        f"a {'' if measure.is_plain_gain else 'proven '}gain of {measure.format_gain(terms.min_gain)} in {measure.name}"
-    )
+    least = f"a proven gain of {measure.format_gain(terms.min_gain)} in {measure.name}"
     reward = compute_reward(terms, terms.min_gain)
     if terms.reward_rule is RewardRule.FIXED or reward == terms.max_reward:
         return f"{least} or more earns {terms.currency.format(reward)}"

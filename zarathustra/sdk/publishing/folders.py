@@ -1,5 +1,6 @@
 """Loads, validates and publishes a project folder. `project check`, `project publish` and the Python API share this."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass, fields, replace
 from pathlib import Path
 from typing import Final
@@ -24,9 +25,10 @@ from zarathustra.sdk.competitions.hosting import (
     save_test_set_copy,
     validate_competition,
     validate_competition_terms,
+    validate_release_key,
 )
 from zarathustra.sdk.competitions.leaderboard_rows import save_labels_copy, start_leaderboard
-from zarathustra.sdk.competitions.network_rules import apply_rules, fetch_rules
+from zarathustra.sdk.competitions.network_rules import MARGIN_DROPPED, apply_rules, fetch_rules, fit_margin
 from zarathustra.sdk.evaluation.holdout import validate_test_set
 from zarathustra.sdk.evaluation.preflight import (
     CANNOT_SCORE,
@@ -44,10 +46,22 @@ from zarathustra.sdk.projects.quotes import quote_project, validate_funds
 from zarathustra.sdk.projects.significance import validate_level
 from zarathustra.sdk.projects.terms import MAX_COUNT, validate_reward_rate, validate_terms
 from zarathustra.sdk.publishing.owner import check_artefacts, publish_project, validate_engine
+from zarathustra.sdk.publishing.relayer_payments import log_plan, send_payments
+from zarathustra.sdk.publishing.relayer_quotes import (
+    FreeEntryPlan,
+    RelayerBudget,
+    build_request,
+    choose_relayers,
+    fetch_quotes,
+)
 from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice
 from zarathustra.store.unixfs import compute_cid
 
-LATER_TERMS: Final = ("deadline", "guaranteed")  # the fields that `Terms` has gained since release 0.2.0
+LATER_TERMS: Final = ("deadline", "guaranteed", "invited_entries")  # the fields of `Terms` since release 0.2.0
+NO_RELEASE_KEY: Final = (
+    "This project has no release key, so entrants cannot leave encrypted models and must come back to claim. With "
+    "prediction files, they can also test guessed labels against the test set's hash. Run `project init` again."
+)
 # The loosest possible limits. Without a network, only terms that no network would accept are rejected.
 ANY_LIMITS: Final = MarketLimits(
     max_pending=0,
@@ -76,6 +90,13 @@ class LocalProject:
     test_set_path: Path | None = None
     rules: Rules | None = None
     leaderboard_labels: bytes = b""
+    is_margin_dropped: bool = False
+
+    @property
+    def warnings(self) -> list[str]:
+        """The protections that this competition would be published without."""
+        has_no_key = bool(self.test_set) and parse_metadata(self.artefacts.metadata).release_key is None
+        return [MARGIN_DROPPED] * self.is_margin_dropped + [NO_RELEASE_KEY] * has_no_key
 
     @property
     def measure(self) -> Measure:
@@ -92,27 +113,50 @@ class LocalProject:
         return describe_test_data(self.measure, is_gated=self.terms.gate != ZERO_ADDRESS)
 
 
-async def publish_folder(client: Client, folder: Path, *, test_set: Path | None = None) -> ProjectId:
+async def publish_folder(
+    client: Client, folder: Path, *, test_set: Path | None = None, budget: RelayerBudget | None = None
+) -> ProjectId:
     """Check and publish the project in a folder. If an earlier call or command was interrupted, this finishes it.
 
-    `test_set` is the hidden test set, if it is not next to the folder. Raises Invalid if a check fails or the account
-    cannot pay.
+    `test_set` is the hidden test set, if it is not next to the folder. A competition's relayers are paid within
+    `budget`. Raises Invalid if a check fails or the account cannot pay for the project itself.
     """
     project = await fit_to_network(client.reader, load_project(folder, test_set))
     payment = open_project_payment(client.reader.deployment, client.address, project)
     if not payment.is_begun:
         await validate_unpaid(client.reader, client.address, project)
+    for warning in project.warnings:
+        log_notice(build_warning(warning))
+    if plan := await plan_free_entry(client.reader, client.address, project, payment, budget or RelayerBudget()):
+        log_plan(plan)
     project_id = await pay_for_project(client, project, payment)
+    paid = await send_payments(client, project_id, plan, log_notice) if plan else []
+    await share_labels(client.reader, project, project_id, log_notice, paid=paid)
     payment.finish()
-    await share_labels(client.reader, project, project_id, log_notice)
     return project_id
 
 
-async def share_labels(reader: Reader, project: LocalProject, project_id: ProjectId, notify: Notify) -> str:
-    """Give a relayer the labels of a published project's leaderboard, and return its URL. A failure is a warning."""
+async def plan_free_entry(
+    reader: Reader, account: Address, project: LocalProject, payment: Payment, budget: RelayerBudget
+) -> FreeEntryPlan | None:
+    """Choose the relayers to pay, from what publishing leaves in the account. None if relayers play no part."""
+    if project.rules is None:
+        return None
+    terms, cost = project.terms, await quote_project(reader, account, project.terms)
+    request = build_request(
+        account, terms, project.artefacts.architecture, entrants=budget.entrants, is_invited=terms.invited_entries > 0
+    )
+    reserved = cost.gas_cost + (0 if payment.is_begun else cost.needed)  # gas once more, for releasing the test set
+    return choose_relayers(request, await fetch_quotes(reader.network, request), budget, funds=cost.balance - reserved)
+
+
+async def share_labels(
+    reader: Reader, project: LocalProject, project_id: ProjectId, notify: Notify, *, paid: Sequence[str] = ()
+) -> str:
+    """Give the leaderboard's labels to a relayer, a `paid` one if possible. Return its URL, or warn if that fails."""
     if project.leaderboard_labels:
         try:
-            return await start_leaderboard(reader, project_id, project.leaderboard_labels)
+            return await start_leaderboard(reader, project_id, project.leaderboard_labels, first=next(iter(paid), ""))
         except ZarathustraError as error:
             retry = f"Try again with `zarathustra project start-leaderboard {project_id}`."
             notify(build_warning(f"The public leaderboard has not started: {error.message}. {retry}"))
@@ -154,6 +198,7 @@ def _load_test_set(artefacts: Artefacts, path: Path) -> bytes:
         raise Invalid(Reason.BAD_DATA, "this is the public training file, not the hidden test set", path=path)
     try:
         validate_test_set(artefacts, content)
+        validate_release_key(artefacts, content)
     except Invalid as error:
         raise Invalid(error.reason, error.message, **{"path": path, **error.details}) from error
     return content
@@ -184,7 +229,8 @@ async def fit_to_network(reader: Reader, project: LocalProject) -> LocalProject:
     rules = await fetch_rules(reader) if project.test_set else None
     terms = apply_rules(terms, rules)
     validate_amounts(project.artefacts, terms, limits, await reader.market.fetch_min_fee(terms.token))
-    return replace(project, terms=terms, rules=rules)
+    fitted = fit_margin(terms, reader.network)
+    return replace(project, terms=fitted, rules=rules, is_margin_dropped=fitted != terms)
 
 
 class _UnquotedString(str):

@@ -36,9 +36,16 @@ from zarathustra.sdk.competitions.hosting import (
     open_competition,
     validate_baseline_on_test_set,
     validate_competition,
+    validate_competition_terms,
     validate_contracts,
 )
-from zarathustra.sdk.competitions.network_rules import apply_rules, count_open_blocks, fetch_rules
+from zarathustra.sdk.competitions.network_rules import (
+    MARGIN_DROPPED,
+    apply_rules,
+    count_open_blocks,
+    fetch_rules,
+    fit_margin,
+)
 from zarathustra.sdk.evaluation.rare_data import validate_integers
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.config import Network
@@ -47,6 +54,7 @@ from zarathustra.sdk.projects.definition import Artefacts, Terms
 from zarathustra.sdk.projects.gates import set_project_gate, validate_gate
 from zarathustra.sdk.projects.preprocessing import copy_preprocessing_link
 from zarathustra.sdk.projects.significance import validate_level
+from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice
 from zarathustra.store.unixfs import compute_cid
 
 __all__ = [
@@ -191,7 +199,10 @@ async def _publish_competition(
     client: Client, artefacts: Artefacts, terms: Terms, payment: Payment | None, test_set: bytes
 ) -> ProjectId:
     rules = await fetch_rules(client.reader)
-    terms = apply_rules(terms, rules)
+    validate_competition_terms(artefacts, terms)
+    if (fitted := fit_margin(terms, client.reader.network)) != terms:
+        log_notice(build_warning(MARGIN_DROPPED))
+    terms = apply_rules(fitted, rules)
     if not await _is_paid(client, payment):
         await validate_competition(client.reader, artefacts, terms)
         terms = replace(terms, open_blocks=await count_open_blocks(client.reader, terms.deadline))
@@ -199,7 +210,9 @@ async def _publish_competition(
     async with _storing_project(client, artefacts, payment, is_competition=True):
         project_id = await _create_project(client, artefacts, terms, payment, gate=get_newest_holdout(client.reader))
         guaranteed = terms.guaranteed if rules else None
-        await open_competition(client, project_id, test_set, terms.deadline, guaranteed=guaranteed)
+        await open_competition(
+            client, project_id, test_set, terms.deadline, guaranteed=guaranteed, slots=terms.invited_entries
+        )
     return project_id
 
 
@@ -260,13 +273,20 @@ def build_params(
     )
 
 
-async def change_metadata(client: Client, project_id: ProjectId, metadata: bytes) -> Receipt:
+async def change_metadata(
+    client: Client, project_id: ProjectId, metadata: bytes, *, notify: Notify = log_notice
+) -> Receipt:
     """Replace a project's metadata, such as its description or upload service. Only the owner can do this.
+
+    The licence, the score to beat and the other published terms stay as they are.
 
     Raises Invalid if the metadata is invalid, and Invalid(BAD_SETTING) if there is nowhere to upload it.
     """
-    parse_metadata(metadata)
+    wanted = parse_metadata(metadata)
     metadata = await copy_preprocessing_link(client.reader, project_id, metadata)
+    kept = parse_metadata(metadata)
+    if wanted.licence not in ("", kept.licence) or wanted.baseline_score not in (None, kept.baseline_score):
+        notify(build_warning("The licence and the score to beat stay as published, because entrants rely on them."))
     async with storing_files(client, [metadata]):
         return await client.market.set_metadata(project_id, compute_cid(metadata))
 

@@ -23,12 +23,13 @@ from zarathustra.scoring.engines import build_graph
 from zarathustra.sdk.baselines.network_training import Training, embed_linear, fit_linear, run_layers, train_mlp
 from zarathustra.sdk.competitions.creation import Draft, Options, build_competition
 from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_round
+from zarathustra.sdk.competitions.sealing import Secrets
 from zarathustra.sdk.evaluation.holdout import score_test_set, validate_test_set
 from zarathustra.sdk.projects.folder import UNFINISHED, load_artefacts, locate_test_set
 from zarathustra.sdk.publishing.owner import check_artefacts
 from zarathustra.sdk.templates.folders import write_competition
 
-OPTIONS = Options(deadline=4_000_000_000, target="status", baseline="linear", is_fixed=True)
+OPTIONS = Options(deadline=4_000_000_000, target="status", baseline="linear", is_fixed=True, secrets=Secrets())
 
 
 @pytest.fixture(scope="module")

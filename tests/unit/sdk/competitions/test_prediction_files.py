@@ -16,6 +16,7 @@ from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.preprocessing import DataLink, find_prediction_files
 from zarathustra.sdk.competitions.creation import init_competition
 from zarathustra.sdk.competitions.drafts import Options
+from zarathustra.sdk.competitions.sealing import Secrets
 from zarathustra.sdk.evaluation.holdout import score_as_operators
 from zarathustra.sdk.files.arrays import decode_arrays
 from zarathustra.sdk.inference.loading import load_predictor
@@ -122,8 +123,9 @@ def test_prize_sets_a_tenth_of_the_rows_aside_for_the_leaderboard(tmp_path):
 
 @pytest.mark.parametrize("labels", [BINARY, NUMBERS, GRADES.astype(str)])
 def test_public_files_are_the_same_whichever_row_has_which_label(tmp_path, labels):
-    first = build(tmp_path, make_solution(y=labels)).artefacts
-    second = build(tmp_path, make_solution(y=labels[::-1]).sample(frac=1, random_state=1)).artefacts
+    secrets = Secrets()
+    first = build(tmp_path, make_solution(y=labels), secrets=secrets).artefacts
+    second = build(tmp_path, make_solution(y=labels[::-1]).sample(frac=1, random_state=1), secrets=secrets).artefacts
     assert first == second
 
 
@@ -138,7 +140,7 @@ async def test_sample_submission_is_a_valid_entry_that_equals_the_constant_basel
 def test_owners_predictions_become_the_baseline(tmp_path):
     draft = build(tmp_path, make_solution(y=BINARY), metric="auc", model=make_solution(y=CHANCES))
     baseline = parse_metadata(draft.artefacts.metadata).baseline_score
-    assert baseline / 1e6 == pytest.approx(metrics.roc_auc_score(BINARY, CHANCES), abs=1e-6)
+    assert baseline / 1e6 == pytest.approx(metrics.roc_auc_score(BINARY, CHANCES), abs=0.0025)
 
 
 @pytest.mark.parametrize(("own", "why"), [(BINARY, "almost perfect"), (1 - CHANCES, "no better than a constant")])

@@ -60,7 +60,7 @@ def test_init_states_the_offer_and_the_licence_and_warns_about_luck_and_fees(tab
     assert "The best model that beats the baseline wins at least 0.001 ETH, and all 0.002 ETH if its AUC reaches" in out
     assert "(10% closer to a perfect score)" in out
     assert "you cannot cancel. Expect to pay at least 0.001 ETH." in out
-    assert "only 500 rows, so luck can decide" in err
+    assert "On these 500 hidden rows, luck can decide" in err
     assert "cost 0.0003 ETH, which is 15% of the prize" in err
     assert parse_metadata(load_project(tmp_path / "credit").artefacts.metadata).licence == "Apache-2.0"
 
@@ -76,6 +76,8 @@ def test_init_states_the_offer_and_the_licence_and_warns_about_luck_and_fees(tab
         (["--prize", "2 ETH", "--guaranteed", "50"], "--guaranteed is a share"),
         (["--prize", "2 ETH", "--guaranteed", "nan"], "--guaranteed is a share"),
         (["--prize", "2 ETH", "--full-gain", "0"], "--full-gain is a share"),
+        (["--entries", "2"], "--entries needs --invited"),
+        (["--invited", "--entries", "3"], "--entries is 1 or 2"),
         (["--licence", " "], "--licence is a short name"),
     ],
 )
@@ -85,7 +87,7 @@ def test_bad_prize_options_are_rejected_before_anything_is_written(table: Path, 
     assert not (tmp_path / "credit").exists()
 
 
-def test_next_round_inherits_the_licence_but_not_the_prize(draft: Draft, tmp_path: Path) -> None:
+def test_next_round_inherits_the_licence_but_not_the_prize_or_the_key(draft: Draft, tmp_path: Path) -> None:
     last, new = (
         FinishedRound(draft.artefacts, draft.test_set, True),
         write_credit_table(tmp_path / "new.csv", rows=600, seed=1),
@@ -95,6 +97,7 @@ def test_next_round_inherits_the_licence_but_not_the_prize(draft: Draft, tmp_pat
     assert not has_plain_gain(proven.artefacts.evaluator)
     assert "Without --prize, only a statistically proven gain is paid" in proven.describe_gains()
     assert json.loads(proven.artefacts.metadata)["licence"] == "MIT"
+    assert parse_metadata(proven.artefacts.metadata).release_key != parse_metadata(draft.artefacts.metadata).release_key
 
     last = replace(
         last, artefacts=replace(last.artefacts, evaluator=json.dumps({**last.evaluator, "gain": "proven"}).encode())
@@ -122,7 +125,7 @@ async def test_check_without_a_network_withholds_token_amounts_and_notices_a_rep
     metadata = json.loads(draft.artefacts.metadata)
     (folder / "metadata.json").write_text(json.dumps({**metadata, "baselineScore": 2 * metadata["baselineScore"]}))
     warning = (await run_checks(load_project(folder), None)).describe()["warning"]
-    assert f"baseline_loss = {-report.tried.test_score / 1e6:.6f} in terms.toml" in warning
+    assert f"baseline_loss = {-report.tried.test_score / 1e6:.3f}000 in terms.toml" in warning
 
 
 def test_accepted_prize_is_paid_in_full_at_its_full_gain_and_not_much_earlier() -> None:

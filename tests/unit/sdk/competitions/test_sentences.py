@@ -27,6 +27,7 @@ from zarathustra.formats.preprocessing import Target, encode_preprocessing, pars
 from zarathustra.sdk.competitions.creation import Draft, Options, build_competition, write_draft
 from zarathustra.sdk.competitions.drafts import count_scorable_rows, describe_scoring
 from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_round
+from zarathustra.sdk.competitions.sealing import Secrets
 from zarathustra.sdk.converters.encoders import find_labels, validate_encoder
 from zarathustra.sdk.datasets.sentences import fit_sentences
 from zarathustra.sdk.datasets.sources import load_table
@@ -34,7 +35,7 @@ from zarathustra.sdk.datasets.text_columns import select_sentences
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.templates.ceilings import describe_pretrained_architecture
 
-OPTIONS = Options(deadline=4_000_000_000, target="label", prize="2 ETH")
+OPTIONS = Options(deadline=4_000_000_000, target="label", prize="2 ETH", secrets=Secrets())
 REVIEWS, NEW = build_reviews(3_000), build_reviews(60, seed=1)
 WORDS = (*FILLER, *MOODS["bad"], *MOODS["good"])
 

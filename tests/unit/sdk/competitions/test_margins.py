@@ -1,0 +1,67 @@
+"""Tests for the defences against luck that `project init` sets: hidden rows, the margin, and invitations."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from zarathustra.core.errors import Invalid
+from zarathustra.sdk.competitions.creation import Options, build_competition, init_competition
+from zarathustra.sdk.competitions.invitations import list_names
+from zarathustra.sdk.competitions.margins import choose_margin
+from zarathustra.sdk.projects.quotes import compute_reward
+from zarathustra.sdk.publishing.folders import load_project
+
+OPTIONS = Options(deadline=4_000_000_000, target="price", baseline="linear", prize="2 ETH")
+
+
+def build_table(rows: int) -> dict[str, np.ndarray]:
+    size, noise = np.random.default_rng(0).normal(size=(2, rows))
+    return {"size": size, "price": size + noise}
+
+
+def test_large_test_set_is_hidden_in_full_and_gets_a_margin(tmp_path: Path) -> None:
+    draft = init_competition(tmp_path / "a", build_table(20_000), replace(OPTIONS, holdout=0.8))
+    terms, margin = load_project(tmp_path / "a").terms, draft.prize.min_gain
+
+    assert (draft.measure.test_rows, draft.warnings) == (16_000, [])
+    assert 100 < margin == terms.min_gain < 7_000
+    assert draft.prize.compute_reward(margin - 1) == compute_reward(terms, margin - 1) == 0
+    assert draft.prize.compute_reward(margin) == compute_reward(terms, margin) > terms.guaranteed
+
+    (tmp_path / "a" / "terms.toml").write_bytes(draft.terms.replace(b"margin = 0.00", b"margin = 0.02"))
+    with pytest.raises(Invalid, match=r"must be at most 0\.01"):
+        load_project(tmp_path / "a")
+
+
+@pytest.mark.parametrize("luck, loss, margin", [(990, 100_000, 990), (1_000, 100_000, 1), (11_000, 2_000_000, 1)])
+def test_margin_stays_below_one_percent_and_the_limit_of_the_contract(luck: int, loss: int, margin: int) -> None:
+    assert choose_margin(luck, loss) == margin
+
+
+def test_small_test_set_gets_a_warning_with_the_remedies_instead_of_a_margin() -> None:
+    table = build_table(1_200)
+    table["price"] = table["price"] > 0
+    public, invited = (build_competition(table, replace(OPTIONS, is_invited=one)) for one in (False, True))
+
+    assert public.prize.min_gain == invited.prize.min_gain == 1
+    assert "% of your 2 ETH" in public.warnings[0]
+    assert "hide more rows, or use --metric log-loss, or limit entries with --invited" in public.warnings[0]
+    assert "an invited entrant can win 1 ETH" in invited.warnings[0]
+
+
+def test_class_deposits_only_fees(tmp_path: Path) -> None:
+    options = replace(OPTIONS, prize=None, is_invited=True, entries=2)
+    draft = init_competition(tmp_path / "a", build_table(2_000), options)
+    project = load_project(tmp_path / "a")
+
+    assert (project.terms.pool, project.terms.budget, project.terms.invited_entries) == (0, 4 * project.terms.fee, 2)
+    assert project.leaderboard_labels
+    assert "There is no prize" in draft.describe_gains()
+
+
+@pytest.mark.parametrize("people", [0, -1, 10**12, [], [" "], ["Ada", " ada"]])
+def test_empty_huge_or_ambiguous_list_of_invitees_is_rejected(people: int | list[str]) -> None:
+    with pytest.raises(Invalid):
+        list_names(people)

@@ -1,0 +1,50 @@
+"""Tests for the choice of the relayers that an owner pays."""
+
+from dataclasses import replace
+
+import pytest
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.types import ZERO_ADDRESS
+from zarathustra.relaying.messages import QuoteRequest
+from zarathustra.sdk.publishing.relayer_quotes import FreeEntryPlan, RelayerBudget, RelayerQuote, choose_relayers
+
+CENT = 10**16
+REQUEST = QuoteRequest(ZERO_ADDRESS, ZERO_ADDRESS, prize=2_000 * CENT, bond=100 * CENT)
+
+
+def choose(*cents: int, max_price: str | None = None, funds: int = 1_000, **terms: object) -> FreeEntryPlan:
+    quotes = [RelayerQuote(str(number), bytes([number]) * 20, one * CENT) for number, one in enumerate(cents)]
+    return choose_relayers(replace(REQUEST, **terms), quotes, RelayerBudget(max_price=max_price), funds=funds * CENT)
+
+
+def test_first_two_relayers_within_the_limit_are_paid() -> None:
+    plan = choose(11, 10, 2, 1)
+
+    assert [quote.url for quote in plan.accepted] == ["1", "2"]
+    assert "asks 0.11 ETH; not paid: the limit is 0.1 ETH" in plan.quotes[0].describe()
+    assert "free to the end, for about 100 entrants. You pay 0.12 ETH" in plan.describe()
+
+
+def test_limit_follows_a_small_prize_in_ether_or_the_owner() -> None:
+    assert choose(3, 2, prize=20 * CENT).cost == 2 * CENT
+    assert choose(3, prize=0).cost == choose(3, prize=5, token=b"t" * 20).cost == 3 * CENT
+    assert choose(30, max_price="0.3 ETH").cost == 30 * CENT
+    assert "may not be free" in choose(1, max_price="0").describe()
+
+
+def test_relayers_get_only_what_the_account_can_spare() -> None:
+    assert "no second relayer" in choose(2, 2, funds=3).describe()
+    assert choose(2, 0, funds=-1).accepted[0].price == 0
+
+
+def test_relayer_with_two_urls_is_paid_once() -> None:
+    quotes = [RelayerQuote(url, b"r" * 20, CENT) for url in "ab"]
+
+    assert choose_relayers(REQUEST, quotes, RelayerBudget(), funds=9 * CENT).cost == CENT
+
+
+@pytest.mark.parametrize("options", [{"entrants": 0}, {"max_price": "2"}, {"max_price": "5 USDC"}, {"max_price": 0.2}])
+def test_malformed_budget_is_rejected(options: dict[str, object]) -> None:
+    with pytest.raises(Invalid):
+        RelayerBudget(**options)

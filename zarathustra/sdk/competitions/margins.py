@@ -1,0 +1,56 @@
+"""Chooses a competition's margin, the smallest gain that wins, and explains what luck can win without one."""
+
+from typing import Final
+
+from zarathustra.core.competition import MAX_MARGIN
+from zarathustra.core.formatting.amounts import Token
+from zarathustra.core.types import Micro
+from zarathustra.formats.measures import Measure
+from zarathustra.formats.metrics import get_metric
+from zarathustra.sdk.projects.guarantees import GuaranteedPrize
+from zarathustra.starter_kit.prize import ANY_GAIN
+
+MAX_SHARE: Final = 0.01  # of the baseline's loss; a larger margin would stop honest entrants too
+
+
+def choose_margin(luck: Micro, baseline_loss: int) -> Micro:
+    """Return the gain that the luckiest variation of the baseline reaches, or ANY_GAIN if that is too much to ask."""
+    return luck if luck < MAX_SHARE * baseline_loss and luck <= MAX_MARGIN else ANY_GAIN
+
+
+def describe_entry_rules(measure: Measure, *, margin: Micro, invited_entries: int) -> dict[str, str]:
+    """Describe a competition's margin and invitations by topic, if it has them."""
+    rules = {}
+    if measure.is_plain_gain and margin > ANY_GAIN:
+        gain = f"{measure.format_gain(margin)} in {measure.name}"
+        rules["margin"] = f"{gain}: a smaller gain can be luck, and wins nothing"
+    if invited_entries:
+        counted = "one entry counts" if invited_entries == 1 else f"{invited_entries} entries count"
+        rules["entrants"] = f"by invitation; {counted} for each join code"
+    return rules
+
+
+def warn_about_bots(luck: Micro, prize: GuaranteedPrize, measure: Measure, token: Token, *, is_by_time: bool) -> str:
+    """Say what a bot would take from an open competition without a margin, and what helps."""
+    remedies = {
+        "hide more rows": not is_by_time,  # the level of the test period stays a single random number
+        "use --metric log-loss": get_metric(measure.metric).uses_top_class,
+        "limit entries with --invited": True,
+    }
+    return (
+        f"On these {measure.test_rows:,} hidden rows, luck can decide. A bot that registers thousands of variations of "
+        f"the baseline can gain up to {measure.format_gain(luck)} in {measure.name} by chance. Unless somebody does "
+        f"better, it takes up to {prize.compute_reward(luck) / prize.amount:.0%} of your {token.format(prize.amount)}. "
+        "No margin is set, because one this large would stop honest entrants too. To reduce the risk, "
+        f"{', or '.join(remedy for remedy, helps in remedies.items() if helps)}."
+    )
+
+
+def warn_about_copies(prize: GuaranteedPrize, token: Token) -> list[str]:
+    """Say what luck can still win in a competition by invitation without a margin."""
+    if not prize.guaranteed:
+        return []
+    return [
+        "No margin is set, because one that rules out luck would stop honest entrants too. Unless somebody does "
+        f"better, an invited entrant can win {token.format(prize.guaranteed)} with a lucky copy of the baseline."
+    ]

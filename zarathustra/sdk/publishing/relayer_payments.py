@@ -1,0 +1,113 @@
+"""Pays a competition's relayers by plain transfers, each at most once."""
+
+from typing import Final
+
+from zarathustra.chain.sending.flights import Transaction
+from zarathustra.chain.sending.pool import AccountView
+from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address, ProjectId
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
+from zarathustra.relaying.messages import QuoteRequest
+from zarathustra.sdk.accounts.payment_journal import Payment, PaymentFolder
+from zarathustra.sdk.accounts.profiles import find_folder
+from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.relayers import list_relayers, sign_in
+from zarathustra.sdk.publishing.relayer_quotes import (
+    PAID_RELAYERS,
+    FreeEntryPlan,
+    RelayerBudget,
+    RelayerQuote,
+    build_request,
+    choose_relayers,
+    fetch_quotes,
+)
+from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice
+from zarathustra.telemetry.log import get_logger
+
+MAX_TRANSFER_GAS: Final = 100_000  # a relayer could name a contract that burns the owner's gas
+
+
+async def pay_relayers(client: Client, project_id: ProjectId, budget: RelayerBudget) -> list[str]:
+    """Pay the relayers of a published competition that are still unpaid. Return the URLs of all that are paid."""
+    plan = await plan_late_payments(client.reader, client.address, project_id, budget)
+    log_plan(plan)
+    return await send_payments(client, project_id, plan, log_notice)
+
+
+def log_plan(plan: FreeEntryPlan) -> None:
+    """Log the quotes and their outcome, so that a script shows them before it pays."""
+    quotes = [quote.describe() for quote in plan.quotes]
+    get_logger(component="owner").warning("Relayers quoted", quotes=quotes, text=plan.describe())
+
+
+async def plan_late_payments(
+    reader: Reader, account: Address, project_id: ProjectId, budget: RelayerBudget
+) -> FreeEntryPlan:
+    """Quote a published competition. Raises Invalid(WRONG_PHASE) unless it is running."""
+    competition = await reader.holdout.fetch_competition(project_id)
+    if not competition.deadline or competition.phase.is_over:
+        raise Invalid(Reason.WRONG_PHASE, f"project {project_id} is not a running competition")
+    project, view = await reader.market.fetch_project(project_id), AccountView(reader.rpc, account)
+    architecture = await reader.artefacts.fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
+    request = build_request(
+        project.owner, project.params, architecture, entrants=budget.entrants, is_invited=competition.slots > 0
+    )
+    journals = await _open_journals(reader, account, project_id)
+    quotes = [
+        RelayerQuote(one.url, one.address, is_paid=True) if await _is_mined(view, journals[one.url]) else one
+        for one in await fetch_quotes(reader.network, request, project_id)
+    ]
+    return choose_relayers(request, quotes, budget, funds=await view.fetch_balance())
+
+
+async def send_payments(client: Client, project_id: ProjectId, plan: FreeEntryPlan, notify: Notify) -> list[str]:
+    """Pay the accepted quotes, report earlier transfers again, and return the URLs of the relayers that are paid.
+
+    A relayer's failure is only a warning, because the competition is published by now.
+    """
+    journals, paid = await _open_journals(client.reader, client.address, project_id), []
+    begun = [
+        quote for quote in plan.quotes if journals[quote.url].is_begun
+    ]  # an interrupted run may have chosen others
+    for quote in list(dict.fromkeys(begun + plan.accepted))[:PAID_RELAYERS]:
+        try:
+            await _pay(client, project_id, plan.request, quote, journals[quote.url])
+            paid.append(quote.url)
+        except ZarathustraError as error:
+            state = "has not confirmed your payment" if journals[quote.url].is_begun else "was not paid"
+            retry = f"Run `zarathustra project pay-relayers {project_id}`, which never pays twice."
+            notify(build_warning(f"{quote.url} {state}: {error.message}. {retry}"))
+    return paid
+
+
+async def _pay(
+    client: Client, project_id: ProjectId, request: QuoteRequest, quote: RelayerQuote, journal: Payment
+) -> None:
+    # Signing in comes first, so that no money goes to a relayer that is down or cannot be told about it.
+    relayer = await sign_in(client, list_relayers(client.reader.network, first=quote.url)[0])
+    mined = await client.sender.find_mined(journal)
+    if mined is None and quote.problem:
+        raise Invalid(Reason.RELAYER_DECLINED, quote.problem)
+    if mined is None and quote.price:
+        transfer = Transaction(quote.address, b"", quote.price, max_gas=MAX_TRANSFER_GAS)
+        mined = await client.sender.send_once(transfer, journal)
+    if mined is not None:
+        offer = await relayer.report_payment(project_id, mined.receipt.transaction_hash, request)
+        if not offer.paid:
+            raise Invalid(Reason.RELAYER_DECLINED, offer.detail or "it did not credit the transfer")
+
+
+async def _is_mined(view: AccountView, journal: Payment) -> bool:
+    sent = journal.read()
+    found = (await view.fetch_progress(sent.hashes)).found if sent else None
+    return found is not None and found.has_succeeded
+
+
+async def _open_journals(reader: Reader, account: Address, project_id: ProjectId) -> dict[str, Payment]:
+    """Open a journal for each relayer's URL. It is never finished, so a relayer that denies a payment gets no other."""
+    folder, seal = PaymentFolder(find_folder() / "payments"), (await reader.holdout.fetch_competition(project_id)).seal
+    return {
+        url: folder.open(reader.deployment, account, f"pay {url} for project {project_id}", seal)
+        for url in reader.network.relayers
+    }

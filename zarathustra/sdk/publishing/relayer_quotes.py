@@ -1,0 +1,141 @@
+"""Asks the network's relayers for their prices, and decides which of them a competition's owner pays."""
+
+import asyncio
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+from typing import Final
+
+from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.formatting.amounts import ETH, WEI_PER_ETHER, format_ether, split_amount
+from zarathustra.core.project import ProjectParams
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
+from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
+from zarathustra.relaying.client import RelayerClient
+from zarathustra.relaying.messages import DEFAULT_ENTRANTS, DEFAULT_MODEL_BYTES, QuoteRequest
+from zarathustra.relaying.responses import PROTOCOL
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.network.relayers import list_relayers
+from zarathustra.sdk.projects.definition import Terms
+from zarathustra.sdk.templates.ceilings import PRETRAINED_BYTES
+
+PAID_RELAYERS: Final = 2  # entrants leave their models with this many
+# Relayers are untrusted, and scripts publish without asking. By default, one gets at most the lower of these.
+MAX_PRICE: Final = Wei(WEI_PER_ETHER // 10)
+PRIZE_DIVISOR: Final = 10
+
+
+@dataclass(frozen=True)
+class RelayerBudget:
+    """The number of entrants to pay for, and the most that one relayer may get, as an amount such as "0.2 ETH"."""
+
+    entrants: int = DEFAULT_ENTRANTS
+    max_price: str | None = None
+
+    def __post_init__(self) -> None:
+        if type(self.entrants) is not int or self.entrants < 1:
+            raise Invalid(Reason.BAD_ARGUMENT, "--entrants is a whole number, 1 or more")
+        if self.max_price is not None and ETH.parse(str(self.max_price)) and not split_amount(str(self.max_price))[1]:
+            raise Invalid(Reason.BAD_ARGUMENT, "--max-relayer-price needs a unit, as in '0.2 ETH'")
+
+    def compute_limit(self, request: QuoteRequest) -> Wei:
+        """Return the highest price that the owner accepts from one relayer."""
+        if self.max_price is not None:
+            return ETH.parse(str(self.max_price))
+        is_in_ether = request.token == ZERO_ADDRESS and request.prize > 0
+        return Wei(min(MAX_PRICE, request.prize // PRIZE_DIVISOR)) if is_in_ether else MAX_PRICE
+
+
+@dataclass(frozen=True)
+class RelayerQuote:
+    """A relayer's price in wei. The owner pays it unless there is a `problem`, or it `is_paid` already."""
+
+    url: str
+    address: Address = ZERO_ADDRESS
+    price: Wei = Wei(0)
+    problem: str = ""
+    is_paid: bool = False
+
+    def describe(self) -> str:
+        if self.is_paid:
+            return f"{self.url} is paid already"
+        price = f" asks {format_ether(self.price)}" if self.price or not self.problem else ""
+        return self.url + price + (f"; not paid: {self.problem}" if self.problem else "")
+
+
+@dataclass(frozen=True)
+class FreeEntryPlan:
+    """The quotes of all relayers for one competition, after the owner's limits were applied."""
+
+    request: QuoteRequest
+    quotes: tuple[RelayerQuote, ...]
+
+    @property
+    def accepted(self) -> list[RelayerQuote]:
+        return [quote for quote in self.quotes if not quote.problem]
+
+    @property
+    def cost(self) -> Wei:
+        return Wei(sum(quote.price for quote in self.accepted))
+
+    def describe(self) -> str:
+        """Say whether entering will be free to the end, and what that costs."""
+        if self.accepted:
+            cost = f" You pay {format_ether(self.cost)}, which is not refunded." if self.cost else ""
+            risk = " There is no second relayer to take over if this one fails." * (len(self.accepted) == 1)
+            return f"Entry is free to the end, for about {self.request.entrants:,} entrants.{cost}{risk}"
+        loss = "need ETH for gas, and the bond to claim" if self.request.prize else "need ETH for gas, and get no rank"
+        if not self.quotes:
+            return f"Entry is not free, because the network has no relayer. Entrants {loss}."
+        return f"Entry may not be free to the end, because no relayer is paid. Entrants who are turned away {loss}."
+
+
+def build_request(
+    owner: Address, terms: Terms | ProjectParams, architecture: bytes, *, entrants: int, is_invited: bool
+) -> QuoteRequest:
+    """Describe a competition for a quote."""
+    size = _estimate_model_bytes(architecture)
+    return QuoteRequest(owner, terms.token, terms.max_reward, terms.bond, entrants, size, is_invited)
+
+
+def _estimate_model_bytes(architecture: bytes) -> int:
+    """Estimate a typical entry's size. Only fine-tuned models come near the ceiling."""
+    parsed = parse_any_architecture(architecture)
+    if not isinstance(parsed, OpenArchitecture):
+        return max(DEFAULT_MODEL_BYTES, 4 * parsed.parameters)
+    return parsed.max_bytes // 2 if parsed.max_bytes >= PRETRAINED_BYTES else min(parsed.max_bytes, DEFAULT_MODEL_BYTES)
+
+
+async def fetch_quotes(
+    network: Network, request: QuoteRequest, project_id: ProjectId | None = None
+) -> list[RelayerQuote]:
+    """Ask every relayer for its price, less what it has received for a published project. A failure is a `problem`."""
+    return await asyncio.gather(*(_fetch_quote(relayer, request, project_id) for relayer in list_relayers(network)))
+
+
+async def _fetch_quote(relayer: RelayerClient, request: QuoteRequest, project_id: ProjectId | None) -> RelayerQuote:
+    try:
+        if (await relayer.fetch_info()).protocol < PROTOCOL:
+            return RelayerQuote(relayer.url, problem="it runs release 0.4.0, and takes no payment or encrypted model")
+        quote = await relayer.fetch_quote(request)
+        paid = 0 if project_id is None else max(0, (await relayer.fetch_offer(project_id)).paid)
+    except ZarathustraError as error:
+        return RelayerQuote(relayer.url, problem=error.message or error.reason.code)
+    return RelayerQuote(relayer.url, quote.address, Wei(max(0, quote.price - paid)), is_paid=0 < quote.price <= paid)
+
+
+def choose_relayers(
+    request: QuoteRequest, quotes: Iterable[RelayerQuote], budget: RelayerBudget, *, funds: int
+) -> FreeEntryPlan:
+    """Accept the first two quotes that are within the budget and the owner's spare `funds`. Paid ones come first."""
+    plan, limit = FreeEntryPlan(request, ()), budget.compute_limit(request)
+    for quote in sorted(quotes, key=lambda quote: not quote.is_paid):
+        problems = {
+            "two others are enough": len(plan.accepted) >= PAID_RELAYERS,
+            "it is listed twice": any(one.address == quote.address for one in plan.accepted),
+            f"the limit is {format_ether(limit)}. Raise --max-relayer-price, or lower --entrants": quote.price > limit,
+            "your account has too little ETH": quote.price > max(0, funds - plan.cost),
+        }
+        problem = next((text for text, applies in problems.items() if applies and not quote.is_paid), "")
+        plan = replace(plan, quotes=(*plan.quotes, replace(quote, problem=quote.problem or problem)))
+    return plan

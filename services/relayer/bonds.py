@@ -1,96 +1,161 @@
-"""The ledger of the bonds that the relayer has lent.
+"""The ledger of the bonds that the relayer has promised, lent and lost.
 
-    SENDING ─ on chain ─→ PAID ─→ RETURNED or LOST
-       ├─ rejected ─→ UNUSED
-       └─ rejected on a retry ─→ ABANDONED ─ claims close ─→ UNUSED
-
-A bond is recorded before its transaction is sent. An abandoned one is still watched until claims close, because its
-first transaction could yet be mined. Every state is derived from the chain again, so that neither a reorg nor a crash
-can strand a bond.
+A competition's first bond is reserved when entrants start to rely on it, and any other before its transaction is sent.
+Everything else is derived from the chain, so that neither a reorg nor a crash can strand a bond.
 """
 
-from dataclasses import dataclass
-from enum import StrEnum
+from collections.abc import Collection
+from dataclasses import dataclass, replace
+from sqlite3 import Row
 from typing import Final
 
+from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
-from services.relayer.models import Model
-from services.relayer.wallet import DAY
+from services.relayer.model import ACCEPTING
+from services.relayer.policy import compute_gas_reserve
+from services.relayer.wallet import DAY, Funds
+from zarathustra.chain.contracts import COIN
+from zarathustra.core.competition import Claim, ClaimStatus
 from zarathustra.core.types import Address, ProjectId, Wei
 
 LOSS_SECONDS: Final = 30 * DAY  # a loss counts against the limit for this long, so an exploit cannot simply repeat
-
-
-class BondState(StrEnum):
-    SENDING = "sending"
-    ABANDONED = "abandoned"
-    PAID = "paid"
-    RETURNED = "returned"
-    LOST = "lost"
-    UNUSED = "unused"
-
-    @property
-    def is_final(self) -> bool:
-        return self in (BondState.RETURNED, BondState.LOST, BondState.UNUSED)
+AMOUNTS: Final = ("reserved", "staked", "lost", "fees")
+TOO_LARGE: Final = "this competition's bond is too large for the relayer"
+AT_LIMIT: Final = "the relayer has reached its limit of bonds at risk"
+UNCOVERED: Final = "the relayer's balance does not cover the bond"
 
 
 @dataclass(frozen=True)
-class Bond:
-    """One bond.
+class Loan:
+    """The relayer's money in one competition: a row of the table `loans`.
 
-    `fees` is what the relayer has paid to extend its claim, which it never gets back. `extended_in` is the number of
-    the claim's task during which it paid the latest fee.
+    Attributes:
+        reserved: The bonds that are promised, being sent, or `staked` on chain.
+        fees: The cost of extending claims, which never comes back. The latest was paid during the task `extended_in`.
+        claims_sent: The number of claims and moves, the latest of them at the chain's time `claimed_at`.
+        ended_at: When nothing was reserved any more.
     """
 
-    project_id: ProjectId
-    commitment: bytes
-    amount: Wei
-    fees: Wei
-    state: BondState
-    extended_in: int = 0
+    project: ProjectId
+    token: Address
+    reserved: int = 0
+    staked: int = 0
+    lost: int = 0
+    fees: int = 0
+    extended_in: str = ""
+    claims_sent: int = 0
+    claimed_at: int = 0
+    ended_at: int | None = None
+
+
+def derive_loan(known: Loan, own: Collection[Claim], bond: Wei, *, may_claim: bool) -> Loan:
+    """Return a loan as the relayer's claims on chain show it. While it `may_claim`, no reservation is given up."""
+    staked = bond * sum(claim.bond > 0 for claim in own)
+    lost = bond * sum(claim.status is ClaimStatus.FAILED and not claim.bond for claim in own)
+    return replace(known, reserved=max(known.reserved, staked) if may_claim else staked, staked=staked, lost=lost)
 
 
 class Bonds:
-    """Reads and writes the table `bonds`."""
+    """Reads and writes the table `loans`, and knows whether the relayer can promise another bond."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
         self._database = context.database
+        self._terms = context.chain.terms
+        self._wallet = context.wallet
+        self._lost = context.runtime.metrics.counter("bonds_lost", "Bonds that were forfeited")
 
-    def list_projects(self) -> list[ProjectId]:
-        query = "SELECT DISTINCT project FROM bonds JOIN competitions USING (project) WHERE NOT is_closed"
-        return [row[0] for row in self._database.read(query)]
+    def get_loan(self, snapshot: Snapshot) -> Loan:
+        row = self._database.read_row("SELECT * FROM loans WHERE project = ?", snapshot.project_id)
+        return Loan(snapshot.project_id, snapshot.params.token) if row is None else _parse_loan(row)
 
-    def list_bonds(self, project_id: ProjectId) -> list[Bond]:
-        query = "SELECT commitment, amount, fees, state, extended_in FROM bonds WHERE project = ?"
-        return [
-            Bond(project_id, one, Wei(int(amount)), Wei(int(fees)), BondState(state), extended_in)
-            for one, amount, fees, state, extended_in in self._database.read(query, project_id)
-        ]
+    def save(self, loan: Loan) -> None:
+        loan = replace(loan, ended_at=None if loan.reserved else loan.ended_at or self._context.now)
+        values = (str(value) if name in AMOUNTS else value for name, value in vars(loan).items())
+        self._database.write("INSERT OR REPLACE INTO loans VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", *values)
+
+    def reconcile(self, snapshot: Snapshot) -> None:
+        """Bring a competition's loan in line with the chain."""
+        known, own = self.get_loan(snapshot), self._context.list_own_claims(snapshot).values()
+        may_claim = snapshot.phase in ACCEPTING and not self._context.find_objection(snapshot)
+        if (loan := derive_loan(known, own, snapshot.params.bond, may_claim=may_claim)) != known:
+            self.save(loan)
+        if loan.lost > known.lost:
+            self._lost.inc((loan.lost - known.lost) // snapshot.params.bond)
+            self._context.runtime.log.error("A bond was lost", project_id=snapshot.project_id)
 
     def compute_exposure(self, token: Address) -> Wei:
-        """Return the amount of a token that is at risk, or was lost recently."""
-        rows = self._database.read(
-            "SELECT amount, fees, state FROM bonds WHERE token = ? AND (ended_at IS NULL OR ended_at > ?)",
-            *(token, self._context.now - LOSS_SECONDS),
+        """Return the amount of a token that is promised or at risk, or was lost recently."""
+        return Wei(sum(one.reserved + one.lost + one.fees for one in self._list_recent() if one.token == token))
+
+    def compute_spare_ether(self, funds: Funds, *, new_competitions: int = 0) -> int:
+        """Return the balance without the bonds and the gas that the relayer's promises need."""
+        count = sum(one.reserved > 0 for one in self._list_recent()) + new_competitions
+        gas = compute_gas_reserve(count, price=funds.price, max_price=self._wallet.max_price)
+        return funds.balance - self._sum_promised(COIN) - gas
+
+    def find_objection(self, snapshot: Snapshot) -> str:
+        """Return why the relayer's terms rule out a competition's models, or an empty string if they do not."""
+        if objection := self._context.find_objection(snapshot):
+            return objection
+        params = snapshot.params
+        is_allowed = self.get_loan(snapshot).reserved or self._terms.count_bonds(
+            params.token, params.max_reward, params.bond
         )
-        safe = BondState.RETURNED, BondState.UNUSED
-        return Wei(sum(int(fees) + (0 if state in safe else int(amount)) for amount, fees, state in rows))
+        return TOO_LARGE if snapshot.has_prize and not is_allowed else ""
 
-    def add(self, model: Model, token: Address, amount: Wei) -> Bond:
-        self._database.write(
-            "INSERT INTO bonds (project, commitment, token, amount, state) VALUES (?, ?, ?, ?, ?)",
-            *(model.project, model.commitment, token, str(amount), BondState.SENDING),
+    async def find_shortage(self, token: Address, bond: Wei) -> str:
+        """Return what the relayer lacks to see one more competition through, or an empty string."""
+        funds, balance = await self._wallet.fetch_funds(), await self._wallet.fetch_balance(token)
+        if self.compute_exposure(token) + bond > self._terms.get_max_bonds(token):
+            return AT_LIMIT
+        if balance - self._sum_promised(token) < bond:
+            return UNCOVERED
+        spare = self.compute_spare_ether(funds, new_competitions=1)
+        return "the relayer has too little ETH for gas" if spare < (bond if token == COIN else 0) else ""
+
+    async def find_refusal(self, snapshot: Snapshot) -> str:
+        """Return why the relayer cannot promise a competition its first bond, or an empty string if it can or has."""
+        if (objection := self.find_objection(snapshot)) or not snapshot.has_prize or self.get_loan(snapshot).reserved:
+            return objection
+        if self._wallet.is_over_budget and not self._database.sum_payments(snapshot.project_id):
+            return "the relayer has used up its gas for today"
+        shortage = await self.find_shortage(snapshot.params.token, snapshot.params.bond)
+        return "" if self.get_loan(snapshot).reserved else shortage  # a concurrent request may have reserved it
+
+    async def reserve(self, snapshot: Snapshot) -> str:
+        """Set a competition's first bond aside. Return why that is not possible, or an empty string."""
+        refusal, loan = await self.find_refusal(snapshot), self.get_loan(snapshot)
+        if not refusal and not loan.reserved and snapshot.has_prize and snapshot.phase in ACCEPTING:
+            self._database.track(snapshot.project_id)
+            self.save(replace(loan, reserved=snapshot.params.bond))
+        return refusal
+
+    async def count_spare(self, snapshot: Snapshot) -> tuple[int, str]:
+        """Return how many more bonds a competition can get now, and the limit that it would reach then."""
+        if refusal := await self.reserve(snapshot):
+            return 0, refusal
+        token, bond = snapshot.params.token, snapshot.params.bond
+        funds, balance = await self._wallet.fetch_funds(), await self._wallet.fetch_balance(token)
+        self.reconcile(snapshot)
+        loan, allowed = self.get_loan(snapshot), self._terms.count_bonds(token, snapshot.params.max_reward, bond)
+        further, limit = min(
+            (allowed * bond - loan.reserved, "the relayer has no bond left for this competition"),
+            (self._terms.get_max_bonds(token) - self.compute_exposure(token), AT_LIMIT),
+            (self.compute_spare_ether(funds) if token == COIN else balance - self._sum_promised(token), UNCOVERED),
         )
-        return Bond(model.project, model.commitment, amount, Wei(0), BondState.SENDING)
+        amount, limit = min((loan.reserved - loan.staked + max(0, further), limit), (balance, UNCOVERED))
+        return amount // max(1, bond), limit
 
-    def set_state(self, bond: Bond, state: BondState) -> None:
-        if state is not bond.state:
-            self._database.write(
-                "UPDATE bonds SET state = ?, ended_at = ? WHERE project = ? AND commitment = ?",
-                *(state, self._context.now if state.is_final else None, bond.project_id, bond.commitment),
-            )
+    def _sum_promised(self, token: Address) -> int:
+        return sum(one.reserved - one.staked for one in self._list_recent() if one.token == token)
 
-    def add_fee(self, bond: Bond, fee: Wei, task: int) -> None:
-        statement = "UPDATE bonds SET fees = ?, extended_in = ? WHERE project = ? AND commitment = ?"
-        self._database.write(statement, str(bond.fees + fee), task, bond.project_id, bond.commitment)
+    def _list_recent(self) -> list[Loan]:
+        query = "SELECT * FROM loans WHERE ended_at IS NULL OR ended_at > ?"
+        return [_parse_loan(row) for row in self._database.read(query, self._context.now - LOSS_SECONDS)]
+
+
+def _parse_loan(row: Row) -> Loan:
+    values = dict(row)
+    values.update((name, int(row[name])) for name in AMOUNTS)
+    return Loan(**values)

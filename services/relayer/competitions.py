@@ -1,24 +1,26 @@
 """Reads competitions and their files for the relayer. Methods raise Retry if no node responds."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from services.relayer.policy import Terms, decline
+from services.relayer.policy import Terms
 from zarathustra.chain.calls import ViewCall, fetch_code, fetch_head, fetch_view, fetch_views
 from zarathustra.chain.holdout import HoldoutReader, require_holdout
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.core.bounded_dict import BoundedDict
-from zarathustra.core.competition import Competition, Phase
+from zarathustra.core.competition import Claim, Competition, Phase
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.project import Project, ProjectParams
 from zarathustra.core.reasons import Reason
 from zarathustra.core.reorgs import Header
 from zarathustra.core.types import Address, BlockHash, BlockNumber, Cid, Micro, ProjectId, SubmissionIndex, Wei
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
+from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
+from zarathustra.formats.metadata import Metadata, parse_metadata
 from zarathustra.store.port import ArtefactReader
 
 MAX_CACHED: Final = 256  # anybody can create projects, and ask for them
@@ -27,7 +29,7 @@ DOCUMENT_SECONDS: Final = 20.0  # an owner can name files that nobody serves
 
 @dataclass(frozen=True)
 class Snapshot:
-    """A competition at one block. `now` is that block's Unix time."""
+    """A competition at one block. `now` is that block's Unix time, and `claims` has every payer's, by number."""
 
     project_id: ProjectId
     project: Project
@@ -35,6 +37,8 @@ class Snapshot:
     block: BlockNumber
     block_hash: BlockHash
     now: int
+    claims: Mapping[int, Claim]
+    has_payer_claims: bool
 
     @property
     def params(self) -> ProjectParams:
@@ -43,6 +47,18 @@ class Snapshot:
     @property
     def phase(self) -> Phase:
         return self.competition.phase
+
+    @property
+    def has_prize(self) -> bool:
+        return self.params.max_reward > 0
+
+    @property
+    def winner(self) -> Address | None:
+        return self.claims[self.competition.best].author if self.phase is Phase.WON else None
+
+    def name_quota(self, account: Address, client: str) -> str:
+        """Return whose daily quota a request uses. An invited account has its own, as a class shares an IP address."""
+        return account.hex() if self.competition.slots else client
 
 
 class Competitions:
@@ -70,14 +86,19 @@ class Competitions:
         if competition.phase is Phase.NONE:
             raise Invalid(Reason.NOT_FOUND, f"project {project_id} is not a competition")
         project = await self.market.fetch_project(project_id)
-        snapshot = Snapshot(project_id, project, competition, head.number, head.block_hash, head.timestamp_s)
+        claims = dict(enumerate(await self.holdout.fetch_claims(project_id), 1)) if competition.claims else {}
+        if len(claims) < competition.claims:
+            raise Retry(Reason.RPC_ERROR, "the node does not know all claims yet")
+        has_payer_claims = self.deployment.get_release(project_id).has_payer_claims
+        snapshot = Snapshot(
+            project_id, project, competition, head.number, head.block_hash, head.timestamp_s, claims, has_payer_claims
+        )
         self._snapshots[project_id] = snapshot
         return snapshot
 
-    def require_served(self, snapshot: Snapshot) -> None:
-        """Raise Invalid(RELAYER_DECLINED) unless the relayer's terms cover a competition."""
-        if objection := self.terms.find_objection(snapshot.project, snapshot.competition):
-            raise decline(objection)
+    async def fetch_published_metadata(self, snapshot: Snapshot) -> Metadata:
+        """Return the metadata that a project was created with. The owner's later edits never count here."""
+        return parse_metadata(await self.fetch_document(snapshot.params.metadata_cid, MAX_METADATA_BYTES))
 
     async def fetch_definition(self, snapshot: Snapshot) -> tuple[bytes, bytes]:
         """Return a project's architecture and evaluator files."""
@@ -111,11 +132,6 @@ class Competitions:
         """Return the baseline's score that operators certified in their check of the test set."""
         check = SubmissionIndex(snapshot.competition.details.checks)
         return (await self.market.fetch_submission(snapshot.project_id, check)).champion_score
-
-    async def fetch_winner(self, snapshot: Snapshot) -> Address | None:
-        if snapshot.phase is not Phase.WON:
-            return None
-        return (await self.holdout.fetch_claim(snapshot.project_id, snapshot.competition.best)).author
 
     async def fetch_withdrawal_nonce(self, snapshot: Snapshot, account: Address) -> int:
         return await self.market.fetch_withdrawal_nonce(snapshot.project_id, account)

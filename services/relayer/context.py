@@ -2,15 +2,18 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection
-from contextlib import AbstractAsyncContextManager
+from contextlib import AbstractAsyncContextManager, suppress
 from dataclasses import dataclass
 from typing import Final
 
 from services.relayer.competitions import Competitions, Snapshot
 from services.relayer.database import Database
-from services.relayer.policy import decline
+from services.relayer.policy import Purpose, decline
 from services.relayer.settings import Settings
 from services.relayer.wallet import DAY, Wallet
+from zarathustra.chain.holdout import require_holdout
+from zarathustra.core.competition import Claim
+from zarathustra.core.duties import CompetitionState, Duty, Role, list_duties
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.types import ProjectId
 from zarathustra.relaying.messages import Digests
@@ -42,6 +45,33 @@ class Context:
         """This machine's Unix time, for rate limits. Deadlines use the chain's time."""
         return self.runtime.now_ms() // 1000
 
+    def find_objection(self, snapshot: Snapshot) -> str:
+        """Return why the relayer does not serve a competition, or an empty string. Paid ones outlast its settings."""
+        if self.database.sum_payments(snapshot.project_id):
+            return ""
+        if not snapshot.has_prize and self.chain.terms.has_min_prize:
+            return "the relayer serves a competition without a prize only if its host pays"
+        return self.chain.terms.find_objection(snapshot.project, snapshot.competition)
+
+    def require_served(self, snapshot: Snapshot) -> None:
+        """Raise Invalid(RELAYER_DECLINED) unless the relayer serves a competition."""
+        if objection := self.find_objection(snapshot):
+            raise decline(objection)
+
+    def list_own_claims(self, snapshot: Snapshot) -> dict[int, Claim]:
+        return {number: claim for number, claim in snapshot.claims.items() if claim.payer == self.wallet.address}
+
+    def list_due(self, snapshot: Snapshot, *, has_verdict: bool = False) -> list[Duty]:
+        state = CompetitionState(snapshot.competition, snapshot.claims, snapshot.now, has_verdict, snapshot.has_prize)
+        return [duty for duty in list_duties(state, Role.RELAYER, self.wallet.address) if duty.is_due]
+
+    async def send_if_due(self, snapshot: Snapshot, function: str, *arguments: object) -> None:
+        """Send a call that keepers send too, unless the contract does not accept it now."""
+        project_id = snapshot.project_id
+        holdout = require_holdout(self.chain.deployment, project_id)
+        with suppress(Invalid):
+            await self.wallet.send(project_id, Purpose.DUTY, holdout, function, project_id, *arguments)
+
     async def attend(self, projects: Collection[ProjectId], step: Callable[[Snapshot], Awaitable[None]]) -> None:
         """Run a step for each competition, so that a failure or delay in one does not hold up the others."""
         if not projects:
@@ -65,9 +95,9 @@ class DailyQuota:
         self._limiter = RateLimiter(limit, window_seconds=DAY)
         self._message = f"the relayer takes {limit} {what} a day from one address"
 
-    def take(self, client: str) -> None:
+    def take(self, client: str, amount: int = 1) -> None:
         """Count a request. Raises Invalid(RELAYER_DECLINED) beyond the limit."""
         try:
-            self._limiter.take(client)
+            self._limiter.take(client, amount)
         except Invalid as error:
             raise decline(self._message) from error

@@ -1,73 +1,21 @@
 """The relayer's SQLite database. It also holds the uploaded files, so that a row and its file are saved together."""
 
+import shutil
 import sqlite3
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
-from services.relayer.policy import decline
+from services.relayer.policy import Usage, compute_room, decline
+from services.relayer.schema import AFTER_UPGRADE, BEFORE_UPGRADE, SCHEMA, VERSION
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, ProjectId
+from zarathustra.core.types import Address, ProjectId, Wei
 from zarathustra.system.sqlite_errors import translate_sqlite_full_errors
 
 FILE_NAME: Final = "relayer.sqlite"
-VERSION: Final = 1
-# Token amounts are text, because they can exceed 64 bits. Times are Unix seconds.
-SCHEMA: Final = """
-CREATE TABLE IF NOT EXISTS identity (value BLOB NOT NULL);
-CREATE TABLE IF NOT EXISTS competitions (
-    project INTEGER PRIMARY KEY, split_rows INTEGER NOT NULL DEFAULT 0,
-    over_at_block INTEGER, is_closed INTEGER NOT NULL DEFAULT 0);
-CREATE TABLE IF NOT EXISTS files (
-    project INTEGER, name TEXT, size INTEGER NOT NULL, content BLOB NOT NULL, PRIMARY KEY (project, name));
-CREATE INDEX IF NOT EXISTS file_sizes ON files (project, size);
-CREATE TABLE IF NOT EXISTS gas (
-    nonce INTEGER PRIMARY KEY, time INTEGER NOT NULL, purpose TEXT NOT NULL, project INTEGER NOT NULL,
-    gwei INTEGER NOT NULL);
-CREATE INDEX IF NOT EXISTS gas_times ON gas (time);
-CREATE TABLE IF NOT EXISTS entries (
-    project INTEGER, account BLOB, commitment BLOB, state TEXT NOT NULL, queued_at REAL NOT NULL,
-    check_at_block INTEGER, PRIMARY KEY (project, account, commitment));
-CREATE INDEX IF NOT EXISTS entry_states ON entries (state, project);
-CREATE TABLE IF NOT EXISTS uploads (
-    project INTEGER, account BLOB, file_hash BLOB, score INTEGER NOT NULL, time INTEGER NOT NULL,
-    PRIMARY KEY (project, account, file_hash));
-CREATE TABLE IF NOT EXISTS board (
-    project INTEGER, account BLOB, score INTEGER NOT NULL, time INTEGER NOT NULL, file_hash BLOB NOT NULL,
-    signature BLOB NOT NULL, PRIMARY KEY (project, account));
-CREATE TABLE IF NOT EXISTS models (
-    project INTEGER, commitment BLOB, account BLOB NOT NULL, cid TEXT NOT NULL, salt BLOB NOT NULL,
-    min_gain INTEGER NOT NULL, signature BLOB NOT NULL, is_early INTEGER NOT NULL,
-    registered_at INTEGER, score INTEGER, gain INTEGER, problem TEXT NOT NULL DEFAULT '',
-    obstacle TEXT NOT NULL DEFAULT '', sender BLOB NOT NULL, attempts INTEGER NOT NULL DEFAULT 0,
-    PRIMARY KEY (project, commitment));
-CREATE TABLE IF NOT EXISTS bonds (
-    project INTEGER, commitment BLOB, token BLOB NOT NULL, amount TEXT NOT NULL, fees TEXT NOT NULL DEFAULT '0',
-    extended_in INTEGER NOT NULL DEFAULT 0, state TEXT NOT NULL, ended_at INTEGER, PRIMARY KEY (project, commitment));
-CREATE TABLE IF NOT EXISTS reports (
-    project INTEGER, account BLOB, commitment BLOB, score INTEGER NOT NULL, PRIMARY KEY (project, account, commitment));
-CREATE TABLE IF NOT EXISTS code_links (
-    project INTEGER, account BLOB, url TEXT NOT NULL, time INTEGER NOT NULL, signature BLOB NOT NULL,
-    PRIMARY KEY (project, account));
-CREATE TABLE IF NOT EXISTS withdrawals (
-    project INTEGER, account BLOB, request TEXT NOT NULL, state TEXT NOT NULL, detail TEXT NOT NULL DEFAULT '',
-    transactions INTEGER NOT NULL DEFAULT 0, PRIMARY KEY (project, account));
-CREATE TABLE IF NOT EXISTS names (
-    account BLOB PRIMARY KEY, name TEXT NOT NULL, normalized TEXT UNIQUE, time INTEGER NOT NULL,
-    signature BLOB NOT NULL);
-CREATE TABLE IF NOT EXISTS subscriptions (
-    account BLOB PRIMARY KEY, target TEXT NOT NULL, time INTEGER NOT NULL, secret TEXT NOT NULL UNIQUE,
-    is_confirmed INTEGER NOT NULL);
-CREATE TABLE IF NOT EXISTS outbox (
-    account BLOB, project INTEGER, kind TEXT, data TEXT NOT NULL, attempts INTEGER NOT NULL DEFAULT 0, due INTEGER,
-    PRIMARY KEY (account, project, kind));
-CREATE INDEX IF NOT EXISTS outbox_due ON outbox (due);
-CREATE VIEW IF NOT EXISTS entrants AS
-    SELECT project, account FROM entries WHERE state != 'missed' UNION SELECT project, account FROM board
-    UNION SELECT project, account FROM models UNION SELECT project, account FROM reports;
-"""
+SPARE_BYTES: Final = 512 << 20  # of the disk, for the journal and for uploads in progress
 
 
 class Database:
@@ -79,6 +27,7 @@ class Database:
     def __init__(self, folder: Path, identity: bytes, *, max_stored_bytes: int) -> None:
         """Open or create the database. `identity` names the key and the deployment. Raises Invalid(BAD_SETTING)."""
         self._max_stored_bytes = max_stored_bytes
+        self._folder = folder
         try:
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
             (folder / FILE_NAME).touch(mode=0o600)
@@ -93,13 +42,30 @@ class Database:
             raise Invalid(Reason.BAD_SETTING, f"DATA_DIR cannot be used, or another relayer has it: {error}") from error
 
     def _migrate(self, identity: bytes) -> None:
-        if self.read_value("PRAGMA user_version") > VERSION:
+        if (version := self.read_value("PRAGMA user_version")) > VERSION:
             raise Invalid(Reason.BAD_SETTING, "the database in DATA_DIR was written by a later release")
-        self._connection.executescript(f"BEGIN; {SCHEMA} PRAGMA user_version = {VERSION}; COMMIT;")
-        self.write("INSERT INTO identity SELECT ? WHERE NOT EXISTS (SELECT 1 FROM identity)", identity)
-        if self.read_value("SELECT value FROM identity") != identity:
+        if version and self.read_value("SELECT value FROM identity") not in (None, identity):
             self.close()
             raise Invalid(Reason.BAD_SETTING, "the database in DATA_DIR belongs to another key or network")
+        script = BEFORE_UPGRADE + SCHEMA + AFTER_UPGRADE if version == 1 else SCHEMA
+        with self._connection:
+            self._connection.executescript(f"BEGIN; {script} PRAGMA user_version = {VERSION};")
+            if version == 1:
+                self._convert_bonds()
+            self.write("INSERT INTO identity SELECT ? WHERE NOT EXISTS (SELECT 1 FROM identity)", identity)
+
+    def _convert_bonds(self) -> None:
+        """Merge version 1's rows for single bonds into one loan for each competition."""
+        for project_id, token, ended_at in self.read("SELECT project, token, max(ended_at) FROM bonds GROUP BY 1"):
+            bonds = self.read("SELECT * FROM bonds WHERE project = ?", project_id)
+            reserved, staked, lost = (
+                sum(int(one["amount"]) for one in bonds if one["state"] in states)
+                for states in (("sending", "abandoned", "paid"), ("paid",), ("lost",))
+            )
+            amounts = map(str, (reserved, staked, lost, sum(int(one["fees"]) for one in bonds)))
+            values = project_id, token, *amounts, None if reserved else ended_at
+            self.write("INSERT INTO loans VALUES (?, ?, ?, ?, ?, ?, '', 0, 0, ?)", *values)
+        self.write("DROP TABLE bonds")
 
     def close(self) -> None:
         self._connection.close()
@@ -143,21 +109,35 @@ class Database:
     def is_entrant(self, account: Address) -> bool:
         return self.read_row("SELECT 1 FROM entrants WHERE account = ?", account) is not None
 
+    def sum_payments(self, project_id: ProjectId) -> Wei:
+        return Wei(sum(int(row[0]) for row in self.read("SELECT amount FROM payments WHERE project = ?", project_id)))
+
     # ---- files
 
     def validate_room(self, project_id: ProjectId, size: int, *, is_claim: bool) -> None:
-        """Raise Invalid(RELAYER_DECLINED) unless a file fits.
-
-        One competition gets a quarter of the space. Leaderboards and models that are left early stop at half of that,
-        so that they cannot crowd out the claims that arrive after the release.
-        """
-        limit = self._max_stored_bytes if is_claim else self._max_stored_bytes // 2
-        of_project = self.read_value("SELECT coalesce(sum(size), 0) FROM files WHERE project = ?", project_id)
-        if self.count_stored_bytes() + size > limit or of_project + size > limit // 4:
+        """Raise Invalid(RELAYER_DECLINED) unless a file fits. `is_claim` means a model after the release."""
+        if size > self.measure_room(project_id, is_claim=is_claim):
             raise decline("the relayer has no room for more files of this competition")
+
+    def measure_room(self, project_id: ProjectId | None, *, is_claim: bool = False) -> int:
+        """Return how many more bytes a competition can store. None stands for a new one."""
+        rows = self.read(
+            "SELECT project, sum(size), sum(reserved) FROM (SELECT project, sum(size) AS size, 0 AS reserved FROM files"
+            " GROUP BY project UNION ALL SELECT project, 0, reserved_bytes FROM payments"
+            " JOIN competitions USING (project) WHERE NOT is_closed) GROUP BY project"
+        )
+        usages = {project: Usage(stored, reserved) for project, stored, reserved in rows}
+        reusable = self.read_value("PRAGMA freelist_count") * self.read_value("PRAGMA page_size")
+        free = shutil.disk_usage(self._folder).free + reusable - (0 if is_claim else SPARE_BYTES)
+        # Early files stop at half of the limit, so that they cannot crowd out the models that arrive after the release.
+        limit = self._max_stored_bytes if is_claim else self._max_stored_bytes // 2
+        return compute_room(usages.pop(project_id, Usage(0, 0)), usages.values(), limit=limit, free=free)
 
     def count_stored_bytes(self) -> int:
         return int(self.read_value("SELECT coalesce(sum(size), 0) FROM files"))
+
+    def measure_file(self, project_id: ProjectId, name: str) -> int:
+        return self.read_value("SELECT size FROM files WHERE project = ? AND name = ?", project_id, name) or 0
 
     def write_file(self, project_id: ProjectId, name: str, content: bytes) -> None:
         self.write("INSERT OR REPLACE INTO files VALUES (?, ?, ?, ?)", project_id, name, len(content), content)
@@ -169,5 +149,5 @@ class Database:
             raise Invalid(Reason.NOT_FOUND, "the relayer does not have this file, or no longer keeps it")
         return bytes(content)
 
-    def delete_files(self, project_id: ProjectId, pattern: str) -> None:
-        self.write("DELETE FROM files WHERE project = ? AND name GLOB ?", project_id, pattern)
+    def delete_file(self, project_id: ProjectId, name: str) -> None:
+        self.write("DELETE FROM files WHERE project = ? AND name = ?", project_id, name)

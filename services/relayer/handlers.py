@@ -12,6 +12,7 @@ from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
 from services.relayer.competitions import Snapshot
+from services.relayer.intake import QUOTA_BYTES
 from services.relayer.relayer import Relayer
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Invalid, Retry
@@ -20,7 +21,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.relaying import messages
 from zarathustra.relaying.codec import decode, encode, parse_hex
-from zarathustra.relaying.responses import AccountStatus, Offer, RelayerInfo
+from zarathustra.relaying.responses import PROTOCOL, AccountStatus, RelayerInfo
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
 from zarathustra.runtime.web.body import find_status, iter_body, read_within
 from zarathustra.runtime.web.problems import PROBLEM_TYPE, describe_problem, describe_routing_error, list_allowed
@@ -59,7 +60,8 @@ class Api:
         self._context = relayer.context
         self._transfers = asyncio.Semaphore(MAX_TRANSFERS)
         self._client_transfers = ConcurrencyLimiter(MAX_TRANSFERS_OF_CLIENT)
-        self._client_bytes = RateLimiter(BYTES_PER_CLIENT, window_seconds=3_600)
+        quota_bytes = self._context.settings.entries_per_client * QUOTA_BYTES
+        self._client_bytes = RateLimiter(max(BYTES_PER_CLIENT, quota_bytes), window_seconds=3_600)
         self._small, self._large = asyncio.Semaphore(4), asyncio.Semaphore(1)
         self._cache = BoundedDict[tuple[str, int], tuple[object, str]](MAX_CACHED)
 
@@ -72,7 +74,10 @@ class Api:
             web.post("/v1/subscriptions", self.on_subscription),
             web.get("/v1/subscriptions/{token}", self.on_subscription_page),
             web.post("/v1/subscriptions/{token}", self.on_confirmation),
+            web.post("/v1/quotes", self.on_quote),
             web.get(project, self.on_offer),
+            web.post(f"{project}/payments", self.on_payment),
+            web.post(f"{project}/choices", self.on_choice),
             web.post(f"{project}/entries", self.on_registration),
             web.get(f"{project}/accounts/{{account}}", self.on_status),
             web.put(f"{project}/labels", self.on_labels),
@@ -81,6 +86,8 @@ class Api:
             web.get(f"{project}/predictions/{{account}}", self.on_download),
             web.get(f"{project}/leaderboard", self.on_board),
             web.post(f"{project}/claims", self.on_claim),
+            web.post(f"{project}/encrypted", self.on_encrypted),
+            web.post(f"{project}/payees", self.on_payee),
             web.post(f"{project}/scores", self.on_score),
             web.post(f"{project}/code", self.on_code),
             web.get(f"{project}/ranking", self.on_ranking),
@@ -91,16 +98,25 @@ class Api:
         context = self._context
         projects = tuple(row[0] for row in context.database.read("SELECT project FROM competitions ORDER BY project"))
         has_email = self._relayer.subscriptions.has_email
-        return _respond(RelayerInfo(context.wallet.address, context.chain.deployment.chain_id, has_email, projects))
+        return _respond(
+            RelayerInfo(context.wallet.address, context.chain.deployment.chain_id, has_email, projects, PROTOCOL)
+        )
 
     async def on_offer(self, request: web.Request) -> web.Response:
-        snapshot, relayer = await self._fetch(request), self._relayer
-        no_entries = relayer.registrations.find_objection(snapshot, await self._context.wallet.fetch_funds())
-        no_bonds, has_board = (
-            relayer.models.find_objection(snapshot),
-            relayer.leaderboards.count_rows(snapshot.project_id) > 0,
-        )
-        return _respond(Offer(not no_entries, not no_bonds, has_board, no_bonds or no_entries))
+        return _respond(await self._relayer.fetch_offer(await self._fetch(request)))
+
+    async def on_quote(self, request: web.Request) -> web.Response:
+        return _respond(await self._relayer.payments.quote(await _read_json(messages.QuoteRequest, request)))
+
+    async def on_payment(self, request: web.Request) -> web.Response:
+        message = await _read_json(messages.PaymentRequest, request)
+        await self._relayer.payments.accept(await self._fetch(request), message)
+        return await self.on_offer(request)
+
+    async def on_choice(self, request: web.Request) -> web.Response:
+        message = await _read_json(messages.ChoiceRequest, request)
+        await self._relayer.registrations.accept_choice(await self._fetch(request), message)
+        return _respond({})
 
     async def on_registration(self, request: web.Request) -> web.Response:
         message = await _read_json(messages.RegistrationRequest, request)
@@ -111,10 +127,10 @@ class Api:
     async def on_status(self, request: web.Request) -> web.Response:
         account, snapshot = _parse_account(request), await self._fetch(request)
         if not snapshot.competition.has_check:
-            self._context.chain.require_served(snapshot)
-        entries = await self._relayer.models.list_entries(snapshot, account)
+            self._context.require_served(snapshot)
+        entries = await self._relayer.list_entries(snapshot, account)
         nonce = await self._context.chain.fetch_withdrawal_nonce(snapshot, account)
-        withdrawal = self._relayer.withdrawals.get_state(snapshot.project_id, account)
+        withdrawal = self._relayer.withdrawals.get_state(snapshot, account)
         return _respond(AccountStatus(entries, snapshot.params.token, nonce, *withdrawal))
 
     async def on_labels(self, request: web.Request) -> web.Response:
@@ -155,8 +171,18 @@ class Api:
     async def on_claim(self, request: web.Request) -> web.Response:
         message, receive = _read_header(messages.ClaimRequest, request), partial(self._receive, request)
         return _respond(
-            await self._relayer.models.accept(await self._fetch(request), message, receive, self._name(request))
+            await self._relayer.intake.accept(await self._fetch(request), message, receive, self._name(request))
         )
+
+    async def on_encrypted(self, request: web.Request) -> web.Response:
+        message, receive = _read_header(messages.EncryptedRequest, request), partial(self._receive, request)
+        snapshot = await self._fetch(request)
+        return _respond(await self._relayer.intake.accept_encrypted(snapshot, message, receive, self._name(request)))
+
+    async def on_payee(self, request: web.Request) -> web.Response:
+        message = await _read_json(messages.PayeeRequest, request)
+        await self._relayer.withdrawals.accept_payee(await self._fetch(request), message)
+        return _respond({})
 
     async def on_score(self, request: web.Request) -> web.Response:
         message = await _read_json(messages.ScoreRequest, request)

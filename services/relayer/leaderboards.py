@@ -4,8 +4,10 @@ Only an account's best predictions are kept.
 """
 
 import asyncio
+from dataclasses import replace
 from typing import Final
 
+from services.relayer.choices import NOT_INVITED
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context, DailyQuota, Receive
 from services.relayer.policy import decline
@@ -17,12 +19,11 @@ from zarathustra.core.keccak import keccak
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId
-from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
-from zarathustra.formats.metadata import parse_metadata
 from zarathustra.relaying.messages import PredictionsRequest, require_signer
 from zarathustra.relaying.public_split import PublicSplit, load_public_split
 from zarathustra.relaying.ranking import rank_board
 from zarathustra.relaying.responses import Board, BoardRow, Placement
+from zarathustra.relaying.shuffled import looks_shuffled
 from zarathustra.store.unixfs import compute_cid
 
 LABELS: Final = "labels"
@@ -48,10 +49,8 @@ class Leaderboards:
     async def put_labels(self, snapshot: Snapshot, receive: Receive) -> None:
         """Store the labels that the project was published with. Later metadata cannot replace them."""
         chain, project_id = self._context.chain, snapshot.project_id
-        chain.require_served(snapshot)
-        declared = parse_metadata(
-            await chain.fetch_document(snapshot.params.metadata_cid, MAX_METADATA_BYTES)
-        ).leaderboard
+        self._context.require_served(snapshot)
+        declared = (await chain.fetch_published_metadata(snapshot)).leaderboard
         if declared is None:
             raise Invalid(Reason.NOT_FOUND, "the project was published without a public leaderboard")
         definition = await chain.fetch_definition(snapshot)
@@ -76,7 +75,10 @@ class Leaderboards:
         require_signer(request.account, digest, request.signature)
         if snapshot.phase is not Phase.REGISTRATION:
             raise Invalid(Reason.WRONG_PHASE, "the public leaderboard closed at the deadline")
-        split = await self._load_split(snapshot)
+        holdout = self._context.chain.holdout
+        if snapshot.competition.slots and not (await holdout.fetch_choice(project_id, request.account)).sequence:
+            raise decline(NOT_INVITED)
+        split, is_shuffled = await self._load_split(snapshot), False
         async with receive(split.max_file_bytes) as file:
             score = self._database.read_value(
                 "SELECT score FROM uploads WHERE (project, account, file_hash) = (?, ?, ?)",
@@ -86,11 +88,12 @@ class Leaderboards:
                 if keccak(file) != request.file_hash:
                     raise Invalid(Reason.BAD_SIGNATURE, "the file's keccak is not the signed file_hash")
                 self._validate_limits(project_id, request.account, len(file))
-                self._quota.take(client)
+                self._quota.take(snapshot.name_quota(request.account, client))
                 with self._seconds.time():
                     score = await asyncio.to_thread(split.score, file)
                 self._save(project_id, request, file, score)
-        return self._place(project_id, request.account, score)
+                is_shuffled = await asyncio.to_thread(looks_shuffled, split, file)
+        return replace(self._place(project_id, request.account, score), looks_shuffled=is_shuffled)
 
     def get_board(self, snapshot: Snapshot) -> Board:
         """Return a competition's leaderboard. Raises Invalid(NOT_FOUND) if the relayer does not keep it."""

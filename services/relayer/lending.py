@@ -1,133 +1,129 @@
-"""Lends the bond for the best model that the relayer has scored itself, while claims are open."""
+"""Stakes and moves bonds for the best models that the relayer has scored itself, while claims are open."""
 
 import asyncio
+from dataclasses import replace
 from typing import Final
 
-from services.relayer.bonds import Bond, Bonds, BondState
+from services.relayer.bonds import Bonds
+from services.relayer.claim_plan import Plan, Situation, list_beaten, plan_claim
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
-from services.relayer.models import Model, Models
-from services.relayer.policy import BOND_SCHEDULE, DUTY_GAS, Purpose, could_win, is_bond_due
-from services.relayer.scoring import UNSCORED
-from services.relayer.wallet import GAS, Funds
-from zarathustra.chain.contracts import COIN
+from services.relayer.model import Model
+from services.relayer.models import UNSCORED, Models
+from services.relayer.policy import Purpose
 from zarathustra.chain.holdout import require_holdout
-from zarathustra.core.competition import Phase
-from zarathustra.core.errors import Invalid
+from zarathustra.core.competition import Claim
+from zarathustra.core.duties import Step
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Wei
 
-BEST: Final = """problem = '' AND gain >= max(min_gain, ?) AND commitment NOT IN (SELECT commitment FROM bonds)
-    ORDER BY gain DESC, registered_at, rowid LIMIT 1"""
 AUTHORS_FAULTS: Final = ("BadSignature", "NotRegistered")  # the contract's errors
-LENT: Final = (BondState.SENDING, BondState.PAID)
+OUTDATED: Final = ("AlreadyClaimed", "NotBetter", "WrongPhase")  # the chain has moved on, which the next pass sees
 
 
 class Lender:
-    """Chooses and sends the relayer's claims."""
+    """Sends the claims that `plan_claim` asks for, and deletes the models that they beat."""
 
     def __init__(self, context: Context, models: Models, bonds: Bonds) -> None:
         self._context = context
+        self._chain = context.chain
+        self._wallet = context.wallet
         self._models = models
         self._bonds = bonds
         self._lock = asyncio.Lock()  # competitions share the limit, and the token's allowance
 
     async def step(self) -> None:
-        query = "SELECT DISTINCT project FROM models JOIN competitions USING (project) WHERE NOT is_closed AND gain > 0"
-        await self._context.attend([row[0] for row in self._context.database.read(query)], self._lend)
+        await self._context.attend(self._context.database.list_open(), self._lend)
 
     async def _lend(self, snapshot: Snapshot) -> None:
-        if snapshot.phase is not Phase.CLAIMS or self._models.find_objection(snapshot):
-            return
-        async with self._lock:
-            for bond in self._bonds.list_bonds(snapshot.project_id):
-                if bond.state is BondState.SENDING:  # interrupted by a crash, a timeout or a reorg
-                    await self._claim(snapshot, self._get_model(bond), bond, if_rejected=BondState.ABANDONED)
-            while (model := await self._choose(snapshot)) is not None:
-                if await self._context.chain.has_code(model.account):
-                    # The contract would run that code, which could pass the simulation and then burn our gas.
-                    self._models.set_problem(model, "its author's account has code, such as a smart wallet's")
-                    continue
-                bond = self._bonds.add(model, snapshot.params.token, snapshot.params.bond)
-                await self._claim(snapshot, model, bond, if_rejected=BondState.UNUSED)
+        while any(duty.step is Step.CLAIM for duty in self._context.list_due(snapshot)):
+            async with self._lock:
+                if (plan := await self._plan(snapshot)) is None:
+                    break
+                await self._claim(snapshot, plan)
+            snapshot = await self._chain.fetch(snapshot.project_id)
+        if own := list(self._list_revealable(snapshot).values()):
+            await self._models.discard_all(list_beaten(self._models.list_scored(snapshot.project_id), own))
 
-    async def _choose(self, snapshot: Snapshot) -> Model | None:
-        """Return the model that should get a bond now, if any."""
-        project_id, chain = snapshot.project_id, self._context.chain
-        lent = [self._get_model(one).standing for one in self._bonds.list_bonds(project_id) if one.state in LENT]
-        best = next(iter(self._models.select(project_id, BEST, snapshot.params.min_gain)), None)
-        if best is None or not could_win(best.standing, lent, (), snapshot.params):
-            return None
-        allowed = chain.terms.count_bonds(snapshot.params)
-        # The author learns of an obstacle at once, even if the bond is not due yet, so that it has time to pay itself.
-        obstacle = "the relayer has no bond left for this competition" if len(lent) >= allowed else ""
-        obstacle = obstacle or await self._find_shortage(snapshot)
-        self._models.set_obstacle(best, obstacle)
-        period = (await chain.holdout.fetch_periods(project_id)).claim_time
-        time_left = min(1, (snapshot.competition.claims_until - snapshot.now) / period)
-        if obstacle or not is_bond_due(lent=len(lent), allowed=allowed, time_left=time_left):
-            return None
-        rivals = self._models.select(project_id, f"{UNSCORED} AND (is_early OR min_gain > ?) LIMIT 1", best.gain)
-        if rivals and time_left > BOND_SCHEDULE[-1]:
-            return None
-        claims = await chain.holdout.fetch_claims(project_id)
-        return best if could_win(best.standing, lent, claims, snapshot.params) else None
+    def _list_revealable(self, snapshot: Snapshot) -> dict[int, Claim]:
+        """Return our claims, except those whose model was lost with the disk. They will fail, so they beat nothing."""
+        return {
+            number: claim
+            for number, claim in self._context.list_own_claims(snapshot).items()
+            if (model := self._models.find(snapshot.project_id, claim.author, claim.commitment)) and model.file
+        }
 
-    async def _find_shortage(self, snapshot: Snapshot) -> str:
-        """Return what the relayer lacks for another bond and the gas to see it through, or an empty string."""
-        params, wallet = snapshot.params, self._context.wallet
-        limit = self._context.chain.terms.tokens[params.token].max_bonds
-        if self._bonds.compute_exposure(params.token) + params.bond > limit:
-            return "the relayer has reached its limit of bonds at risk"
-        if await wallet.fetch_balance(params.token) < params.bond:
-            return "the relayer's balance does not cover the bond"
-        balance, price = await wallet.fetch_funds()
-        funds = Funds(Wei(balance - params.bond) if params.token == COIN else balance, price)
-        return wallet.find_objection(
-            snapshot.project_id, Purpose.PRIZE, GAS["approve"] + GAS["claimFor"] + DUTY_GAS, funds
+    async def _plan(self, snapshot: Snapshot) -> Plan | None:
+        """Return the claim that is due now, if any. An author learns at once if its model gets no bond."""
+        project_id, own = snapshot.project_id, self._list_revealable(snapshot)
+        if not (candidates := [one for one in self._models.list_scored(project_id) if _is_claimable(snapshot, one)]):
+            return None
+        (spare, limit), loan = await self._bonds.count_spare(snapshot), self._bonds.get_loan(snapshot)
+        situation = Situation(
+            candidates=candidates,
+            own=own,
+            orphans={
+                number: one for number, one in self._context.list_own_claims(snapshot).items() if number not in own
+            },
+            spare_bonds=spare,
+            can_move=snapshot.has_payer_claims,
+            time_left=snapshot.competition.claims_until - snapshot.now,
+            period=(await self._chain.holdout.fetch_periods(project_id)).claim_time,
+            is_scoring=bool(self._models.select(project_id, f"{UNSCORED} LIMIT 1")),
+            expects_models=bool(self._models.list_absent(project_id)),
+            is_over_budget=self._wallet.is_over_budget,
+            claims_sent=loan.claims_sent,
+            idle_for=snapshot.now - loan.claimed_at,
         )
+        plan = plan_claim(situation)
+        for model in candidates:
+            if plan is None or model is not plan.model:
+                self._models.set_obstacle(model, "")
+            elif not plan.is_due:
+                self._models.set_obstacle(model, limit if plan.lacks_bond else "")
+        return plan if plan and plan.is_due else None
 
-    async def _claim(self, snapshot: Snapshot, model: Model, bond: Bond, *, if_rejected: BondState) -> None:
-        """Send a claim. If its author makes it fail, give it up, so that the next model gets the bond.
-
-        The bond then gets the state `if_rejected`. It stays at risk if an earlier transaction may still be pending.
-        """
-        chain, wallet, project_id = self._context.chain, self._context.wallet, snapshot.project_id
-        if number := (await chain.holdout.fetch_entry(project_id, model.account, model.commitment)).number:
-            if await chain.holdout.fetch_payer(project_id, number) == wallet.address:
-                self._bonds.set_state(bond, BondState.PAID)
-            else:
-                self._give_up(model, bond, if_rejected, "its author has claimed with it, and must reveal it too")
+    async def _claim(self, snapshot: Snapshot, plan: Plan) -> None:
+        """Send a claim. If its author makes it fail, postpone it, so that the next model gets the bond."""
+        model = plan.model
+        if await self._chain.has_code(model.account):
+            # The contract would run that code, which could pass the simulation and then burn our gas.
+            self._models.postpone(snapshot, model, "its author's account has code, such as a smart wallet's")
             return
-        holdout = require_holdout(chain.deployment, project_id)
-        value = await wallet.prepare_payment(
-            project_id, Purpose.PRIZE, snapshot.params.token, holdout.address, bond.amount
-        )
-        arguments = project_id, model.account, model.commitment, model.gain, model.min_gain, model.signature
         try:
-            await wallet.send(project_id, Purpose.PRIZE, holdout, "claimFor", *arguments, value=value)
+            await self._send(snapshot, plan)
+        except Retry as error:
+            if error.reason is not Reason.RPC_TIMEOUT:  # otherwise the claim may be pending
+                self._models.set_obstacle(model, f"the relayer cannot send the claim for now: {error.reason.short}")
+            raise
         except Invalid as error:
-            if error.details.get("error") == "AlreadyClaimed":
-                raise  # perhaps by our own earlier transaction, which the next pass finds out
-            if not (
-                error.details["was_sent"]
-                or error.reason is Reason.GAS_CAP
-                or error.details.get("error") in AUTHORS_FAULTS
-            ):
+            if (cause := error.details.get("error")) in OUTDATED:
                 raise
-            self._give_up(
-                model,
-                bond,
-                if_rejected,
-                f"the contract rejected the claim: {error.details.get('error', 'too much gas')}",
-            )
+            if not (error.details.get("was_sent") or error.reason is Reason.GAS_CAP or cause in AUTHORS_FAULTS):
+                self._models.set_obstacle(model, "the bond cannot be paid for now; its token may be paused")
+                await self._context.send_if_due(snapshot, "prolong")
+                raise
+            self._models.postpone(snapshot, model, "the contract rejected the claim, or it needs too much gas")
         else:
-            self._bonds.set_state(bond, BondState.PAID)
+            loan = self._bonds.get_loan(snapshot)
+            self._bonds.save(replace(loan, claims_sent=loan.claims_sent + 1, claimed_at=snapshot.now))
 
-    def _give_up(self, model: Model, bond: Bond, state: BondState, problem: str) -> None:
-        with self._context.database.transaction():
-            self._models.set_problem(model, problem)
-            self._bonds.set_state(bond, state)
+    async def _send(self, snapshot: Snapshot, plan: Plan) -> None:
+        project_id, params, model, wallet = snapshot.project_id, snapshot.params, plan.model, self._wallet
+        holdout = require_holdout(self._chain.deployment, project_id)
+        entry = model.account, model.commitment, model.gain, model.min_gain, model.signature
+        if plan.moved:
+            await wallet.send(project_id, Purpose.PRIZE, holdout, "moveClaim", project_id, plan.moved, *entry)
+            return
+        loan = self._bonds.get_loan(snapshot)
+        if loan.reserved < loan.staked + params.bond:
+            self._bonds.save(replace(loan, reserved=loan.staked + params.bond))
+        value = await wallet.prepare_payment(project_id, Purpose.PRIZE, params.token, holdout.address, params.bond)
+        await wallet.send(project_id, Purpose.PRIZE, holdout, "claimFor", project_id, *entry, value=value)
 
-    def _get_model(self, bond: Bond) -> Model:
-        return self._models.select(bond.project_id, "commitment = ?", bond.commitment)[0]
+
+def _is_claimable(snapshot: Snapshot, model: Model) -> bool:
+    """Return whether the contract would take a claim with a scored model. Before 0.5.0, an entry gets only one."""
+    is_taken = not snapshot.has_payer_claims and any(map(model.is_entry_of, snapshot.claims.values()))
+    is_enough = (model.gain or 0) >= max(model.min_gain, snapshot.params.min_gain)
+    return is_enough and not is_taken and model.retry_at <= snapshot.now

@@ -1,22 +1,26 @@
-"""The relayer's decisions about money, as pure functions: whom it serves, how much gas it spends, and when it lends."""
+"""The relayer's limits and prices, as pure functions: whom it serves, and how much gas and disk they get."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final, NamedTuple
 
-from zarathustra.core.competition import Claim, Competition
-from zarathustra.core.entrant import count_better_claims, is_worth_claiming
+from zarathustra.core.competition import Competition
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import Token
-from zarathustra.core.project import Project, ProjectParams
+from zarathustra.core.project import Project
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, Micro, Wei
+from zarathustra.core.types import Address, Wei
+from zarathustra.relaying.messages import QuoteRequest
 
-# A competition's bonds become available when these fractions of its claim period are left. Bonds are locked until it
-# ends, so an attacker could otherwise use them all up at once, with a series of slightly better models.
-BOND_SCHEDULE: Final = (1, 1 / 2, 1 / 4, 1 / 8)
-DUTY_GAS: Final = 1_500_000  # reserved for each bond: the reveal, the settlement and the refund
+MAX_BONDS_OF_COMPETITION: Final = 8  # only bonds that cannot be moved need more than two
+DUTY_GAS: Final = 2_500_000  # for one competition: claims, moves, payees, the reveal, refunds and the prize's transfer
+ENCRYPTED_PER_ACCOUNT: Final = 3
+# A quote assumes this much for each entrant.
+QUOTED_REGISTRATIONS: Final = 5
+QUOTED_REGISTRATION_GAS: Final = 55_000  # in a transaction of its own
+QUOTED_CHOICE_GAS: Final = 110_000
+MAX_RETRY_SECONDS: Final = 3_600
 
 
 def decline(why: str) -> Invalid:
@@ -42,62 +46,48 @@ class Terms:
 
     def find_objection(self, project: Project, competition: Competition) -> str:
         """Return why the relayer does not serve a competition, or an empty string if it does."""
-        limits = self.tokens.get(project.params.token)
         if not competition.has_check:
             return "the relayer serves only competitions whose test set is checked by the operators"
-        if self.owners and project.owner not in self.owners:
+        return self.find_prize_objection(project.owner, project.params.token, project.params.max_reward)
+
+    def find_prize_objection(self, owner: Address, token: Address, prize: Wei) -> str:
+        """Return why the relayer does not serve this owner's prize, or an empty string. A class has a prize of 0."""
+        if self.owners and owner not in self.owners:
             return "the relayer does not serve this owner's competitions"
-        if limits is None:
+        if not prize:
+            return ""
+        if (limits := self.tokens.get(token)) is None:
             return "the relayer does not serve competitions in this token"
-        if project.params.max_reward < limits.min_prize:
+        if prize < limits.min_prize:
             return f"the relayer serves only prizes of at least {limits.token.format(limits.min_prize)}"
         return ""
 
-    def count_bonds(self, params: ProjectParams) -> int:
-        """Return how many bonds a served competition can get. Together they are at most half of the token's limit."""
-        if params.bond > params.max_reward:  # an owner could lock up more of our money than of its own
-            return 0
-        return min(len(BOND_SCHEDULE), self.tokens[params.token].max_bonds // 2 // max(1, params.bond))
-
-
-def is_bond_due(*, lent: int, allowed: int, time_left: float) -> bool:
-    """Return whether a competition's next bond is available, given the fraction of its claim period that is left.
-
-    The last one is always late, so that an honest entrant who needs most of the period still gets a bond.
-    """
-    return lent < allowed and time_left <= BOND_SCHEDULE[len(BOND_SCHEDULE) - allowed + lent]
-
-
-class Standing(NamedTuple):
-    """A model's gain and the time of its registration, which together decide a claim's rank."""
-
-    gain: Micro
-    registered_at: int
-
     @property
-    def key(self) -> tuple[int, int]:
-        """A sort key with which the best claim is the largest."""
-        return self.gain, -self.registered_at
+    def has_min_prize(self) -> bool:
+        return any(limits.min_prize for limits in self.tokens.values())
 
+    def get_max_bonds(self, token: Address) -> int:
+        return self.tokens[token].max_bonds if token in self.tokens else 0
 
-def could_win(model: Standing, lent: Sequence[Standing], claims: Sequence[Claim], params: ProjectParams) -> bool:
-    """Return whether a scored model is worth a bond, given the models that have one of ours, and all claims on chain.
-
-    Our own claims are true, so nothing behind them can win. Others may be false. Claims close before the first turn, so
-    a model behind such a claim needs its bond now, and is revealed if that claim falls.
-    """
-    if any(one.key >= model.key for one in lent):
-        return False
-    better = count_better_claims(claims, *model)
-    return is_worth_claiming(better, prize=params.max_reward, bond=params.bond, are_false_claims_free=False)
+    def count_bonds(self, token: Address, prize: Wei, bond: Wei) -> int:
+        """Return how many bonds a competition can get. Together they are at most half of the token's limit."""
+        if bond > prize:  # an owner could lock up more of our money than of its own
+            return 0
+        return min(MAX_BONDS_OF_COMPETITION, self.get_max_bonds(token) // 2 // max(1, bond))
 
 
 class Purpose(StrEnum):
     """What a transaction is for, which decides how much of the gas budget it may use."""
 
     REGISTRATION = "registration"
-    PRIZE = "prize"  # a new claim or a withdrawal
-    DUTY = "duty"  # a step for a bonded claim. It is never refused, because that would lose the bond
+    PREPAID = "prepaid"  # a registration that the owner's payment covers, outside the daily budget
+    # Entrants rely on these two, so they count against the budget but are never refused.
+    PRIZE = "prize"  # a claim, a payee or a transfer, which may run an entrant's code and so has a gas limit
+    DUTY = "duty"  # a step for a bonded claim
+
+    @property
+    def is_registration(self) -> bool:
+        return self in (Purpose.REGISTRATION, Purpose.PREPAID)
 
 
 @dataclass(frozen=True)
@@ -109,16 +99,70 @@ class Spending:
     registrations_of_project: int = 0
 
 
-def find_budget_objection(purpose: Purpose, cost: int, *, spent: Spending, reserve: int, budget: int) -> str:
-    """Return why the daily budget does not allow a transaction, or an empty string if it does.
+def find_budget_objection(cost: int, *, spent: Spending, budget: int) -> str:
+    """Return why the daily budget does not allow unpaid registrations of this cost, or an empty string if it does.
 
     Keys are free, so registrations can be flooded. They get half of the budget, and one competition a quarter.
     """
-    if purpose is Purpose.DUTY:
-        return ""
-    is_registration = purpose is Purpose.REGISTRATION
-    if spent.total + cost + reserve > budget or (is_registration and spent.registrations + cost > budget // 2):
+    if spent.total + cost > budget or spent.registrations + cost > budget // 2:
         return "the relayer has used up its gas for today"
-    if is_registration and spent.registrations_of_project + cost > budget // 4:
+    if spent.registrations_of_project + cost > budget // 4:
         return "the relayer has used up this competition's gas for today"
     return ""
+
+
+def compute_gas_reserve(competitions: int, *, price: int, max_price: int) -> int:
+    """Return the ETH that finishes this many competitions at today's fees, or one of them in a spike.
+
+    Both prices are fee caps, which are about twice what a transaction pays.
+    """
+    return DUTY_GAS * max(competitions * price, max_price // 2) if competitions else 0
+
+
+def compute_retry_delay(failures: int) -> int:
+    """Return the seconds to wait after this many failures in a row: 1, 8, 64, and so on up to an hour."""
+    return min(MAX_RETRY_SECONDS, 1 << 3 * (failures - 1))
+
+
+class Usage(NamedTuple):
+    """The bytes that a competition has stored, and those that its owner has paid for."""
+
+    stored: int
+    reserved: int
+
+
+def compute_room(own: Usage, others: Collection[Usage], *, limit: int, free: int) -> int:
+    """Return how many more bytes a competition can store: up to a quarter of `limit`, and none that others reserved."""
+    stored = own.stored + sum(one.stored for one in others)
+    unused = sum(max(0, one.reserved - one.stored) for one in others)
+    shared = min(limit // 4 - own.stored, limit - stored - unused, free - unused)
+    return max(0, shared, min(free, own.reserved - own.stored))
+
+
+@dataclass(frozen=True)
+class Estimate:
+    """The resources that a competition needs. `fee` is the part of its price that does not depend on gas."""
+
+    registrations: int
+    registration_gas: int
+    total_gas: int
+    stored_bytes: int
+    fee: int
+
+    def compute_price(self, gas_price: int) -> Wei:
+        return Wei(self.fee + self.total_gas * gas_price)
+
+    def compute_gas_credit(self, paid: int) -> int:
+        """Return the part of a payment that is for registrations. It holds at any gas price, so quotes never expire."""
+        return (paid - self.fee) * self.registration_gas // self.total_gas
+
+
+def estimate_needs(request: QuoteRequest, *, service_fee: int, fee_per_gib: int) -> Estimate:
+    """Estimate a competition's gas and storage. Raises Invalid(OUT_OF_RANGE) for an impossible size or amount."""
+    if min(request.entrants, request.model_bytes) < 1 or min(request.prize, request.bond) < 0:
+        raise Invalid(Reason.OUT_OF_RANGE, "entrants and model_bytes must be positive, and no amount negative")
+    registrations = request.entrants * QUOTED_REGISTRATIONS
+    gas = registrations * (QUOTED_CHOICE_GAS if request.is_invited else QUOTED_REGISTRATION_GAS)
+    size = request.entrants * ENCRYPTED_PER_ACCOUNT * request.model_bytes
+    fee = service_fee + (size * fee_per_gib >> 30)
+    return Estimate(registrations, gas, gas + (DUTY_GAS if request.prize else 0), size, fee)

@@ -5,6 +5,7 @@ from dataclasses import replace
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context, DailyQuota
 from services.relayer.leaderboards import Leaderboards
+from services.relayer.models import Models
 from services.relayer.names import validate_time
 from services.relayer.policy import decline
 from zarathustra.core.competition import ClaimStatus
@@ -22,7 +23,8 @@ SCORED = (Outcome.IMPROVED, Outcome.NOT_IMPROVED, Outcome.WORSE)
 class Rankings:
     """The final rankings of all competitions."""
 
-    def __init__(self, context: Context, leaderboards: Leaderboards) -> None:
+    def __init__(self, context: Context, leaderboards: Leaderboards, models: Models) -> None:
+        self._models = models
         self._context = context
         self._chain = context.chain
         self._database = context.database
@@ -34,7 +36,7 @@ class Rankings:
         project_id, key = snapshot.project_id, (snapshot.project_id, request.account, request.commitment)
         digest = self._context.digests.score(project_id, request.commitment, request.score)
         require_signer(request.account, digest, request.signature)
-        self._chain.require_served(snapshot)
+        self._context.require_served(snapshot)
         _require_release(snapshot)
         if abs(request.score) > MAX_SCORE_MICRO:
             raise Invalid(Reason.OUT_OF_RANGE, "a score is between -1000 and 1000, in millionths")
@@ -45,7 +47,7 @@ class Rankings:
         reports = self._database.read_value("SELECT count(*) FROM reports WHERE project = ?", project_id)
         if reports >= 2 * self._context.settings.entries_per_competition:  # entrants who paid their own way report too
             raise decline("the ranking is full, which does not affect the prize")
-        self._quota.take(client)
+        self._quota.take(snapshot.name_quota(request.account, client))
         with self._database.transaction():
             self._database.track(project_id)
             self._database.write("INSERT INTO reports VALUES (?, ?, ?, ?)", *key, request.score)
@@ -57,31 +59,29 @@ class Rankings:
         require_signer(
             request.account, self._context.digests.code(key[0], request.url, request.time), request.signature
         )
-        self._chain.require_served(snapshot)
+        self._context.require_served(snapshot)
         _require_release(snapshot)
         is_entrant = self._database.read_row("SELECT 1 FROM entrants WHERE project = ? AND account = ?", *key)
-        if not is_entrant and await self._chain.fetch_winner(snapshot) != request.account:
+        if not is_entrant and snapshot.winner != request.account:
             raise Invalid(Reason.NOT_FOUND, "the account has neither won nor used this relayer in the competition")
         latest = self._database.read_value("SELECT time FROM code_links WHERE project = ? AND account = ?", *key)
         validate_time(request.time, latest, self._context.now)
-        self._quota.take(client)
+        self._quota.take(snapshot.name_quota(request.account, client))
         values = request.url, request.time, request.signature
         self._database.write("INSERT OR REPLACE INTO code_links VALUES (?, ?, ?, ?, ?)", *key, *values)
 
-    async def fetch_ranking(self, snapshot: Snapshot) -> Ranking:
-        """Rank everybody who has used the relayer or made a claim. Raises Invalid(WRONG_PHASE) before the release."""
-        self._chain.require_served(snapshot)
+    async def fetch_ranking(self, snapshot: Snapshot, *, with_private: bool = False) -> Ranking:
+        """Rank everybody who has used the relayer or made a claim. Raises Invalid(WRONG_PHASE) before the release.
+
+        A ranking `with_private` scores is only for telling their authors a place, and must not be published.
+        """
+        self._context.require_served(snapshot)
         _require_release(snapshot)
-        baseline, winner = await self._chain.fetch_baseline_score(snapshot), await self._chain.fetch_winner(snapshot)
-        results = [*await self._fetch_claims(snapshot, baseline), *await self._fetch_verdicts(snapshot)]
-        for query, evidence in (
-            ("SELECT account, NULL FROM entrants WHERE project = ?", Evidence.NONE),
-            ("SELECT account, score FROM reports WHERE project = ?", Evidence.SELF_REPORTED),
-            ("SELECT account, score FROM models WHERE project = ? AND score IS NOT NULL", Evidence.CHECKED),
-        ):
-            results += [
-                Result(account, score, evidence) for account, score in self._database.read(query, snapshot.project_id)
-            ]
+        baseline, winner = await self._chain.fetch_baseline_score(snapshot), snapshot.winner
+        results = [
+            *self._list_results(snapshot, baseline, with_private=with_private),
+            *await self._fetch_verdicts(snapshot),
+        ]
         names = {row["account"]: row["name"] for row in self._database.read("SELECT account, name FROM names")}
         rows = rank_results(results, self._leaderboards.list_rows(snapshot), names, winner)
         query = "SELECT account, url, time, signature FROM code_links WHERE project = ?"
@@ -90,14 +90,23 @@ class Rankings:
             baseline, snapshot.phase.is_over, tuple(replace(row, code=links.get(row.account)) for row in rows)
         )
 
-    async def _fetch_claims(self, snapshot: Snapshot, baseline: Micro) -> list[Result]:
-        """Return the scores that the claims on chain state. A claim that failed states nothing."""
-        return [
-            Result(claim.author)
-            if claim.status is ClaimStatus.FAILED
-            else Result(claim.author, Micro(baseline + claim.gain), Evidence.SELF_REPORTED)
-            for claim in await self._chain.holdout.fetch_claims(snapshot.project_id)
-        ]
+    def _list_results(self, snapshot: Snapshot, baseline: Micro, *, with_private: bool) -> list[Result]:
+        """Return the relayer's own scores, and those that entrants report or claims state."""
+        project_id, read = snapshot.project_id, self._database.read
+        results = [Result(row[0]) for row in read("SELECT account FROM entrants WHERE project = ?", project_id)]
+        for model in self._models.select(project_id, "score IS NOT NULL"):
+            if with_private or not model.is_private:
+                results.append(Result(model.account, model.score, Evidence.CHECKED))
+        if snapshot.has_prize:  # in a class, the ranking is the result, so only checked scores count
+            reports = read("SELECT account, score FROM reports WHERE project = ?", project_id)
+            results += [Result(account, score, Evidence.SELF_REPORTED) for account, score in reports]
+        for claim in snapshot.claims.values():
+            held = self._models.find(project_id, claim.author, claim.commitment)
+            if claim.status is ClaimStatus.FAILED or (held and held.is_private):
+                results.append(Result(claim.author))
+            else:
+                results.append(Result(claim.author, Micro(baseline + claim.gain), Evidence.SELF_REPORTED))
+        return results
 
     async def _fetch_verdicts(self, snapshot: Snapshot) -> list[Result]:
         results = []

@@ -7,37 +7,45 @@ from collections.abc import Sequence
 from sqlite3 import Row
 from typing import Final
 
+from services.relayer.bonds import Bonds
+from services.relayer.choices import CONFIRMATIONS, NOT_INVITED, Choices
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context, DailyQuota
-from services.relayer.policy import Purpose, decline
-from services.relayer.wallet import Funds
+from services.relayer.policy import Purpose, decline, find_budget_objection
+from services.relayer.wallet import DAY, GAS, TOO_EXPENSIVE, Funds
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.relaying.messages import RegistrationRequest, require_signer
+from zarathustra.core.types import ZERO_ADDRESS, Address
+from zarathustra.relaying.messages import ChoiceRequest, RegistrationRequest, require_signer
 from zarathustra.relaying.responses import Entry, EntryState
 
 MAX_BATCH: Final = 200
 BATCH_GAS: Final = 50_000
 ENTRY_GAS: Final = 30_000  # an entry needs about 27,000
+CHOICE_SECONDS: Final = 15  # each choice needs a transaction, and so a block, of its own
 PRICE_MARGIN_PERCENT: Final = 125  # gas may get more expensive while an entry waits
-CONFIRMATIONS: Final = 12  # blocks after which a registration is read again, in case a reorg removed it
 
 
 class Registrations:
     """The queue of free registrations."""
 
-    def __init__(self, context: Context) -> None:
+    def __init__(self, context: Context, bonds: Bonds) -> None:
+        self.choices = Choices(context)
+        self._bonds = bonds
         self._context = context
         self._database = context.database
         self._settings = context.settings
         self._quota = DailyQuota(context.settings.entries_per_client, "registrations")
+        self._choice_quota = DailyQuota(context.settings.entries_per_account, "choices")
 
     async def accept(self, snapshot: Snapshot, request: RegistrationRequest, client: str) -> Entry:
         """Queue a registration, or return the state of a known one. Raises Invalid(RELAYER_DECLINED) at a limit."""
         project_id, account = snapshot.project_id, request.account
         require_signer(account, self._context.digests.registration(project_id, request.commitment), request.signature)
+        if snapshot.competition.slots:
+            raise Invalid(Reason.BAD_ARGUMENT, NOT_INVITED)
         funds = await self._context.wallet.fetch_funds()
         key = project_id, account, request.commitment
         state = self._database.read_value(
@@ -45,41 +53,96 @@ class Registrations:
         )
         if state is not None:
             return Entry(request.commitment, EntryState(state))
-        if snapshot.phase is not Phase.REGISTRATION:
-            raise Invalid(Reason.WRONG_PHASE, "too late to register: the deadline has passed")
-        if objection := self.find_objection(snapshot, funds):
-            raise decline(objection)
-        own = self._database.read_value("SELECT count(*) FROM entries WHERE project = ? AND account = ?", *key[:2])
-        if own >= self._settings.entries_per_account:
-            raise decline(f"the relayer registers {self._settings.entries_per_account} entries per account")
+        self._require_open(snapshot, funds, account)
+        query = "SELECT count(*) FROM entries WHERE project = ? AND account = ? AND queued_at > ?"
+        if self._database.read_value(query, *key[:2], self._context.now - DAY) >= self._settings.entries_per_account:
+            raise decline(f"the relayer registers {self._settings.entries_per_account} entries per account and day")
         self._quota.take(client)
-        with self._database.transaction():
-            self._database.track(project_id)
-            queued_at = self._context.runtime.now_ms() / 1000
-            self._database.write("INSERT INTO entries VALUES (?, ?, ?, ?, ?, NULL)", *key, EntryState.QUEUED, queued_at)
+        self._insert(snapshot, account, request.commitment, EntryState.QUEUED, None)
+        await self._bonds.reserve(snapshot)  # if that fails, the offer says so
         return Entry(request.commitment, EntryState.QUEUED)
 
-    def find_objection(self, snapshot: Snapshot, funds: Funds) -> str:
-        """Return why the relayer takes no more registrations in a competition, or an empty string if it does."""
-        if objection := self._context.chain.terms.find_objection(snapshot.project, snapshot.competition):
+    async def accept_choice(self, snapshot: Snapshot, request: ChoiceRequest) -> None:
+        """Queue an invited account's choice of entries. Raises Invalid(RELAYER_DECLINED) at a limit."""
+        self._context.require_served(snapshot)
+        if await self.choices.validate(snapshot, request):
+            self._require_open(snapshot, await self._context.wallet.fetch_funds(), request.account)
+            self._choice_quota.take(f"{snapshot.project_id} {request.account.hex()}")
+        self.choices.enqueue(snapshot.project_id, request)
+        await self._bonds.reserve(snapshot)
+
+    async def require_entry(self, snapshot: Snapshot, account: Address, commitment: bytes) -> None:
+        """Raise Invalid(NOT_FOUND) unless an entry is registered, or about to be.
+
+        If somebody else has registered it, the relayer now watches it too, and sends it again after a reorg.
+        """
+        entries = await self.list_entries(snapshot, account)
+        if any(entry.commitment == commitment and entry.state is not EntryState.MISSED for entry in entries):
+            return
+        if not (await self._context.chain.holdout.fetch_entry(snapshot.project_id, account, commitment)).registered_at:
+            raise Invalid(Reason.NOT_FOUND, "the account has not registered an entry with this CID and salt")
+        if snapshot.phase is Phase.REGISTRATION and not snapshot.competition.slots:
+            self._insert(snapshot, account, commitment, EntryState.REGISTERED, snapshot.block + CONFIRMATIONS)
+
+    async def list_entries(self, snapshot: Snapshot, account: Address) -> list[Entry]:
+        if snapshot.competition.slots:
+            return await self.choices.list_entries(snapshot, account)
+        query = "SELECT commitment, state FROM entries WHERE project = ? AND account = ? ORDER BY rowid"
+        return [Entry(row[0], EntryState(row[1])) for row in self._database.read(query, snapshot.project_id, account)]
+
+    def _insert(
+        self, snapshot: Snapshot, account: Address, commitment: bytes, state: EntryState, check_at: int | None
+    ) -> None:
+        values = snapshot.project_id, account, commitment, state, self._context.runtime.now_ms() / 1000, check_at
+        with self._database.transaction():
+            self._database.track(snapshot.project_id)
+            self._database.write("INSERT OR IGNORE INTO entries VALUES (?, ?, ?, ?, ?, ?)", *values)
+
+    def _require_open(self, snapshot: Snapshot, funds: Funds, account: Address) -> None:
+        if snapshot.phase is not Phase.REGISTRATION:
+            raise Invalid(Reason.WRONG_PHASE, "too late to register: the deadline has passed")
+        if objection := self.find_objection(snapshot, funds, account):
+            raise decline(objection)
+
+    def find_objection(self, snapshot: Snapshot, funds: Funds, account: Address = ZERO_ADDRESS) -> str:
+        """Return why the relayer takes no registration from an account, by default a new one, or an empty string."""
+        if objection := self._context.find_objection(snapshot):
             return objection
         closes_at = snapshot.competition.deadline - self._settings.deadline_margin_seconds
         if snapshot.phase is not Phase.REGISTRATION or snapshot.now >= closes_at:
             return f"free registration ends {self._settings.deadline_margin_seconds} seconds before the deadline"
-        entries = self._database.read_value("SELECT count(*) FROM entries WHERE project = ?", snapshot.project_id)
-        if entries >= self._settings.entries_per_competition:
-            return f"the relayer has registered its {self._settings.entries_per_competition:,} entries here"
-        # The budget must cover the whole queue, because those entrants have been told that they are in.
+        query = "SELECT count(DISTINCT account) FROM entries WHERE project = ? AND account != ?"
+        if self._database.read_value(query, snapshot.project_id, account) >= self._settings.entries_per_competition:
+            return f"the relayer has registered its {self._settings.entries_per_competition:,} entrants here"
+        # The gas must cover the whole queue, because those entrants have been told that they are in.
         queues = self._database.read("SELECT count(*) FROM entries WHERE state = 'queued' GROUP BY project")
-        gas = (sum(compute_gas(count) for (count,) in queues) + compute_gas(1)) * PRICE_MARGIN_PERCENT // 100
-        return self._context.wallet.find_objection(snapshot.project_id, Purpose.REGISTRATION, gas, funds)
+        choices = self._database.read_value("SELECT count(*) FROM choices WHERE state = 'queued'")
+        if choices and snapshot.competition.slots and closes_at - snapshot.now < choices * CHOICE_SECONDS:
+            return "the relayer has more choices in its queue than it can send before the deadline"
+        gas = sum(compute_gas(count) for (count,) in queues) + choices * GAS["choose"]
+        gas += GAS["choose"] if snapshot.competition.slots else compute_gas(1)
+        return self._find_gas_objection(snapshot, gas * funds.price * PRICE_MARGIN_PERCENT // 100, funds)
+
+    def _find_gas_objection(self, snapshot: Snapshot, cost: int, funds: Funds) -> str:
+        wallet = self._context.wallet
+        if funds.price > wallet.max_price:
+            return TOO_EXPENSIVE
+        if cost > self._bonds.compute_spare_ether(funds):
+            return "the relayer has too little ETH"
+        if wallet.choose_purpose(snapshot.project_id, cost) is Purpose.PREPAID:
+            return ""
+        return find_budget_objection(cost, spent=wallet.get_spending(snapshot.project_id), budget=wallet.budget)
 
     async def step(self) -> None:
-        """Send the batches that are due, and check earlier ones for reorgs."""
-        waiting = "SELECT DISTINCT project FROM entries WHERE state = 'queued' OR check_at_block IS NOT NULL"
-        await self._context.attend([row[0] for row in self._database.read(waiting)], self._register)
+        """Send the batches and choices that are due, and check earlier ones for reorgs."""
+        waiting = self._database.read(
+            "SELECT project FROM entries WHERE state = 'queued' OR check_at_block IS NOT NULL"
+            " UNION SELECT project FROM choices WHERE check_at_block IS NOT NULL"
+        )
+        await self._context.attend([row[0] for row in waiting], self._register)
 
     async def _register(self, snapshot: Snapshot) -> None:
+        await self.choices.send_due(snapshot)
         if unconfirmed := self._select(snapshot, "check_at_block <= ?", snapshot.block):
             self._set_state(snapshot, await self._drop_registered(snapshot, unconfirmed, None), EntryState.QUEUED)
         batch = self._select(snapshot, "state = ?", EntryState.QUEUED)
@@ -95,12 +158,13 @@ class Registrations:
         """Register a batch, or its oldest entries if a rise in the gas price has left too little for all."""
         project_id, wallet = snapshot.project_id, self._context.wallet
         funds = await wallet.fetch_funds()
-        while len(rows) > 1 and wallet.find_objection(project_id, Purpose.REGISTRATION, compute_gas(len(rows)), funds):
+        while len(rows) > 1 and compute_gas(len(rows)) * funds.price > self._bonds.compute_spare_ether(funds):
             rows = rows[: len(rows) // 2]
         holdout = require_holdout(self._context.chain.deployment, project_id)
         arguments = project_id, [row["account"] for row in rows], [row["commitment"] for row in rows]
+        purpose = wallet.choose_purpose(project_id, compute_gas(len(rows)) * funds.price)
         receipt = await wallet.send(
-            project_id, Purpose.REGISTRATION, holdout, "registerMany", *arguments, gas=compute_gas(len(rows))
+            project_id, purpose, holdout, "registerMany", *arguments, gas=compute_gas(len(rows))
         )
         self._set_state(snapshot, rows, EntryState.REGISTERED, receipt.block_number + CONFIRMATIONS)
 

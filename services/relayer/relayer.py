@@ -1,27 +1,35 @@
 """Assembles the relayer's parts on open clients, and runs their background steps."""
 
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
 import aiohttp
 
 from services.relayer.bonds import Bonds
+from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
 from services.relayer.duties import Duties, Upload
+from services.relayer.intake import Intake
 from services.relayer.leaderboards import Leaderboards
 from services.relayer.lending import Lender
-from services.relayer.models import Models
+from services.relayer.model import NOT_CHOSEN, describe_model
+from services.relayer.models import UNSCORED, Models
 from services.relayer.names import DisplayNames
+from services.relayer.payments import Payments
+from services.relayer.policy import ENCRYPTED_PER_ACCOUNT
 from services.relayer.rankings import Rankings
 from services.relayer.registrations import Registrations
 from services.relayer.reminders import Reminders
-from services.relayer.scoring import UNSCORED, Scorer
+from services.relayer.scoring import Scorer
 from services.relayer.subscriptions import SendMail, Subscriptions
 from services.relayer.withdrawals import Withdrawals
 from zarathustra.core.errors import Retry
 from zarathustra.core.formatting.amounts import ETH
+from zarathustra.core.types import Address
 from zarathustra.operator.assessment import Evaluate
+from zarathustra.relaying.responses import Entry, EntryState, Offer
 from zarathustra.runtime.lifecycle import Job
 from zarathustra.runtime.stopping import pause
 
@@ -43,24 +51,50 @@ class Relayer:
         send_mail: SendMail | None,
     ) -> None:
         self.context = context
-        self.registrations = Registrations(context)
+        self.bonds = Bonds(context)
+        self.payments = Payments(context, self.bonds)
+        self.registrations = Registrations(context, self.bonds)
         self.leaderboards = Leaderboards(context)
         self.models = Models(context)
-        self.bonds = Bonds(context)
-        self.rankings = Rankings(context, self.leaderboards)
-        self.withdrawals = Withdrawals(context)
+        self.intake = Intake(context, self.models, self.bonds, self.registrations)
+        self.rankings = Rankings(context, self.leaderboards, self.models)
+        self.withdrawals = Withdrawals(context, self.models)
         self.names = DisplayNames(context)
         self.subscriptions = Subscriptions(context, webhooks, send_mail)
         self.steps: dict[str, Step] = {
             "registrations": self.registrations.step,
             "scoring": Scorer(context, self.models, evaluate).step,
             "lending": Lender(context, self.models, self.bonds).step,
-            "duties": Duties(context, self.models, self.bonds, upload).step,
+            "duties": Duties(context, self.models, self.bonds, self.withdrawals, upload).step,
             "withdrawals": self.withdrawals.step,
-            "reminders": Reminders(context, self.models, self.rankings, self.subscriptions).step,
+            "reminders": Reminders(context, self.models, self.rankings, self.subscriptions, self.withdrawals).step,
             "messages": self.subscriptions.step,
             "gauges": _Gauges(context, self.bonds).step,
         }
+
+    async def fetch_offer(self, snapshot: Snapshot) -> Offer:
+        """Return what a new entrant would get in a competition now."""
+        no_entries = self.registrations.find_objection(snapshot, await self.context.wallet.fetch_funds())
+        no_bonds = await self.bonds.find_refusal(snapshot)
+        return Offer(
+            registers=not no_entries,
+            lends=not no_bonds,
+            has_leaderboard=self.leaderboards.count_rows(snapshot.project_id) > 0,
+            detail=no_bonds or no_entries,
+            encrypted_per_account=ENCRYPTED_PER_ACCOUNT,
+            paid=self.context.database.sum_payments(snapshot.project_id),
+        )
+
+    async def list_entries(self, snapshot: Snapshot, account: Address) -> tuple[Entry, ...]:
+        """Return the state of each of an account's registrations and models."""
+        entries = {entry.commitment: entry for entry in await self.registrations.list_entries(snapshot, account)}
+        for model in self.models.select(snapshot.project_id, "account = ? ORDER BY rowid", account):
+            entry, known = describe_model(snapshot, model, self.context.wallet.address), entries.get(model.commitment)
+            if known is None and snapshot.competition.slots:
+                entry = replace(entry, detail=NOT_CHOSEN, needs_model=False)
+            if known is None or known.state is not EntryState.MISSED:
+                entries[model.commitment] = entry
+        return tuple(entries.values())
 
     def build_jobs(self) -> dict[str, Job]:
         """Build one loop for each step, so that a slow model or mail server cannot delay a reveal."""
@@ -87,7 +121,7 @@ class _Gauges:
         self._spent = metrics.gauge("gas_spent_ether", "Spending on gas in the last 24 hours")
         self._balance = metrics.gauge("balance_ether", "The balance of the relayer's account")
         self._at_risk = metrics.gauge(
-            "bonds_at_risk_ratio", "Bonds at risk and recent losses, over their limit", ["token"]
+            "bonds_at_risk_ratio", "Promised, lent and recently lost bonds, over their limit", ["token"]
         )
         self._queued = metrics.gauge("queued_registrations", "Registrations that are not on chain yet")
         self._unscored = metrics.gauge("unscored_models", "Models that wait for a test set or for the evaluator")

@@ -5,26 +5,40 @@ No message contains text of an owner or another entrant, who could otherwise sen
 
 from typing import Final
 
+from services.relayer.choices import Choices
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
-from services.relayer.models import ALL_MODEL_FILES, Models, describe_unclaimed
+from services.relayer.model import describe_model
+from services.relayer.models import UNSCORED, Models
 from services.relayer.rankings import Rankings
 from services.relayer.subscriptions import Subscriptions
+from services.relayer.wallet import DAY
+from services.relayer.withdrawals import Withdrawals
 from zarathustra.core.competition import Phase
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.types import Address
-from zarathustra.relaying.responses import EntryState, RankingRow
+from zarathustra.relaying.responses import EntryState, RankingRow, WithdrawalState
 
 LAST_FRACTION: Final = 3  # the second reminder comes in the last third of the claim period
 REORG_BLOCKS: Final = 64
 KEPT_BLOCKS: Final = 648_000  # about 90 days, for which a finished leaderboard can be recomputed
+RANKING_SECONDS: Final = 3 * DAY  # after claims close, results wait this long for models that are still unscored
 RESUME: Final = "zarathustra submission resume"
 
 
 class Reminders:
     """Follows each open competition on behalf of its entrants."""
 
-    def __init__(self, context: Context, models: Models, rankings: Rankings, subscriptions: Subscriptions) -> None:
+    def __init__(
+        self,
+        context: Context,
+        models: Models,
+        rankings: Rankings,
+        subscriptions: Subscriptions,
+        withdrawals: Withdrawals,
+    ) -> None:
+        self._withdrawals = withdrawals
+        self._choices = Choices(context)
         self._context = context
         self._database = context.database
         self._models = models
@@ -38,51 +52,66 @@ class Reminders:
         if snapshot.phase is Phase.CLAIMS:
             await self._remind(snapshot)
         elif snapshot.phase.is_over:
-            try:
-                await self._announce_results(snapshot)
-            finally:
-                self._close(snapshot)
+            until = snapshot.competition.claims_until + RANKING_SECONDS
+            is_ranked = snapshot.now >= until or not self._models.select(snapshot.project_id, f"{UNSCORED} LIMIT 1")
+            if not self._context.find_objection(snapshot):
+                await self._announce_results(snapshot, is_ranked=is_ranked)
+            if is_ranked:
+                await self._close(snapshot)
 
     async def _remind(self, snapshot: Snapshot) -> None:
         project_id, until = snapshot.project_id, snapshot.competition.claims_until
         period = (await self._context.chain.holdout.fetch_periods(project_id)).claim_time
         is_late = until - snapshot.now <= period / LAST_FRACTION
         kind, news = ("ClaimsClosing", "claims close soon") if is_late else ("ClaimsOpen", "the test set is released")
+        absent, advice = self._models.list_absent(project_id), f"Run `{RESUME}` before {format_date(until)}"
+        stake = "you cannot win" if snapshot.has_prize else "they are not ranked"
         for account in self._list_waiting(snapshot, kind):
-            if not self._has_responded(snapshot, account, must_be_scored=is_late):
-                text = f"Run `{RESUME}` before {format_date(until)} to score your entries. After that, you cannot win."
-                self._enqueue(snapshot, account, kind, news, text)
-        for account in self._list_waiting(snapshot, "ClaimDeclined"):
-            if problem := self._find_problem(snapshot, account):
-                text = f"The relayer cannot claim with your entry: {problem}. You can still claim with your own ETH"
-                self._enqueue(
-                    snapshot, account, "ClaimDeclined", "no bond for your entry", f"{text} until {format_date(until)}."
-                )
+            if account in absent or self._is_incomplete(snapshot, account, must_be_scored=is_late):
+                self._enqueue(snapshot, account, kind, news, f"{advice} to score your entries. After that, {stake}.")
+        self._warn(snapshot, advice)
 
-    def _has_responded(self, snapshot: Snapshot, account: Address, *, must_be_scored: bool) -> bool:
-        """Return whether an entrant needs no reminder. Late in the period it does if we have not scored its model."""
-        if models := self._models.select(snapshot.project_id, "account = ?", account):
-            return not must_be_scored or all(one.gain is not None or one.problem for one in models)
-        query = "SELECT 1 FROM reports WHERE project = ? AND account = ?"
-        return self._database.read_row(query, snapshot.project_id, account) is not None
+    def _is_incomplete(self, snapshot: Snapshot, account: Address, *, must_be_scored: bool) -> bool:
+        """Return whether we lack a model that an invited entrant chose or, late in the period, a score for one."""
+        models = self._models.select(snapshot.project_id, "account = ?", account)
+        has_returned = any(not one.is_early for one in models)
+        if must_be_scored and any(
+            (one.gain is None and not one.problem) or (one.needs_resending and not has_returned) for one in models
+        ):
+            return True
+        request = None if has_returned else self._choices.find(snapshot.project_id, account)
+        return request is not None and not {one.commitment for one in models}.issuperset(request.choice.commitments)
 
-    def _find_problem(self, snapshot: Snapshot, account: Address) -> str:
-        states = (
-            describe_unclaimed(snapshot, one)
-            for one in self._models.select(snapshot.project_id, "account = ?", account)
-        )
-        return next((detail for state, detail in states if state is EntryState.DECLINED), "")
+    def _warn(self, snapshot: Snapshot, advice: str) -> None:
+        """Tell the authors of models that the relayer cannot decrypt, score or claim."""
+        waiting = {kind: set(self._list_waiting(snapshot, kind)) for kind in ("ModelNeeded", "ClaimDeclined")}
+        for model in self._models.select(snapshot.project_id, "(problem != '' OR obstacle != '' OR gain < min_gain)"):
+            entry = describe_model(snapshot, model, self._context.wallet.address)
+            if entry.needs_model:
+                kind, news, purpose = "ModelNeeded", "send your model again", "send it again, which is free"
+            else:
+                kind, news, purpose = "ClaimDeclined", "a problem with your entry", "see your other options"
+            if entry.state is EntryState.DECLINED and model.account in waiting[kind]:
+                text = f"The relayer cannot go on with your entry: {entry.detail}. {advice} to {purpose}."
+                self._enqueue(snapshot, model.account, kind, news, text)
 
-    async def _announce_results(self, snapshot: Snapshot) -> None:
-        if not (waiting := self._list_waiting(snapshot, "Result")):
+    async def _announce_results(self, snapshot: Snapshot, *, is_ranked: bool) -> None:
+        """Tell the winner at once, and the others once the ranking is complete."""
+        if not (
+            waiting := [one for one in self._list_waiting(snapshot, "Result") if is_ranked or one == snapshot.winner]
+        ):
             return
-        rows = (await self._rankings.fetch_ranking(snapshot)).rows if snapshot.competition.is_released else ()
-        by_account = {row.account: row for row in rows}
+        rows: dict[Address, RankingRow] = {}
+        if snapshot.competition.is_released:
+            rows = {row.account: row for row in (await self._rankings.fetch_ranking(snapshot, with_private=True)).rows}
+            public = (await self._rankings.fetch_ranking(snapshot)).rows
+            rows |= {row.account: row for row in public if row.score is not None}
         for account in waiting:
-            row = by_account.get(account)
+            row, (state, _, payee) = rows.get(account), self._withdrawals.get_state(snapshot, account)
             news = "you won" if row and row.is_winner else "the results"
             place = row.place if row and row.score is not None else None
-            self._enqueue(snapshot, account, "Result", news, describe_result(row, len(rows)), place=place)
+            text = describe_result(row, len(rows), None if state is WithdrawalState.FAILED else payee)
+            self._enqueue(snapshot, account, "Result", news, text, place=place)
 
     def _list_waiting(self, snapshot: Snapshot, kind: str) -> list[Address]:
         """Return the competition's subscribers who have had no message of this kind."""
@@ -101,7 +130,7 @@ class Reminders:
             account, project_id, kind, data | {"subject": f"Competition {project_id}: {news}", "text": text}
         )
 
-    def _close(self, snapshot: Snapshot) -> None:
+    async def _close(self, snapshot: Snapshot) -> None:
         """Delete a competition's models once its end is beyond a reorg and all bonds are back, and expire old files."""
         project_id, database = snapshot.project_id, self._database
         database.write(
@@ -110,11 +139,11 @@ class Reminders:
             project_id,
         )
         over_at = database.read_value("SELECT over_at_block FROM competitions WHERE project = ?", project_id)
-        is_lent = database.read_row("SELECT 1 FROM bonds WHERE project = ? AND ended_at IS NULL", project_id)
+        is_lent = database.read_row("SELECT 1 FROM loans WHERE project = ? AND ended_at IS NULL", project_id)
         if is_lent or snapshot.block < over_at + REORG_BLOCKS:
             return
+        await self._models.discard_all(self._models.select(project_id, "file != ''"))
         with database.transaction():
-            database.delete_files(project_id, ALL_MODEL_FILES)
             database.write("UPDATE competitions SET is_closed = 1 WHERE project = ?", project_id)
             database.write(
                 "DELETE FROM files WHERE project IN"
@@ -123,12 +152,14 @@ class Reminders:
             )
 
 
-def describe_result(row: RankingRow | None, entrants: int) -> str:
+def describe_result(row: RankingRow | None, entrants: int, payee: Address | None) -> str:
     """Describe how a competition ended for one entrant."""
     if row is None:
         return "The competition ended without a test set, so nobody has won."
+    if row.is_winner and payee:
+        return f"You won. The relayer sends the prize to 0x{payee.hex()}. If it does not arrive, run `{RESUME}`."
     if row.is_winner:
-        return "You won. If you have not named an address for the prize yet, run `zarathustra account withdraw`."
+        return "You won. To collect the prize, run `zarathustra account withdraw`."
     if row.score is None:
-        return "The competition is over. You reported no score on the test set."
+        return "The competition is over. The relayer has no score of yours on the test set."
     return f"The competition is over. Your place is {row.place} of {entrants}."

@@ -6,7 +6,8 @@ from typing import Final
 
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
-from services.relayer.models import Model, Models
+from services.relayer.model import NOT_CHOSEN, UNREADABLE, WRONG_KEY, Model
+from services.relayer.models import UNSCORED, Models
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
@@ -17,20 +18,28 @@ from zarathustra.core.reasons import MACHINE_REASONS, Reason
 from zarathustra.core.types import ZERO32, Micro, ProjectId, Seed
 from zarathustra.formats.evaluators.holdout import find_test_set_cid
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
+from zarathustra.formats.model_file import validate_submission
 from zarathustra.formats.named_file import find_named_cid
+from zarathustra.formats.open_architecture import parse_any_architecture
+from zarathustra.formats.release_key import find_private_key
 from zarathustra.formats.report import compute_scores
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.operator.assessment import Evaluate
+from zarathustra.store.unixfs import compute_cid
 from zarathustra.wire.evaluator import EvaluateRequest
 
-UNSCORED: Final = "gain IS NULL AND problem = ''"
 # Keys and stated gains cost nothing, so IP addresses take turns. Within a round, the highest stated gain comes first.
-# A model that was left early states none, so its public score stands in.
-NEXT: Final = f"""commitment = (
-    SELECT commitment FROM (
-        SELECT *, rowid AS arrival, sum(attempts) OVER (PARTITION BY sender) AS turns FROM models WHERE project = ?1
-    ) LEFT JOIN (SELECT account, score AS public_score FROM board WHERE project = ?1) USING (account)
-    WHERE {UNSCORED} ORDER BY turns, attempts, min_gain DESC, public_score DESC, arrival LIMIT 1)"""  # noqa: S608
+# Models that were left early state none, and follow in the order of the public leaderboard, an account's latest first.
+NEXT: Final = f"""rowid = (
+    SELECT arrival FROM (
+        SELECT rowid AS arrival, account, attempts, iif(is_early, 0, min_gain) AS stated, sender FROM models
+        WHERE project = ?1 AND {UNSCORED} AND retry_at <= ?2
+    ) JOIN (SELECT sender, sum(attempts) AS turns FROM models WHERE project = ?1 GROUP BY sender) USING (sender)
+    LEFT JOIN (SELECT account, score AS public_score FROM board WHERE project = ?1) USING (account)
+    ORDER BY turns, attempts, stated DESC, public_score DESC, iif(public_score IS NULL, arrival, -arrival)
+    LIMIT 1)"""  # noqa: S608
+# These failures may be the model's, so it waits for the others. They may also pass, so it is never given up.
+POSTPONING: Final = MACHINE_REASONS | {Reason.SCORE_MISMATCH, Reason.BAD_SCORE}
 MAX_LOADED: Final = 2  # competitions whose test set and baseline stay in memory
 DOWNLOAD_SECONDS: Final = 300.0
 # After a failure, a competition waits for this multiple of the time that it has wasted, while others are scored.
@@ -69,7 +78,8 @@ class Scorer:
         released: list[Snapshot] = []
 
         async def collect_released(snapshot: Snapshot) -> None:
-            if snapshot.competition.is_released:
+            is_due = self._models.select(snapshot.project_id, f"{UNSCORED} AND retry_at <= ? LIMIT 1", snapshot.now)
+            if snapshot.competition.is_released and is_due:
                 released.append(snapshot)
 
         query = (
@@ -79,66 +89,85 @@ class Scorer:
         return [one for one in released if one.phase is Phase.CLAIMS] or released
 
     async def _score_next(self, snapshot: Snapshot) -> None:
-        (model,) = self._models.select(snapshot.project_id, NEXT)
-        entry = await self._context.chain.holdout.fetch_entry(model.project, model.account, model.commitment)
-        if not entry.registered_at:
-            self._discard(model, "the entry was not registered before the deadline")
-            return
         request, baseline_score = await self._load(snapshot)
-        self._database.write(  # in advance, so that a model that crashes the evaluator or the relayer uses its turn too
-            "UPDATE models SET attempts = attempts + 1 WHERE project = ? AND commitment = ?",
-            *(model.project, model.commitment),
-        )
+        await self._unlock(snapshot, request.data)
+        for model in self._models.select(snapshot.project_id, NEXT, snapshot.now):
+            if registered_at := (await self._context.chain.holdout.fetch_entry(*model.key)).registered_at:
+                # In advance, so that a model that crashes the evaluator or the relayer uses its turn too.
+                self._models.update(model, attempts=model.attempts + 1, registered_at=registered_at)
+                await self._score(snapshot, model, request, baseline_score)
+            else:
+                late = "the entry was not registered before the deadline"
+                self._models.discard(model, problem=NOT_CHOSEN if snapshot.competition.slots else late)
+
+    async def _unlock(self, snapshot: Snapshot, test_set: bytes) -> None:
+        """Save the test set's private key. If it has none that fits, the encrypted models' authors must come back."""
+        project_id, query = snapshot.project_id, "SELECT public FROM release_keys WHERE project = ? AND private IS NULL"
+        if (public := self._database.read_value(query, project_id)) is None:
+            return
+        if private := find_private_key(test_set, public):
+            self._database.write("UPDATE release_keys SET private = ? WHERE project = ?", private, project_id)
+            return
+        while locked := self._models.select(project_id, f"is_encrypted AND {UNSCORED}"):
+            await self._models.discard_all(locked, problem=WRONG_KEY)
+
+    async def _score(self, snapshot: Snapshot, model: Model, request: EvaluateRequest, baseline_score: Micro) -> None:
         try:
-            scores = await self._run(request, model)
+            content = await self._open(model, request.architecture)
+            scores = await self._run(replace(request, input_hash=model.commitment, challenger=content))
             self._require_agreement(model, scores, baseline_score)
         except Invalid as error:
-            self._discard(model, error.message)
-            return
-        with self._database.transaction():
-            self._database.write(
-                "UPDATE models SET registered_at = ?, score = ?, gain = ? WHERE project = ? AND commitment = ?",
-                *(
-                    entry.registered_at,
-                    scores.challenger_score,
-                    scores.gain_lower_bound,
-                    model.project,
-                    model.commitment,
-                ),
-            )
-            if scores.gain_lower_bound < snapshot.params.min_gain:
-                self._database.delete_files(model.project, model.file_name)
+            self._models.discard(model, problem=error.message)
+        except Retry as error:
+            if error.reason not in POSTPONING:
+                self._models.set_obstacle(model, f"the relayer cannot score it for now: {error.reason.short}")
+                raise
+            self._models.postpone(await self._context.chain.fetch(model.project), model, error.message)
+        else:
+            score, gain = scores.challenger_score, scores.gain_lower_bound
+            if snapshot.has_prize and gain >= snapshot.params.min_gain:
+                self._models.update(model, score=score, gain=gain, obstacle="")
+            else:
+                self._models.discard(model, score=score, gain=gain)
 
-    def _discard(self, model: Model, problem: str) -> None:
-        with self._database.transaction():
-            self._models.set_problem(model, problem)
-            self._database.delete_files(model.project, model.file_name)
+    async def _open(self, model: Model, architecture: bytes) -> bytes:
+        """Return a model's file. An encrypted one now gets the checks that others get on arrival. Raises Invalid."""
+        try:
+            content, salt = await self._models.read(model)
+        except Invalid as error:
+            raise Invalid(error.reason, UNREADABLE) from error
+        if not model.cid:
+            cid = await asyncio.to_thread(compute_cid, content)
+            if self._context.digests.commitment(model.project, model.account, cid, salt) != model.commitment:
+                raise Invalid(Reason.CID_MISMATCH, UNREADABLE)
+            try:
+                await asyncio.to_thread(validate_submission, parse_any_architecture(architecture), content)
+            except Invalid as error:  # its message may quote the owner's files, and would end up in an e-mail
+                raise Invalid(error.reason, f"the model does not fit the project: {error.reason.short}") from error
+            self._models.update(model, cid=cid, salt=salt)
+        return content
 
-    async def _run(self, request: EvaluateRequest, model: Model) -> Scores:
-        """Score a model. Raises Invalid if operators might not confirm the result, and Retry if the service is down."""
-        content, seconds = (
-            self._database.read_file(model.project, model.file_name),
-            self._context.settings.max_scoring_seconds,
-        )
+    async def _run(self, request: EvaluateRequest) -> Scores:
+        """Score a model. Raises Invalid only if it is at fault on every machine, and Retry for any other failure."""
+        seconds = self._context.settings.max_scoring_seconds
         try:
             async with asyncio.timeout(seconds):
-                result = await self._evaluate(replace(request, input_hash=model.commitment, challenger=content))
+                result = await self._evaluate(request)
         except TimeoutError as error:
-            raise Invalid(Reason.TIMEOUT, f"the model takes more than {seconds:g} seconds to score") from error
-        except Retry as error:
-            if error.reason not in MACHINE_REASONS:
-                raise
-            raise Invalid(error.reason, f"the model exceeds the relayer's machine: {error.reason.short}") from error
+            raise Retry(Reason.TIMEOUT, f"the model took more than {seconds:g} seconds to score") from error
+        except (Invalid, Retry) as error:
+            raise Retry(error.reason, f"the relayer's evaluator failed: {error.reason.short}") from error
         if result.code is not Code.VALID:
-            raise Invalid(Reason.BAD_SCORE, f"the model cannot be scored: {result.reason and result.reason.code}")
+            failure = Invalid if result.code is Code.INVALID and result.reason not in MACHINE_REASONS else Retry
+            raise failure(Reason.BAD_SCORE, f"the model cannot be scored: {result.reason and result.reason.code}")
         return compute_scores(result)
 
     def _require_agreement(self, model: Model, scores: Scores, baseline_score: Micro) -> None:
-        """Raise Invalid unless our evaluator gives the baseline exactly the score that the operators certified."""
+        """Raise Retry unless our evaluator gives the baseline exactly the score that the operators certified."""
         if scores.champion_score != baseline_score:
             found = {"project_id": model.project, "ours": scores.champion_score, "operators": baseline_score}
             self._context.runtime.log.error("The evaluator disagrees with the operators", **found)
-            raise Invalid(Reason.SCORE_MISMATCH, "the relayer's evaluator disagrees with the operators on the baseline")
+            raise Retry(Reason.SCORE_MISMATCH, "the relayer's evaluator disagrees with the operators on the baseline")
 
     async def _load(self, snapshot: Snapshot) -> tuple[EvaluateRequest, Micro]:
         """Return a competition's evaluation request without a challenger, and the baseline's certified score."""

@@ -31,17 +31,27 @@ class Settings:
     )
     min_prizes: tuple[str, ...] = setting("the smallest prize that is served: `ETH=0.05,0x…=100`", default=())
     owners: tuple[Address, ...] = setting("owners whose competitions are served; by default all", default=())
-    daily_gas_budget: str = setting("maximum spending on gas in any 24 hours", default="0.1 ETH")
-    max_gas_price: str = setting("fee per gas above which only bonded claims are served", default="100 gwei")
-    entries_per_account: int = setting("maximum registrations, and models, per account and competition", default=20)
+    service_fee: str = setting("what a quote asks for a competition, besides gas and storage", default="0.01 ETH")
+    storage_fee: str = setting("what a quote asks for each GiB that it reserves", default="0.001 ETH")
+    daily_gas_budget: str = setting(
+        "spending on gas in 24 hours at which unpaid competitions get no new promises", default="0.5 ETH"
+    )
+    max_gas_price: str = setting(
+        "fee cap (twice the base fee, plus the tip) above which no registration is taken", default="250 gwei"
+    )
+    entries_per_account: int = setting(
+        "maximum registrations a day, and unencrypted models, per account and competition", default=50
+    )
     entries_per_client: int = setting(
         "maximum registrations, predictions, models and names, each, per IP address and day", default=100
     )
     entries_per_competition: int = setting(
-        "maximum registrations, models and leaderboard rows, each, per competition", default=5_000
+        "maximum accounts with registrations, models or predictions, each, per competition", default=5_000
     )
     predictions_per_day: int = setting("maximum leaderboard uploads per account, competition and day", default=10)
-    max_stored_bytes: int = setting("maximum size of all stored models and predictions", default=20 << 30)
+    max_stored_bytes: int = setting(
+        "maximum size of all stored models and predictions, as far as the disk allows", default=128 << 30
+    )
     max_scoring_seconds: float = setting(
         "models that take longer to score get no bond, because operators might not finish them", default=300.0
     )
@@ -65,11 +75,11 @@ class Settings:
     def list_contradictions(self) -> list[str]:
         """Return an error message for each malformed amount or range, and for MAIL_URL without PUBLIC_URL."""
         problems = ["MAIL_URL needs PUBLIC_URL"] if self.mail_url and not self.public_url else []
-        for name, amount in (("DAILY_GAS_BUDGET", self.daily_gas_budget), ("MAX_GAS_PRICE", self.max_gas_price)):
+        for name in ("service_fee", "storage_fee", "daily_gas_budget", "max_gas_price"):
             try:
-                parse_amount(amount)
+                parse_amount(getattr(self, name))
             except Invalid as error:
-                problems.append(f"{name}: {error.message}")
+                problems.append(f"{name.upper()}: {error.message}")
         for network in (*self.peer_networks, *self.webhook_networks):
             try:
                 ip_network(network)

@@ -37,8 +37,8 @@ NO_PROJECT: Final = ProjectId(0)
 # These keep the relayer from being used to send spam.
 CONFIRMATIONS_PER_MAILBOX: Final = 3  # a day
 CONFIRMATIONS_PER_DAY: Final = 2_000
-MAX_ATTEMPTS: Final = 8
-FIRST_DELAY_SECONDS: Final = 60  # doubles with each attempt, which makes two hours in all
+MAX_ATTEMPTS: Final = 12
+FIRST_DELAY_SECONDS: Final = 60  # doubles with each attempt, which makes 34 hours in all
 MAX_SENDING: Final = 8
 
 SendMail = Callable[[str, str, str], Awaitable[None]]

@@ -1,4 +1,4 @@
-"""Sends the relayer's transactions, one at a time and within its daily gas budget.
+"""Sends the relayer's transactions, one at a time, and records what they cost.
 
 Before each broadcast, the most that the transaction can cost is saved under its nonce. The receipt then lowers that to
 the real cost. A crash can therefore overstate the spending, but never understate it.
@@ -10,10 +10,10 @@ from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
 from services.relayer.database import Database
-from services.relayer.policy import DUTY_GAS, Purpose, Spending, find_budget_objection
+from services.relayer.policy import Purpose, Spending
 from zarathustra.chain.abi import Contract, encode_call
 from zarathustra.chain.contracts import COIN
-from zarathustra.chain.nodes.quantities import format_data, parse_quantity
+from zarathustra.chain.nodes.quantities import format_data, parse_data, parse_field, parse_quantity
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Receipt
 from zarathustra.chain.sending.pool import AccountView
@@ -27,16 +27,23 @@ from zarathustra.signing.keys import EcdsaSecretKey
 
 DAY: Final = 86_400
 GWEI: Final = 10**9
-DUTY_PRICE_FACTOR: Final = 5  # a late reveal loses the bond, so it may pay this many times the maximum gas price
+DUTY_PRICE_FACTOR: Final = (
+    5  # a late claim or reveal loses the prize, so it may pay this many times the maximum gas price
+)
 SEND_SECONDS: Final = 90.0  # a stuck transaction must not hold up a reveal, which then replaces it
+TOO_EXPENSIVE: Final = "gas is too expensive for the relayer now"
 # Gas limits. Entrants' wallets and receivers can be contracts, whose code would run at the relayer's expense.
 GAS: Final = {
     "approve": 100_000,
     "claimFor": 500_000,
+    "moveClaim": 500_000,
+    "choose": 300_000,
+    "setPayee": 150_000,
+    "withdrawFor": 200_000,
     "withdrawBySig": 200_000,
     "enterAndReveal": 900_000,
     "extend": 250_000,
-    "prolong": 200_000,
+    "prolong": 900_000,
     "settle": 300_000,
     "refund": 200_000,
 }
@@ -56,7 +63,6 @@ class _Order:
     project_id: ProjectId
     purpose: Purpose
     gas: int
-    balance: Wei  # after its value
     nonce: int | None = None
 
 
@@ -79,7 +85,7 @@ class Wallet:
         self._rpc = rpc
         self._database = database
         self._runtime = runtime
-        self._max_price = max_price
+        self.max_price = max_price
         max_fee = Wei(DUTY_PRICE_FACTOR * max_price)
         self._sender = Sender(
             rpc, key.reveal(), chain_id=chain_id, on_intent=self._charge, poll_s=poll_seconds, max_fee=max_fee
@@ -99,29 +105,40 @@ class Wallet:
             self._view.fetch_balance() if token == COIN else fetch_token_balance(self._rpc, token, self.address)
         )
 
-    def find_objection(
-        self, project_id: ProjectId, purpose: Purpose, gas: int, funds: Funds, *, replaced: int | None = None
-    ) -> str:
-        """Return why the relayer cannot pay for this much gas now, or an empty string. `replaced` is a nonce."""
-        if purpose is Purpose.DUTY:
-            return ""
-        bonds = self._database.read_value("SELECT count(*) FROM bonds WHERE ended_at IS NULL")
-        cost, reserve = gas * funds.price, bonds * DUTY_GAS * funds.price
-        if funds.price > self._max_price:
-            return "gas is too expensive for the relayer now"
-        if funds.balance < cost + reserve:
-            return "the relayer has too little ETH"
-        spent = self.get_spending(project_id, replaced=replaced)
-        return find_budget_objection(purpose, cost, spent=spent, reserve=reserve, budget=self.budget)
+    async def fetch_gas_price(self) -> Wei:
+        """Return what a unit of gas costs now."""
+        return Wei(await self._rpc.call("eth_gasPrice", parse=parse_quantity))
 
-    def get_spending(self, project_id: ProjectId | None = None, *, replaced: int | None = None) -> Spending:
-        """Return the cost of the last 24 hours' transactions, except the one with the nonce `replaced`."""
+    async def fetch_received(self, transaction_hash: bytes, sender: Address) -> Wei:
+        """Return the ETH that a transaction paid us. Raises Retry until it is mined, and Invalid if it is another's."""
+        name = format_data(transaction_hash)
+        if (receipt := await self._rpc.call("eth_getTransactionReceipt", name)) is None:
+            raise Retry(Reason.RPC_ERROR, "the relayer's node has not seen the payment yet")
+        transaction = await self._rpc.call("eth_getTransactionByHash", name)
+        parties = [parse_data(parse_field(receipt, field) or "0x") for field in ("from", "to")]
+        if parties != [sender, self.address] or not parse_quantity(parse_field(receipt, "status")):
+            raise Invalid(Reason.BAD_ARGUMENT, "the transaction is not a transfer from this account to the relayer")
+        return Wei(parse_quantity(parse_field(transaction, "value")))
+
+    @property
+    def is_over_budget(self) -> bool:
+        return self.get_spending().total >= self.budget
+
+    def get_spending(self, project_id: ProjectId | None = None) -> Spending:
+        """Return the cost of the last 24 hours' transactions, except prepaid registrations."""
         (sums,) = self._database.read(
             "SELECT sum(gwei), sum(gwei * (purpose = ?1)), sum(gwei * (purpose = ?1 AND project IS ?2)) FROM gas"
-            " WHERE time > ?3 AND nonce IS NOT ?4",
-            *(Purpose.REGISTRATION, project_id, self._runtime.now_ms() // 1000 - DAY, replaced),
+            " WHERE time > ?3 AND purpose != ?4",
+            *(Purpose.REGISTRATION, project_id, self._runtime.now_ms() // 1000 - DAY, Purpose.PREPAID),
         )
         return Spending(*(GWEI * (gwei or 0) for gwei in sums))
+
+    def choose_purpose(self, project_id: ProjectId, cost: int) -> Purpose:
+        """Return whether a competition's payments still cover registrations of this cost, or the budget must."""
+        payments = self._database.read("SELECT gas_credit FROM payments WHERE project = ?", project_id)
+        query = "SELECT sum(gwei) FROM gas WHERE project = ? AND purpose = ?"
+        used = GWEI * (self._database.read_value(query, project_id, Purpose.PREPAID) or 0)
+        return Purpose.PREPAID if used + cost <= sum(int(row[0]) for row in payments) else Purpose.REGISTRATION
 
     async def prepare_payment(
         self, project_id: ProjectId, purpose: Purpose, token: Address, payee: Address, amount: Wei
@@ -154,7 +171,7 @@ class Wallet:
         """Call a contract, and return once the transaction is mined.
 
         Raises Invalid if the call reverts or needs more than its gas limit, with the detail `was_sent` if that cost
-        gas. Raises Retry if the budget does not allow it, or if it is not mined in time; it may still be mined later.
+        gas. Raises Retry if gas is too expensive, or if it is not mined in time; it may still be mined later.
         """
         transaction = _build(contract, function, arguments, value)
         return await self._send(project_id, purpose, function, transaction, gas or GAS[function])
@@ -165,8 +182,7 @@ class Wallet:
         limit = None if purpose is Purpose.DUTY else gas
         capped = Transaction(transaction.to, transaction.data, transaction.value, max_gas=limit)
         async with self._lock:
-            balance = Wei(await self._view.fetch_balance() - transaction.value)
-            order = self._order = _Order(project_id, purpose, gas, balance)
+            order = self._order = _Order(project_id, purpose, gas)
             try:
                 async with asyncio.timeout(SEND_SECONDS):
                     receipt = (await self._sender.send(capped, may_restart=False)).receipt
@@ -185,16 +201,15 @@ class Wallet:
         order = self._order
         if order is None:
             raise RuntimeError("only the wallet sends from its key")
-        funds = Funds(order.balance, intent.fees.max_fee)
-        if objection := self.find_objection(order.project_id, order.purpose, order.gas, funds, replaced=intent.nonce):
-            raise Retry(Reason.GAS_CAP, objection)
+        if order.purpose.is_registration and intent.fees.max_fee > self.max_price:
+            raise Retry(Reason.GAS_CAP, TOO_EXPENSIVE)
         order.nonce = intent.nonce
-        with suppress(*([Retry] if order.purpose is Purpose.DUTY else [])):  # a full disk must not cost a bond
+        with suppress(*([] if order.purpose.is_registration else [Retry])):  # a full disk must not cost a prize
             self._database.write(
                 "INSERT INTO gas VALUES (?, ?, ?, ?, ?) ON CONFLICT (nonce) DO UPDATE SET time = excluded.time,"
                 " purpose = excluded.purpose, project = excluded.project, gwei = max(gwei, excluded.gwei)",
                 *(intent.nonce, self._runtime.now_ms() // 1000, order.purpose, order.project_id),
-                _to_gwei(order.gas * funds.price),
+                _to_gwei(order.gas * intent.fees.max_fee),
             )
 
     async def _correct_charge(self, order: _Order, receipt: Receipt) -> None:

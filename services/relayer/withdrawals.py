@@ -1,25 +1,61 @@
-"""Sends a winner's prize to the address that it has signed for. The signature may arrive long before the prize."""
+"""Delivers a winner's prize to the address that it has signed for, which may be long before the win.
 
-from typing import Final
+With contracts 0.5.0, the relayer sets a signed payee before the verdict, and then pays out that payee's credit.
+Otherwise it sends a signed withdrawal. A failed transfer is tried again until the prize has left the market.
+"""
+
+import asyncio
+from contextlib import suppress
+from sqlite3 import Row
+from typing import Final, NamedTuple
 
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
+from services.relayer.models import Models
 from services.relayer.policy import Purpose, decline
+from services.relayer.wallet import DAY
+from zarathustra.chain.contracts import COIN
+from zarathustra.chain.holdout import require_holdout
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId
 from zarathustra.relaying.codec import decode, encode
-from zarathustra.relaying.messages import WithdrawalRequest, require_signer
+from zarathustra.relaying.messages import PayeeRequest, WithdrawalRequest, require_signer
 from zarathustra.relaying.responses import WithdrawalState
+from zarathustra.runtime.rate_limits.per_client import RateLimiter
 
-MAX_TRANSACTIONS: Final = 3  # per prize; a receiver could make each one revert at the relayer's expense
+# An entrant could make each transaction revert, or change its payee again and again, at the relayer's expense.
+PROMPT_TRANSFERS: Final = 3  # further ones wait for a day, then two, then four
+MAX_PAYEES: Final = 10  # transactions for an account in a day
+IDLE_SECONDS: Final = 600  # between simulations of a failing transfer, once its competition is closed
+
+
+class Transfer(NamedTuple):
+    """The result of an attempt to deliver a prize. `was_sent` means that it cost gas."""
+
+    state: WithdrawalState
+    detail: str = ""
+    was_sent: bool = False
+    should_retry: bool = False
+
+
+def schedule_transfer(result: Transfer, transactions: int, now: int, *, is_closed: bool) -> int | None:
+    """Return the chain's time from which a delivery is checked again, or None if it is finished."""
+    if result.was_sent and transactions >= PROMPT_TRANSFERS:
+        return now + (DAY << (transactions - PROMPT_TRANSFERS))
+    if not is_closed:
+        return 0
+    return now + IDLE_SECONDS if result.should_retry or result.was_sent else None
 
 
 class Withdrawals:
-    """Signed withdrawals. Only a competition's winner gets one sent, so that dust credits cannot drain the gas."""
+    """Signed payees and withdrawals. Only a winner gets a transfer, so that dust credits cannot drain the gas."""
 
-    def __init__(self, context: Context) -> None:
+    def __init__(self, context: Context, models: Models) -> None:
+        self._models = models
+        self._payee_lock = asyncio.Lock()  # two jobs set payees
+        self._payee_quota = RateLimiter(MAX_PAYEES, window_seconds=DAY)
         self._context = context
         self._chain = context.chain
         self._database = context.database
@@ -27,7 +63,7 @@ class Withdrawals:
     async def accept(self, snapshot: Snapshot, request: WithdrawalRequest) -> None:
         """Keep a withdrawal until the prize is paid. It replaces the account's earlier one."""
         project_id, account = snapshot.project_id, request.account
-        self._chain.require_served(snapshot)
+        self._context.require_served(snapshot)
         terms = snapshot.params.token, request.to, request.nonce, request.expiry
         require_signer(account, self._context.digests.withdrawal(project_id, account, *terms), request.signature)
         if request.to == ZERO_ADDRESS or request.expiry <= snapshot.now:
@@ -35,74 +71,153 @@ class Withdrawals:
         if request.nonce != (nonce := await self._chain.fetch_withdrawal_nonce(snapshot, account)):
             raise Invalid(Reason.BAD_ARGUMENT, f"the account's next withdrawal nonce is {nonce}")
         await self._require_prospect(snapshot, account)
-        key = project_id, account
-        sent = self._database.read_value("SELECT transactions FROM withdrawals WHERE project = ? AND account = ?", *key)
-        if (sent or 0) >= MAX_TRANSACTIONS:
-            raise decline(f"the relayer sends at most {MAX_TRANSACTIONS} transactions for a prize")
-        self._database.write(
-            "INSERT OR REPLACE INTO withdrawals VALUES (?, ?, ?, ?, '', ?)",
-            *(*key, encode(request), WithdrawalState.WAITING, sent or 0),
-        )
+        self._save(project_id, account, request=encode(request))
+
+    async def accept_payee(self, snapshot: Snapshot, request: PayeeRequest) -> None:
+        """Keep a signed payee until its account could win. It replaces one with a lower sequence number."""
+        project_id, account, payee = snapshot.project_id, request.account, request.payee
+        if not snapshot.has_payer_claims:
+            raise Invalid(Reason.EARLIER_CONTRACTS, "this market has no payees: sign a withdrawal instead")
+        require_signer(account, self._context.digests.payee(project_id, payee), request.signature)
+        if payee.address == ZERO_ADDRESS:
+            raise Invalid(Reason.BAD_ARGUMENT, "the payee is the zero address")
+        if snapshot.phase.is_over:
+            raise Invalid(Reason.WRONG_PHASE, "too late to name a payee: the competition is over")
+        await self._require_prospect(snapshot, account)
+        current, known = await self._chain.holdout.fetch_payee(project_id, account), self._find_payee(snapshot, account)
+        latest = known.payee if known and known.payee.sequence > current.sequence else current
+        if payee != latest and payee.sequence <= latest.sequence:
+            raise Invalid(Reason.BAD_ARGUMENT, f"a new payee needs a sequence number above {latest.sequence}")
+        self._save(project_id, account, payee=encode(request))
+
+    def _save(self, project_id: ProjectId, account: Address, *, request: str = "", payee: str = "") -> None:
+        with self._database.transaction():
+            self._database.track(project_id)
+            self._database.write(
+                "INSERT INTO withdrawals (project, account, request, payee, state) VALUES (?1, ?2, ?3, ?4, ?5)"
+                " ON CONFLICT (project, account) DO UPDATE SET request = iif(?3 = '', request, ?3),"
+                " payee = iif(?4 = '', payee, ?4), state = ?5, detail = '',"
+                " retry_at = iif(transactions < ?6, 0, coalesce(retry_at, 0))",
+                *(project_id, account, request, payee, WithdrawalState.WAITING, PROMPT_TRANSFERS),
+            )
 
     async def _require_prospect(self, snapshot: Snapshot, account: Address) -> None:
         if snapshot.phase.is_over:
-            if await self._chain.fetch_winner(snapshot) != account:
+            if snapshot.winner != account:
                 raise decline("the relayer sends withdrawals only for a competition's winner")
             if not await self._chain.fetch_credit(snapshot, account):
                 raise Invalid(Reason.NO_REWARD, "the prize has already been withdrawn")
-        elif not self._database.read(
-            "SELECT 1 FROM models WHERE project = ? AND account = ?", snapshot.project_id, account
-        ):
-            raise decline("before the verdict, the relayer takes a withdrawal only together with an entry")
+        elif not self._models.select(snapshot.project_id, "account = ? LIMIT 1", account):
+            raise decline("before the verdict, the relayer takes an address only together with an entry")
 
-    def get_state(self, project_id: ProjectId, account: Address) -> tuple[WithdrawalState, str]:
-        row = self._database.read_row(
-            "SELECT * FROM withdrawals WHERE project = ? AND account = ?", project_id, account
-        )
-        return (WithdrawalState.NONE, "") if row is None else (WithdrawalState(row["state"]), row["detail"])
+    def get_state(self, snapshot: Snapshot, account: Address) -> tuple[WithdrawalState, str, Address | None]:
+        """Return the progress of an account's prize, an explanation, and the address that it goes to."""
+        row, signed = self._find(snapshot, account), self._find_payee(snapshot, account)
+        if row is None or (snapshot.phase.is_over and snapshot.winner != account):
+            return WithdrawalState.NONE, "", None
+        to = signed.payee.address if signed else decode(WithdrawalRequest, row["request"]).to
+        return WithdrawalState(row["state"]), row["detail"], to
+
+    def _find(self, snapshot: Snapshot, account: Address | None) -> Row | None:
+        query = "SELECT * FROM withdrawals WHERE project = ? AND account = ?"
+        return self._database.read_row(query, snapshot.project_id, account)
+
+    def _find_payee(self, snapshot: Snapshot, account: Address) -> PayeeRequest | None:
+        row = self._find(snapshot, account)
+        return decode(PayeeRequest, row["payee"]) if row and row["payee"] else None
+
+    async def set_payee(self, snapshot: Snapshot, account: Address) -> None:
+        """Put an account's signed payee on chain, unless it is there. Raises Invalid if the contract rejects it."""
+        if (request := self._find_payee(snapshot, account)) is None:
+            return
+        project_id, payee, wallet = snapshot.project_id, request.payee, self._context.wallet
+        async with self._payee_lock:
+            if (await self._chain.holdout.fetch_payee(project_id, account)).sequence >= payee.sequence:
+                return
+            holdout, name = require_holdout(self._chain.deployment, project_id), f"{project_id} {account.hex()}"
+            arguments = project_id, account, payee.address, payee.sequence, request.signature
+            self._payee_quota.validate(name, 1)
+            try:
+                await wallet.send(project_id, Purpose.PRIZE, holdout, "setPayee", *arguments)
+            except Invalid as error:
+                self._payee_quota.take(name, int(bool(error.details["was_sent"])))
+                raise
+            self._payee_quota.take(name)
 
     async def step(self) -> None:
-        waiting = self._database.read(
-            "SELECT DISTINCT project FROM withdrawals WHERE state = ?", WithdrawalState.WAITING
-        )
-        await self._context.attend([row[0] for row in waiting], self._withdraw)
+        waiting = self._database.read("SELECT DISTINCT project FROM withdrawals WHERE retry_at IS NOT NULL")
+        await self._context.attend([row[0] for row in waiting], self._deliver)
 
-    async def _withdraw(self, snapshot: Snapshot) -> None:
+    async def _deliver(self, snapshot: Snapshot) -> None:
+        project_id = snapshot.project_id
         if not snapshot.phase.is_over:
+            for account in self._list_contenders(snapshot):
+                with suppress(Invalid):
+                    await self.set_payee(snapshot, account)
             return
-        project_id, winner = snapshot.project_id, await self._chain.fetch_winner(snapshot)
-        self._database.write("DELETE FROM withdrawals WHERE project = ? AND account IS NOT ?", project_id, winner)
-        text = self._database.read_value("SELECT request FROM withdrawals WHERE project = ?", project_id)
-        if text is None or snapshot.phase is not Phase.WON:
+        if is_closed := project_id not in self._database.list_open():  # until then, a reorg can undo anything
+            statement = "DELETE FROM withdrawals WHERE project = ? AND account IS NOT ?"
+            self._database.write(statement, project_id, snapshot.winner)
+        row = self._find(snapshot, snapshot.winner)
+        if row is None or row["retry_at"] is None or row["retry_at"] > snapshot.now:
             return
-        state, detail, was_sent = await self._send(snapshot, decode(WithdrawalRequest, text))
-        with self._database.transaction():
-            self._database.write(
-                "UPDATE withdrawals SET transactions = transactions + ? WHERE project = ?", was_sent, project_id
-            )
-            self._database.write(  # unless a new request has replaced this one meanwhile
-                "UPDATE withdrawals SET state = ?, detail = ? WHERE project = ? AND (request = ? OR transactions >= ?)",
-                *(state, detail, project_id, text, MAX_TRANSACTIONS),
+        result = await self._pay(snapshot, row)
+        transactions = row["transactions"] + result.was_sent
+        retry_at = schedule_transfer(result, transactions, snapshot.now, is_closed=is_closed)
+        values = transactions, result.state, result.detail, retry_at
+        if values != (row["transactions"], row["state"], row["detail"], row["retry_at"]):
+            self._database.write(  # a request that has replaced this one meanwhile keeps waiting
+                "UPDATE withdrawals SET transactions = ?1, state = iif(request = ?5, ?2, state), detail = ?3,"
+                " retry_at = iif(request = ?5, ?4, coalesce(?4, 0)) WHERE project = ?6 AND account = ?7",
+                *(*values, row["request"], project_id, row["account"]),
             )
 
-    async def _send(self, snapshot: Snapshot, request: WithdrawalRequest) -> tuple[WithdrawalState, str, bool]:
-        """Send a withdrawal, and return its state, an explanation, and whether it cost gas."""
-        project_id, account = snapshot.project_id, request.account
-        nonce = await self._chain.fetch_withdrawal_nonce(snapshot, account)
-        if not await self._chain.fetch_credit(snapshot, account):
-            if nonce > request.nonce:  # our transaction was mined just before a crash
-                return WithdrawalState.SENT, "", False
+    def _list_contenders(self, snapshot: Snapshot) -> set[Address]:
+        """Return the accounts whose payee is due. Any payer's claim could win for them while the relayer is down."""
+        if not snapshot.claims or not snapshot.has_payer_claims:
+            return set()
+        claims = list(self._context.list_own_claims(snapshot).values())
+        for best in self._models.list_scored(snapshot.project_id)[:1]:
+            claims += filter(best.is_entry_of, snapshot.claims.values())
+        if snapshot.phase is not Phase.CLAIMS and snapshot.competition.best:
+            claims.append(snapshot.claims[snapshot.competition.best])
+        return {claim.author for claim in claims}
+
+    async def _pay(self, snapshot: Snapshot, row: Row) -> Transfer:
+        payee = await self._chain.holdout.fetch_payee(snapshot.project_id, row["account"])
+        if row["request"] and payee.address == row["account"]:
+            return await self._withdraw(snapshot, decode(WithdrawalRequest, row["request"]))
+        if not payee.sequence:
+            why = "the prize was credited to the account itself: run `zarathustra account withdraw`"
+            return Transfer(WithdrawalState.FAILED, why)
+        if not await self._chain.fetch_credit(snapshot, payee.address):
+            return Transfer(WithdrawalState.SENT)
+        return await self._send(snapshot, "withdrawFor", payee.address)
+
+    async def _withdraw(self, snapshot: Snapshot, request: WithdrawalRequest) -> Transfer:
+        credit = await self._chain.fetch_credit(snapshot, request.account)
+        nonce = await self._chain.fetch_withdrawal_nonce(snapshot, request.account)
+        if not credit:
             why = "the prize has already been paid to the account itself: move it with `zarathustra account send`"
-            return WithdrawalState.FAILED, why, False
-        if nonce != request.nonce:
-            return WithdrawalState.FAILED, "the account has used this nonce since: sign the withdrawal again", False
-        arguments = account, snapshot.params.token, request.to, request.expiry, request.signature
+            return Transfer(WithdrawalState.SENT) if nonce > request.nonce else Transfer(WithdrawalState.FAILED, why)
+        if nonce != request.nonce or request.expiry < snapshot.now:
+            return Transfer(WithdrawalState.FAILED, "the withdrawal has expired, or its nonce is used: sign it again")
+        return await self._send(
+            snapshot, "withdrawBySig", request.account, request.to, request.expiry, request.signature
+        )
+
+    async def _send(self, snapshot: Snapshot, function: str, account: Address, *more: object) -> Transfer:
+        project_id, token = snapshot.project_id, snapshot.params.token
         market = self._chain.deployment.get_market(project_id)
         try:
-            await self._context.wallet.send(project_id, Purpose.PRIZE, market, "withdrawBySig", *arguments)
+            await self._context.wallet.send(project_id, Purpose.PRIZE, market, function, account, token, *more)
         except Invalid as error:
-            if await self._chain.fetch_withdrawal_nonce(snapshot, account) > nonce:
-                return WithdrawalState.SENT, "", bool(error.details["was_sent"])
-            cause = error.details.get("error", "the receiver needs too much gas")
-            return WithdrawalState.FAILED, f"the transfer failed: {cause}", bool(error.details["was_sent"])
-        return WithdrawalState.SENT, "", True
+            was_sent = bool(error.details["was_sent"])
+            if not await self._chain.fetch_credit(snapshot, account):  # somebody else was first
+                return Transfer(WithdrawalState.WAITING, was_sent=was_sent, should_retry=True)
+            if token == COIN:
+                state, cause = WithdrawalState.FAILED, "the receiver rejects ETH, or needs too much gas"
+            else:
+                state, cause = WithdrawalState.WAITING, "the token is paused, or blocks the receiver"
+            return Transfer(state, f"the transfer failed, and will be retried: {cause}", was_sent, should_retry=True)
+        return Transfer(WithdrawalState.SENT, was_sent=True)

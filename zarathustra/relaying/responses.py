@@ -116,6 +116,7 @@ class Placement:
     place: int
     entrants: int
     uploads_left: int  # today
+    looks_shuffled: bool = False  # the rows score no better than in a random order
 
 
 @dataclass(frozen=True)

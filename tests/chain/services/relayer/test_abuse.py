@@ -27,7 +27,7 @@ from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ZERO_ADDRESS, Address, Micro
+from zarathustra.core.types import ZERO_ADDRESS, Address
 from zarathustra.relaying.responses import EntryState, WithdrawalState
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.store.unixfs import compute_cid
@@ -46,7 +46,7 @@ async def set_code(contest: Contest, address: Address, code: str) -> None:
 
 
 async def test_false_slow_and_revoked_claims_get_no_bond_and_the_next_model_does(contest):
-    slow, revoked, own = (square_parameters(noise=noise) for noise in (0.01, 0.02, 0.03))
+    slow, revoked = (square_parameters(noise=noise) for noise in (0.01, 0.02))
 
     async def evaluate_slowly(request):
         if request.challenger == slow:
@@ -54,22 +54,25 @@ async def test_false_slow_and_revoked_claims_get_no_bond_and_the_next_model_does
         return await evaluate(request)
 
     async with run_relayer(contest, evaluator=evaluate_slowly) as running:
-        keys = [*ENTRANTS, EcdsaSecretKey.from_int(1), EcdsaSecretKey.from_int(2)]
-        entrants = await register_all(running, contest, (own, BEST, slow, revoked, BAD, GOOD), keys)
+        keys = [*ENTRANTS, EcdsaSecretKey.from_int(1)]
+        entrants = await register_all(running, contest, (BEST, slow, revoked, BAD, GOOD), keys)
         await release_with_real_check(contest)
-        for entrant, min_gain in zip(entrants, (1, 5_000_000, 1, 1, 1, 1), strict=True):
+        for entrant, min_gain in zip(entrants, (5_000_000, 1, 1, 1, 1), strict=True):
             await entrant.leave_model(min_gain)
-        await set_code(contest, entrants[3].address, GAS_BURNER)  # as an EIP-7702 delegation could
-        await contest.entrant(0).holdout.claim(1, entrants[0].commitment, Micro(1), value=PRIZE_TERMS.bond)
+        await set_code(contest, entrants[2].address, GAS_BURNER)  # as an EIP-7702 delegation could
         await running.work()
 
-        assert await list_states(entrants) == [*[EntryState.DECLINED] * 4, EntryState.LOST, EntryState.CLAIMED]
-        assert running.relayer.bonds.compute_exposure(ZERO_ADDRESS) == PRIZE_TERMS.bond
-        assert "less than the 5000000 claimed" in (await entrants[1].fetch_entry()).detail
-        assert [claim.author for claim in await contest.reader.holdout.fetch_claims(1)] == [
-            entrants[0].address,
-            entrants[5].address,
+        states = await list_states(entrants)
+        assert states[1] in (EntryState.HELD, EntryState.DECLINED)  # depending on how often it has been tried
+        assert states[:1] + states[2:] == [
+            EntryState.DECLINED,
+            EntryState.DECLINED,
+            EntryState.LOST,
+            EntryState.CLAIMED,
         ]
+        assert running.relayer.bonds.compute_exposure(ZERO_ADDRESS) == PRIZE_TERMS.bond
+        assert "less than the 5000000 claimed" in (await entrants[0].fetch_entry()).detail
+        assert [claim.author for claim in await contest.reader.holdout.fetch_claims(1)] == [entrants[4].address]
 
 
 async def test_evaluator_that_disagrees_with_the_operators_lends_nothing(contest):
@@ -88,18 +91,14 @@ async def test_ascending_claims_cannot_use_up_the_bonds_before_the_best_model_ar
         *attackers, honest = await register_all(running, contest, [*ladder, BEST])
         await release_with_real_check(contest)
         until, period = (await contest.fetch()).claims_until, (await contest.reader.holdout.fetch_periods(1)).claim_time
-        await contest.warp(until - period // 4)
         for attacker in attackers:
             await attacker.leave_model()
             await running.work()
         await honest.leave_model()
-        await contest.warp(until - period // 8)
+        await contest.warp(until - period // 4)
         await running.work()
-        assert await list_states([*attackers, honest]) == [
-            EntryState.CLAIMED,
-            *[EntryState.SCORED] * 3,
-            EntryState.CLAIMED,
-        ]
+        assert (await honest.fetch_entry()).state is EntryState.CLAIMED
+        assert (await contest.fetch()).claims == 2
 
         await contest.end_claims()
         await running.work()

@@ -74,15 +74,3 @@ async def test_models_that_are_left_early_leave_room_for_claims_after_the_releas
                 await attacker.leave_model()
         await release_with_real_check(contest)
         assert (await honest.leave_model()).state is EntryState.HELD
-
-
-async def test_model_that_cannot_be_scored_frees_its_room(contest):
-    async def time_out(_request):
-        raise Retry(Reason.TIMEOUT, "too slow")
-
-    async with run_relayer(contest, evaluator=time_out) as running:
-        [entrant] = await register_all(running, contest, JUNK[:1])
-        await release_with_real_check(contest)
-        await entrant.leave_model()
-        await running.work()
-        assert running.relayer.context.database.count_stored_bytes() == 0

@@ -1,10 +1,14 @@
 """Tests of the relayer's database."""
 
+import sqlite3
 from contextlib import closing
+from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from services.relayer.database import FILE_NAME, Database
+from services.relayer.settings import Settings
 from zarathustra.core.errors import Invalid
 
 
@@ -37,3 +41,28 @@ def test_leaderboards_and_other_competitions_leave_room_for_models(tmp_path):
         for project_id, size, is_claim in ((9, 1, False), (0, 101, True)):
             with pytest.raises(Invalid, match="no room"):
                 database.validate_room(project_id, size, is_claim=is_claim)
+
+
+def test_default_limit_holds_three_models_of_5_mib_from_each_of_1000_entrants(tmp_path, monkeypatch):
+    monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(free=20 << 30))
+    with closing(Database(tmp_path, b"key", max_stored_bytes=Settings.max_stored_bytes)) as database:
+        assert database.measure_room(1) > 3_000 * (5 << 20)
+
+
+def test_version_1_is_upgraded_to_the_current_tables_with_its_amounts(tmp_path):
+    def list_columns(database):
+        query = "SELECT tbl_name, info.* FROM sqlite_master, pragma_table_info(sqlite_master.name) AS info"
+        return set(map(tuple, database.read(query)))
+
+    with closing(sqlite3.connect(tmp_path / FILE_NAME)) as old, old:
+        old.executescript(Path(__file__).with_name("schema_1.sql").read_text())
+        for number, (project_id, state, ended_at) in enumerate(
+            [(1, "paid", None), (1, "sending", None), (1, "lost", 7), (2, "lost", 8), (2, "returned", 9)]
+        ):
+            values = project_id, number, str(10**20), state, ended_at
+            old.execute("INSERT INTO bonds VALUES (?, ?, x'00', ?, '3', 0, ?, ?)", values)
+    for _start in range(2):
+        with open_database(tmp_path) as database, open_database(tmp_path / "new") as new:
+            assert list_columns(database) == list_columns(new)
+            loans = database.read("SELECT reserved, staked, lost, fees, coalesce(ended_at, 0) FROM loans")
+            assert [[*map(int, row)] for row in loans] == [[2 * 10**20, 10**20, 10**20, 9, 0], [0, 0, 10**20, 6, 9]]

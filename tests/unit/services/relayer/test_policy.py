@@ -5,18 +5,16 @@ from types import SimpleNamespace
 
 import pytest
 
-from services.relayer.bonds import BondState
-from services.relayer.duties import derive_state
-from services.relayer.models import require_exact
+from services.relayer.bonds import Loan, derive_loan
+from services.relayer.intake import require_exact
 from services.relayer.policy import (
-    Purpose,
     Spending,
-    Standing,
     Terms,
     TokenLimits,
-    could_win,
+    Usage,
+    compute_room,
+    estimate_needs,
     find_budget_objection,
-    is_bond_due,
 )
 from tests.kit.chain.projects import build_params
 from tests.kit.scoring.artefacts import SQUARE
@@ -24,6 +22,7 @@ from tests.kit.scoring.holdout import holdout_evaluator
 from zarathustra.core.competition import NO_COMPETITION, Claim, ClaimStatus, Details
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import ETH
+from zarathustra.relaying.messages import QuoteRequest
 
 OWNER = b"\x01" * 20
 TERMS = Terms({ETH.address: TokenLimits(ETH, max_bonds=100, min_prize=50)})
@@ -47,56 +46,51 @@ def test_competition_outside_the_terms_is_not_served(terms, params, competition,
 
 
 @pytest.mark.parametrize(
-    ("prize", "bond", "bonds"), [(100, 1, 4), (100, 25, 2), (100, 50, 1), (100, 51, 0), (9, 10, 0)]
+    ("prize", "bond", "bonds"), [(100, 1, 8), (100, 25, 2), (100, 50, 1), (100, 51, 0), (9, 10, 0)]
 )
 def test_competition_gets_at_most_half_of_the_limit(prize, bond, bonds):
-    assert TERMS.count_bonds(replace(PARAMS, max_reward=prize, bond=bond)) == bonds
+    assert TERMS.count_bonds(ETH.address, prize, bond) == bonds
 
 
-@pytest.mark.parametrize("allowed", [1, 2, 3, 4])
-def test_last_bond_is_kept_for_the_end_of_the_claim_period(allowed):
-    assert not is_bond_due(lent=allowed - 1, allowed=allowed, time_left=0.13)
-    assert is_bond_due(lent=allowed - 1, allowed=allowed, time_left=0.125)
-    assert not is_bond_due(lent=allowed, allowed=allowed, time_left=0)
-
-
-def test_model_behind_our_own_claim_cannot_win_but_one_behind_another_payers_can():
-    model = Standing(5, registered_at=2)
-    assert not could_win(model, [Standing(5, 1)], [], PARAMS)
-    assert could_win(model, [Standing(5, 3), Standing(4, 1)], [CLAIM] * 9, PARAMS)
-    assert not could_win(model, [], [CLAIM] * 10, PARAMS)  # their bonds are worth the whole prize
+@pytest.mark.parametrize(("spent", "largest"), [(Spending(), 25), (Spending(40, 40, 0), 10), (Spending(95, 0, 0), 5)])
+def test_unpaid_registrations_get_a_part_of_the_budget(spent, largest):
+    assert not find_budget_objection(largest, spent=spent, budget=100)
+    assert find_budget_objection(largest + 1, spent=spent, budget=100)
 
 
 @pytest.mark.parametrize(
-    ("purpose", "spent", "reserve", "largest"),
+    ("reserved", "own", "may_claim", "amounts"),
     [
-        (Purpose.REGISTRATION, Spending(), 0, 25),
-        (Purpose.REGISTRATION, Spending(40, 40, 0), 0, 10),
-        (Purpose.REGISTRATION, Spending(40, 0, 0), 55, 5),
-        (Purpose.PRIZE, Spending(50, 50, 25), 20, 30),
+        (0, [CLAIM], False, (10, 10, 0)),  # the disk was lost, or a reorg undid the refund
+        (20, [CLAIM], True, (20, 10, 0)),  # the second claim may be pending
+        (20, [], False, (0, 0, 0)),
+        (10, [replace(CLAIM, bond=0)], False, (0, 0, 0)),
+        (20, [replace(CLAIM, bond=0, status=ClaimStatus.FAILED), CLAIM], False, (10, 10, 10)),
     ],
 )
-def test_budget_leaves_room_for_more_important_transactions(purpose, spent, reserve, largest):
-    assert not find_budget_objection(purpose, largest, spent=spent, reserve=reserve, budget=100)
-    assert find_budget_objection(purpose, largest + 1, spent=spent, reserve=reserve, budget=100)
-    assert not find_budget_objection(Purpose.DUTY, 1_000, spent=spent, reserve=reserve, budget=100)
+def test_loan_follows_the_chain(reserved, own, may_claim, amounts):
+    loan = derive_loan(Loan(1, ETH.address, reserved), own, 10, may_claim=may_claim)
+    assert (loan.reserved, loan.staked, loan.lost) == amounts
 
 
 @pytest.mark.parametrize(
-    ("known", "claim", "is_taken", "is_open", "state"),
+    ("own", "other", "free", "room"),
     [
-        (BondState.ABANDONED, CLAIM, True, False, BondState.PAID),  # a transaction that we gave up was mined
-        (BondState.RETURNED, CLAIM, True, False, BondState.PAID),  # a reorg undid the refund
-        (BondState.PAID, None, False, True, BondState.SENDING),  # a reorg undid the claim
-        (BondState.ABANDONED, None, False, True, BondState.ABANDONED),
-        (BondState.ABANDONED, None, True, True, BondState.UNUSED),
-        (BondState.SENDING, None, False, False, BondState.UNUSED),
-        (BondState.PAID, replace(CLAIM, bond=0), True, False, BondState.RETURNED),
-        (BondState.PAID, replace(CLAIM, bond=0, status=ClaimStatus.FAILED), True, False, BondState.LOST),
+        (Usage(5, 0), Usage(0, 0), 1_000, 20),
+        (Usage(0, 0), Usage(10, 90), 1_000, 10),
+        (Usage(0, 0), Usage(10, 20), 13, 3),
+        (Usage(5, 20), Usage(100, 0), 1_000, 15),
+        (Usage(5, 20), Usage(0, 0), 2, 2),
     ],
 )
-def test_bond_follows_the_chain(known, claim, is_taken, is_open, state):
-    assert derive_state(known, claim, is_taken=is_taken, are_claims_open=is_open) is state
+def test_storage_that_an_owner_paid_for_is_kept_for_its_competition(own, other, free, room):
+    assert compute_room(own, [other], limit=100, free=free) == room
+
+
+@pytest.mark.parametrize("gas_price", [10**8, 10**11])
+def test_paid_quote_covers_its_registrations_at_the_quoted_gas_price(gas_price):
+    needs = estimate_needs(QuoteRequest(OWNER, ETH.address, 100, 5), service_fee=10**16, fee_per_gib=10**15)
+    assert needs.compute_gas_credit(needs.compute_price(gas_price)) == 500 * 55_000 * gas_price
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,132 @@
+"""Sends invited accounts' choices of entries to the contract. Only an account's latest choice is kept."""
+
+from dataclasses import replace
+from typing import Final
+
+from services.relayer.competitions import Snapshot
+from services.relayer.context import Context
+from services.relayer.policy import decline
+from services.relayer.wallet import GAS
+from zarathustra.chain.holdout import require_holdout
+from zarathustra.core.competition import NO_ADMISSION, Phase
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address, ProjectId
+from zarathustra.relaying.codec import decode, encode
+from zarathustra.relaying.messages import ChoiceRequest, require_signer
+from zarathustra.relaying.responses import Entry, EntryState
+from zarathustra.signing.join_codes import validate_admission
+
+CONFIRMATIONS: Final = 12  # blocks after which a registration is read again, in case a reorg removed it
+NOT_INVITED: Final = "this competition is by invitation: enter it with a join code from its host"
+
+
+class Choices:
+    """The queue of choices. `Registrations` applies the limits."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._database = context.database
+        self._holdout = context.chain.holdout
+
+    def find(self, project_id: ProjectId, account: Address) -> ChoiceRequest | None:
+        """Return an account's latest choice here, unless the contract has rejected it."""
+        query = "SELECT request FROM choices WHERE project = ? AND account = ? AND state != 'missed'"
+        text = self._database.read_value(query, project_id, account)
+        return None if text is None else decode(ChoiceRequest, text)
+
+    async def validate(self, snapshot: Snapshot, request: ChoiceRequest) -> bool:
+        """Return whether a choice needs a transaction. Raises Invalid if the contract would reject it."""
+        project_id, account, choice = snapshot.project_id, request.account, request.choice
+        if not (slots := snapshot.competition.slots):
+            raise Invalid(Reason.BAD_ARGUMENT, "this competition is open to everyone, so all entries count")
+        if not 1 <= len(set(choice.commitments) - {bytes(32)}) == len(choice.commitments) <= slots:
+            raise Invalid(Reason.BAD_ARGUMENT, f"choose between 1 and {slots} different entries")
+        require_signer(account, self._context.digests.choice(project_id, choice), request.signature)
+        current, known = await self._holdout.fetch_choice(project_id, account), self.find(project_id, account)
+        latest = known.choice if known and known.choice.sequence > current.sequence else current
+        if choice == latest:
+            return False
+        if choice.sequence <= latest.sequence:
+            raise Invalid(Reason.BAD_ARGUMENT, "the account has signed a later choice")
+        if not current.sequence:
+            await self._validate_code(snapshot, request)
+        if await self._context.chain.has_code(account):
+            raise decline("the relayer pays no gas for an account with code, such as a smart wallet")
+        return True
+
+    async def _validate_code(self, snapshot: Snapshot, request: ChoiceRequest) -> None:
+        if (admission := request.admission) is None:
+            raise Invalid(Reason.BAD_ARGUMENT, NOT_INVITED)
+        project_id, domain = snapshot.project_id, self._context.digests.holdout_domain(snapshot.project_id)
+        validate_admission(domain, project_id, snapshot.project.owner, request.account, admission)
+        if await self._holdout.fetch_code_account(project_id, admission.code) not in (None, request.account):
+            raise Invalid(Reason.BAD_ARGUMENT, "another account has used this join code")
+
+    def enqueue(self, project_id: ProjectId, request: ChoiceRequest) -> None:
+        """Queue a valid choice. The account's join code is kept, in case a reorg removes its first choice."""
+        if known := self.find(project_id, request.account):
+            if known.choice.sequence >= request.choice.sequence:
+                return
+            request = replace(request, code=known.code or request.code)
+        with self._database.transaction():
+            self._database.track(project_id)
+            values = project_id, request.account, encode(request), EntryState.QUEUED
+            self._database.write("INSERT OR REPLACE INTO choices VALUES (?, ?, ?, ?, '', 0)", *values)
+
+    async def list_entries(self, snapshot: Snapshot, account: Address) -> list[Entry]:
+        """Return the entries that count on chain, and those of a later choice that is queued or has failed."""
+        current = await self._holdout.fetch_choice(snapshot.project_id, account)
+        entries = [Entry(one, EntryState.REGISTERED) for one in current.commitments]
+        query = "SELECT request, state, detail FROM choices WHERE project = ? AND account = ?"
+        for text, stored, detail in self._database.read(query, snapshot.project_id, account):
+            if (choice := decode(ChoiceRequest, text).choice).sequence > current.sequence:
+                state = EntryState.MISSED if stored == EntryState.MISSED else EntryState.QUEUED
+                entries += [Entry(one, state, detail) for one in choice.commitments if one not in current.commitments]
+        return entries
+
+    async def fetch_chosen(self, snapshot: Snapshot, account: Address) -> set[bytes]:
+        """Return an invited account's commitments that count, or are about to. It is empty in an open competition."""
+        entries = await self.list_entries(snapshot, account) if snapshot.competition.slots else []
+        return {entry.commitment for entry in entries if entry.state is not EntryState.MISSED}
+
+    async def send_due(self, snapshot: Snapshot) -> None:
+        """Send a competition's queued choices, and check earlier ones for reorgs."""
+        query = "SELECT request, state FROM choices WHERE project = ? AND check_at_block <= ? ORDER BY rowid"
+        for text, stored in self._database.read(query, snapshot.project_id, snapshot.block):
+            request, failure = decode(ChoiceRequest, text), ""
+            if is_missing := not await self._is_on_chain(snapshot, request):
+                failure = await self._send(snapshot, request)
+            is_final = failure or (not is_missing and stored == EntryState.REGISTERED)
+            check_at = None if is_final else (await self._context.chain.fetch_head()).number + CONFIRMATIONS
+            self._database.write(  # unless a later choice has replaced this one meanwhile
+                "UPDATE choices SET state = ?, detail = ?, check_at_block = ? WHERE project = ? AND request = ?",
+                *(
+                    EntryState.MISSED if failure else EntryState.REGISTERED,
+                    failure,
+                    check_at,
+                    snapshot.project_id,
+                    text,
+                ),
+            )
+
+    async def _is_on_chain(self, snapshot: Snapshot, request: ChoiceRequest) -> bool:
+        current = await self._holdout.fetch_choice(snapshot.project_id, request.account)
+        return current.sequence >= request.choice.sequence
+
+    async def _send(self, snapshot: Snapshot, request: ChoiceRequest) -> str:
+        """Send a choice. Return why the contract does not take it, or an empty string."""
+        if snapshot.phase is not Phase.REGISTRATION:
+            return "the deadline has passed"
+        project_id, wallet, choice = snapshot.project_id, self._context.wallet, request.choice
+        holdout = require_holdout(self._context.chain.deployment, project_id)
+        purpose = wallet.choose_purpose(project_id, GAS["choose"] * (await wallet.fetch_funds()).price)
+        signed = request.account, choice.commitments, choice.sequence, request.signature
+        try:
+            await wallet.send(
+                project_id, purpose, holdout, "choose", project_id, *signed, request.admission or NO_ADMISSION
+            )
+        except Invalid as error:
+            if not await self._is_on_chain(snapshot, request):  # otherwise another relayer was first
+                return f"the contract rejected the choice: {error.details.get('error', error.reason.short)}"
+        return ""

@@ -1,0 +1,111 @@
+"""Decides which model gets a bond next, as a pure function.
+
+Other payers' claims play no part. They may be false, or be moved away in the last block, and a true claim behind them
+costs only gas.
+"""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Final
+
+from services.relayer.model import Model
+from zarathustra.core.competition import Claim
+
+MOVING_BONDS: Final = 2  # the runner-up wins if operators cannot confirm the best, or a reorg undoes the last move
+LATE_DIVISOR: Final = 4  # nothing waits beyond the last quarter of the claim period, which is 18 of 72 hours
+PROMPT_CLAIMS: Final = 16  # transactions that a competition gets at once, whatever the gas budget says
+SPARE_MODELS: Final = 4
+
+
+@dataclass(frozen=True, kw_only=True)
+class Situation:
+    """The facts that decide the relayer's next claim in one competition. Times are in seconds.
+
+    Attributes:
+        candidates: The scored models that could win, best first, with or without a bond.
+        own: The claims that the relayer has paid and has the model for, by their numbers.
+        orphans: Its other claims, whose models were lost with its disk.
+        spare_bonds: How many more bonds its limits and balance allow.
+        can_move: Whether the market lets a payer move a bond, as contracts 0.5.0 do.
+        is_scoring: Whether models are waiting for the evaluator.
+        expects_models: Whether entrants have yet to come back with models that it registered.
+        claims_sent: Its claims and moves so far, the latest of them `idle_for` ago.
+    """
+
+    candidates: Sequence[Model]
+    own: Mapping[int, Claim]
+    spare_bonds: int
+    can_move: bool
+    time_left: int
+    period: int
+    orphans: Mapping[int, Claim] = field(default_factory=dict)
+    is_scoring: bool = False
+    expects_models: bool = False
+    is_over_budget: bool = False
+    claims_sent: int = 0
+    idle_for: int = 0
+
+
+@dataclass(frozen=True)
+class Plan:
+    """The next model to claim. `moved` is the claim whose bond it gets, or 0 for a new bond."""
+
+    model: Model
+    moved: int = 0
+    is_due: bool = True
+    lacks_bond: bool = False
+
+
+def plan_claim(situation: Situation) -> Plan | None:
+    """Return the next claim, or None if the best models have their bonds."""
+    own = situation.own
+    for model in situation.candidates:
+        better = sum(rank_claim(claim) >= model.rank for claim in own.values())
+        # A claim publishes its score, so a private model gets one only while it leads.
+        if any(map(model.is_entry_of, own.values())) or (better and model.is_private):
+            continue
+        if better >= (MOVING_BONDS if situation.can_move else 1):
+            break
+        plan = _plan_movable(situation, model) if situation.can_move else _plan_fixed(situation, model)
+        return None if plan.lacks_bond and better else plan
+    return None
+
+
+def _plan_movable(situation: Situation, model: Model) -> Plan:
+    own = situation.own
+    for number, claim in situation.orphans.items():
+        if rank_claim(claim) < model.rank:
+            return Plan(model, number)
+    if len(own) < MOVING_BONDS and situation.spare_bonds:
+        return Plan(model)
+    lowest = min(own, key=lambda number: rank_claim(own[number]), default=0)
+    if not lowest or rank_claim(own[lowest]) >= model.rank:
+        return Plan(model, is_due=False, lacks_bond=True)
+    # A long series of slightly better models must not drain the gas. The wait shrinks with the time that is left.
+    is_throttled = situation.claims_sent >= PROMPT_CLAIMS and (situation.is_scoring or situation.is_over_budget)
+    return Plan(model, lowest, is_due=not is_throttled or LATE_DIVISOR * situation.idle_for >= situation.time_left)
+
+
+def _plan_fixed(situation: Situation, model: Model) -> Plan:
+    """Plan a bond that cannot be moved. The last one waits for better models, but leaves time for an outage."""
+    if not situation.spare_bonds:
+        return Plan(model, is_due=False, lacks_bond=True)
+    if situation.spare_bonds == 1:
+        should_wait = situation.is_scoring or situation.expects_models
+    else:
+        should_wait = situation.is_scoring and bool(situation.own)
+    return Plan(model, is_due=not should_wait or LATE_DIVISOR * situation.time_left <= situation.period)
+
+
+def list_beaten(scored: Sequence[Model], own: Sequence[Claim]) -> list[Model]:
+    """Return the models whose files can be deleted. `scored` has the best first, and a few stay in case of a reorg."""
+    return [
+        model
+        for model in scored[SPARE_MODELS:]
+        if any(rank_claim(claim) >= model.rank for claim in own) and not any(map(model.is_entry_of, own))
+    ]
+
+
+def rank_claim(claim: Claim) -> tuple[int, int]:
+    """Return a sort key like `Model.rank`."""
+    return claim.gain, -claim.registered_at

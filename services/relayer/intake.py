@@ -1,0 +1,202 @@
+"""Checks and accepts the models that entrants leave with the relayer, plain or encrypted."""
+
+import asyncio
+from dataclasses import replace
+from hashlib import sha256
+from math import ceil
+from typing import Final
+
+from services.relayer.bonds import Bonds
+from services.relayer.competitions import Snapshot
+from services.relayer.context import Context, DailyQuota, Receive
+from services.relayer.model import ACCEPTING, REPLACED, Model, describe_model
+from services.relayer.models import Models
+from services.relayer.policy import ENCRYPTED_PER_ACCOUNT, decline
+from services.relayer.registrations import Registrations
+from zarathustra.core.errors import Invalid
+from zarathustra.core.keccak import keccak
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import EcdsaSignature
+from zarathustra.formats.evaluators.evaluator import parse_evaluator
+from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout
+from zarathustra.formats.model_file import validate_submission
+from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
+from zarathustra.formats.parameters import compute_max_parameters_bytes
+from zarathustra.formats.release_key import OVERHEAD_BYTES
+from zarathustra.relaying.messages import ClaimRequest, EncryptedRequest, require_signer
+from zarathustra.relaying.responses import Entry
+from zarathustra.runtime.rate_limits.per_client import name_site
+from zarathustra.store.unixfs import compute_cid
+
+SENDER_BYTES: Final = 3  # too few to recover an IP address from
+QUOTA_BYTES: Final = 8 << 20  # a larger early model counts as several, so that one IP address cannot fill the disk
+
+
+class Intake:
+    """The uploads of models. Every limit is checked here, while the entrant can still go elsewhere."""
+
+    def __init__(self, context: Context, models: Models, bonds: Bonds, registrations: Registrations) -> None:
+        self._context = context
+        self._chain = context.chain
+        self._database = context.database
+        self._settings = context.settings
+        self._models = models
+        self._bonds = bonds
+        self._registrations = registrations
+        self._quota = DailyQuota(context.settings.entries_per_client, f"models of {QUOTA_BYTES >> 20} MiB")
+
+    async def accept(self, snapshot: Snapshot, request: ClaimRequest, receive: Receive, client: str) -> Entry:
+        """Store a registered model with its salt and signed claim. It replaces an unscored encrypted copy."""
+        cid, salt = request.parameters_cid, request.salt
+        commitment = self._context.digests.commitment(snapshot.project_id, request.account, cid, salt)
+        model = replace(self._build(snapshot, request, commitment, request.signature, client), cid=cid, salt=salt)
+        if self._update_known(model):
+            return self._describe(snapshot, model)
+        architecture = await self._admit(snapshot, model)
+        async with receive(compute_max_parameters_bytes(architecture)) as content:
+            # The reveal names this CID, so any other file, or another spelling of the CID, would lose the bond.
+            if await asyncio.to_thread(compute_cid, content) != cid:
+                raise Invalid(Reason.CID_MISMATCH, "the file is not the entry that was registered")
+            await asyncio.to_thread(validate_submission, architecture, content)
+            return await self._store(snapshot, model, content, client)
+
+    async def accept_encrypted(
+        self, snapshot: Snapshot, request: EncryptedRequest, receive: Receive, client: str
+    ) -> Entry:
+        """Store a registered model that is encrypted to the release key. Only its size can be checked for now."""
+        account, commitment, file_hash = request.account, request.commitment, request.file_hash
+        digest = self._context.digests.encrypted(
+            snapshot.project_id, commitment, file_hash, is_private=request.is_private
+        )
+        require_signer(account, digest, request.signature)
+        model = self._build(snapshot, request, commitment, request.claim_signature, client)
+        model = replace(model, is_encrypted=True, file=f"models/{keccak(account + commitment + file_hash).hex()}")
+        if self._update_known(model):
+            return self._describe(snapshot, model)
+        architecture = await self._admit(snapshot, model)
+        await self._save_public_key(snapshot)
+        async with receive(compute_max_parameters_bytes(architecture) + OVERHEAD_BYTES) as content:
+            if (await asyncio.to_thread(sha256, content)).digest() != file_hash:
+                raise Invalid(Reason.BAD_SIGNATURE, "the file's SHA-256 is not the signed file_hash")
+            if len(content) <= OVERHEAD_BYTES:
+                raise Invalid(Reason.BAD_DATA, "the file is too short to be an encrypted model")
+            return await self._store(snapshot, model, content, client)
+
+    def _build(
+        self,
+        snapshot: Snapshot,
+        request: ClaimRequest | EncryptedRequest,
+        commitment: bytes,
+        consent: EcdsaSignature,
+        client: str,
+    ) -> Model:
+        """Build a request's row. Raises Invalid(BAD_SIGNATURE) unless `consent` is the signed claim."""
+        project_id = snapshot.project_id
+        require_signer(request.account, self._context.digests.claim(project_id, commitment, request.min_gain), consent)
+        return Model(
+            project=project_id,
+            account=request.account,
+            commitment=commitment,
+            min_gain=request.min_gain,
+            signature=consent,
+            is_early=not snapshot.competition.is_released,
+            is_private=request.is_private,
+            sender=keccak(f"{project_id} {name_site(client)}".encode())[:SENDER_BYTES],
+            file=f"models/{commitment.hex()}",
+        )
+
+    def _update_known(self, model: Model) -> bool:
+        """Apply a repeated upload's terms, and return True, if the relayer does not need the file again."""
+        known = self._models.find(*model.key)
+        if known is None or known.problem or (known.is_encrypted and known.gain is None):
+            return False
+        if model.min_gain < known.min_gain:
+            self._models.update(known, min_gain=model.min_gain, signature=model.signature)
+        if model.is_private is not None:
+            self._models.update(known, is_private=model.is_private)
+        return True
+
+    async def _admit(self, snapshot: Snapshot, model: Model) -> AnyArchitecture:
+        """Return the project's architecture. Raises Invalid unless the relayer can see this entry through."""
+        architecture = require_exact(*await self._chain.fetch_definition(snapshot))
+        if any(claim.bond and model.is_entry_of(claim) for claim in self._context.list_own_claims(snapshot).values()):
+            return architecture  # the relayer has lost its disk, and needs the model for the reveal
+        if snapshot.phase not in ACCEPTING:
+            raise Invalid(Reason.WRONG_PHASE, "too late: claims are closed")
+        if objection := self._bonds.find_objection(snapshot):
+            raise decline(objection)
+        self._validate_limits(model)
+        await self._registrations.require_entry(snapshot, model.account, model.commitment)
+        # After the release, the entry's status shows either obstacle at once, and the relayer keeps trying.
+        if model.is_early and snapshot.has_prize:
+            if await self._chain.has_code(model.account):
+                raise decline("the relayer lends no bond to an account with code, such as a smart wallet")
+            if shortage := await self._bonds.reserve(snapshot):
+                raise decline(shortage)
+        return architecture
+
+    async def _save_public_key(self, snapshot: Snapshot) -> None:
+        """Keep the published release key, so that decrypting does not depend on the metadata staying available."""
+        if not self._database.read("SELECT 1 FROM release_keys WHERE project = ?", snapshot.project_id):
+            if (key := (await self._chain.fetch_published_metadata(snapshot)).release_key) is None:
+                raise Invalid(Reason.BAD_TERMS, "the competition was published without a release key")
+            self._database.write("INSERT OR IGNORE INTO release_keys VALUES (?, ?, NULL)", snapshot.project_id, key)
+
+    async def _store(self, snapshot: Snapshot, model: Model, content: bytes, client: str) -> Entry:
+        chosen = await self._registrations.choices.fetch_chosen(snapshot, model.account)
+        if self._update_known(model):  # it was scored during the upload
+            return self._describe(snapshot, model)
+        self._validate_limits(model)
+        replaced = self._find_replaced(model, chosen)
+        files = [one.file for one in (replaced, self._models.find(*model.key)) if one]
+        growth = len(content) - sum(self._database.measure_file(model.project, name) for name in files)
+        self._database.validate_room(model.project, growth, is_claim=not model.is_early)
+        units = ceil(len(content) / QUOTA_BYTES) if model.is_early else 1
+        self._quota.take(snapshot.name_quota(model.account, client), units)
+        with self._database.transaction():
+            self._database.track(model.project)
+            if replaced:
+                self._database.delete_file(replaced.project, replaced.file)
+                self._models.update(replaced, file="", problem=REPLACED)
+            self._models.add(model, content)
+        return replace(self._describe(snapshot, model), replaced=replaced.commitment if replaced else None)
+
+    def _find_replaced(self, model: Model, chosen: set[bytes]) -> Model | None:
+        """Return the account's oldest encrypted model if it must make room. One that it has chosen never does."""
+        if not (model.is_encrypted and model.is_early):
+            return None
+        condition = "account = ? AND commitment != ? AND is_encrypted AND file != '' AND cid = '' ORDER BY rowid"
+        held = self._models.select(model.project, condition, model.account, model.commitment)
+        if len(held) < ENCRYPTED_PER_ACCOUNT:
+            return None
+        return next((one for one in held if one.commitment not in chosen), None)
+
+    def _validate_limits(self, model: Model) -> None:
+        """Raise Invalid(RELAYER_DECLINED) at a limit. Models that were left early cannot use up later ones' share."""
+        ((others, own),) = self._database.read(
+            "SELECT count(DISTINCT nullif(account, ?2)), total(account = ?2 AND commitment != ?3) FROM models"
+            " WHERE project = ?1 AND is_early = ?4 AND problem != ?5",
+            *(*model.key, model.is_early, REPLACED),
+        )
+        if own >= self._settings.entries_per_account:
+            raise decline(f"the relayer takes {self._settings.entries_per_account} entries per account")
+        if others >= self._settings.entries_per_competition:
+            raise decline("the relayer takes no more entries in this competition")
+
+    def _describe(self, snapshot: Snapshot, model: Model) -> Entry:
+        return describe_model(snapshot, self._models.find(*model.key) or model, self._context.wallet.address)
+
+
+def require_exact(architecture: bytes, evaluator: bytes) -> AnyArchitecture:
+    """Parse a project's architecture. Raises Invalid(RELAYER_DECLINED) unless all machines compute the same scores.
+
+    The contract cannot check this. With an owner's code or a floating-point engine, a true claim could lose its bond.
+    """
+    try:
+        parsed = parse_any_architecture(architecture)
+        if find_holdout(evaluator) is not None:
+            parse_evaluator(evaluator, parsed.engine, rounds=BLOCKS)  # rejects engines that are not bit-exact
+            return parsed
+    except Invalid as error:
+        raise decline(f"the relayer cannot score this competition exactly: {error.message}") from error
+    raise decline("the relayer cannot score this competition exactly: its evaluator has no hidden test set")

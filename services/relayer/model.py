@@ -1,0 +1,115 @@
+"""An entrant's model at the relayer, and its status as a pure function of the chain."""
+
+from dataclasses import dataclass
+from typing import Final
+
+from services.relayer.competitions import Snapshot
+from zarathustra.core.competition import Claim, ClaimStatus, Phase
+from zarathustra.core.types import Address, Cid, EcdsaSignature, Micro, ProjectId
+from zarathustra.relaying.responses import Entry, EntryState
+
+ACCEPTING: Final = (Phase.REGISTRATION, Phase.AWAITING_TEST_SET, Phase.CHECKING, Phase.CLAIMS)
+NO_CID: Final = Cid("")
+QUIET_ATTEMPTS: Final = 2  # at scoring, after which an author is told to look elsewhere too
+
+# These problems are stored, and recognized by their text.
+REPLACED: Final = "the relayer has replaced this model with a later one"
+NOT_CHOSEN: Final = "this entry is not one of those that count"
+WRONG_KEY: Final = "the released test set does not contain the key that decrypts the entry"
+UNREADABLE: Final = "the encrypted file does not contain the registered model"
+
+
+@dataclass(frozen=True, kw_only=True)
+class Model:
+    """A row of the table `models`.
+
+    Attributes:
+        commitment: Unique only for one account, because that of an encrypted model cannot be checked at first.
+        is_early: Whether it arrived before the release, so that `min_gain` says nothing about its quality.
+        is_private: Whether its score is hidden. `Models` works that out if a client has not said.
+        sender: A hash of the IP address that uploaded it.
+        file: The name of its file; empty once that is deleted.
+        cid: Empty, like `salt`, until an encrypted model is decrypted.
+        gain: None, like `score`, until it is scored.
+        problem: Why this file will never be claimed.
+        obstacle: Why it cannot be scored or claimed for now. The next of its `attempts` is at `retry_at`.
+    """
+
+    project: ProjectId
+    account: Address
+    commitment: bytes
+    min_gain: Micro
+    signature: EcdsaSignature
+    is_early: bool
+    is_private: bool | None
+    sender: bytes
+    file: str
+    is_encrypted: bool = False
+    cid: Cid = NO_CID
+    salt: bytes = b""
+    registered_at: int | None = None
+    score: Micro | None = None
+    gain: Micro | None = None
+    problem: str = ""
+    obstacle: str = ""
+    attempts: int = 0
+    retry_at: int = 0
+
+    @property
+    def key(self) -> tuple[ProjectId, Address, bytes]:
+        return self.project, self.account, self.commitment
+
+    @property
+    def rank(self) -> tuple[int, int]:
+        """A sort key with which the best model is the largest. Of equal gains, the earlier registration wins."""
+        return self.gain or 0, -(self.registered_at or 0)
+
+    @property
+    def needs_resending(self) -> bool:
+        return self.problem in (WRONG_KEY, UNREADABLE)
+
+    def is_entry_of(self, claim: Claim) -> bool:
+        return (claim.author, claim.commitment) == (self.account, self.commitment)
+
+
+def describe_model(snapshot: Snapshot, model: Model, relayer: Address) -> Entry:
+    """Return a model's status. Anybody can ask for it, so it leaves out a private score."""
+    state, detail = _describe_claims(snapshot, model, relayer) or _describe_unclaimed(snapshot, model)
+    score, gain = (None, None) if model.is_private else (model.score, model.gain)
+    return Entry(model.commitment, state, detail, score, gain, needs_model=model.needs_resending)
+
+
+def _describe_claims(snapshot: Snapshot, model: Model, relayer: Address) -> tuple[EntryState, str] | None:
+    claims = {claim.payer: claim for claim in snapshot.claims.values() if model.is_entry_of(claim)}
+    if any(claim.status is ClaimStatus.WON for claim in claims.values()):
+        return EntryState.WON, ""
+    if relayer not in claims:
+        is_taken = claims and not snapshot.has_payer_claims and not snapshot.phase.is_over
+        return (EntryState.DECLINED, "another payer has claimed with it, and must reveal it too") if is_taken else None
+    if claims[relayer].status is ClaimStatus.FAILED:
+        return EntryState.LOST, "the operators did not confirm the claim"
+    if snapshot.phase.is_over:
+        return EntryState.LOST, "another claim won" if snapshot.phase is Phase.WON else "the competition was called off"
+    return EntryState.CLAIMED, ""
+
+
+def _describe_unclaimed(snapshot: Snapshot, model: Model) -> tuple[EntryState, str]:
+    if model.problem:
+        harmless = {REPLACED: EntryState.REGISTERED, NOT_CHOSEN: EntryState.LOST}
+        return harmless.get(model.problem, EntryState.DECLINED), model.problem
+    if snapshot.has_prize and (loss := _describe_loss(snapshot, model)):
+        return loss
+    if model.obstacle and (model.gain is not None or model.attempts > QUIET_ATTEMPTS):
+        return EntryState.DECLINED, model.obstacle
+    return (EntryState.HELD if model.gain is None else EntryState.SCORED), model.obstacle
+
+
+def _describe_loss(snapshot: Snapshot, model: Model) -> tuple[EntryState, str] | None:
+    if model.gain is not None and model.gain < snapshot.params.min_gain:
+        return EntryState.LOST, "the entry does not beat the baseline" + (" by the margin" if model.gain > 0 else "")
+    if model.gain is not None and model.gain < model.min_gain:
+        stated = "its author" if model.is_private else f"the {model.min_gain}"
+        return EntryState.DECLINED, f"the entry gains less than {stated} claimed"
+    if snapshot.phase not in ACCEPTING:
+        return EntryState.LOST, "claims closed without a claim by this relayer for the entry"
+    return None

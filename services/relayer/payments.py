@@ -1,0 +1,75 @@
+"""Quotes the price of a competition, and credits the owner's transfer to it."""
+
+from services.relayer.bonds import TOO_LARGE, Bonds
+from services.relayer.competitions import Snapshot
+from services.relayer.context import Context
+from services.relayer.policy import Estimate, decline, estimate_needs
+from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.amounts import ETH, parse_amount
+from zarathustra.core.reasons import Reason
+from zarathustra.relaying.messages import PaymentRequest, QuoteRequest, require_signer
+from zarathustra.relaying.responses import Quote
+
+
+class Payments:
+    """The relayer's quotes and income. A quote is not stored: a payment buys whatever its amount covers."""
+
+    def __init__(self, context: Context, bonds: Bonds) -> None:
+        self._context = context
+        self._database = context.database
+        self._settings = context.settings
+        self._terms = context.chain.terms
+        self._bonds = bonds
+
+    async def quote(self, request: QuoteRequest) -> Quote:
+        """Return a competition's price. Raises Invalid(RELAYER_DECLINED) unless the relayer can see it through."""
+        needs, wallet = self._estimate(request), self._context.wallet
+        if objection := await self._find_objection(request, needs):
+            raise decline(objection)
+        gas_price = await wallet.fetch_gas_price()
+        return Quote(wallet.address, needs.compute_price(gas_price), gas_price, needs.registrations, needs.stored_bytes)
+
+    async def _find_objection(self, request: QuoteRequest, needs: Estimate) -> str:
+        if objection := self._terms.find_prize_objection(request.owner, request.token, request.prize):
+            return objection
+        if request.entrants > self._settings.entries_per_competition:
+            return f"the relayer serves at most {self._settings.entries_per_competition:,} entrants in a competition"
+        if needs.stored_bytes > (room := self._database.measure_room(None)):
+            return f"the relayer has room for the models of {room * request.entrants // needs.stored_bytes:,} entrants"
+        if request.prize and not self._terms.count_bonds(request.token, request.prize, request.bond):
+            return TOO_LARGE
+        return await self._bonds.find_shortage(request.token, request.bond) if request.prize else ""
+
+    async def accept(self, snapshot: Snapshot, request: PaymentRequest) -> None:
+        """Credit a transfer to a competition, once, and reserve its bond and storage as far as they are still free."""
+        project_id, transaction = snapshot.project_id, request.transaction_hash
+        digest = self._context.digests.payment(project_id, transaction, request.entrants, request.model_bytes)
+        require_signer(request.account, digest, request.signature)
+        amount = await self._context.wallet.fetch_received(transaction, request.account)
+        known = self._database.read_value("SELECT project FROM payments WHERE transaction_hash = ?", transaction)
+        if known is None:
+            self._record(snapshot, request, amount)
+        elif known != project_id:
+            raise Invalid(Reason.BAD_ARGUMENT, f"this transfer has paid for project {known}")
+        await self._bonds.reserve(snapshot)
+
+    def _record(self, snapshot: Snapshot, request: PaymentRequest, amount: int) -> None:
+        if objection := self._terms.find_objection(snapshot.project, snapshot.competition):
+            raise decline(objection)
+        project_id, params = snapshot.project_id, snapshot.params
+        size = request.entrants, request.model_bytes, snapshot.competition.slots > 0
+        needs = self._estimate(
+            QuoteRequest(snapshot.project.owner, params.token, params.max_reward, params.bond, *size)
+        )
+        if amount < needs.fee:
+            raise decline(f"the transfer does not cover the relayer's fee of {ETH.format(needs.fee)} for this size")
+        earlier = self._database.read_value("SELECT sum(reserved_bytes) FROM payments WHERE project = ?", project_id)
+        reserved = min(needs.stored_bytes, max(0, self._database.measure_room(project_id) - (earlier or 0)))
+        with self._database.transaction():
+            self._database.track(project_id)
+            values = request.transaction_hash, project_id, str(amount), str(needs.compute_gas_credit(amount)), reserved
+            self._database.write("INSERT INTO payments VALUES (?, ?, ?, ?, ?)", *values)
+
+    def _estimate(self, request: QuoteRequest) -> Estimate:
+        service_fee, storage_fee = parse_amount(self._settings.service_fee), parse_amount(self._settings.storage_fee)
+        return estimate_needs(request, service_fee=service_fee, fee_per_gib=storage_fee)

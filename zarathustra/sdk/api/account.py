@@ -11,6 +11,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, ProjectId, Wei
+from zarathustra.relaying.messages import DEFAULT_ENTRANTS
 from zarathustra.sdk.accounts.credits import fetch_credit
 from zarathustra.sdk.accounts.gasless import set_display_name, withdraw_to
 from zarathustra.sdk.accounts.profiles import Profile, find_folder, load_profile
@@ -96,23 +97,38 @@ class Zarathustra(Connection):
         """
         return ProjectHandle(self, ProjectId(parse_number(project_id, "a project", MAX_PROJECT)))
 
-    def publish(self, folder: str | PathLike[str], *, test_set: str | PathLike[str] | None = None) -> ProjectHandle:
+    def publish(
+        self,
+        folder: str | PathLike[str],
+        *,
+        test_set: str | PathLike[str] | None = None,
+        entrants: int = DEFAULT_ENTRANTS,
+        max_relayer_price: str | None = None,
+    ) -> ProjectHandle:
         """Check a project, upload its public files, and pay its reward pool and evaluation budget into escrow.
 
         Unlike `project publish`, this does not ask for confirmation. If it is interrupted, call it again: it continues,
         and pays only once. A call after a successful one publishes a second project.
 
+        For a competition, this also pays up to two relayers, so that entering is free. Their quotes are logged first.
+
         Args:
             folder: The project's folder, with the amounts in `terms.toml`.
             test_set: The hidden test set, if it is no longer next to the folder. Only its hash is published.
+            entrants: The number of free entrants that you pay relayers for.
+            max_relayer_price: The most to pay each relayer, such as "0.2 ETH", or "0" to pay none. By default 0.1 ETH,
+                and at most a tenth of a prize in ETH. A relayer that asks for more is not paid.
 
         Raises:
             Invalid: A check failed, or your balance is too low.
         """
         from zarathustra.sdk.publishing.folders import publish_folder
+        from zarathustra.sdk.publishing.relayer_quotes import RelayerBudget
 
-        hidden = None if test_set is None else Path(test_set)
-        return self.project(self.act(lambda client, _tickets: publish_folder(client, Path(folder), test_set=hidden)))
+        hidden, budget = None if test_set is None else Path(test_set), RelayerBudget(entrants, max_relayer_price)
+        return self.project(
+            self.act(lambda client, _tickets: publish_folder(client, Path(folder), test_set=hidden, budget=budget))
+        )
 
     def withdraw(self, *, token: str | None = None, to: str | None = None) -> Wei:
         """Transfer everything that the contracts owe you to your account: rewards, bonds and leftover escrow.

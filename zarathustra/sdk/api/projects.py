@@ -1,7 +1,7 @@
 """`ProjectHandle`: what owners and contributors can do with a published project."""
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from math import inf
 from operator import index as to_integer
@@ -16,12 +16,14 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId, SubmissionIndex
+from zarathustra.relaying.messages import DEFAULT_ENTRANTS
 from zarathustra.sdk.api.connection import Connection
 from zarathustra.sdk.api.submissions import SubmissionHandle
 from zarathustra.sdk.competitions.closing import close_project
 from zarathustra.sdk.competitions.delivery import deliver_code
 from zarathustra.sdk.competitions.entering import Entrant, Position
 from zarathustra.sdk.competitions.hosting import release_test_set
+from zarathustra.sdk.competitions.invitations import Invitation, invite
 from zarathustra.sdk.competitions.leaderboards import Leaderboards, fetch_leaderboards
 from zarathustra.sdk.competitions.luck import fetch_confidence_bound
 from zarathustra.sdk.competitions.registration import EntryOptions, choose_payer, enter_competition, offers_free_entry
@@ -286,6 +288,35 @@ class ProjectHandle:
         """
         test_set = None if path is None else read_file(Path(path), max_bytes=MAX_DATA_BYTES)
         return self.network.act(lambda client, _tickets: release_test_set(client, self.project_id, test_set, wait=wait))
+
+    def invite(self, people: int | Iterable[str]) -> list[Invitation]:
+        """Return a join code for each person, with the account that has used it. This is free.
+
+        A name always gets the same code, so call this again to see who has joined. A code cannot be revoked.
+
+        Args:
+            people: Their names, which are never published, or a count, which numbers them from 1.
+
+        Raises:
+            Invalid: You do not own this project, it is not by invitation, or a name is repeated.
+        """
+        return self.network.act(lambda client, _tickets: invite(client, self.project_id, people))
+
+    def pay_relayers(self, *, entrants: int = DEFAULT_ENTRANTS, max_relayer_price: str | None = None) -> list[str]:
+        """Pay relayers to keep entering free, if `publish` could not. It is safe to repeat.
+
+        Args:
+            entrants: The number of free entrants that you pay for.
+            max_relayer_price: The most to pay each relayer, as for `Zarathustra.publish`.
+
+        Returns:
+            The URLs of the relayers that are paid.
+        """
+        from zarathustra.sdk.publishing.relayer_payments import pay_relayers
+        from zarathustra.sdk.publishing.relayer_quotes import RelayerBudget
+
+        budget = RelayerBudget(entrants, max_relayer_price)
+        return self.network.act(lambda client, _tickets: pay_relayers(client, self.project_id, budget))
 
     def load_champion(self) -> "Predictor":
         """Download the best model so far, ready to predict raw rows. Until a submission wins, it is the baseline."""

@@ -91,6 +91,7 @@ class RunningRelayer:
 async def run_relayer(
     contest: Contest,
     *,
+    key: EcdsaSecretKey = RELAYER_KEY,
     in_background: bool = False,
     rpc: Rpc | None = None,
     evaluator: Evaluate = evaluate,
@@ -104,13 +105,13 @@ async def run_relayer(
     market, runtime = contest.market, Runtime("relayer")
     settings = build_settings(contest, **changes)
     if not settings.data_dir.exists():
-        await market.rpc.call("anvil_setBalance", "0x" + RELAYER.hex(), hex(FUNDS))
+        await market.rpc.call("anvil_setBalance", "0x" + compute_address(key).hex(), hex(FUNDS))
 
     async def upload(_project_id: ProjectId, model: bytes, _salt: bytes, _is_repeat: bool) -> None:
         await market.artefacts.add(model)
 
     clients = Clients(market.artefacts, evaluator, upload, send_mail)
-    async with open_relayer(settings, runtime, rpc or market.rpc, market.deployment, RELAYER_KEY, clients) as relayer:
+    async with open_relayer(settings, runtime, rpc or market.rpc, market.deployment, key, clients) as relayer:
         routes, middlewares = Api(relayer).build_routes(), [build_middleware(relayer)]
         app = build_app(runtime.health, runtime.metrics, routes, middlewares=middlewares)
         async with serve_http(app, "127.0.0.1:0") as port:

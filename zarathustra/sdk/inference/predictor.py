@@ -37,6 +37,7 @@ from zarathustra.sdk.datasets.images import load_images
 from zarathustra.sdk.datasets.sources import is_parquet, load_fitted_rows, load_rows
 from zarathustra.sdk.inference.lost_categories import find_lost_categories
 from zarathustra.sdk.inference.sentences import read_sentences
+from zarathustra.sdk.inference.tokenizer_export import export_tokenizer
 
 ARRAY_FILES: Final = (".npz", ".parquet")  # images that are stored as arrays
 IMAGE_MODES: Final = {1: "L", 3: "RGB"}  # Pillow's, by the number of channels
@@ -107,8 +108,8 @@ class Predictor:
 
     @property
     def tokenizer(self) -> str | None:
-        """The `tokenizer.json` of a model of sentences, which pads and truncates as the model needs; else None."""
-        return self.preprocessing.tokenizer if isinstance(self.preprocessing, SentencePreprocessing) else None
+        """The `tokenizer.json` of a model of sentences, which treats raw text as `predict` does; else None."""
+        return export_tokenizer(self.preprocessing) if isinstance(self.preprocessing, SentencePreprocessing) else None
 
     def predict(self, rows: Any) -> Predictions:
         """Predict the target for raw rows, with the engine that operators use. It needs neither torch nor ONNX.

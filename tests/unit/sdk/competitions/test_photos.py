@@ -14,6 +14,7 @@ from PIL import Image
 from safetensors.numpy import load
 from torch import Tensor, nn
 
+from tests.kit.guides import run_export_example
 from tests.kit.media import write_stripes
 from tests.kit.onnx_models import predict
 from zarathustra import Invalid, load_predictor
@@ -28,7 +29,7 @@ from zarathustra.sdk.competitions.drafts import IMAGE_SIDES, count_scorable_rows
 from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.converters import import_model
 from zarathustra.sdk.datasets import originals
-from zarathustra.sdk.datasets.images import PhotoSize
+from zarathustra.sdk.datasets.images import ORIENTATION, PhotoSize, load_images
 from zarathustra.sdk.publishing.folders import load_project
 from zarathustra.sdk.templates.ceilings import describe_pretrained_architecture
 
@@ -86,6 +87,29 @@ def test_baseline_and_its_export_classify_new_files_of_another_size(draft: Draft
     with pytest.raises(Invalid, match="multiply by 255"):
         model.predict(pixels / 255)
     compile((tmp_path / "project" / "train.py").read_text(), "train.py", "exec")
+
+
+def test_code_in_the_guide_predicts_any_photo_as_predict_does(draft: Draft, tmp_path: Path) -> None:
+    write_draft(tmp_path / "project", draft, OPTIONS)
+    model, noise = load_predictor(tmp_path / "project"), np.random.default_rng(0).integers(0, 256, (50, 70, 4), "u1")
+    photo, sideways = Image.fromarray(noise[..., :3]), Image.Exif()
+    sideways[ORIENTATION] = 6
+    images = {
+        "large.jpg": photo.resize((900, 600)),
+        "cmyk.jpg": photo.convert("CMYK"),
+        "small.gif": photo.resize((9, 20)),
+        "transparent.png": Image.fromarray(noise),
+        "white.png": Image.fromarray(noise | np.uint8([255, 255, 255, 0])),
+        "deep.png": Image.fromarray(noise[..., 0] * np.uint16(250)),
+    }
+    for name, image in images.items():
+        image.save(tmp_path / name, exif=sideways)
+    paths = [tmp_path / name for name in images]
+
+    found = run_export_example("Photos", model, tmp_path, paths=paths)
+
+    np.testing.assert_array_equal(list(map(found["read_pixels"], paths)), load_images(paths, (32, 32), "RGB")[0])
+    np.testing.assert_allclose(found["outputs"][1][:, 1], model.predict(paths).probabilities["down"], atol=1e-4)
 
 
 def test_contributors_get_all_public_images_and_operators_the_last_ones(draft: Draft) -> None:

@@ -18,6 +18,7 @@ from safetensors.numpy import load
 from tokenizers import Tokenizer, models, pre_tokenizers
 from torch import Tensor, nn
 
+from tests.kit.guides import run_export_example
 from tests.kit.media import FILLER, MOODS, build_reviews
 from zarathustra import Invalid, OpenFolder, load_predictor
 from zarathustra.cli.owner.predict import export
@@ -62,6 +63,15 @@ def write_tokenizer(path: Path, words: tuple[str, ...] = WORDS) -> Path:
 
 def read_sentences(draft: Draft) -> pd.DataFrame:
     return pd.read_parquet(BytesIO(draft.artefacts.attachments["train.parquet"]))
+
+
+def test_code_in_the_guide_predicts_untidy_text_as_predict_does(folder: Path, tmp_path: Path) -> None:
+    model = load_predictor(folder)
+    sentences = ["", " \n", "NA", *("\t" + text.replace(" ", "\r\n\u200b ", 4) + "\n" for text in NEW.review)]
+
+    _, found = run_export_example("Sentences", model, tmp_path, sentences=sentences)["outputs"]
+
+    np.testing.assert_allclose(found.T, list(model.predict(sentences).probabilities.values()), atol=1e-5)
 
 
 def test_baseline_reads_new_sentences_in_any_form(folder: Path, tmp_path: Path) -> None:

@@ -19,8 +19,8 @@ from zarathustra.starter_kit.install_source import build_install_hint
 MAX_CELLS: Final = 24_000_000  # more than a training set and a test set can hold; larger tables are sampled
 MAX_NAMES_SHOWN: Final = 20
 INDEX_COLUMNS: Final = ("column 1", "Unnamed: 0")  # the unnamed index that pandas and R write, as we and pandas read it
-_INVISIBLE: Final = re.compile("[\0-\x08\x0e-\x1b\x7f-\x84\x86-\x9f\u00ad\u200b\u200e\u200f\u202a-\u202e\u2060\ufeff]")
-_FULL_WIDTH: Final = {0xFF01 + offset: 0x21 + offset for offset in range(94)}  # ASCII as Japanese keyboards type it
+INVISIBLE: Final = re.compile("[\0-\x08\x0e-\x1b\x7f-\x84\x86-\x9f\u00ad\u200b\u200e\u200f\u202a-\u202e\u2060\ufeff]")
+FULL_WIDTH: Final = {0xFF01 + offset: 0x21 + offset for offset in range(94)}  # ASCII as Japanese keyboards type it
 
 Kind = Literal["number", "date", "days", "text"]  # "days": dates, or float32 days since 2000-01-01
 Cell = tuple[int, str]  # line number and text
@@ -127,7 +127,7 @@ def clean_names(names: Sequence[str]) -> list[str]:
 def clean_text(text: str) -> str:
     """Normalize Unicode and whitespace, and remove invisible characters."""
     if not (text.isascii() and text.isprintable()):
-        text = normalize("NFC", _INVISIBLE.sub("", text).translate(_FULL_WIDTH))
+        text = normalize("NFC", INVISIBLE.sub("", text).translate(FULL_WIDTH))
     return " ".join(text.split())
 
 

@@ -143,13 +143,18 @@ def build_draft(frame: Any, target: str) -> tuple[Draft, RawPreprocessing, Encod
     return draft, table, encode_rows(table, columns, target, {})
 
 
-def enter_models(draft: Draft, table: RawPreprocessing, kept: Encoded) -> Iterator[Entry]:
-    """Train, convert and score the entrants' models."""
+def convert_entrants(draft: Draft, table: RawPreprocessing) -> dict[str, bytes]:
+    """Train the entrants' models on the public rows, and convert them."""
     public, architecture = load(draft.artefacts.data), parse_open_architecture(draft.artefacts.architecture)
-    models = {
+    return {
         name: import_model(model, architecture, rows=public[INPUT], preprocessing=table, targets=public[TARGET])
         for name, model in train_entrants(build_frame(table, public[INPUT]), public[TARGET]).items()
     }
+
+
+def enter_models(draft: Draft, table: RawPreprocessing, kept: Encoded) -> Iterator[Entry]:
+    """Train, convert and score the entrants' models."""
+    models = convert_entrants(draft, table)
     scores = asyncio.run(score_test_set(draft.artefacts, draft.test_set, list(models.values())))
     for (name, model), one in zip(models.items(), scores, strict=True):
         assert one.confidence_bound is not None, f"{name} could not be scored"

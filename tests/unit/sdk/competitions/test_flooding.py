@@ -1,0 +1,60 @@
+"""Tests of the estimate of luck, against theory and against actual variations of a baseline."""
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+
+from tests.kit.prediction_files import build, make_solution
+from zarathustra.formats.metrics import METRICS
+from zarathustra.scoring.rows import RowScorer
+from zarathustra.sdk.competitions import flooding
+from zarathustra.sdk.competitions.flooding import DEVIATIONS, Sample, compute_luck, estimate_luck
+
+
+def make_sample(name, rows=600):
+    """Return the true model's outputs, which only luck can beat."""
+    random, metric = np.random.default_rng(0), METRICS[name]
+    signal, noise = random.normal(size=(rows, 1)), random.logistic(size=(rows, 1))
+    outputs = signal + 30 * metric.is_regression
+    targets = outputs + noise if metric.is_regression else 1.0 * (outputs > noise)
+    return Sample(RowScorer(metric), random.random((rows, 1)), outputs, targets)
+
+
+@pytest.mark.parametrize("name", [name for name, metric in METRICS.items() if not metric.is_language_model])
+def test_estimate_is_a_few_times_the_gain_of_a_small_flood(name):
+    sample, random = make_sample(name), np.random.default_rng(1)
+    best = max(sample.score(random.normal(sample.outputs, 0.25)) for _ in range(300))
+    assert 1 < compute_luck(sample) / (best - sample.score(sample.outputs)) < 6
+
+
+def test_log_loss_gains_what_theory_predicts():
+    assert compute_luck(make_sample("cross_entropy", 5_000)) == pytest.approx(DEVIATIONS**2 / 2 / 5_000, rel=0.2)
+
+
+def test_shifted_test_period_counts_in_full():
+    sample = make_sample("mse")
+    assert compute_luck(replace(sample, targets=sample.targets + 1.5)) == pytest.approx(1.5**2, rel=0.2)
+
+
+def test_rows_with_predictably_large_errors_add_luck():
+    sample = make_sample("mse", 4_000)
+    sizes = np.where(sample.inputs > 0.9, 3, 1 / 3)  # the mean squared error stays the same
+    uneven = replace(sample, targets=sample.outputs + sizes * (sample.targets - sample.outputs))
+    assert compute_luck(uneven) > 4 * compute_luck(sample)
+
+
+@pytest.mark.parametrize("name", ["rmse", "auroc", "accuracy"])
+def test_repeated_rows_of_a_group_do_not_reduce_luck(name):
+    sample, rows = make_sample(name, 150), np.arange(900) // 6
+    grouped = Sample(sample.scorer, sample.inputs[rows], sample.outputs[rows], sample.targets[rows], groups=rows)
+    assert compute_luck(grouped) == pytest.approx(compute_luck(sample), rel=0.35)
+
+
+def test_sample_of_a_large_test_set_gives_about_the_same_estimate(tmp_path, monkeypatch):
+    draft = build(tmp_path, make_solution(8_000), metric="log-loss")
+    files = draft.artefacts.architecture, draft.artefacts.parameters, draft.artefacts.evaluator, draft.test_set
+    whole = estimate_luck(*files)
+    monkeypatch.setattr(flooding, "MAX_ROWS", 2_000)
+    assert whole in (1_200, 1_300)  # z² / 2 / rows, with two digits
+    assert estimate_luck(*files) == pytest.approx(whole, rel=0.4)

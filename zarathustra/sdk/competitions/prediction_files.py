@@ -1,7 +1,7 @@
 """Builds a competition whose entries are files of predictions, from the owner's data files and its solution."""
 
-from collections.abc import Sequence
-from dataclasses import replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 from math import floor, log10
 from pathlib import Path
 from typing import Any, Final
@@ -16,13 +16,11 @@ from zarathustra.formats.metadata import MAX_TEXT, MAX_TITLE, clean_text
 from zarathustra.formats.metrics import get_metric
 from zarathustra.formats.preprocessing import (
     Array,
+    Columns,
     DataLink,
     PredictionFiles,
     RawPreprocessing,
-    Target,
     encode_preprocessing,
-    is_present,
-    match_categories,
     parse_preprocessing,
 )
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, SAMPLE_SUBMISSION
@@ -30,31 +28,34 @@ from zarathustra.scoring.holdout import OUT_OF_RANGE
 from zarathustra.sdk.baselines.objectives import fit_constant_value
 from zarathustra.sdk.baselines.validation import CONSTANT, PseudoValues, Validation, score_outputs
 from zarathustra.sdk.competitions.drafts import Options, Parts, count_scorable_rows, describe_scoring
-from zarathustra.sdk.competitions.labels import Encoded, check_target_precision, select_complete_rows
+from zarathustra.sdk.competitions.labels import Encoded, check_target_precision, number_groups, select_complete_rows
 from zarathustra.sdk.competitions.layout import measure_target_scale
 from zarathustra.sdk.competitions.metric_choice import choose_scoring, put_positive_class_last
-from zarathustra.sdk.datasets.categories import list_categories
-from zarathustra.sdk.datasets.features import Rows, format_count
+from zarathustra.sdk.competitions.splitting import describe_split, find_keys
+from zarathustra.sdk.datasets.features import Rows, format_count, take_rows
 from zarathustra.sdk.datasets.splits import (
-    LEADERBOARD_SHARE,
     MAX_LEADERBOARD_OUTPUTS,
     MAX_LEADERBOARD_ROWS,
     MIN_LEADERBOARD_ROWS,
 )
+from zarathustra.sdk.datasets.tables.table import RawTable
+from zarathustra.sdk.predictions.board_split import split_solution, warn_about_shared_groups
 from zarathustra.sdk.predictions.data_folder import list_data_files, pack_data_files
 from zarathustra.sdk.predictions.entries import Template, read_predictions, write_sample
+from zarathustra.sdk.predictions.ids import has_columns, mark_first_matches, parse_column, sort_ids
 from zarathustra.sdk.predictions.leaks import find_leaks
 from zarathustra.sdk.predictions.lookup import (
-    MAX_CLASSES,
     MAX_ROWS,
     compute_outputs,
     describe_architecture,
     encode_lookup,
 )
-from zarathustra.sdk.predictions.solution import IGNORED, PRIVATE, PUBLIC, Solution, read_solution
+from zarathustra.sdk.predictions.public_tables import PublicTestTable, find_test_table, find_training_table
+from zarathustra.sdk.predictions.solution import PUBLIC, Solution, read_solution
+from zarathustra.sdk.predictions.targets import allow_other_class, encode_labels, warn_about_tag_metric
 from zarathustra.sdk.projects.documents import encode_document
 from zarathustra.starter_kit.predictions import PROMISE, Form, describe_columns
-from zarathustra.starter_kit.table import INPUT, TARGET, WEIGHT
+from zarathustra.starter_kit.table import GROUP, INPUT, TARGET, WEIGHT
 from zarathustra.store.unixfs import compute_cid
 
 OWN: Final = "your predictions"
@@ -66,29 +67,40 @@ CONSTANT_BASELINE: Final = (
 )
 
 
+@dataclass(frozen=True, kw_only=True)
+class _Layout:
+    """A solution after its split. `listed` are the rows of the sample submission, and `scored` those of both sets."""
+
+    solution: Solution
+    setup: PredictionFiles
+    evaluator: dict[str, Any]
+    listed: Rows
+    scored: Rows
+    test_set: Encoded
+    leaderboard: Encoded
+    notes: dict[str, str]
+    warnings: list[str]
+
+
 def build_prediction_parts(data: Path, options: Options) -> Parts:
     """Build the files of a competition on predictions. Raises Invalid with the cause."""
     files = list_data_files(data)
-    options.progress("reading the solution")
-    targets = [*filter(None, [options.target]), *options.other_targets]
-    solution = read_solution(
-        options.solution, id_column=options.id_column, targets=targets, weight=options.weight, decimal=options.decimal
-    )
-    setup, labels = _encode_labels(solution, options)
-    hidden, board = _split(solution, setup, options)
-    scored = np.union1d(hidden, board)
-    ids = [solution.ids[row] for row in np.append(scored, np.setdiff1d(np.arange(len(labels)), scored)).tolist()]
-    test_set, leaderboard = (_encode_rows(solution, setup, labels, rows, scored) for rows in (hidden, board))
-    known = leaderboard if len(board) else test_set  # what is published says nothing about hidden rows if it need not
-    evaluator = _build_evaluator(setup, np.concatenate([test_set.targets, leaderboard.targets]), options)
+    layout = _lay_out(files, options)
+    setup, evaluator, test_set, leaderboard = layout.setup, layout.evaluator, layout.test_set, layout.leaderboard
+    has_board = len(leaderboard.targets) > 0
+    known = leaderboard if has_board else test_set  # what is published says nothing about hidden rows if it need not
+    numbers = np.append(test_set.inputs, leaderboard.inputs)
+    ids = [layout.solution.ids[row] for row in layout.listed.tolist()]
     scale = 1.0 if setup.target.classes else measure_target_scale(test_set.targets)
-    template = Template(setup, get_metric(evaluator["metric"]), ids, len(scored), scale)
+    template = Template(setup, get_metric(evaluator["metric"]), ids, int(numbers.max()) + 1, scale)
     architecture = describe_architecture(setup, template.metric, rows=template.rows, scale=scale)
     _require_scorable(template, architecture, evaluator, test_set)
 
     options.progress("scoring the baseline")
     constant = np.tile(_fit_constant(template, known), (template.rows, 1))
-    baseline = constant if options.model is None else _read_baseline(options.model, template)
+    baseline = constant.astype(np.float64)
+    if options.model is not None:
+        baseline[numbers] = _read_baseline(options.model, template, layout.solution, layout.scored)
     validation = _validate(
         template, {CONSTANT: constant} | ({} if options.model is None else {OWN: baseline}), test_set
     )
@@ -100,60 +112,106 @@ def build_prediction_parts(data: Path, options: Options) -> Parts:
         SAMPLE_SUBMISSION: write_sample(template, constant[0]),
         DATA_ARCHIVE: pack_data_files(files, secrets),
     }
-    options.progress("looking for leaked labels")
-    warnings = find_leaks(solution, labels, files) + _check_precision(setup, solution, scored)
+    size = len(attachments[DATA_ARCHIVE]) / 2**20
     return Parts(
         architecture=architecture,
         baseline=encode_lookup(setup, template.metric, baseline),
         evaluator=evaluator,
         metadata=_describe_project(template, data),
         preprocessing=_link_files(setup, attachments, options.links),
-        training=_build_dummy_rows(template, baseline, has_weights=options.weight is not None).to_file(),
+        training=_build_dummy_rows(template, baseline, test_set.extras).to_file(),
         test_set=test_set.to_file(),
         validation=validation,
-        notes=_describe_setup(
-            template, solution, hidden=len(hidden), files=len(files), size=len(attachments[DATA_ARCHIVE])
-        ),
-        warnings=[*warnings, *([CONSTANT_BASELINE] if options.model is None else []), PROMISE],
-        leaderboard=leaderboard if len(board) and _is_scorable(template, baseline, leaderboard) else None,
+        notes={
+            "data": f"{format_count(len(files), 'file')}, {size:,.1f} MiB compressed, without dotfiles",
+            **layout.notes,
+        },
+        warnings=[*layout.warnings, *([CONSTANT_BASELINE] if options.model is None else []), PROMISE],
+        leaderboard=leaderboard if has_board and _is_scorable(template, baseline, leaderboard) else None,
         attachments=attachments,
     )
 
 
-def _encode_labels(solution: Solution, options: Options) -> tuple[PredictionFiles, Array]:
-    """Decide what is predicted, and return the labels as rows × targets. A class is its number, and a gap is NaN."""
-    (name, *others), values = solution.labels, np.concatenate(list(solution.labels.values()))
-    known = values[is_present(values)]
-    is_numeric = options.metric is not None and get_metric(options.metric).is_regression and values.dtype != object
-    is_classes = options.has_classes or options.metric is not None or values.dtype == object
-    if is_numeric or not (is_classes or len(np.unique(known)) == 2):
-        setup = PredictionFiles(solution.id_column, Target(name), "", tuple(others))
-        return setup, np.column_stack(list(solution.labels.values()))
-    if others and (values.dtype == object or len(np.unique(known)) != 2):
-        names = ", ".join(map(repr, list(solution.labels)[:8]))
-        why = (
-            f"several targets must all be numbers, or all 0 or 1, but the solution has {names}: name one with --target"
-        )
-        raise Invalid(Reason.BAD_DATA, why)
-    if not 2 <= len(classes := list_categories(known)) <= MAX_CLASSES:
-        why = f"{name!r} has {len(classes):,} different labels, but a competition needs 2 to {MAX_CLASSES:,} classes"
-        raise Invalid(Reason.BAD_DATA, why)
-    target = put_positive_class_last(Target(name, classes), options.positive_class)
-    codes = np.column_stack([match_categories(target.classes, column) for column in solution.labels.values()])
-    return PredictionFiles(solution.id_column, target, "", tuple(others)), np.where(codes < 0, np.nan, codes)
+def _lay_out(files: Mapping[str, Path], options: Options) -> _Layout:
+    options.progress("reading the solution")
+    targets = [*filter(None, [options.target]), *options.other_targets]
+    key = options.group or options.time
+    roles = {"weight": options.weight, "key": key}
+    solution = read_solution(
+        options.solution, id_column=options.id_column, targets=targets, decimal=options.decimal, **roles
+    )
+    test = find_test_table(files, solution, key)
+    training = find_training_table(files, solution, [test.name] if test else [])
+    setup, labels, metric = _encode_labels(solution, training, options)
+    keys = None if key is None else _read_keys(solution, test, key, options)
+    hidden, board = _split(solution, setup, keys, options)
+    scored = np.append(hidden, board)
+    listed, warnings = _list_sample_rows(solution, setup, test, scored)
+    extras = {} if solution.weights is None else {WEIGHT: solution.weights.astype(np.float32)}
+    if options.group and keys is not None:
+        extras[GROUP] = number_groups(keys, scored).astype(np.int32)
+    evaluator = _build_evaluator(setup, labels[scored], list(extras), replace(options, metric=metric))
+    chosen = get_metric(evaluator["metric"])
+
+    options.progress("looking for leaked labels")
+    warnings += find_leaks(solution, labels, files, test)
+    if test is not None and len(board):
+        warnings += warn_about_shared_groups(test, training, labels, hidden=hidden, board=board)
+    return _Layout(
+        solution=solution,
+        setup=allow_other_class(setup, chosen),
+        evaluator=evaluator,
+        listed=listed,
+        scored=scored,
+        test_set=_encode_rows(setup, labels, extras, hidden, listed),
+        leaderboard=_encode_rows(setup, labels, extras, board, listed),
+        notes={
+            **_describe_rows(solution, options, hidden=len(hidden), board=len(board)),
+            "entries": f"a table with {describe_columns(setup, chosen)}",
+            "sample": f"in the order of {test.name}" if test else "sorted by id, because no table has all test ids",
+            **solution.notes,
+        },
+        warnings=warnings + _check_precision(setup, solution, scored) + warn_about_tag_metric(setup, chosen),
+    )
 
 
-def _split(solution: Solution, setup: PredictionFiles, options: Options) -> tuple[Rows, Rows]:
-    """Return the rows of the test set and of the leaderboard. The order is random, so a slice is a sample."""
-    rows = np.arange(len(solution.ids))
-    most = min(MAX_LEADERBOARD_ROWS, MAX_LEADERBOARD_OUTPUTS // max(len(setup.target.classes), len(setup.target_names)))
-    if solution.usage is not None and (solution.usage == PUBLIC).any():
-        hidden, board = rows[solution.usage == PRIVATE], rows[solution.usage == PUBLIC][:most]
+def _encode_labels(
+    solution: Solution, training: RawTable | None, options: Options
+) -> tuple[PredictionFiles, Array, str | None]:
+    """Return what `encode_labels` does, with the positive class as the second of two."""
+    setup, labels, metric = encode_labels(solution, training, metric=options.metric, has_classes=options.has_classes)
+    target = put_positive_class_last(setup.target, options.positive_class)
+    return replace(setup, target=target), labels if target == setup.target else 1 - labels, metric
+
+
+def _read_keys(solution: Solution, test: PublicTestTable | None, name: str, options: Options) -> Array:
+    """Return each row's group or time as a number, from the solution or else from the public test table."""
+    if has_columns(solution.raw.cells.column_names, [name]):
+        raw, rows = solution.raw, np.argsort(solution.positions)
+    elif test is not None and has_columns(test.raw.cells.column_names, [name]):
+        raw, rows = test.raw.keep(mark_first_matches(test.rows), {}), test.order
     else:
-        rows = rows if solution.usage is None else rows[solution.usage != IGNORED]
-        count = min(most, int(LEADERBOARD_SHARE * len(rows))) if options.prize else 0
-        board, hidden = np.split(rows, [count if count >= MIN_LEADERBOARD_ROWS else 0])
-    board = board[: max(0, MAX_ROWS - len(hidden))]
+        where = test.name if test else "a public table of the test rows"
+        raise Invalid(Reason.BAD_SETTING, f"there is no column {name!r} in the solution or in {where}")
+    keys = np.full(len(solution.ids), np.nan)
+    keys[rows] = find_keys({name: parse_column(raw, name, "text" if options.group else None)[0]}, "", options)
+    if len(gaps := solution.used_rows[np.isnan(keys[solution.used_rows])]):
+        why = f"{name!r} is empty in {format_count(len(gaps))}, such as that of the id {solution.ids[gaps[0]][:60]!r}"
+        raise Invalid(Reason.BAD_DATA, f"{why}: fill it in, or mark the row as Ignored in a column named Usage")
+    return keys
+
+
+def _count_outputs(setup: PredictionFiles) -> int:
+    """Return an upper bound of an entry's outputs per row. There may be one for unlisted classes."""
+    return max(len(setup.target.classes) + 1, len(setup.target_names))
+
+
+def _split(solution: Solution, setup: PredictionFiles, keys: Array | None, options: Options) -> tuple[Rows, Rows]:
+    """Return the rows of the test set and of the leaderboard. Raises Invalid if they are too few or too many."""
+    has_board = options.has_leaderboard or (solution.usage is not None and PUBLIC in solution.usage)
+    most = min(MAX_LEADERBOARD_ROWS, MAX_LEADERBOARD_OUTPUTS // _count_outputs(setup)) if has_board else 0
+    hidden, board = split_solution(solution, keys, is_by_time=bool(options.time), most=most)
+    board = board[: max(0, min(len(hidden), MAX_ROWS - len(hidden)))]
     if not MIN_ROWS <= len(hidden) <= MAX_ROWS:
         advice = "add rows" if len(hidden) < MIN_ROWS else "mark the others as Ignored in a column named Usage"
         why = f"the solution has {len(hidden):,} hidden rows, but a test set has {MIN_ROWS} to {MAX_ROWS:,}: {advice}"
@@ -164,24 +222,45 @@ def _split(solution: Solution, setup: PredictionFiles, options: Options) -> tupl
     return hidden, board if len(board) >= MIN_LEADERBOARD_ROWS else board[:0]
 
 
-def _encode_rows(solution: Solution, setup: PredictionFiles, labels: Array, rows: Rows, scored: Rows) -> Encoded:
-    targets = labels[rows].astype(np.int64 if setup.target.classes else np.float32)
-    extras = {} if solution.weights is None else {WEIGHT: solution.weights[rows].astype(np.float32)}
-    return Encoded(np.searchsorted(scored, rows)[:, None], targets if setup.other_targets else targets[:, 0], extras)
+def _list_sample_rows(
+    solution: Solution, setup: PredictionFiles, test: PublicTestTable | None, scored: Rows
+) -> tuple[Rows, list[str]]:
+    """Return the rows of the sample submission, and warnings. The solution's own order may follow its labels."""
+    rows = sort_ids(solution.ids) if test is None else test.order
+    is_scored, most = np.isin(rows, scored), min(MAX_ROWS, MAX_ENTRY_BYTES // (4 * _count_outputs(setup)))
+    if np.flatnonzero(is_scored)[-1] < max(most, len(scored)):  # an entry stores every row up to the last scored one
+        return rows, []
+    warning = (
+        f"An entry cannot hold all {len(rows):,} rows, so {SAMPLE_SUBMISSION} lists only the {len(scored):,} that are "
+        "scored, and entrants must pick these by id. To spare them that, remove the other rows from your files."
+    )
+    return rows[is_scored], [warning]
 
 
-def _build_evaluator(setup: PredictionFiles, targets: Array, options: Options) -> dict[str, Any]:
+def _encode_rows(setup: PredictionFiles, labels: Array, extras: Columns, rows: Rows, listed: Rows) -> Encoded:
+    """Return labelled rows, whose input is their position in the sample submission."""
+    numbers = np.zeros(len(labels), np.int64)
+    numbers[listed] = np.arange(len(listed))
+    targets = _cast_targets(setup, labels[rows])
+    return Encoded(numbers[rows, None], targets, take_rows(extras, rows))
+
+
+def _cast_targets(setup: PredictionFiles, labels: Array) -> Array:
+    return (labels if setup.other_targets else labels[:, 0]).astype(np.int64 if setup.target.classes else np.float32)
+
+
+def _build_evaluator(setup: PredictionFiles, labels: Array, extras: Sequence[str], options: Options) -> dict[str, Any]:
     needs_name = options.metric is not None and get_metric(options.metric).needs_positive_class
     scoring = choose_scoring(
         setup.target,
-        targets,
+        _cast_targets(setup, labels),
         metric=options.metric,
         positive_class=options.positive_class if needs_name or len(setup.target.classes) != 2 else None,
         weight=WEIGHT if options.weight else None,
         is_raw=True,
     )
-    labels = {TARGET: len(setup.target_names), **({WEIGHT: 1} if options.weight else {})}
-    return describe_scoring(INPUT, {"labels": labels}, {"target": TARGET, **scoring})
+    widths = {TARGET: len(setup.target_names), **dict.fromkeys(extras, 1)}
+    return describe_scoring(INPUT, {"labels": widths}, {"target": TARGET, **scoring})
 
 
 def _require_scorable(template: Template, architecture: bytes, evaluator: dict[str, Any], test_set: Encoded) -> None:
@@ -212,9 +291,11 @@ def _round_shares(shares: Array, *, digits: int = 2) -> Array:
     return np.array([[float(f"{share:.{digits}g}") for share in row] for row in shares])
 
 
-def _read_baseline(source: Path | Any, template: Template) -> Array:
+def _read_baseline(source: Path | Any, template: Template, solution: Solution, scored: Rows) -> Array:
+    """Return the owner's predictions for the scored rows. The file may have the solution's other rows too."""
+    ids = [solution.ids[row] for row in np.append(scored, np.setdiff1d(np.arange(len(solution.ids)), scored)).tolist()]
     try:
-        return read_predictions(source, template)
+        return read_predictions(source, replace(template, ids=ids, rows=len(scored)))
     except Invalid as error:
         error.add_note("With --predictions, --model is a table of your own predictions for the rows of the solution.")
         raise
@@ -245,16 +326,16 @@ def _validate(template: Template, candidates: dict[str, Array], test_set: Encode
     return Validation(len(test_set.targets), runs, OWN if OWN in runs else CONSTANT)
 
 
-def _build_dummy_rows(template: Template, baseline: Array, *, has_weights: bool) -> Encoded:
+def _build_dummy_rows(template: Template, baseline: Array, extras: Columns) -> Encoded:
     """Return the public rows on which operators try the baseline when the project opens. They hold no real label."""
     numbers, classes = np.arange(MIN_ROWS)[:, None], len(template.setup.target.classes)
     if classes:
         targets = np.tile(numbers % classes, len(template.setup.target_names))
     else:  # near the predictions, so that every metric is defined and within its range
         values = baseline[:MIN_ROWS]
-        targets = (values + np.where(values < 0, -1, 1) * template.scale * (1 + numbers % 2)).astype(np.float32)
-    extras = {WEIGHT: np.ones(MIN_ROWS, np.float32)} if has_weights else {}
-    return Encoded(numbers, targets if template.setup.other_targets else targets[:, 0], extras)
+        targets = values + np.where(values < 0, -1, 1) * template.scale * (1 + numbers % 2)
+    ones = {name: np.ones(MIN_ROWS, values.dtype) for name, values in extras.items()}
+    return Encoded(numbers, _cast_targets(template.setup, targets), ones)
 
 
 def _check_precision(setup: PredictionFiles, solution: Solution, scored: Rows) -> list[str]:
@@ -283,11 +364,9 @@ def _describe_project(template: Template, data: Path) -> bytes:
     return encode_document({"format": METADATA_FORMAT, "title": title, "description": description[:MAX_TEXT]})
 
 
-def _describe_setup(template: Template, solution: Solution, *, hidden: int, files: int, size: int) -> dict[str, str]:
-    unscored = len(template.ids) - template.rows
-    return {
-        "data": f"{format_count(files, 'file')}, {size / 2**20:,.1f} MiB compressed, without dotfiles",
-        "rows": f"{hidden:,} with hidden labels" + (f", and {unscored:,} that are not scored" if unscored else ""),
-        "entries": f"a table with {describe_columns(template.setup, template.metric)}",
-        **solution.notes,
-    }
+def _describe_rows(solution: Solution, options: Options, *, hidden: int, board: int) -> dict[str, str]:
+    unscored = len(solution.ids) - hidden - board
+    notes = {"rows": f"{hidden:,} with hidden labels" + (f", and {unscored:,} that are not scored" if unscored else "")}
+    if board and (options.group or options.time):
+        notes["split"] = f"the test set has {describe_split(options)}, and the leaderboard the others"
+    return notes

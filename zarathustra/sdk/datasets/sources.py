@@ -74,10 +74,13 @@ def load_table(
         return build_table(raw, target, decimal=decimal, texts=texts, time=time)
 
 
-def load_cells(source: Any, needed: Sequence[str]) -> RawTable:
-    """Read all columns of a table without parsing its cells. It must have the `needed` ones. Raises Invalid."""
+def load_cells(
+    source: Any, needed: Sequence[str], *, only_needed: bool = False, max_bytes: int | None = None
+) -> RawTable:
+    """Read a table or a pandas Series without parsing its cells. It must have the `needed` columns. Raises Invalid."""
+    table = source.to_frame() if hasattr(type(source), "to_frame") else source
     with _translate_read_errors(source):
-        return _read(source, Request(needed))
+        return _read(table, Request(needed, is_training=not only_needed), max_bytes)
 
 
 def load_rows(
@@ -129,7 +132,7 @@ def is_image_folder(path: Path) -> bool:
     return path.is_dir() and not arrow_files.list_parquet_parts(path)
 
 
-def _read(source: Any, request: Request) -> RawTable:
+def _read(source: Any, request: Request, max_bytes: int | None = None) -> RawTable:
     if isinstance(source, pa.Table):
         return arrow_files.read_arrow(source, request)
     if hasattr(source, "items"):
@@ -141,7 +144,7 @@ def _read(source: Any, request: Request) -> RawTable:
         raise refuse("the folder holds no Parquet files: name a table's file", path=path)
     if is_parquet(path):
         return arrow_files.read_parquet(path, request)
-    return _parse(read_unpacked(path, max_bytes=MAX_TABLE_BYTES), request, path)
+    return _parse(read_unpacked(path, max_bytes=max_bytes or MAX_TABLE_BYTES), request, path)
 
 
 def is_parquet(path: Path) -> bool:

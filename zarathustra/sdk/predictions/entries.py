@@ -2,7 +2,7 @@
 
 import csv
 import io
-import re
+import warnings
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -13,18 +13,20 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.metrics import Metric
 from zarathustra.formats.open_architecture import MAX_OUTPUT, OpenArchitecture
-from zarathustra.formats.preprocessing import Array, PredictionFiles, match_categories
+from zarathustra.formats.preprocessing import Array, PredictionFiles
 from zarathustra.sdk.datasets.features import Rows, format_count
-from zarathustra.sdk.datasets.sources import load_cells
-from zarathustra.sdk.datasets.tables.cells import BOOLEANS
+from zarathustra.sdk.datasets.sources import MAX_TABLE_BYTES, load_cells
 from zarathustra.sdk.datasets.tables.columns import parse_columns
-from zarathustra.sdk.datasets.tables.table import INDEX_COLUMNS, RawTable, find_column, fold_name, refuse
-from zarathustra.sdk.predictions.ids import match_ids, read_ids, read_texts, require_distinct
+from zarathustra.sdk.datasets.tables.table import INDEX_COLUMNS, RawTable, find_column, refuse
+from zarathustra.sdk.predictions.classes import could_be_class, match_classes
+from zarathustra.sdk.predictions.ids import IdIndex, has_columns, read_ids, read_texts, require_distinct
 from zarathustra.sdk.predictions.lookup import encode_lookup
-from zarathustra.starter_kit.predictions import Form, choose_form, describe_columns, list_columns
+from zarathustra.starter_kit.predictions import Form, choose_form, describe_columns, list_classes, list_columns
 
 ROUNDING: Final = 0.0051  # of a probability with two decimals
-WHOLE_NUMBER: Final = re.compile(r"([-+]?[0-9]+)([.,]0{0,2}|\.0+)?")
+OVERSHOOT: Final = 1e-3  # by which floating-point errors can put a probability outside 0 to 1
+MAX_UNLISTED: Final = 0.1  # of the rows; if more have an unlisted class, the file codes its classes differently
+BASE_BYTES, ROW_BYTES, CELL_BYTES = 2**24, 4_096, 32  # a file's size limit, which leaves room for other columns
 
 
 @dataclass(frozen=True)
@@ -75,7 +77,7 @@ def read_predictions(source: Path | Any, template: Template) -> Array:
     Raises Invalid(BAD_DATA), with the line of the first row that is wrong.
     """
     try:
-        raw = load_cells(source, [template.setup.id_column])
+        raw = _load(source, template)
         positions = _match_rows(raw, template)
         is_scored = positions < template.rows
         values = _read_values(raw.keep(is_scored, {}), template)
@@ -85,9 +87,28 @@ def read_predictions(source: Path | Any, template: Template) -> Array:
     return np.asarray(values[np.argsort(positions[is_scored])])
 
 
+def _load(source: Path | Any, template: Template) -> RawTable:
+    setup, count = template.setup, len(template.ids)
+    if hasattr(type(source), "to_frame") and list(getattr(getattr(source, "index", None), "names", ())) == [None]:
+        source = _name_index(source, template)
+    size = BASE_BYTES + count * (ROW_BYTES + CELL_BYTES * (len(setup.target.classes) + len(setup.target_names)))
+    raw = load_cells(source, [setup.id_column], max_bytes=min(size, MAX_TABLE_BYTES))
+    if len(raw.lines) > 2 * count:  # a few surplus rows are reported with their lines
+        raise refuse(f"the table has {len(raw.lines):,} rows, but this competition has only {count:,} ids")
+    return raw
+
+
+def _name_index(series: Any, template: Template) -> Any:
+    """Declare the unnamed index of a pandas Series to hold ids, unless it may only count the rows."""
+    numbers = list(map(str, range(len(series))))
+    if list(map(str, series.index)) == numbers != list(template.ids):
+        raise refuse(f"the Series has no ids: make the column {template.setup.id_column!r} its index")
+    return series.rename_axis(template.setup.id_column)
+
+
 def _match_rows(raw: RawTable, template: Template) -> Rows:
     ids = read_ids(raw, template.setup.id_column)
-    positions = match_ids(template.ids, ids)
+    positions = IdIndex(template.ids).match(ids)
     if len(unknown := np.flatnonzero(positions < 0)):
         others = f", nor are those of {format_count(len(unknown) - 1, 'more row')}" if len(unknown) > 1 else ""
         where = f"line {raw.lines[unknown[0]]}: the id {ids[unknown[0]][:60]!r}"
@@ -103,34 +124,49 @@ def _read_values(raw: RawTable, template: Template) -> Array:
     setup, form = template.setup, template.form
     id_column = find_column(setup.id_column, raw.cells.column_names)
     others = [name for name in raw.cells.column_names if name != id_column]
-    by_class = [] if setup.other_targets else _find_class_columns(others, setup.target.classes)
+    by_class = [] if setup.other_targets else _find_class_columns(others, list_classes(setup))
     if form is Form.PROBABILITIES and not by_class:
         raise refuse("the table does not have one column for each class")
-    if by_class and (form is Form.PROBABILITIES or not _has_columns(others, setup.target_names)):
+    if by_class and (form is Form.PROBABILITIES or not has_columns(others, setup.target_names)):
+        _require_filled_in(raw, by_class, others)
         return _read_class_probabilities(raw, by_class, form)
     names = _find_target_columns(others, setup.target_names)
-    if form in (Form.SCORE, Form.PROBABILITY) and not _has_columns(names, setup.target_names):
+    _require_filled_in(raw, names, others)
+    if form in (Form.SCORE, Form.PROBABILITY) and not has_columns(names, setup.target_names):
         _require_second_class(names[0], setup.target.classes)
     if form is Form.CLASS:
-        return np.column_stack([_read_classes(raw, name, setup.target.classes) for name in names])
-    return _read_numbers(raw, names, *_find_range(template))
+        return np.column_stack([_read_classes(raw, name, setup) for name in names])
+    if form is Form.PROBABILITY:
+        return _read_numbers(raw, names, 0, 1, tolerance=OVERSHOOT)
+    limit = np.inf if form is Form.SCORE else MAX_OUTPUT * template.scale  # operators would clip larger values
+    if template.metric.needs_nonnegative_target:  # log(1 + value) exists above -1
+        return _read_numbers(raw, names, 0, limit, tolerance=1)
+    return _read_numbers(raw, names, -limit, limit)
+
+
+def _require_filled_in(raw: RawTable, used: Sequence[str], names: Sequence[str]) -> None:
+    """Raise Invalid(BAD_DATA) if the sample's constant is still in place, beside a column that would be ignored."""
+    ignored = [name for name in names if name not in (*used, *INDEX_COLUMNS)]
+    if not ignored or any(len(set(read_texts(raw, name))) > 1 for name in used):
+        return
+    if added := next((name for name in ignored if len(set(read_texts(raw, name))) > 1), None):
+        raise refuse(
+            f"the column {used[0]!r} has the same value in every row, and {added!r} would be ignored: write your "
+            f"predictions into {used[0]!r}, or remove one of the two columns"
+        )
 
 
 def _find_class_columns(names: Sequence[str], classes: Sequence[str]) -> list[str]:
     """Return the column of each class, or an empty list unless every class has exactly one."""
-    codes = match_categories(classes, np.array(names, object)).tolist()
+    codes = match_classes(classes, names).tolist()
     is_complete = all(codes.count(code) == 1 for code in range(len(classes)))
     return [names[codes.index(code)] for code in range(len(classes))] if is_complete else []
 
 
 def _require_second_class(name: str, classes: Sequence[str]) -> None:
     """Raise Invalid(BAD_DATA) if a column's name says that it has the other probability. pandas names any column 0."""
-    if name != "0" and match_categories(classes, np.array([name], object))[0] == 0:
+    if name != "0" and match_classes(classes, [name])[0] == 0:
         raise refuse(f"the column is named after the class {classes[0]!r}, but must predict {classes[1]!r}")
-
-
-def _has_columns(names: Sequence[str], wanted: Sequence[str]) -> bool:
-    return set(map(fold_name, wanted)) <= set(map(fold_name, names))
 
 
 def _find_target_columns(names: Sequence[str], targets: Sequence[str]) -> list[str]:
@@ -141,31 +177,23 @@ def _find_target_columns(names: Sequence[str], targets: Sequence[str]) -> list[s
     return [find_column(target, names) for target in targets]
 
 
-def _find_range(template: Template) -> tuple[float, float]:
-    if template.form is Form.PROBABILITY:
-        return 0, 1
-    if template.form is Form.SCORE:
-        return -np.inf, np.inf
-    limit = MAX_OUTPUT * template.scale  # operators would clip larger values
-    return 0 if template.metric.needs_nonnegative_target else -limit, limit
-
-
-def _read_numbers(raw: RawTable, names: Sequence[str], low: float, high: float) -> Array:
+def _read_numbers(raw: RawTable, names: Sequence[str], low: float, high: float, *, tolerance: float = 0) -> Array:
+    """Read columns of numbers from `low` to `high`. A value that is outside by at most `tolerance` is clipped."""
     chosen = replace(raw, cells=raw.cells.select(names))
     columns = parse_columns(chosen, dict.fromkeys(names, "number"), default=raw.decimal).columns
     if nested := [name for name in names if columns[name].ndim > 1]:
         raise refuse(f"the column {nested[0]!r} holds lists, but needs one number in each row")
     values = np.column_stack([columns[name] for name in names]).astype(np.float64)
-    if len(wrong := np.argwhere(~((values >= low) & (values <= high)))):
+    if len(wrong := np.argwhere(~((values >= low - tolerance) & (values <= high + tolerance)))):
         row, column = wrong[0]
         value = values[row, column]
         problem = "is empty or not finite" if np.isnan(value) else f"is {value:.10g}, but must be {low:g} to {high:g}"
         raise refuse(f"line {raw.lines[row]}: {names[column]!r} {problem}")
-    return values
+    return values.clip(low, high)
 
 
 def _read_class_probabilities(raw: RawTable, names: Sequence[str], form: Form) -> Array:
-    values = _read_numbers(raw, names, 0, 1)
+    values = _read_numbers(raw, names, 0, 1, tolerance=OVERSHOOT)
     sums = values.sum(axis=1, keepdims=True)
     if len(wrong := np.flatnonzero(np.abs(sums - 1) > min(ROUNDING * len(names), 0.5))):
         raise refuse(f"line {raw.lines[wrong[0]]}: the probabilities add up to {sums[wrong[0], 0]:.4g}, and not to 1")
@@ -176,20 +204,18 @@ def _read_class_probabilities(raw: RawTable, names: Sequence[str], form: Form) -
     return np.asarray((values / sums)[:, 0 if form is Form.PROBABILITIES else 1 :])
 
 
-def _read_classes(raw: RawTable, name: str, classes: Sequence[str]) -> Array:
-    texts = np.array(read_texts(raw, name), object)
-    codes = match_categories(classes, texts)
-    if len(unknown := np.flatnonzero(codes < 0)):
-        codes[unknown] = match_categories(classes, np.array(list(map(_respell, texts[unknown])), object))
-    if len(unknown := np.flatnonzero(codes < 0)):
-        text = texts[unknown[0]]
-        raise refuse(
-            f"line {raw.lines[unknown[0]]}: {name!r} is {repr(text[:60]) + ', not a class' if text else 'empty'}"
-        )
-    return codes
-
-
-def _respell(text: str) -> str | float:
-    """Return the other way in which libraries write a class: True for 1, or 2.0 and 2,0 for 2."""
-    number = WHOLE_NUMBER.fullmatch(text)
-    return float(number[1]) if number else BOOLEANS.get(text.casefold(), text)
+def _read_classes(raw: RawTable, name: str, setup: PredictionFiles) -> Array:
+    """Return each row's class number. A few rows may have an unlisted class, if the competition has a spare number."""
+    texts, classes = read_texts(raw, name), list_classes(setup)
+    codes = match_classes(classes, texts)
+    if not (unlisted := np.flatnonzero(codes < 0).tolist()):
+        return codes
+    is_allowed = len(classes) < len(setup.target.classes) and len(unlisted) <= MAX_UNLISTED * len(texts)
+    for text in dict.fromkeys(texts[row] for row in unlisted):
+        if not (is_allowed and could_be_class(classes, text)):
+            problem = f"{text[:60]!r}, not a class" if text else "empty"
+            raise refuse(f"line {raw.lines[texts.index(text)]}: {name!r} is {problem}")
+    example = f"{texts[unlisted[0]][:60]!r} on line {raw.lines[unlisted[0]]}"
+    message = f"A class that no test row has, such as {example}, counts as wrong in {format_count(len(unlisted))}."
+    warnings.warn(message, stacklevel=2)
+    return np.where(codes < 0, len(classes), codes)

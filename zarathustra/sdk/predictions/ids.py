@@ -2,15 +2,22 @@
 
 import re
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
+from contextlib import suppress
+from dataclasses import replace
 from decimal import Decimal
-from typing import Final
+from functools import cached_property
+from typing import Any, Final
 
 import numpy as np
 
+from zarathustra.core.errors import Invalid
+from zarathustra.formats.preprocessing import Array
 from zarathustra.sdk.datasets.features import Rows
-from zarathustra.sdk.datasets.tables.arrow_types import convert_to_text
-from zarathustra.sdk.datasets.tables.table import RawTable, clean_text, find_column, refuse
+from zarathustra.sdk.datasets.tables.arrow_types import convert_to_text, is_moment
+from zarathustra.sdk.datasets.tables.columns import parse_columns
+from zarathustra.sdk.datasets.tables.dates import DAY, is_date, require_dates
+from zarathustra.sdk.datasets.tables.table import Kind, RawTable, clean_text, find_column, fold_name, refuse
 
 _NUMBER: Final = re.compile(r"[-+]?[0-9]{1,40}(\.[0-9]{0,40})?(e[-+]?[0-9]{1,2})?", re.IGNORECASE)
 
@@ -20,7 +27,26 @@ def read_texts(raw: RawTable, name: str) -> list[str]:
     column = raw.cells[find_column(name, raw.cells.column_names)]
     if (strings := convert_to_text(column)) is None:
         raise refuse(f"the column {name!r} has the unsupported type {column.type}")
-    return [clean_text(text or "") for text in strings.to_pylist()]
+    texts = [clean_text(text or "") for text in strings.to_pylist()]
+    for zeros in (r"\.0+(?![0-9])", " 00:00:00$") if is_moment(column) else ():  # left out, as pandas does
+        if all(re.search(zeros, text) for text in texts):
+            texts = [re.sub(zeros, "", text) for text in texts]
+    return texts
+
+
+def parse_column(raw: RawTable, name: str, kind: Kind | None = None) -> tuple[Array, bool]:
+    """Return a column's values, and whether they are dates. Raises Invalid(BAD_DATA) unless each row has one."""
+    name = find_column(name, raw.cells.column_names)
+    column = replace(raw, cells=raw.cells.select([name]))
+    table = parse_columns(column, {name: kind} if kind else {}, default=raw.decimal or ".")
+    if name not in table.columns or table.columns[name].ndim > 1:
+        raise refuse(f"the column {name!r} must hold one value in each row")
+    return table.columns[name], name in table.dates
+
+
+def has_columns(names: Sequence[str], wanted: Sequence[str]) -> bool:
+    """Return whether all wanted names are among a table's, in any case."""
+    return set(map(fold_name, wanted)) <= set(map(fold_name, names))
 
 
 def read_ids(raw: RawTable, name: str) -> list[str]:
@@ -40,25 +66,58 @@ def require_distinct(keys: Sequence[object], ids: Sequence[str], raw: RawTable) 
             raise refuse(f"line {raw.lines[row]}: the id {ids[row][:60]!r} is already on line {raw.lines[first]}")
 
 
-def match_ids(known: Sequence[str], found: Sequence[str]) -> Rows:
-    """Return the position of each found id among the known ones, or -1.
+class IdIndex:
+    """Looks up ids by value."""
 
-    An id without an exact match may differ in case, or spell the same number, as 7, 007, 7.0 and 7e0 do. That applies
-    only if it fits one known id.
-    """
-    exact = {text: position for position, text in enumerate(known)}
-    positions = np.array([exact.get(text, -1) for text in found], np.int64)
-    if len(unmatched := np.flatnonzero(positions < 0)):
-        keys = list(map(_normalize, known))
-        counts = Counter(keys)
-        loose = {key: position for position, key in enumerate(keys) if counts[key] == 1}
-        positions[unmatched] = [loose.get(_normalize(found[row]), -1) for row in unmatched.tolist()]
-    return positions
+    def __init__(self, ids: Sequence[str]) -> None:
+        self._ids = ids
+        self._by_text = _index(ids)
+
+    def match(self, found: Sequence[str]) -> Rows:
+        """Return the position of each found id among the known ones, or -1.
+
+        An id without an exact match may differ in case, or spell the same date or number, as 7, 007, 7.0 and 7e0 do.
+        That applies only if it fits one known id.
+        """
+        positions = np.array([self._by_text.get(text, -1) for text in found], np.int64)
+        if not (unmatched := np.flatnonzero(positions < 0).tolist()):
+            return positions
+        if self._by_time and (times := _parse_times(found)):  # all of them, because 01/02 may now be written 02/01
+            return np.array([self._by_time.get(time, -1) for time in times], np.int64)
+        positions[unmatched] = [self._by_value.get(_normalize(found[row]), -1) for row in unmatched]
+        return positions
+
+    @cached_property
+    def _by_value(self) -> dict[Hashable, int]:
+        return _index(list(map(_normalize, self._ids)))
+
+    @cached_property
+    def _by_time(self) -> dict[Hashable, int]:
+        return _index(_parse_times(self._ids))
+
+
+def mark_first_matches(positions: Rows) -> Array:
+    """Return the mask of the rows that are the first to match their id."""
+    return (positions >= 0) & np.isin(np.arange(len(positions)), np.unique(positions, return_index=True)[1])
+
+
+def _index(keys: Sequence[Hashable]) -> dict[Hashable, int]:
+    """Return the position of each key that occurs once."""
+    counts = Counter(keys)
+    return {key: position for position, key in enumerate(keys) if counts[key] == 1}
+
+
+def _parse_times(texts: Sequence[str]) -> list[float]:
+    """Return dates in milliseconds, or an empty list unless all texts are unambiguous dates."""
+    with suppress(Invalid):
+        if texts and is_date(texts[0]):
+            return list(np.rint(require_dates("", list(enumerate(texts)))[0] * DAY * 1000))
+    return []
 
 
 def sort_ids(ids: Sequence[str]) -> Rows:
-    """Return the order of ids: by value if they are all numbers, and otherwise as text."""
-    keys = list(map(Decimal, ids)) if all(map(_NUMBER.fullmatch, ids)) else ids
+    """Return the order of ids: by value if they are all numbers or dates, and otherwise as text."""
+    keys: Sequence[Any] = list(map(Decimal, ids)) if all(map(_NUMBER.fullmatch, ids)) else _parse_times(ids) or ids
     return np.array(sorted(range(len(ids)), key=keys.__getitem__), np.int64)
 
 

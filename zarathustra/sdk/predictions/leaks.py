@@ -6,26 +6,27 @@ from pathlib import Path, PurePosixPath
 from typing import Final
 
 import numpy as np
+import pyarrow.compute as pc
 
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.preprocessing import Array, is_present
-from zarathustra.sdk.datasets.containers import TABLE_ENDINGS
 from zarathustra.sdk.datasets.features import Rows
-from zarathustra.sdk.datasets.sources import load_cells
-from zarathustra.sdk.datasets.tables.columns import parse_columns
-from zarathustra.sdk.datasets.tables.table import RawTable, fold_name
-from zarathustra.sdk.predictions.ids import match_ids, read_texts, sort_ids
+from zarathustra.sdk.datasets.tables.arrow_types import convert_to_text
+from zarathustra.sdk.datasets.tables.table import INDEX_COLUMNS, RawTable
+from zarathustra.sdk.predictions.ids import has_columns, mark_first_matches, parse_column, read_texts, sort_ids
+from zarathustra.sdk.predictions.public_tables import PublicTestTable, iter_tables, list_id_columns
 from zarathustra.sdk.predictions.solution import Solution
 
-TABLES: Final = TABLE_ENDINGS | {".txt", ".npz", ".zip"}
-MAX_TABLES: Final = 100  # the largest ones; a folder may hold a small table for each row
+MAX_JOINED_COLUMNS: Final = 16
 MIN_ROWS: Final = 50
 BINS: Final = 20
 MIN_EXPLAINED: Final = 0.05  # of the labels' variance, beyond chance, for an order to count as a leak
 COPIED: Final = 0.98  # the share of the variance that a copy of the labels explains, whatever its coding or unit
 
 
-def find_leaks(solution: Solution, targets: Array, files: Mapping[str, Path]) -> list[str]:
+def find_leaks(
+    solution: Solution, targets: Array, files: Mapping[str, Path], test: PublicTestTable | None
+) -> list[str]:
     """Return a warning for each way in which public files reveal labels. `targets` has a row for each id, or NaN."""
     warnings = []
     orders = sort_ids(solution.ids), sort_ids([text[::-1] + " " for text in solution.ids])
@@ -36,28 +37,60 @@ def find_leaks(solution: Solution, targets: Array, files: Mapping[str, Path]) ->
         )
     if _is_in_folder_names(solution, targets, list(files)):
         warnings.append("The folder of each test file gives away its label. Move the test files into one folder.")
-    tables = [name for name in files if TABLES & set(PurePosixPath(name.lower()).suffixes)]
-    for name in sorted(tables, key=lambda one: -files[one].stat().st_size)[:MAX_TABLES]:
-        with suppress(Invalid):  # any file may be published, whether or not it is a table
-            warnings += _check_table(name, load_cells(files[name], []), solution, targets)
+    for name, raw in iter_tables(files, solution.id_column):
+        with suppress(Invalid):
+            warnings += _check_table(name, raw, solution, targets, None if test and test.name == name else test)
     return warnings
 
 
-def _check_table(name: str, raw: RawTable, solution: Solution, targets: Array) -> Iterator[str]:
-    id_column = next((one for one in raw.cells.column_names if fold_name(one) == fold_name(solution.id_column)), None)
-    if id_column is not None:
-        rows = match_ids(solution.ids, read_texts(raw, id_column))
-    elif len(raw.lines) == len(solution.ids):
-        rows = np.argsort(solution.positions)
-    else:
-        return
-    if (is_test := rows >= 0).sum() < MIN_ROWS:
-        return
-    raw, labels = raw.keep(is_test, {}), targets[rows[is_test]]
-    if copies := [one for one in raw.cells.column_names if one != id_column and _is_copy(raw, one, labels)]:
-        yield f"The column {copies[0]!r} of {name} gives away the hidden labels. Remove it before you publish."
-    elif not _is_sorted(rows[is_test], solution.ids) and _follows_order(labels):
-        yield f"The order of the rows in {name} predicts their labels. Shuffle them, unless they are a time series."
+def _check_table(
+    name: str, raw: RawTable, solution: Solution, targets: Array, test: PublicTestTable | None
+) -> list[str]:
+    copied = "The column {!r} of {} gives away the hidden labels. Remove it before you publish."
+    warnings = []
+    for number, (id_column, rows) in enumerate(_list_alignments(raw, solution, test)):
+        if len(np.unique(rows[rows >= 0])) < MIN_ROWS:
+            continue
+        is_first = mark_first_matches(rows)
+        matched, known = raw.keep(is_first, {}), rows[is_first]
+        for column in raw.cells.column_names:
+            if column != id_column and _is_copy(matched, column, targets[known]):
+                return [copied.format(column, name)]
+        if number == 0 and not _is_sorted(known, solution.ids) and _follows_order(targets[known]):
+            advice = "Shuffle them, unless they are a time series."
+            warnings = [f"The order of the rows in {name} predicts their labels. {advice}"]
+    return [copied.format(one, name) for one in _list_reordered_labels(raw, solution)][:1] or warnings
+
+
+def _list_alignments(raw: RawTable, solution: Solution, test: PublicTestTable | None) -> Iterator[tuple[str, Rows]]:
+    """Yield the ways to match a table's rows with the solution's, surest first: by id, position or content."""
+    for column in list_id_columns(raw, solution):
+        yield column, solution.index.match(read_texts(raw, column))
+    if len(raw.lines) == len(solution.ids) and not has_columns(raw.cells.column_names, [solution.id_column]):
+        yield "", np.argsort(solution.positions)
+    if test is not None:
+        yield "", _join(raw, test)
+
+
+def _join(raw: RawTable, test: PublicTestTable) -> Rows:
+    """Return the solution's row for each row that equals exactly one test row in the columns of both tables, or -1."""
+    shared = sorted(set(raw.cells.column_names) & set(test.raw.cells.column_names) - {test.id_column, *INDEX_COLUMNS})
+    pairs = [[convert_to_text(one.cells[name]) for one in (raw, test.raw)] for name in shared[:MAX_JOINED_COLUMNS]]
+    if not (pairs := [pair for pair in pairs if all(one is not None for one in pair)]):
+        return np.full(len(raw.lines), -1)
+    own, theirs = (pc.binary_join_element_wise(*one, "\t", null_handling="replace") for one in zip(*pairs, strict=True))
+    counts = np.bincount(pc.index_in(theirs, theirs).to_numpy(), minlength=len(theirs))
+    rows = np.append(np.where(counts == 1, test.rows, -1), -1)
+    return np.asarray(rows[pc.index_in(own, theirs).fill_null(-1).to_numpy()])
+
+
+def _list_reordered_labels(raw: RawTable, solution: Solution) -> Iterator[str]:
+    """Yield the label columns that a table without the ids has too, with the same values in any order."""
+    names = raw.cells.column_names
+    if len(raw.lines) == len(solution.ids) and not has_columns(names, [solution.id_column]):
+        for name in solution.labels:
+            if has_columns(names, [name]) and sorted(read_texts(raw, name)) == sorted(read_texts(solution.raw, name)):
+                yield name
 
 
 def _is_sorted(rows: Rows, ids: Sequence[str]) -> bool:
@@ -67,16 +100,15 @@ def _is_sorted(rows: Rows, ids: Sequence[str]) -> bool:
 
 def _is_copy(raw: RawTable, name: str, labels: Array) -> bool:
     with suppress(Invalid):
-        column = RawTable(raw.cells.select([name]), raw.lines, is_typed=raw.is_typed)
-        values = parse_columns(column, {}, default=raw.decimal or ".").columns.get(name)
-        if values is not None and values.ndim == 1 and (is_known := is_present(values)).sum() >= MIN_ROWS:
+        values = parse_column(raw, name)[0]
+        if (is_known := is_present(values)).sum() >= MIN_ROWS:
             return _explain(values[is_known], labels[is_known]) >= COPIED
     return False
 
 
 def _is_in_folder_names(solution: Solution, targets: Array, names: Sequence[str]) -> bool:
     paths = list(map(PurePosixPath, names))
-    rows = np.maximum(*(match_ids(solution.ids, [getattr(path, part) for path in paths]) for part in ("name", "stem")))
+    rows = np.maximum(*(solution.index.match([getattr(path, part) for path in paths]) for part in ("name", "stem")))
     folders = np.array([path.parent.name for path in paths], object)
     return bool((rows >= 0).sum() >= MIN_ROWS and _explain(folders[rows >= 0], targets[rows[rows >= 0]]) >= COPIED)
 
@@ -97,6 +129,11 @@ def _explain(values: Array, labels: Array) -> float:
             if values.dtype != object and np.ptp(values[is_known]) > 0:
                 shares.append(float(np.corrcoef(_rank(values[is_known]), ranks)[0, 1] ** 2))
     return max(shares)
+
+
+def explain_by_group(groups: Array, labels: Array) -> float:
+    """Return the largest share of the variance of a label column's ranks that the groups explain."""
+    return max((_explain_by_category(groups, _rank(column)) for column in labels.T if np.ptp(column) > 0), default=0)
 
 
 def _explain_by_category(values: Array, labels: Array) -> float:

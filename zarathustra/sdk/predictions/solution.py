@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 from hashlib import sha256
 from pathlib import Path
 from typing import Any, Final
@@ -11,10 +12,11 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.preprocessing import Array, Columns, is_present
+from zarathustra.sdk.datasets.features import Rows
 from zarathustra.sdk.datasets.sources import load_cells
 from zarathustra.sdk.datasets.tables.columns import parse_columns
 from zarathustra.sdk.datasets.tables.table import INDEX_COLUMNS, RawTable, find_column, fold_name, refuse
-from zarathustra.sdk.predictions.ids import read_ids, read_texts
+from zarathustra.sdk.predictions.ids import IdIndex, read_ids, read_texts
 
 USAGE: Final = "usage"  # the column's name on Kaggle
 PRIVATE, PUBLIC, IGNORED = USAGES = ("private", "public", "ignored")
@@ -24,7 +26,7 @@ PRIVATE, PUBLIC, IGNORED = USAGES = ("private", "public", "ignored")
 class Solution:
     """The rows of a solution file, ordered by a hash of their id, so that their order says nothing about their labels.
 
-    `positions` are the rows' places in the file. `usage` is None if the file has no such column.
+    `positions` are the rows' places in the file, `raw`. `usage` is None if the file has no such column.
     """
 
     id_column: str
@@ -33,21 +35,42 @@ class Solution:
     weights: Array | None
     usage: Array | None
     positions: Array
+    raw: RawTable
     notes: Mapping[str, str]
+
+    @cached_property
+    def index(self) -> IdIndex:
+        return IdIndex(self.ids)
+
+    @property
+    def used_rows(self) -> Rows:
+        """The rows that are not marked as ignored."""
+        return np.arange(len(self.ids)) if self.usage is None else np.flatnonzero(self.usage != IGNORED)
 
 
 def read_solution(
-    source: Path | Any, *, id_column: str, targets: Sequence[str], weight: str | None, decimal: str | None
+    source: Path | Any,
+    *,
+    id_column: str,
+    targets: Sequence[str],
+    weight: str | None,
+    decimal: str | None,
+    key: str | None = None,
 ) -> Solution:
-    """Read a solution file. Without `targets`, every other column is one. Raises Invalid with the line of a problem."""
+    """Read a solution file. Raises Invalid with the line of a problem.
+
+    Without `targets`, every other column is one, except `key`, which has the rows' groups or times.
+    """
     raw = load_cells(source, [id_column, *targets, *filter(None, [weight])])
     names = raw.cells.column_names
     id_column, weight = find_column(id_column, names), weight and find_column(weight, names)
     usage_column = next((name for name in names if fold_name(name) == USAGE and name not in targets), None)
     roles = [id_column, *filter(None, [weight, usage_column])]
+    roles += [name for name in names if key and fold_name(name) == fold_name(key) and name != id_column]
     targets = [find_column(name, names) for name in targets] or _list_targets(names, roles)
     if len({*roles, *targets}) < len(roles) + len(targets):
-        raise Invalid(Reason.BAD_SETTING, "a column is named twice among --id, --target, --extra-target and --weight")
+        why = "a column is named twice among --id, --target, --extra-target, --weight, --group and --time"
+        raise Invalid(Reason.BAD_SETTING, why)
     ids, usage = read_ids(raw, id_column), _read_usage(raw, usage_column) if usage_column else None
     chosen = replace(raw, cells=raw.cells.select([*targets, *filter(None, [weight])]))
     table = parse_columns(chosen, {weight: "number"} if weight else {}, decimal=decimal, default=raw.decimal)
@@ -65,6 +88,7 @@ def read_solution(
         weights=table.columns[weight][order] if weight else None,
         usage=None if usage is None else usage[order],
         positions=order,
+        raw=raw,
         notes=table.notes,
     )
 

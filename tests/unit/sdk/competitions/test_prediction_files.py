@@ -14,9 +14,11 @@ from zarathustra.core.errors import Invalid
 from zarathustra.formats.archives import list_archive
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.preprocessing import DataLink, find_prediction_files
+from zarathustra.sdk.competitions import prediction_files
 from zarathustra.sdk.competitions.creation import init_competition
 from zarathustra.sdk.competitions.drafts import Options
 from zarathustra.sdk.competitions.sealing import Secrets
+from zarathustra.sdk.datasets.tables import arrow_files
 from zarathustra.sdk.evaluation.holdout import score_as_operators
 from zarathustra.sdk.files.arrays import decode_arrays
 from zarathustra.sdk.inference.loading import load_predictor
@@ -56,6 +58,10 @@ async def score(draft, table):
     model = convert_predictions(table.sample(frac=1, random_state=0), get_template(draft))
     (scores,) = await score_as_operators(draft.artefacts, draft.test_set, [model])
     return draft.measure.to_value(scores.challenger_score)
+
+
+def read_sample(draft):
+    return pd.read_csv(io.BytesIO(draft.artefacts.attachments["sample_submission.csv"]))
 
 
 def list_warnings(draft):
@@ -104,6 +110,77 @@ async def test_several_binary_targets_with_weights_are_averaged(tmp_path):
     assert await score(draft, make_solution(b=CHANCES, a=CHANCES)) == pytest.approx(expected, abs=1e-6)
 
 
+@pytest.mark.parametrize(
+    ("metric", "is_one_hot", "expected"),
+    [
+        ("log-loss", True, metrics.log_loss),
+        ("auc", True, metrics.roc_auc_score),
+        ("accuracy", True, metrics.accuracy_score),
+        ("f1", True, partial(metrics.f1_score, average="macro")),
+        ("f1", False, partial(metrics.f1_score, average="macro")),
+    ],
+)
+async def test_one_hot_classes_and_tags_get_scikit_learns_score(tmp_path, metric, is_one_hot, expected):
+    random = np.random.default_rng(0)
+    chances = random.dirichlet([1, 2, 3], ROWS)
+    labels, guesses = ((random.multinomial if is_one_hot else random.binomial)(1, chances) for _ in range(2))
+    guesses = chances if metric in ("log-loss", "auc") else guesses
+    tables = (labels.astype(bool).astype(str), guesses)
+    solution, entry = (make_solution(**dict(zip("cab", one.T, strict=True))) for one in tables)
+    found = await score(build(tmp_path, solution, metric=metric), entry)
+    assert found == pytest.approx(expected(labels, guesses), abs=1e-6)
+
+
+def test_accuracy_of_tags_comes_with_a_warning(tmp_path):
+    draft = build(tmp_path, make_solution(a=BINARY, b=BINARY[::-1]), metric="accuracy")
+    assert any("gets its own accuracy" in one for one in draft.warnings)
+
+
+@pytest.mark.parametrize("metric", ["accuracy", "f1"])
+async def test_class_that_no_test_row_has_is_a_mistake(tmp_path, metric):
+    draft, guesses = build(tmp_path, make_solution(y=BINARY), metric=metric), np.append([7] * 9, BINARY[9:])
+    with pytest.warns(UserWarning, match="counts as wrong in 9 rows"):
+        assert await score(draft, make_solution(y=guesses)) == pytest.approx(
+            CASES[metric][2](BINARY, guesses), abs=1e-6
+        )
+    for miscoded in (BINARY + 1, np.append(0.7, BINARY[1:]), np.append("yes", BINARY[1:])):
+        with pytest.raises(Invalid, match="not a class"):
+            await score(draft, make_solution(y=miscoded))
+
+
+async def test_class_that_only_training_rows_have_gets_a_column(tmp_path):
+    pd.DataFrame({"y": range(6)}).to_csv(write_data(tmp_path) / "train.csv", index=False)
+    draft = build(tmp_path, make_solution(y=GRADES), metric="log-loss")
+    entry, chances = read_sample(draft), np.random.default_rng(0).dirichlet([1] * 6, ROWS)
+    entry.iloc[:, 1:] = chances
+    assert await score(draft, entry) == pytest.approx(metrics.log_loss(GRADES, chances, labels=range(6)), abs=1e-6)
+
+
+@pytest.mark.parametrize("form", ["csv", "other id", "index", "large"])
+async def test_predictions_for_the_test_table_can_be_assigned_to_the_sample(tmp_path, monkeypatch, form):
+    test, data = make_solution(x=CHANCES).sample(frac=1, random_state=2), write_data(tmp_path)
+    make_solution(x=CHANCES[::-1] / 2, y=BINARY[::-1]).to_csv(data / "train.csv", index=False)  # with the same ids
+    if form in ("index", "large"):
+        monkeypatch.setattr(arrow_files, "MAX_CELLS", 1_000 if form == "large" else 10_000)
+        test.set_index("id").to_parquet(data / "new.parquet")
+    else:
+        test.rename(columns={"id": "row"} if form == "other id" else {}).to_csv(data / "new.csv")
+    counts = GRADES > 1
+    draft = build(tmp_path, make_solution(y=BINARY, Usage=np.where(counts, "Private", "Ignored")), metric="auc")
+
+    found = await score(draft, read_sample(draft).assign(y=test["x"].to_numpy()))
+
+    assert found == pytest.approx(metrics.roc_auc_score(BINARY[counts], CHANCES[counts]), abs=1e-6)
+
+
+def test_ignored_rows_that_an_entry_cannot_hold_are_left_out_of_the_sample(tmp_path, monkeypatch):
+    monkeypatch.setattr(prediction_files, "MAX_ROWS", 700)
+    solution = make_solution(y=BINARY, Usage=np.where(GRADES > 1, "Private", "Ignored"))
+    draft = build(tmp_path, solution)
+    assert list(read_sample(draft)["id"]) == list(solution["id"][GRADES > 1])
+    assert any("cannot hold all 800 rows" in one for one in draft.warnings)
+
+
 async def test_usage_column_decides_which_rows_count(tmp_path):
     usage = np.repeat(["Private", "public", "Ignored"], [600, 250, 50])
     labels = np.where(usage == "Ignored", np.nan, RANDOM.normal(size=900))
@@ -131,7 +208,7 @@ def test_public_files_are_the_same_whichever_row_has_which_label(tmp_path, label
 
 async def test_sample_submission_is_a_valid_entry_that_equals_the_constant_baseline(tmp_path):
     draft = build(tmp_path, make_solution(y=GRADES), metric="log-loss")
-    sample = pd.read_csv(io.BytesIO(draft.artefacts.attachments["sample_submission.csv"]))
+    sample = read_sample(draft)
     assert list(sample) == ["id", "1", "2", "3", "4", "5"]
     assert await score(draft, sample) == pytest.approx(draft.measure.to_value(draft.estimates[0].score), abs=1e-5)
     assert PROMISE in draft.warnings
@@ -175,6 +252,8 @@ def test_data_folder_that_is_named_from_inside_keeps_the_working_directory(tmp_p
     [
         (make_solution(x=CHANCES, outcome=np.where(BINARY, "left", "stayed")), "'outcome' of test.csv"),
         (pd.DataFrame({"x": CHANCES, "y": 100 * BINARY}), "'y' of test.csv"),
+        (make_solution(z=BINARY).rename(columns={"id": "row"})[:300:-1], "'z' of test.csv"),
+        (pd.DataFrame({"key": range(ROWS), "y": BINARY[::-1]}), "'y' of test.csv"),
         (make_solution(x=CHANCES).iloc[np.argsort(BINARY, kind="stable")], "order of the rows in test.csv"),
         (make_solution(x=CHANCES, name=[f"n{one}" for one in range(ROWS)]), None),
         (make_solution(y=np.roll(BINARY, 1)), None),  # training rows whose ids overlap
@@ -184,6 +263,13 @@ def test_published_table_that_reveals_labels_is_reported(tmp_path, table, warnin
     table.to_csv(write_data(tmp_path) / "test.csv", index=False)
     found = list_warnings(build(tmp_path, make_solution(y=BINARY)))
     assert [warning in one for one in found] == ([] if warning is None else [True])
+
+
+def test_test_rows_that_another_table_has_under_other_ids_are_reported(tmp_path):
+    make_solution(x=CHANCES).to_csv(write_data(tmp_path) / "test.csv", index=False)
+    make_solution(x=CHANCES, y=BINARY).assign(id=range(ROWS))[::-2].to_csv(write_data(tmp_path) / "all.csv")
+    (warning,) = list_warnings(build(tmp_path, make_solution(y=BINARY)))
+    assert "'y' of all.csv" in warning
 
 
 @pytest.mark.parametrize("pattern", ["{label}{row:04}", "{row}_{label}", "class{label}-{row}"])

@@ -2,6 +2,7 @@
 
 import gzip
 
+import pandas as pd
 import pytest
 
 from zarathustra.core.errors import Invalid
@@ -80,3 +81,46 @@ def test_classes_are_read_as_libraries_write_them(tmp_path):
 def test_values_that_the_metric_cannot_score_are_rejected(tmp_path, content, metric, classes, why):
     with pytest.raises(Invalid, match=why):
         read(tmp_path, content, metric, classes)
+
+
+@pytest.mark.parametrize(
+    ("classes", "cells"),
+    [
+        (("False", "True"), "1 0 1.0"),
+        (("0", "1"), "TRUE false 1"),
+        (("5", "10"), "10% 5% 10"),
+        (("0.5", "1"), "1 .50 1"),
+    ],
+)
+def test_classes_are_compared_by_value(tmp_path, classes, cells):
+    assert read(tmp_path, "id,y\n100000,{}\n007,{}\nAb,{}".format(*cells.split()), "f1", classes) == [[1], [0], [1]]
+
+
+@pytest.mark.parametrize("days", ["2024-02-01 00:00:00;2024-01-02;2024-01-13", "02/01/2024;01/02/2024;01/13/2024"])
+def test_dates_as_ids_are_compared_by_value(tmp_path, days):
+    content = "id,y\n{},0\n{},0.5\n{},1".format(*days.split(";"))
+    assert read(tmp_path, content, ids=("01/02/2024", "02/01/2024", "13/01/2024")) == [[0], [0.5], [1]]
+
+
+def test_values_just_outside_the_range_are_clipped(tmp_path):
+    assert read(tmp_path, "id,y\n100000,1.0000001\n007,-1e-9\nAb,1") == [[1], [0], [1]]
+    assert read(tmp_path, "id,y\n100000,-0.02\n007,3\nAb,1", "rmsle", ()) == [[0], [3], [1]]
+
+
+def test_untouched_sample_column_beside_new_predictions_is_rejected(tmp_path):
+    with pytest.raises(Invalid, match="'pred' would be ignored"):
+        read(tmp_path, "id,y,pred\n100000,0.4,0.1\n007,0.4,0.9\nAb,0.4,0.3")
+
+
+@pytest.mark.parametrize(("rows", "why"), [(7, "has 7 rows, but"), (2_600_000, "too large")])
+def test_far_too_long_file_is_rejected_before_its_ids_are_read(tmp_path, rows, why):
+    with pytest.raises(Invalid, match=why):
+        read(tmp_path, "id,y\n" + "100000,0.4\n" * rows)
+
+
+def test_series_is_matched_by_its_index_unless_that_only_counts_rows():
+    template = Template(PredictionFiles("id", Target("y"), ""), get_metric("rmse"), ("2", "0", "1"), 3)
+    assert read_predictions(pd.Series([5, 6, 7], [1, 2, 0]), template).tolist() == [[6], [7], [5]]
+    assert read_predictions(pd.Series([5, 6, 7]).rename_axis("id"), template).tolist() == [[7], [5], [6]]
+    with pytest.raises(Invalid, match="the Series has no ids"):
+        read_predictions(pd.Series([5, 6, 7]), template)

@@ -1,0 +1,87 @@
+"""Tests of keeping a prediction competition's leaderboard apart from its test set."""
+
+import numpy as np
+import pandas as pd
+import pytest
+from safetensors.numpy import load
+
+from tests.kit.prediction_files import build, get_template, write_data
+from zarathustra.core.errors import Invalid
+from zarathustra.relaying.public_split import load_public_split
+from zarathustra.sdk.competitions import prediction_files
+from zarathustra.sdk.evaluation.holdout import score_as_operators
+
+RANDOM = np.random.default_rng(0)
+SHOPS = RANDOM.integers(0, 60, 2_400)
+ROWS = pd.DataFrame({"id": range(2_400), "shop": SHOPS, "y": RANDOM.normal(RANDOM.normal(size=60)[SHOPS])})
+ROWS["day"] = pd.Timestamp("2024-01-01") + pd.to_timedelta(SHOPS, "D")
+ROWS["second"] = ROWS["day"] + pd.to_timedelta(RANDOM.integers(0, 86_400, 2_400), "s")
+ROWS["noise"], ROWS["chain"], ROWS["country"] = RANDOM.integers(0, 900, 2_400), SHOPS % 3, "NZ"
+ROWS["size"] = RANDOM.normal(ROWS["y"]).round(1)
+
+
+def host(folder, public, secret=(), **options):
+    ROWS[["id", *public]][::-1].to_csv(write_data(folder) / "test.csv", index=False)
+    return build(folder, ROWS[["id", "y", *secret]], prize="2 ETH", **options)
+
+
+def split(draft):
+    """Return the rows of the leaderboard and of the test set."""
+    ids = np.array(get_template(draft).ids, int)
+    return [ROWS.loc[ids[load(one)["x"].ravel()]] for one in (draft.artefacts.leaderboard, draft.test_set)]
+
+
+def list_advice(draft):
+    return [one.split(" with ")[-1] for one in draft.warnings if "probing" in one]
+
+
+@pytest.mark.parametrize(("public", "secret"), [(["shop"], []), (["size"], ["shop"])])
+async def test_no_group_is_in_both_sets(tmp_path, public, secret):
+    draft = host(tmp_path, public, secret, group="Shop")
+    (board, hidden), files = split(draft), draft.artefacts
+
+    assert not set(board["shop"]) & set(hidden["shop"])
+    assert (len(board) + len(hidden), list_advice(draft)) == (2_400, [])
+    labels = load_public_split(files.architecture, files.evaluator, draft.leaderboard_labels, len(board)).targets
+    np.testing.assert_allclose(labels.ravel(), board["y"], atol=1e-6)
+    assert (await score_as_operators(files, files.data, []))[0].code.name == "VALID"
+
+
+def test_leaderboard_gets_the_earliest_days(tmp_path):
+    board, hidden = split(host(tmp_path, ["day"], time="day"))
+    assert board["day"].max() < hidden["day"].min()
+    assert 200 <= len(board) < 280
+
+
+def test_surplus_of_a_large_group_is_not_scored(tmp_path, monkeypatch):
+    monkeypatch.setattr(prediction_files, "MAX_LEADERBOARD_ROWS", 300)
+    board, hidden = split(host(tmp_path, ["chain"], group="chain"))
+    assert (len(board), board["chain"].nunique(), hidden["chain"].nunique()) == (300, 1, 2)
+
+
+@pytest.mark.parametrize(
+    ("column", "advice"), [("shop", ["--group shop."]), ("second", ["--time second."]), ("country", [])]
+)
+def test_column_that_can_be_probed_is_named(tmp_path, column, advice):
+    assert list_advice(host(tmp_path, ["noise", "size", column])) == advice
+
+
+def test_groups_that_the_training_table_has_need_no_split(tmp_path):
+    ROWS[["shop", "y"]][:900].to_csv(write_data(tmp_path) / "train.csv", index=False)
+    assert list_advice(host(tmp_path, ["shop"])) == []
+
+
+@pytest.mark.parametrize(
+    ("solution", "options", "why"),
+    [
+        (ROWS, {"group": "town"}, "no column 'town'"),
+        (ROWS, {"group": "country"}, "must stay together"),
+        (ROWS, {"time": "country"}, "needs dates or numbers"),
+        (ROWS, {"group": "y"}, "named twice"),
+        (ROWS.assign(Usage="Public"), {"time": "day"}, "Usage already chooses"),
+        (ROWS.assign(shop=ROWS["shop"][1:]), {"group": "shop"}, "empty in 1 row, such as that of the id '0'"),
+    ],
+)
+def test_impossible_split_is_rejected_with_its_cause(tmp_path, solution, options, why):
+    with pytest.raises(Invalid, match=why):
+        build(tmp_path, solution, target="y", prize="2 ETH", **options)

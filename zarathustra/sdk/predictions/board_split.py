@@ -1,0 +1,112 @@
+"""Splits a solution's rows between the test set and the public leaderboard, and checks that the two are independent."""
+
+from contextlib import suppress
+from typing import Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.evaluators.holdout import MIN_ROWS
+from zarathustra.formats.preprocessing import Array, is_present
+from zarathustra.sdk.datasets.features import Rows
+from zarathustra.sdk.datasets.splits import LEADERBOARD_SHARE, MIN_LEADERBOARD_GROUPS, MIN_LEADERBOARD_ROWS
+from zarathustra.sdk.datasets.tables.table import RawTable, refuse
+from zarathustra.sdk.predictions.ids import mark_first_matches, parse_column
+from zarathustra.sdk.predictions.leaks import explain_by_group
+from zarathustra.sdk.predictions.public_tables import PublicTestTable
+from zarathustra.sdk.predictions.solution import PRIVATE, PUBLIC, Solution
+
+MIN_EXPLAINED: Final = 0.01  # of the hidden labels' variance, by groups that the leaderboard has too
+PERIODS: Final = 50  # into which a column of dates is cut, besides its days
+
+
+def split_solution(solution: Solution, keys: Array | None, *, is_by_time: bool, most: int) -> tuple[Rows, Rows]:
+    """Return the rows of the test set and those of the leaderboard, which are at most `most`.
+
+    `keys` are the rows' groups or times. The leaderboard then gets whole groups or the earliest rows, and rows with
+    the same key are adjacent. Raises Invalid if that is impossible.
+    """
+    rows = solution.used_rows  # in random order, so a slice is a sample
+    if solution.usage is not None and (solution.usage == PUBLIC).any():
+        if keys is not None:
+            why = "the column Usage already chooses the leaderboard's rows: remove it, or leave out --group and --time"
+            raise Invalid(Reason.BAD_SETTING, why)
+        return np.flatnonzero(solution.usage == PRIVATE), np.flatnonzero(solution.usage == PUBLIC)[:most]
+    count = min(most, int(LEADERBOARD_SHARE * len(rows)))
+    if keys is not None:
+        rows = rows[np.argsort(keys[rows] if is_by_time else _rank_groups(keys[rows], count), kind="stable")]
+    if count < MIN_LEADERBOARD_ROWS:
+        return rows, rows[:0]
+    cut = count if keys is None else _find_cut(keys[rows], count, "--time" if is_by_time else "--group")
+    board = rows[:cut]
+    return rows[cut:], board[np.isin(board, np.sort(board)[:most])]  # a surplus is not scored at all
+
+
+def _rank_groups(groups: Array, count: int) -> Array:
+    """Return each row's place in a random order of the groups, in which those of over `count` rows come last."""
+    _, numbers, sizes = np.unique(groups, return_inverse=True, return_counts=True)
+    order = np.lexsort((np.random.default_rng(0).permutation(len(sizes)), sizes.clip(count)))
+    return np.asarray(np.argsort(order)[numbers])
+
+
+def _find_cut(keys: Array, count: int, flag: str) -> int:
+    """Return the position nearest to `count` at which the key changes."""
+    cuts, latest = np.flatnonzero(keys[1:] != keys[:-1]) + 1, min(len(keys) // 2, len(keys) - MIN_ROWS)
+    if not len(allowed := cuts[(cuts >= MIN_LEADERBOARD_ROWS) & (cuts <= latest)]):
+        raise refuse(
+            f"{flag}: rows with the same value must stay together, and no split gives the leaderboard "
+            f"{MIN_LEADERBOARD_ROWS} to {latest:,} of them. Use a column with more than {len(cuts) + 1:,} values"
+        )
+    return int(allowed[np.abs(allowed - count).argmin()])
+
+
+def warn_about_shared_groups(
+    test: PublicTestTable, training: RawTable | None, labels: Array, *, hidden: Rows, board: Rows
+) -> list[str]:
+    """Return a warning if the leaderboard's scores teach something about hidden rows that the training rows do not."""
+    is_scored = mark_first_matches(test.rows) & np.isin(test.rows, np.append(hidden, board))
+    raw, rows = test.raw.keep(is_scored, {}), test.rows[is_scored]
+    found, is_public = [(MIN_EXPLAINED, "", "")], np.isin(rows, board)
+    for name in raw.cells.column_names:
+        with suppress(Invalid):
+            values, is_date = parse_column(raw, name)
+            groupings = _list_groupings(values, is_date=is_date)
+            share = max((_measure_sharing(one, labels[rows], is_public) for one in groupings), default=0)
+            if share > MIN_EXPLAINED and not _occurs_in(training, name, values):
+                found.append((share, name, "--time" if is_date else "--group"))
+    share, name, flag = max(found)
+    if not name:
+        return []
+    return [
+        f"The leaderboard and the test set share values of {name!r} in {test.name}, which explain {share:.0%} of the "
+        f"labels' variance. An entrant can learn them by probing the leaderboard, and win without a good model. Unless "
+        f"the training data has the same values, split the rows with {flag} {name}."
+    ]
+
+
+def _list_groupings(values: Array, *, is_date: bool) -> list[Array]:
+    """Return the ways to read a column as groups. Measurements and a few categories are none."""
+    if is_date:
+        return [values, np.floor(values), np.searchsorted(np.sort(values), values) * PERIODS // len(values)]
+    if values.dtype != object and (values[is_present(values)] % 1).any():
+        return []
+    numbers: dict[str, int] = {}
+    groups = np.array([numbers.setdefault(str(one), len(numbers)) for one in values.tolist()])
+    return [groups] if len(numbers) >= MIN_LEADERBOARD_GROUPS else []
+
+
+def _measure_sharing(groups: Array, labels: Array, is_public: Array) -> float:
+    """Return the share of the hidden labels' variance that is explained by groups which the leaderboard has too."""
+    chance = 8 * np.sqrt(len(np.unique(groups))) / len(groups)  # at least four standard deviations of an adjusted R²
+    explained = explain_by_group(groups, labels)
+    return float(explained * np.isin(groups[~is_public], groups[is_public]).mean()) if explained > chance else 0
+
+
+def _occurs_in(training: RawTable | None, name: str, values: Array) -> bool:
+    """Return whether most of a column's values are also in the training table, where anybody can learn about them."""
+    with suppress(Invalid):
+        known = set() if training is None else set(parse_column(training, name)[0].tolist())
+        present = values[is_present(values)].tolist()
+        return 2 * sum(one in known for one in present) > len(present)
+    return False

@@ -1,0 +1,90 @@
+"""Finds the test table and the training table among the files that an owner publishes."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path, PurePosixPath
+from typing import Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.sdk.datasets.containers import TABLE_ENDINGS
+from zarathustra.sdk.datasets.features import Rows
+from zarathustra.sdk.datasets.sources import load_cells
+from zarathustra.sdk.datasets.tables.table import INDEX_COLUMNS, RawTable, fold_name, sample_row_mask
+from zarathustra.sdk.predictions.ids import has_columns, mark_first_matches, read_texts
+from zarathustra.sdk.predictions.solution import Solution
+
+TABLES: Final = TABLE_ENDINGS | {".txt", ".npz", ".zip"}
+MAX_TABLES: Final = 100  # the largest ones; a folder may hold a small table for each row
+MAX_ID_COLUMNS: Final = 3
+SAMPLED_IDS: Final = 200  # that a sample of a table is expected to contain, if the table has all ids
+
+
+@dataclass(frozen=True)
+class PublicTestTable:
+    """The published table of the test rows. `rows` has the solution's row for each of its own, or -1."""
+
+    name: str
+    raw: RawTable
+    id_column: str
+    rows: Rows
+
+    @property
+    def order(self) -> Rows:
+        """The solution's rows, in the order in which they first occur here."""
+        return self.rows[mark_first_matches(self.rows)]
+
+
+def iter_tables(files: Mapping[str, Path], id_column: str, *, first: str = "") -> Iterator[tuple[str, RawTable]]:
+    """Load the largest tables one at a time, starting with those that have `first` in their name."""
+    names = [name for name in files if TABLES & set(PurePosixPath(name.lower()).suffixes)]
+    for name in sorted(names, key=lambda one: (first not in one.lower(), -files[one].stat().st_size))[:MAX_TABLES]:
+        for needed in ([id_column], []):  # an index of pandas is read only if it is needed
+            try:
+                raw = load_cells(files[name], needed)
+            except Invalid:  # any file may be published, whether or not it is a table
+                continue
+            yield name, raw
+            break
+
+
+def list_id_columns(raw: RawTable, solution: Solution) -> list[str]:
+    """Return the columns that may hold the solution's ids, under any name, with the most likely one first."""
+    sample = raw.keep(sample_row_mask(len(raw.lines), SAMPLED_IDS * (1 + len(raw.lines) // len(solution.ids))), {})
+    ranks = {}
+    for name in raw.cells.column_names:
+        with suppress(Invalid):
+            found = len(set(solution.index.match(read_texts(sample, name)).tolist()) - {-1})
+            is_named = fold_name(name) == fold_name(solution.id_column)
+            if is_named or found >= SAMPLED_IDS // 8:
+                ranks[name] = (is_named, name not in INDEX_COLUMNS, found)
+    return sorted(ranks, key=ranks.__getitem__, reverse=True)[:MAX_ID_COLUMNS]
+
+
+def find_test_table(files: Mapping[str, Path], solution: Solution, key: str | None) -> PublicTestTable | None:
+    """Return the table that has all test ids and the fewest other rows. `key` is a column that the caller needs."""
+    best = None
+    for name, raw in iter_tables(files, solution.id_column, first="test"):
+        for column in list_id_columns(raw, solution):
+            needed = [column, key] if key and has_columns(raw.cells.column_names, [key]) else [column]
+            whole = load_cells(files[name], needed, only_needed=True) if "sampled" in raw.notes else raw
+            table = PublicTestTable(name, whole, column, solution.index.match(read_texts(whole, column)))
+            if np.isin(solution.used_rows, table.rows).all() and not _is_training_table(table, solution):
+                if len(table.rows) <= len(solution.ids):
+                    return table
+                best = table if best is None or len(table.rows) < len(best.rows) else best
+    return best
+
+
+def _is_training_table(table: PublicTestTable, solution: Solution) -> bool:
+    """Return whether a table is named and labelled like training rows, whose ids may repeat those of the test rows."""
+    return "train" in table.name.lower() and has_columns(table.raw.cells.column_names, list(solution.labels))
+
+
+def find_training_table(files: Mapping[str, Path], solution: Solution, skipped: Sequence[str]) -> RawTable | None:
+    """Return the largest table with the solution's label columns, preferring one that has "train" in its name."""
+    others = {name: path for name, path in files.items() if name not in skipped and "submission" not in name.lower()}
+    tables = (raw for _, raw in iter_tables(others, solution.id_column, first="train"))
+    return next((raw for raw in tables if has_columns(raw.cells.column_names, list(solution.labels))), None)

@@ -1,0 +1,98 @@
+"""Decides what a solution asks entrants to predict: numbers, one class, or several tags."""
+
+from contextlib import suppress
+from dataclasses import replace
+from typing import Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.formats.metrics import Metric, get_metric
+from zarathustra.formats.preprocessing import Array, PredictionFiles, Target, is_present, match_categories
+from zarathustra.sdk.datasets.categories import list_categories
+from zarathustra.sdk.datasets.tables.table import RawTable, refuse
+from zarathustra.sdk.predictions.classes import match_classes, parse_value
+from zarathustra.sdk.predictions.ids import parse_column
+from zarathustra.sdk.predictions.lookup import MAX_CLASSES
+from zarathustra.sdk.predictions.solution import Solution
+from zarathustra.starter_kit.predictions import OTHER_CLASS
+
+ONE_HOT_TARGET: Final = "class"
+TAG_METRICS: Final = {"f1": "binary-f1"}  # scikit-learn's macro F1 of tags is the mean of each tag's binary F1
+
+
+def encode_labels(
+    solution: Solution, training: RawTable | None, *, metric: str | None, has_classes: bool
+) -> tuple[PredictionFiles, Array, str | None]:
+    """Return what is predicted, the labels as rows × targets, and the metric under the name that fits them.
+
+    A class is its number, and a gap is NaN. Raises Invalid(BAD_DATA).
+    """
+    (name, *others), columns = solution.labels, list(solution.labels.values())
+    values = np.column_stack(list(map(_convert_booleans, columns)) if others else columns)
+    known, is_text = values[is_present(values.ravel()).reshape(values.shape)], values.dtype == object
+    is_numeric = metric is not None and get_metric(metric).is_regression and not is_text
+    if is_numeric or not (has_classes or metric or is_text or len(np.unique(known)) == 2):
+        return PredictionFiles(solution.id_column, Target(name), "", tuple(others)), values, metric
+    if others and (is_text or len(np.unique(known)) != 2):
+        names = ", ".join(map(repr, list(solution.labels)[:8]))
+        raise refuse(
+            f"several targets must all be numbers, or all 0 or 1, but the solution has {names}: name one with --target"
+        )
+    if _is_one_hot(values[solution.used_rows]) and not (metric and get_metric(metric).is_binary):
+        target, metric, others = Target(ONE_HOT_TARGET, tuple(solution.labels)), metric or "log-loss", []
+        codes = np.where(values.sum(axis=1) == 1, values.argmax(axis=1), -1)[:, None]
+    else:
+        target = Target(name, _list_classes(known, training, name))
+        codes = np.column_stack([match_categories(target.classes, column) for column in values.T])
+    if not 2 <= (count := len(target.classes)) <= MAX_CLASSES:
+        raise refuse(f"{name!r} has {count:,} different labels, but a competition needs 2 to {MAX_CLASSES:,} classes")
+    metric = TAG_METRICS.get(metric, metric) if others and metric else metric
+    return PredictionFiles(solution.id_column, target, "", tuple(others)), np.where(codes < 0, np.nan, codes), metric
+
+
+def allow_other_class(setup: PredictionFiles, metric: Metric) -> PredictionFiles:
+    """Add a class for predictions that are none of the listed ones, if the metric counts those as plain mistakes."""
+    classes = setup.target.classes
+    is_plain = metric.uses_top_class and not (metric.is_binary or metric.is_ordinal or setup.other_targets)
+    if not is_plain or len(classes) == MAX_CLASSES or match_classes(classes, [OTHER_CLASS])[0] >= 0:
+        return setup
+    return replace(setup, target=replace(setup.target, classes=(*classes, OTHER_CLASS)))
+
+
+def warn_about_tag_metric(setup: PredictionFiles, metric: Metric) -> list[str]:
+    """Return a warning if scikit-learn's function of the same name would score several tags differently."""
+    if not setup.other_targets or not metric.is_classification or metric.is_binary:
+        return []
+    return [
+        f"Each of the {len(setup.target_names)} columns gets its own {metric.label}, and the score is their mean. "
+        "scikit-learn computes something else if you pass it all columns at once. With --metric f1, auc or "
+        "average-precision, the score is its macro average."
+    ]
+
+
+def _convert_booleans(values: Array) -> Array:
+    if values.dtype != object:
+        return values
+    numbers = {text: parse_value(text) for text in set(values.tolist()) - {None}}
+    return np.array(list(map(numbers.get, values)), float) if set(numbers.values()) <= {0, 1} else values
+
+
+def _is_one_hot(values: Array) -> bool:
+    """Return whether the columns are classes. Two such columns have the same score as two tags."""
+    return values.shape[1] > 2 and bool(np.isin(values, (0, 1)).all() and (values.sum(axis=1) == 1).all())
+
+
+def _list_classes(known: Array, training: RawTable | None, name: str) -> tuple[str, ...]:
+    """Return the solution's classes, and those that only training rows have, since a model predicts these too."""
+    classes = list_categories(known)
+    if training is None or len(classes) <= 2:  # a third class would change the form of an entry
+        return classes
+    with suppress(Invalid):
+        values = parse_column(training, name)[0]
+        values = values[is_present(values)]
+        added = values[match_categories(classes, values) < 0]
+        fits = len(classes) + len(set(added.tolist())) <= MAX_CLASSES
+        if fits and values.dtype == known.dtype and 2 * len(added) < len(values):
+            return list_categories(np.append(known, added))
+    return classes

@@ -85,6 +85,7 @@ contract EigenLayerStandIn {
     error InsufficientMagnitude();
     error InvalidCaller();
     error InvalidOperator();
+    error InvalidOperatorSet();
     error AlreadyMemberOfSet();
     error ModificationAlreadyPending();
     error OperatorNotSlashable();
@@ -151,18 +152,25 @@ contract EigenLayerStandIn {
         _accounts[operator].allocations[set.avs] = allocation;
     }
 
+    /// @dev As in EigenLayer, an empty list of sets changes no membership and still calls the registrar.
     function registerForOperatorSets(address operator, Joining calldata joining) external unlessPaused(REGISTERING) {
         if (msg.sender != operator) revert InvalidCaller();
         if (!isOperator[operator]) revert InvalidOperator();
-        if (isOperatorSlashable(operator, EigenSet(joining.avs, 0))) revert AlreadyMemberOfSet();
-        _accounts[operator].slashableUntil[joining.avs] = MEMBER;
+        for (uint256 i = 0; i < joining.setIds.length; ++i) {
+            if (joining.setIds[i] != 0) revert InvalidOperatorSet();
+            if (isOperatorSlashable(operator, EigenSet(joining.avs, 0))) revert AlreadyMemberOfSet();
+            _accounts[operator].slashableUntil[joining.avs] = MEMBER;
+        }
         IRegistrar(joining.avs).registerOperator(operator, joining.avs, joining.setIds, joining.data);
     }
 
     function deregisterFromOperatorSets(Leaving calldata leaving) external unlessPaused(REGISTERING) {
         if (msg.sender != leaving.operator && msg.sender != leaving.avs) revert InvalidCaller();
-        if (_accounts[leaving.operator].slashableUntil[leaving.avs] != MEMBER) revert NotMemberOfSet();
-        _accounts[leaving.operator].slashableUntil[leaving.avs] = block.number + DEALLOCATION_DELAY;
+        for (uint256 i = 0; i < leaving.setIds.length; ++i) {
+            if (leaving.setIds[i] != 0) revert InvalidOperatorSet();
+            if (_accounts[leaving.operator].slashableUntil[leaving.avs] != MEMBER) revert NotMemberOfSet();
+            _accounts[leaving.operator].slashableUntil[leaving.avs] = block.number + DEALLOCATION_DELAY;
+        }
         IRegistrar(leaving.avs).deregisterOperator(leaving.operator, leaving.avs, leaving.setIds);
     }
 

@@ -64,6 +64,7 @@ contract EigenLayerAdapter is IStakeSource, ReentrancyGuardTransient {
     /// The account must first call `AvsGovernance.backOperator`.
     error BacksNoOperator(address account);
     error StillBacksOperator(address account);
+    error WrongOperatorSets();
     /// The account is not a member, or the adapter was deployed without the contracts that this token needs.
     error CannotForward();
     /// A member's fees can only be forwarded.
@@ -209,16 +210,16 @@ contract EigenLayerAdapter is IStakeSource, ReentrancyGuardTransient {
     // ---- EigenLayer's callbacks to a registrar
 
     /// @notice Admit an account only if it backs one of our operators, and create its vault.
-    function registerOperator(address account, address avs, uint32[] calldata, bytes calldata) external {
-        if (msg.sender != address(allocationManager)) revert NotAllocationManager(msg.sender);
+    function registerOperator(address account, address avs, uint32[] calldata setIds, bytes calldata) external {
+        _requireMembershipChange(setIds);
         if (avs != address(this) || !_backs(governance.backings(), account)) revert BacksNoOperator(account);
         joinedAt[account] = block.timestamp;
         if (vaultOf(account).code.length == 0) new FeeVault{salt: bytes32(uint256(uint160(account)))}();
     }
 
     /// @notice Let every operator leave. Its votes end with the next `AvsGovernance.readBacking`.
-    function deregisterOperator(address account, address avs, uint32[] calldata) external {
-        if (msg.sender != address(allocationManager)) revert NotAllocationManager(msg.sender);
+    function deregisterOperator(address account, address avs, uint32[] calldata setIds) external {
+        _requireMembershipChange(setIds);
         if (avs == address(this)) delete joinedAt[account];
     }
 
@@ -236,6 +237,12 @@ contract EigenLayerAdapter is IStakeSource, ReentrancyGuardTransient {
             IAllocationManager.Slash(account, OPERATOR_SET_ID, _asList(address(strategy)), fractions, description)
         );
         return (slashId, shares[0]);
+    }
+
+    /// @dev EigenLayer also calls the registrar for an empty list of sets, with which nobody joins or leaves.
+    function _requireMembershipChange(uint32[] calldata setIds) private view {
+        if (msg.sender != address(allocationManager)) revert NotAllocationManager(msg.sender);
+        if (setIds.length != 1 || setIds[0] != OPERATOR_SET_ID) revert WrongOperatorSets();
     }
 
     function _requireSafeDelays(IAvsGovernance governance_, IAllocationManager manager, bool isWaived) private view {

@@ -283,6 +283,11 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         return abi.decode(_callDesk(abi.encodeCall(ProjectDesk.forfeitGuarantee, (projectId))), (uint96));
     }
 
+    /// @inheritdoc IModelSubmission
+    function probeToken(address token, uint256 amount) external {
+        _callDesk(abi.encodeCall(ProjectDesk.probeToken, (token, amount)));
+    }
+
     // ---- AvsLogic
 
     /// @inheritdoc IModelSubmission
@@ -393,6 +398,11 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
     }
 
     /// @inheritdoc IModelSubmission
+    function boughtTasks(uint256 projectId, uint32 index) external view returns (uint16) {
+        return _market.entryOf(projectId).extensions[index].bought;
+    }
+
+    /// @inheritdoc IModelSubmission
     function missedTasks(uint256 projectId, uint32 index) external view returns (uint8) {
         return _market.entryOf(projectId).missedTasks[index];
     }
@@ -405,7 +415,8 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
     /// @inheritdoc IModelSubmission
     function coveredEntries(uint256 projectId) external view returns (uint256) {
         ProjectRecord storage project = _market.entryOf(projectId).project;
-        return Math.min(project.poolFree / project.maxReward, project.budgetFree / project.fee);
+        uint256 fees = project.budgetFree / project.fee;
+        return project.maxReward == 0 ? fees : Math.min(project.poolFree / project.maxReward, fees);
     }
 
     /// @inheritdoc IModelSubmission

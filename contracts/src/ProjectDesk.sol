@@ -71,6 +71,7 @@ contract ProjectDesk is ReentrancyGuardTransient {
     }
 
     function createProject(ProjectParams calldata params) external payable nonReentrant returns (uint256 projectId) {
+        ProjectRules.requireReward(params);
         return _create(params);
     }
 
@@ -80,6 +81,7 @@ contract ProjectDesk is ReentrancyGuardTransient {
         nonReentrant
         returns (uint256 projectId)
     {
+        if (gate != _holdout) ProjectRules.requireReward(params);
         projectId = _create(params);
         _market.entries[projectId].setGate(projectId, gate, params.openUntil, _holdout);
     }
@@ -168,6 +170,12 @@ contract ProjectDesk is ReentrancyGuardTransient {
 
     function forfeitGuarantee(uint256 projectId) external onlyHoldout nonReentrant returns (uint96) {
         return _market.forfeitGuarantee(projectId, _treasury);
+    }
+
+    /// @dev It has no reentrancy guard, because a caller could trip the guard to make a working token look blocked.
+    function probeToken(address token, uint256 amount) external onlyHoldout {
+        Tokens.roundTrip(token, amount);
+        revert IModelSubmission.TokenWorks();
     }
 
     /// @dev Implements `expire`, and `settle` for UNFINISHED. ModelSubmission checks the caller and holds the reentrancy

@@ -50,6 +50,7 @@ PRODUCT = Export(
         "AvsLogic",
         "EigenLayerAdapter",
         "Holdout",
+        "HoldoutDesk",
         "ModelSubmission",
         "ProjectDesk",
         "Timelock",
@@ -71,6 +72,9 @@ DEVELOPMENT = Export(
     ),
 )
 EXPORTS = (PRODUCT, GATEWAYS, DEVELOPMENT)
+# Callers of Holdout also get the errors of the desk that it delegatecalls, which the compiler leaves out of its ABI.
+DESKS = {"Holdout": "HoldoutDesk"}
+MAX_CREATION_BYTES = 48_640  # the limit of EIP-3860, minus 16 words for constructor arguments
 MAX_DEPLOYED_BYTES = 24_576  # the contract size limit of EIP-170
 SEAL = CONTRACTS / "abi.sha256"
 # Strings are matched first, so that a `//` inside one is not taken for a comment.
@@ -145,9 +149,13 @@ def find_immutables(node: Any) -> Iterator[dict[str, Any]]:
             yield from find_immutables(child)
 
 
+def read_artifact(name: str) -> Any:
+    return json.loads((CONTRACTS / OUT / f"{name}.sol" / f"{name}.json").read_text())
+
+
 def render(name: str, immutables: dict[str, str]) -> str:
     """Return a contract's JSON file. Keys are sorted, so the compiler's output order does not matter."""
-    artifact: dict[str, Any] = json.loads((CONTRACTS / OUT / f"{name}.sol" / f"{name}.json").read_text())
+    artifact = read_artifact(name)
     bytecode, deployed = artifact["bytecode"]["object"], artifact["deployedBytecode"]
     if "_" in bytecode:
         raise SystemExit(f"{name} needs a library linked; make the library's functions internal")
@@ -155,10 +163,14 @@ def render(name: str, immutables: dict[str, str]) -> str:
     length, start = len(code) // 2, (bytecode.index(code) - len("0x")) // 2
     if length > MAX_DEPLOYED_BYTES:
         raise SystemExit(f"{name} deploys {length} bytes; the limit is {MAX_DEPLOYED_BYTES}")
+    if len(bytecode) // 2 > MAX_CREATION_BYTES:
+        raise SystemExit(f"{name} has {len(bytecode) // 2} bytes of creation code; the limit is {MAX_CREATION_BYTES}")
+    delegated = read_artifact(DESKS[name])["abi"] if name in DESKS else []
+    errors = [entry for entry in delegated if entry["type"] == "error" and entry not in artifact["abi"]]
     references = deployed.get("immutableReferences", {})
     places = {immutables[number]: [place["start"] for place in found] for number, found in references.items()}
     document = {
-        "abi": artifact["abi"],
+        "abi": artifact["abi"] + errors,
         "bytecode": bytecode,
         "deployed": {"start": start, "end": start + length, "immutables": places},
     }

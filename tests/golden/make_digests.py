@@ -16,9 +16,21 @@ from eth_hash.auto import keccak
 
 from tests.kit.chain.projects import build_params
 from zarathustra.core import digests
+from zarathustra.core.competition import Choice, Payee
 from zarathustra.core.digests import Domain
 from zarathustra.core.outcomes import Code
-from zarathustra.core.types import Address, Attempt, Cid, Evaluation, Micro, OperatorId, Seed, SubmissionIndex, TaskId
+from zarathustra.core.types import (
+    Address,
+    Attempt,
+    Cid,
+    Evaluation,
+    Micro,
+    OperatorId,
+    ProjectId,
+    Seed,
+    SubmissionIndex,
+    TaskId,
+)
 from zarathustra.core.vote import Vote
 
 GOLDEN_FILE = Path(__file__).parent / "digests.json"
@@ -69,6 +81,7 @@ def main() -> None:
 
 def build_vectors() -> dict[str, Vectors]:
     return {
+        **competition_vectors(),
         "commitment": commitment_vectors(),
         "consent": consent_vectors(),
         "domain": [
@@ -169,6 +182,25 @@ def reveal_vectors() -> Vectors:
         committed = keccak(b"commitment %d" % index)
         digest = digests.reveal_digest(domain, committed, SubmissionIndex(index))
         cases.append(vector(commitment=committed, digest=digest, submission_index=index, **vars(domain)))
+    return cases
+
+
+def competition_vectors() -> dict[str, Vectors]:
+    """Return the vectors of the structs in Holdout's domain. A choice's commitments are concatenated."""
+    cases: dict[str, Vectors] = {"choice": [], "claim": [], "invitation": [], "join": [], "payee": []}
+    numbers = ((1, 1, 0), (7, 1_800_000_000_000, 12_345), (2**256 - 1, 2**64 - 1, 2**32 - 1))
+    for index, (domain, account, (number, sequence, gain)) in enumerate(zip(DOMAINS, OWNERS, numbers, strict=True)):
+        project, chosen = ProjectId(number), (keccak(b"first"), keccak(b"second"))[: index + 1]
+        place = {"project_id": project, **vars(domain)}
+        digest = digests.choice_digest(domain, project, Choice(chosen, sequence))
+        cases["choice"].append(vector(digest=digest, commitments=b"".join(chosen), sequence=sequence, **place))
+        digest = digests.claim_digest(domain, chosen[0], Micro(gain), account)
+        cases["claim"].append(vector(digest=digest, commitment=chosen[0], min_gain=gain, payer=account, **vars(domain)))
+        digest = digests.invitation_digest(domain, project, account)
+        cases["invitation"].append(vector(digest=digest, code=account, **place))
+        cases["join"].append(vector(digest=digests.join_digest(domain, project, account), account=account, **place))
+        digest = digests.payee_digest(domain, project, Payee(account, sequence))
+        cases["payee"].append(vector(digest=digest, payee=account, sequence=sequence, **place))
     return cases
 
 

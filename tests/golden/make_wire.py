@@ -17,7 +17,7 @@ from zarathustra.wire.codec import encode
 # Field names whose meaning the type alone does not give. The property tests use these too.
 ADDRESSES = {
     "operator", "owner", "rewards_receiver", "to", "pointer", "signing_key", "disputer", "performer", "aggregator",
-    "contributor", "token", "account", "guardian", "author", "gate",
+    "contributor", "token", "account", "guardian", "author", "gate", "payee",
 }  # fmt: skip
 LENGTHS = dict.fromkeys(ADDRESSES, 20) | {"signature": 96, "performer_signature": 65, "public_key": 48, "bls_key": 128}
 AMOUNTS = {"pool", "budget", "max_reward", "reward_rate", "bond", "fee"}

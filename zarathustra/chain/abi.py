@@ -30,6 +30,7 @@ ADMINISTRATION: Final = "Administration"
 TIMELOCK: Final = "Timelock"
 EIGENLAYER_ADAPTER: Final = "EigenLayerAdapter"  # optional, and not in the deployment file
 PROJECT_DESK: Final = "ProjectDesk"  # ModelSubmission runs its code; in the deployment file from 0.4.0 on
+HOLDOUT_DESK: Final = "HoldoutDesk"  # from 0.5.0 on, Holdout creates it and runs its code; not in the deployment file
 GATEWAYS: Final = "Gateways"  # belongs to no release: it can be added to any deployment
 CONTRACTS: Final = (
     GOVERNANCE,

@@ -57,7 +57,7 @@ SECOND: Final = Release(
 THIRD: Final = replace(SECOND, name="0.3.0", folder="0.3.0", has_holdout=True, protects_contributors=True)
 FOURTH: Final = replace(THIRD, name="0.4.0", folder="0.4.0", has_guarantees=True, has_separate_desk=True)
 # The release that new deployments use.
-NEWEST: Final = replace(FOURTH, name="0.5.0", folder=abi.NEWEST)
+NEWEST: Final = replace(FOURTH, name="0.5.0", folder=abi.NEWEST, has_payer_claims=True, has_invitations=True)
 
 RELEASES: Final = (FIRST, SECOND, THIRD, FOURTH, NEWEST)
 # The contracts that each market has its own instance of, in deployment order. All others are shared.

@@ -427,7 +427,7 @@ class MarketContract:
 
         `tasks` is the number of extra evaluations, and each costs the project's `fee`. If the project pays in an ERC-20
         token, approve the amount first. Unused fees are credited to the contributor when the submission is final. Needs
-        version 0.3.0 of the contracts.
+        version 0.3.0 of the contracts. From 0.5.0 on, a competition's claim can buy six tasks for each bond it holds.
         """
         value = Wei(tasks * fee) if token == COIN else NO_VALUE
         market = self._bind_market(project_id)

@@ -35,6 +35,8 @@ MAX_TOGETHER: Final = 8  # certificates per transaction; 16 cost as much each as
 # Gas cap for keeper calls that run a project's untrusted gate or token contract. Opening a task takes about half of it.
 # Certificates and the other keeper calls run only the protocol's own code, and need no cap.
 MAX_KEEPER_GAS: Final = 320_000
+# `skip` and `prolong` test the project's token, and Holdout accepts a failure only if that test had 500,000 gas.
+MAX_PROBING_GAS: Final = 800_000
 
 
 class Curve(Protocol):
@@ -112,11 +114,13 @@ class HoldoutSender:
     async def send(self, call: HoldoutCall) -> Receipt | None:
         """Send a maintenance call to the competition contract. Return None if it is no longer needed.
 
-        Raises Invalid(GAS_CAP) if it needs more than MAX_KEEPER_GAS, and Invalid(NO_EFFECT) if it reverts.
+        Raises Invalid(GAS_CAP) if it needs more gas than a keeper pays, and Invalid(NO_EFFECT) if it reverts.
         """
         if not await self.is_due(call):
             return None
-        return (await _send_capped(self._sender, self._holdouts[call.market], call.function, *call.arguments)).receipt
+        gas = MAX_PROBING_GAS if call.function in ("skip", "prolong") else MAX_KEEPER_GAS
+        mined = await _send_capped(self._sender, self._holdouts[call.market], call.function, *call.arguments, gas=gas)
+        return mined.receipt
 
 
 class ChainTaskSender:

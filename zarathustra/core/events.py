@@ -736,6 +736,12 @@ HoldoutFact: TypeAlias = (
     | PeriodProlonged
     | ClaimPaidFor
     | CompetitionEnded
+    | ClaimMoved
+    | BondAdded
+    | PayeeSet
+    | InvitationsRequired
+    | EntrantJoined
+    | EntriesChosen
 )
 Fact: TypeAlias = AdministrationFact | GovernanceFact | AttestationFact | MarketFact | HoldoutFact
 

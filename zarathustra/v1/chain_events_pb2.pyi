@@ -6,7 +6,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class ChainEvent(_message.Message):
-    __slots__ = ("chain_id", "block_number", "block_hash", "transaction_hash", "log_index", "project_id", "operator_registered", "operator_stake_increased", "operator_deregistered", "operator_ejected", "operator_exited", "operator_set_sealed", "task_opened", "seed_fixed", "task_submitted", "task_rejected", "task_expired", "fees_claimed", "project_opened", "project_closed", "project_suspended", "project_cancelled", "topped_up", "submission_committed", "submission_revealed", "submission_reopened", "submission_settled", "model_improved", "reward_paid", "bond_slashed", "credited", "withdrawn", "project_created", "operator_admitted", "operator_expelled", "signing_key_rotated", "rewards_receiver_changed", "operator_owner_changed", "operator_slashed", "operator_jailed", "operator_unjailed", "performer_guilty", "task_disputed", "dispute_resolved", "conflict_proven", "metadata_changed", "champion_restored", "reward_withheld", "reward_disputed", "reward_returned", "paused", "unpaused", "head_waits", "submission_paid_for", "bond_returned", "escrow_returned", "task_unfinished", "fees_claimed_in", "competition_opened", "model_registered", "holdout_released", "claim_made", "claim_entered", "claim_requeued", "claim_ended", "claim_refunded", "gate_named", "submission_extended", "guarantee_offered", "check_started", "check_ended", "period_prolonged", "claim_paid_for", "competition_ended")
+    __slots__ = ("chain_id", "block_number", "block_hash", "transaction_hash", "log_index", "project_id", "operator_registered", "operator_stake_increased", "operator_deregistered", "operator_ejected", "operator_exited", "operator_set_sealed", "task_opened", "seed_fixed", "task_submitted", "task_rejected", "task_expired", "fees_claimed", "project_opened", "project_closed", "project_suspended", "project_cancelled", "topped_up", "submission_committed", "submission_revealed", "submission_reopened", "submission_settled", "model_improved", "reward_paid", "bond_slashed", "credited", "withdrawn", "project_created", "operator_admitted", "operator_expelled", "signing_key_rotated", "rewards_receiver_changed", "operator_owner_changed", "operator_slashed", "operator_jailed", "operator_unjailed", "performer_guilty", "task_disputed", "dispute_resolved", "conflict_proven", "metadata_changed", "champion_restored", "reward_withheld", "reward_disputed", "reward_returned", "paused", "unpaused", "head_waits", "submission_paid_for", "bond_returned", "escrow_returned", "task_unfinished", "fees_claimed_in", "competition_opened", "model_registered", "holdout_released", "claim_made", "claim_entered", "claim_requeued", "claim_ended", "claim_refunded", "gate_named", "submission_extended", "guarantee_offered", "check_started", "check_ended", "period_prolonged", "claim_paid_for", "competition_ended", "claim_moved", "bond_added", "payee_set", "invitations_required", "entrant_joined", "entries_chosen")
     CHAIN_ID_FIELD_NUMBER: _ClassVar[int]
     BLOCK_NUMBER_FIELD_NUMBER: _ClassVar[int]
     BLOCK_HASH_FIELD_NUMBER: _ClassVar[int]
@@ -81,6 +81,12 @@ class ChainEvent(_message.Message):
     PERIOD_PROLONGED_FIELD_NUMBER: _ClassVar[int]
     CLAIM_PAID_FOR_FIELD_NUMBER: _ClassVar[int]
     COMPETITION_ENDED_FIELD_NUMBER: _ClassVar[int]
+    CLAIM_MOVED_FIELD_NUMBER: _ClassVar[int]
+    BOND_ADDED_FIELD_NUMBER: _ClassVar[int]
+    PAYEE_SET_FIELD_NUMBER: _ClassVar[int]
+    INVITATIONS_REQUIRED_FIELD_NUMBER: _ClassVar[int]
+    ENTRANT_JOINED_FIELD_NUMBER: _ClassVar[int]
+    ENTRIES_CHOSEN_FIELD_NUMBER: _ClassVar[int]
     chain_id: int
     block_number: int
     block_hash: bytes
@@ -155,7 +161,13 @@ class ChainEvent(_message.Message):
     period_prolonged: PeriodProlonged
     claim_paid_for: ClaimPaidFor
     competition_ended: CompetitionEnded
-    def __init__(self, chain_id: _Optional[int] = ..., block_number: _Optional[int] = ..., block_hash: _Optional[bytes] = ..., transaction_hash: _Optional[bytes] = ..., log_index: _Optional[int] = ..., project_id: _Optional[int] = ..., operator_registered: _Optional[_Union[OperatorRegistered, _Mapping]] = ..., operator_stake_increased: _Optional[_Union[OperatorStakeIncreased, _Mapping]] = ..., operator_deregistered: _Optional[_Union[OperatorDeregistered, _Mapping]] = ..., operator_ejected: _Optional[_Union[OperatorEjected, _Mapping]] = ..., operator_exited: _Optional[_Union[OperatorExited, _Mapping]] = ..., operator_set_sealed: _Optional[_Union[OperatorSetSealed, _Mapping]] = ..., task_opened: _Optional[_Union[TaskOpened, _Mapping]] = ..., seed_fixed: _Optional[_Union[SeedFixed, _Mapping]] = ..., task_submitted: _Optional[_Union[TaskSubmitted, _Mapping]] = ..., task_rejected: _Optional[_Union[TaskRejected, _Mapping]] = ..., task_expired: _Optional[_Union[TaskExpired, _Mapping]] = ..., fees_claimed: _Optional[_Union[FeesClaimed, _Mapping]] = ..., project_opened: _Optional[_Union[ProjectOpened, _Mapping]] = ..., project_closed: _Optional[_Union[ProjectClosed, _Mapping]] = ..., project_suspended: _Optional[_Union[ProjectSuspended, _Mapping]] = ..., project_cancelled: _Optional[_Union[ProjectCancelled, _Mapping]] = ..., topped_up: _Optional[_Union[ToppedUp, _Mapping]] = ..., submission_committed: _Optional[_Union[SubmissionCommitted, _Mapping]] = ..., submission_revealed: _Optional[_Union[SubmissionRevealed, _Mapping]] = ..., submission_reopened: _Optional[_Union[SubmissionReopened, _Mapping]] = ..., submission_settled: _Optional[_Union[SubmissionSettled, _Mapping]] = ..., model_improved: _Optional[_Union[ModelImproved, _Mapping]] = ..., reward_paid: _Optional[_Union[RewardPaid, _Mapping]] = ..., bond_slashed: _Optional[_Union[BondSlashed, _Mapping]] = ..., credited: _Optional[_Union[Credited, _Mapping]] = ..., withdrawn: _Optional[_Union[Withdrawn, _Mapping]] = ..., project_created: _Optional[_Union[ProjectCreated, _Mapping]] = ..., operator_admitted: _Optional[_Union[OperatorAdmitted, _Mapping]] = ..., operator_expelled: _Optional[_Union[OperatorExpelled, _Mapping]] = ..., signing_key_rotated: _Optional[_Union[SigningKeyRotated, _Mapping]] = ..., rewards_receiver_changed: _Optional[_Union[RewardsReceiverChanged, _Mapping]] = ..., operator_owner_changed: _Optional[_Union[OperatorOwnerChanged, _Mapping]] = ..., operator_slashed: _Optional[_Union[OperatorSlashed, _Mapping]] = ..., operator_jailed: _Optional[_Union[OperatorJailed, _Mapping]] = ..., operator_unjailed: _Optional[_Union[OperatorUnjailed, _Mapping]] = ..., performer_guilty: _Optional[_Union[PerformerGuilty, _Mapping]] = ..., task_disputed: _Optional[_Union[TaskDisputed, _Mapping]] = ..., dispute_resolved: _Optional[_Union[DisputeResolved, _Mapping]] = ..., conflict_proven: _Optional[_Union[ConflictProven, _Mapping]] = ..., metadata_changed: _Optional[_Union[MetadataChanged, _Mapping]] = ..., champion_restored: _Optional[_Union[ChampionRestored, _Mapping]] = ..., reward_withheld: _Optional[_Union[RewardWithheld, _Mapping]] = ..., reward_disputed: _Optional[_Union[RewardDisputed, _Mapping]] = ..., reward_returned: _Optional[_Union[RewardReturned, _Mapping]] = ..., paused: _Optional[_Union[Paused, _Mapping]] = ..., unpaused: _Optional[_Union[Unpaused, _Mapping]] = ..., head_waits: _Optional[_Union[HeadWaits, _Mapping]] = ..., submission_paid_for: _Optional[_Union[SubmissionPaidFor, _Mapping]] = ..., bond_returned: _Optional[_Union[BondReturned, _Mapping]] = ..., escrow_returned: _Optional[_Union[EscrowReturned, _Mapping]] = ..., task_unfinished: _Optional[_Union[TaskUnfinished, _Mapping]] = ..., fees_claimed_in: _Optional[_Union[FeesClaimedIn, _Mapping]] = ..., competition_opened: _Optional[_Union[CompetitionOpened, _Mapping]] = ..., model_registered: _Optional[_Union[ModelRegistered, _Mapping]] = ..., holdout_released: _Optional[_Union[HoldoutReleased, _Mapping]] = ..., claim_made: _Optional[_Union[ClaimMade, _Mapping]] = ..., claim_entered: _Optional[_Union[ClaimEntered, _Mapping]] = ..., claim_requeued: _Optional[_Union[ClaimRequeued, _Mapping]] = ..., claim_ended: _Optional[_Union[ClaimEnded, _Mapping]] = ..., claim_refunded: _Optional[_Union[ClaimRefunded, _Mapping]] = ..., gate_named: _Optional[_Union[GateNamed, _Mapping]] = ..., submission_extended: _Optional[_Union[SubmissionExtended, _Mapping]] = ..., guarantee_offered: _Optional[_Union[GuaranteeOffered, _Mapping]] = ..., check_started: _Optional[_Union[CheckStarted, _Mapping]] = ..., check_ended: _Optional[_Union[CheckEnded, _Mapping]] = ..., period_prolonged: _Optional[_Union[PeriodProlonged, _Mapping]] = ..., claim_paid_for: _Optional[_Union[ClaimPaidFor, _Mapping]] = ..., competition_ended: _Optional[_Union[CompetitionEnded, _Mapping]] = ...) -> None: ...
+    claim_moved: ClaimMoved
+    bond_added: BondAdded
+    payee_set: PayeeSet
+    invitations_required: InvitationsRequired
+    entrant_joined: EntrantJoined
+    entries_chosen: EntriesChosen
+    def __init__(self, chain_id: _Optional[int] = ..., block_number: _Optional[int] = ..., block_hash: _Optional[bytes] = ..., transaction_hash: _Optional[bytes] = ..., log_index: _Optional[int] = ..., project_id: _Optional[int] = ..., operator_registered: _Optional[_Union[OperatorRegistered, _Mapping]] = ..., operator_stake_increased: _Optional[_Union[OperatorStakeIncreased, _Mapping]] = ..., operator_deregistered: _Optional[_Union[OperatorDeregistered, _Mapping]] = ..., operator_ejected: _Optional[_Union[OperatorEjected, _Mapping]] = ..., operator_exited: _Optional[_Union[OperatorExited, _Mapping]] = ..., operator_set_sealed: _Optional[_Union[OperatorSetSealed, _Mapping]] = ..., task_opened: _Optional[_Union[TaskOpened, _Mapping]] = ..., seed_fixed: _Optional[_Union[SeedFixed, _Mapping]] = ..., task_submitted: _Optional[_Union[TaskSubmitted, _Mapping]] = ..., task_rejected: _Optional[_Union[TaskRejected, _Mapping]] = ..., task_expired: _Optional[_Union[TaskExpired, _Mapping]] = ..., fees_claimed: _Optional[_Union[FeesClaimed, _Mapping]] = ..., project_opened: _Optional[_Union[ProjectOpened, _Mapping]] = ..., project_closed: _Optional[_Union[ProjectClosed, _Mapping]] = ..., project_suspended: _Optional[_Union[ProjectSuspended, _Mapping]] = ..., project_cancelled: _Optional[_Union[ProjectCancelled, _Mapping]] = ..., topped_up: _Optional[_Union[ToppedUp, _Mapping]] = ..., submission_committed: _Optional[_Union[SubmissionCommitted, _Mapping]] = ..., submission_revealed: _Optional[_Union[SubmissionRevealed, _Mapping]] = ..., submission_reopened: _Optional[_Union[SubmissionReopened, _Mapping]] = ..., submission_settled: _Optional[_Union[SubmissionSettled, _Mapping]] = ..., model_improved: _Optional[_Union[ModelImproved, _Mapping]] = ..., reward_paid: _Optional[_Union[RewardPaid, _Mapping]] = ..., bond_slashed: _Optional[_Union[BondSlashed, _Mapping]] = ..., credited: _Optional[_Union[Credited, _Mapping]] = ..., withdrawn: _Optional[_Union[Withdrawn, _Mapping]] = ..., project_created: _Optional[_Union[ProjectCreated, _Mapping]] = ..., operator_admitted: _Optional[_Union[OperatorAdmitted, _Mapping]] = ..., operator_expelled: _Optional[_Union[OperatorExpelled, _Mapping]] = ..., signing_key_rotated: _Optional[_Union[SigningKeyRotated, _Mapping]] = ..., rewards_receiver_changed: _Optional[_Union[RewardsReceiverChanged, _Mapping]] = ..., operator_owner_changed: _Optional[_Union[OperatorOwnerChanged, _Mapping]] = ..., operator_slashed: _Optional[_Union[OperatorSlashed, _Mapping]] = ..., operator_jailed: _Optional[_Union[OperatorJailed, _Mapping]] = ..., operator_unjailed: _Optional[_Union[OperatorUnjailed, _Mapping]] = ..., performer_guilty: _Optional[_Union[PerformerGuilty, _Mapping]] = ..., task_disputed: _Optional[_Union[TaskDisputed, _Mapping]] = ..., dispute_resolved: _Optional[_Union[DisputeResolved, _Mapping]] = ..., conflict_proven: _Optional[_Union[ConflictProven, _Mapping]] = ..., metadata_changed: _Optional[_Union[MetadataChanged, _Mapping]] = ..., champion_restored: _Optional[_Union[ChampionRestored, _Mapping]] = ..., reward_withheld: _Optional[_Union[RewardWithheld, _Mapping]] = ..., reward_disputed: _Optional[_Union[RewardDisputed, _Mapping]] = ..., reward_returned: _Optional[_Union[RewardReturned, _Mapping]] = ..., paused: _Optional[_Union[Paused, _Mapping]] = ..., unpaused: _Optional[_Union[Unpaused, _Mapping]] = ..., head_waits: _Optional[_Union[HeadWaits, _Mapping]] = ..., submission_paid_for: _Optional[_Union[SubmissionPaidFor, _Mapping]] = ..., bond_returned: _Optional[_Union[BondReturned, _Mapping]] = ..., escrow_returned: _Optional[_Union[EscrowReturned, _Mapping]] = ..., task_unfinished: _Optional[_Union[TaskUnfinished, _Mapping]] = ..., fees_claimed_in: _Optional[_Union[FeesClaimedIn, _Mapping]] = ..., competition_opened: _Optional[_Union[CompetitionOpened, _Mapping]] = ..., model_registered: _Optional[_Union[ModelRegistered, _Mapping]] = ..., holdout_released: _Optional[_Union[HoldoutReleased, _Mapping]] = ..., claim_made: _Optional[_Union[ClaimMade, _Mapping]] = ..., claim_entered: _Optional[_Union[ClaimEntered, _Mapping]] = ..., claim_requeued: _Optional[_Union[ClaimRequeued, _Mapping]] = ..., claim_ended: _Optional[_Union[ClaimEnded, _Mapping]] = ..., claim_refunded: _Optional[_Union[ClaimRefunded, _Mapping]] = ..., gate_named: _Optional[_Union[GateNamed, _Mapping]] = ..., submission_extended: _Optional[_Union[SubmissionExtended, _Mapping]] = ..., guarantee_offered: _Optional[_Union[GuaranteeOffered, _Mapping]] = ..., check_started: _Optional[_Union[CheckStarted, _Mapping]] = ..., check_ended: _Optional[_Union[CheckEnded, _Mapping]] = ..., period_prolonged: _Optional[_Union[PeriodProlonged, _Mapping]] = ..., claim_paid_for: _Optional[_Union[ClaimPaidFor, _Mapping]] = ..., competition_ended: _Optional[_Union[CompetitionEnded, _Mapping]] = ..., claim_moved: _Optional[_Union[ClaimMoved, _Mapping]] = ..., bond_added: _Optional[_Union[BondAdded, _Mapping]] = ..., payee_set: _Optional[_Union[PayeeSet, _Mapping]] = ..., invitations_required: _Optional[_Union[InvitationsRequired, _Mapping]] = ..., entrant_joined: _Optional[_Union[EntrantJoined, _Mapping]] = ..., entries_chosen: _Optional[_Union[EntriesChosen, _Mapping]] = ...) -> None: ...
 
 class Retracted(_message.Message):
     __slots__ = ("event",)
@@ -922,3 +934,73 @@ class CompetitionEnded(_message.Message):
     ending: int
     forfeited: bytes
     def __init__(self, project_id: _Optional[int] = ..., ending: _Optional[int] = ..., forfeited: _Optional[bytes] = ...) -> None: ...
+
+class ClaimMoved(_message.Message):
+    __slots__ = ("project_id", "number", "author", "commitment", "gain", "payer")
+    PROJECT_ID_FIELD_NUMBER: _ClassVar[int]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    AUTHOR_FIELD_NUMBER: _ClassVar[int]
+    COMMITMENT_FIELD_NUMBER: _ClassVar[int]
+    GAIN_FIELD_NUMBER: _ClassVar[int]
+    PAYER_FIELD_NUMBER: _ClassVar[int]
+    project_id: int
+    number: int
+    author: bytes
+    commitment: bytes
+    gain: int
+    payer: bytes
+    def __init__(self, project_id: _Optional[int] = ..., number: _Optional[int] = ..., author: _Optional[bytes] = ..., commitment: _Optional[bytes] = ..., gain: _Optional[int] = ..., payer: _Optional[bytes] = ...) -> None: ...
+
+class BondAdded(_message.Message):
+    __slots__ = ("project_id", "number", "amount")
+    PROJECT_ID_FIELD_NUMBER: _ClassVar[int]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    AMOUNT_FIELD_NUMBER: _ClassVar[int]
+    project_id: int
+    number: int
+    amount: bytes
+    def __init__(self, project_id: _Optional[int] = ..., number: _Optional[int] = ..., amount: _Optional[bytes] = ...) -> None: ...
+
+class PayeeSet(_message.Message):
+    __slots__ = ("project_id", "author", "payee", "sequence")
+    PROJECT_ID_FIELD_NUMBER: _ClassVar[int]
+    AUTHOR_FIELD_NUMBER: _ClassVar[int]
+    PAYEE_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    project_id: int
+    author: bytes
+    payee: bytes
+    sequence: int
+    def __init__(self, project_id: _Optional[int] = ..., author: _Optional[bytes] = ..., payee: _Optional[bytes] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class InvitationsRequired(_message.Message):
+    __slots__ = ("project_id", "slots")
+    PROJECT_ID_FIELD_NUMBER: _ClassVar[int]
+    SLOTS_FIELD_NUMBER: _ClassVar[int]
+    project_id: int
+    slots: int
+    def __init__(self, project_id: _Optional[int] = ..., slots: _Optional[int] = ...) -> None: ...
+
+class EntrantJoined(_message.Message):
+    __slots__ = ("project_id", "author", "code")
+    PROJECT_ID_FIELD_NUMBER: _ClassVar[int]
+    AUTHOR_FIELD_NUMBER: _ClassVar[int]
+    CODE_FIELD_NUMBER: _ClassVar[int]
+    project_id: int
+    author: bytes
+    code: bytes
+    def __init__(self, project_id: _Optional[int] = ..., author: _Optional[bytes] = ..., code: _Optional[bytes] = ...) -> None: ...
+
+class EntriesChosen(_message.Message):
+    __slots__ = ("project_id", "author", "first", "second", "sequence")
+    PROJECT_ID_FIELD_NUMBER: _ClassVar[int]
+    AUTHOR_FIELD_NUMBER: _ClassVar[int]
+    FIRST_FIELD_NUMBER: _ClassVar[int]
+    SECOND_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    project_id: int
+    author: bytes
+    first: bytes
+    second: bytes
+    sequence: int
+    def __init__(self, project_id: _Optional[int] = ..., author: _Optional[bytes] = ..., first: _Optional[bytes] = ..., second: _Optional[bytes] = ..., sequence: _Optional[int] = ...) -> None: ...

@@ -30,6 +30,7 @@ interface IModelSubmission {
 
     /// @notice Call `createProject` and `setGate` atomically, so that the project cannot open without its gate. The
     ///         gate's deadline is block `openUntil`.
+    /// @dev If the gate is Holdout, `maxReward` may be zero, for a competition without a prize.
     function createGatedProject(ProjectParams calldata params, address gate)
         external
         payable
@@ -106,7 +107,8 @@ interface IModelSubmission {
     /// @dev While a prepaid task is left, a revealed submission that would end without a verdict is reopened instead.
     ///      This works until the published `openUntil`, even in a closed project, and for at most 255 tasks in total.
     ///      The fee of a prepaid task that gets no verdict goes to the treasury. All other prepaid fees are credited to
-    ///      the contributor.
+    ///      the contributor, or to its payee in a competition. For a version 2 claim, this reverts with `BondNeeded`
+    ///      beyond `IHoldout.bondedTasks`.
     function extend(uint256 projectId, uint32 index, uint8 tasks) external payable;
 
     // ---- anyone
@@ -142,6 +144,10 @@ interface IModelSubmission {
 
     /// @notice Credit a competition's guaranteed part from its pool to the treasury, and return the amount.
     function forfeitGuarantee(uint256 projectId) external returns (uint96 amount);
+
+    /// @notice Send Holdout up to `amount` of an ERC-20 token and collect it again, to test the token.
+    /// @dev Always reverts, so nothing moves. The error is `TokenWorks` if both transfers arrived in full.
+    function probeToken(address token, uint256 amount) external;
 
     // ---- AvsLogic only
 
@@ -198,6 +204,9 @@ interface IModelSubmission {
 
     /// @notice Return how many of a submission's prepaid tasks have not started.
     function prepaidTasks(uint256 projectId, uint32 index) external view returns (uint8);
+
+    /// @notice Return how many tasks were ever prepaid for a pending submission.
+    function boughtTasks(uint256 projectId, uint32 index) external view returns (uint16);
 
     /// @notice Return how many tasks of a submission in a version 2 competition have ended without a verdict, not
     ///         counting those that met a pause. The first six are free.
@@ -279,6 +288,8 @@ interface IModelSubmission {
 
     error NotAvsLogic(address caller);
     error NotHoldout(address caller);
+    error BondNeeded(uint256 bondedTasks);
+    error TokenWorks();
     error NotProjectOwner(address caller);
     error NotContributor(address caller);
     error UnknownProject(uint256 projectId);

@@ -93,6 +93,7 @@ struct Guarantee {
 struct Extension {
     uint8 prepaid;
     bool isRunning;
+    uint16 bought; // all tasks that were ever prepaid
 }
 
 /// An account that may pay the bonds of other authors, for up to `places` pending submissions.

@@ -1,17 +1,32 @@
-"""Tests the Holdout bindings on the contracts of this release and of 0.3.0."""
+"""Tests the Holdout bindings on the contracts of this release and of earlier ones."""
 
 import pytest
 
+from tests.kit.chain.anvil import mine
 from tests.kit.chain.holdout import DIGEST, GUARANTEED, PRIZE, BareCompetition, make_prize_params, open_competition
-from tests.kit.chain.market import ACCOUNTS, BOND, CONTRIBUTOR, IMPROVED, SALT, TestMarket, deploy_release, open_market
+from tests.kit.chain.market import (
+    ACCOUNTS,
+    BOND,
+    CONTRIBUTOR,
+    FEE,
+    IMPROVED,
+    OWNER,
+    SALT,
+    TestMarket,
+    deploy_release,
+    open_market,
+)
+from tests.kit.chain.releases import on_fourth_contracts
 from zarathustra.chain.deployments.releases import THIRD
 from zarathustra.chain.holdout import HoldoutContract
 from zarathustra.chain.nodes.rpc import HttpRpc
-from zarathustra.core.competition import Details, Phase, TaskKind, compute_payout
-from zarathustra.core.digests import Domain, claim_digest
+from zarathustra.chain.sending.transactions import Sender
+from zarathustra.core.competition import Choice, Details, Payee, Phase, TaskKind, compute_payout
+from zarathustra.core.digests import choice_digest, claim_digest, payee_digest
 from zarathustra.core.errors import Invalid
-from zarathustra.core.types import Cid, Micro
+from zarathustra.core.types import ZERO_ADDRESS, Cid, Micro, Wei
 from zarathustra.signing.ecdsa import sign_digest
+from zarathustra.signing.join_codes import create_join_code, sign_admission
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -33,6 +48,10 @@ async def enter_without_check(market: TestMarket) -> BareCompetition:
     return competition
 
 
+def sign_claim(competition: BareCompetition, commitment: bytes, payer: Sender) -> bytes:
+    return sign_digest(ACCOUNTS[CONTRIBUTOR], claim_digest(competition.domain, commitment, Micro(0), payer.address))
+
+
 async def test_sponsored_claim_pays_its_author_the_computed_prize_and_refunds_its_payer(market: TestMarket) -> None:
     competition = await open_competition(market, guaranteed=GUARANTEED)
     project_id, author, payer = competition.project_id, market.contributor.address, market.operators[0]
@@ -44,7 +63,7 @@ async def test_sponsored_claim_pays_its_author_the_computed_prize_and_refunds_it
     await market.certify(IMPROVED)  # a check can never win
     assert await holdout.send_if_due("settle", project_id)
 
-    domain = Domain(market.deployment.chain_id, market.deployment.holdouts[0].address)
+    domain = competition.domain
     signature = sign_digest(ACCOUNTS[CONTRIBUTOR], claim_digest(domain, commitment, Micro(7), payer.address))
     number = await holdout.claim_for(
         project_id, author, commitment, GAIN, min_gain=Micro(7), signature=signature, value=BOND
@@ -92,3 +111,86 @@ async def test_contracts_of_the_third_release_run_a_competition_and_refuse_the_n
     assert not await holdout.send_if_due("prolong", project_id)
     with pytest.raises(Invalid, match="earlier_contracts"):
         await holdout.register_many(project_id, [])
+
+
+async def test_moved_claim_takes_a_further_bond_and_pays_the_signed_payee(market: TestMarket) -> None:
+    competition = await open_competition(market, guaranteed=GUARANTEED)
+    project_id, reader = competition.project_id, competition.reader
+    author, payer, payee = market.contributor.address, market.operators[0], Payee(b"\x77" * 20, 2**63)
+    holdout, commitment = HoldoutContract(payer, market.deployment), competition.commit(author, MODEL)
+    await competition.register(market.contributor, MODEL)
+    await competition.register(payer, MODEL)
+    await competition.release()
+    await competition.claim(market.contributor, MODEL, 1)
+    number = await competition.claim(payer, MODEL, 1)
+
+    await holdout.move_claim(
+        project_id, number, author, commitment, GAIN, signature=sign_claim(competition, commitment, payer)
+    )
+    claims = await reader.fetch_claims(project_id)
+    assert [(claim.author, claim.payer) for claim in claims] == [(author, author), (author, payer.address)]
+    assert await reader.fetch_claim_number(project_id, author, commitment, payer.address) == number
+
+    await competition.end_claim_period()
+    index = await holdout.enter_and_reveal(project_id, MODEL, SALT)
+    await market.contributor_market.extend(project_id, index, 6, ZERO_ADDRESS, FEE)
+    assert await reader.fetch_needs_bond(project_id)
+    await holdout.add_bond(project_id, value=BOND)
+    assert not await reader.fetch_needs_bond(project_id)
+
+    await market.certify(IMPROVED)
+    reward = (await market.reader.fetch_withheld(project_id, index)).reward
+    signature = sign_digest(ACCOUNTS[CONTRIBUTOR], payee_digest(competition.domain, project_id, payee))
+    await holdout.set_payee(project_id, author, payee, signature=signature)
+    await mine(market.rpc, 5)
+    assert await holdout.send_if_due("settle", project_id)
+    await holdout.refund(project_id, number, to=payee.address)
+    assert await reader.fetch_payee(project_id, author) == payee
+    assert await market.reader.fetch_credit(payee.address, ZERO_ADDRESS) == reward
+    assert await market.rpc.w3.eth.get_balance(payee.address) == 2 * BOND
+
+
+async def test_class_without_a_prize_takes_invited_entries_and_ends_without_claims(market: TestMarket) -> None:
+    competition = await open_competition(market, make_prize_params(pool=0, max_reward=0), guaranteed=Wei(0), slots=2)
+    project_id, reader, domain = competition.project_id, competition.reader, competition.domain
+    author, code = market.contributor.address, create_join_code(domain, project_id, ACCOUNTS[OWNER])
+    choice = Choice((competition.commit(author, "bafkother"), competition.commit(author, MODEL)), 1)
+    assert await reader.fetch_code_account(project_id, code.address) is None
+
+    signature = sign_digest(ACCOUNTS[CONTRIBUTOR], choice_digest(domain, project_id, choice))
+    relayer = HoldoutContract(market.operators[0], market.deployment)
+    await relayer.choose(
+        project_id, author, choice, signature=signature, admission=sign_admission(domain, code, author)
+    )
+    assert await reader.fetch_choice(project_id, author) == choice
+    assert await reader.fetch_code_account(project_id, code.address) == author
+    own = HoldoutContract(market.contributor, market.deployment)
+    await own.choose(project_id, author, Choice(choice.commitments[1:], 2))
+    assert not (await reader.fetch_entry(project_id, author, choice.commitments[0])).registered_at
+
+    await competition.release()
+    with pytest.raises(Invalid, match="NoPrize"):
+        await competition.claim(market.contributor, MODEL, GAIN)
+    await competition.end_claim_period()
+    state = await competition.fetch()
+    assert (state.phase, state.slots) == (Phase.NO_WINNER, 2)
+
+
+@on_fourth_contracts
+async def test_fourth_release_tells_a_payers_claim_from_the_authors_and_refuses_new_calls(market: TestMarket) -> None:
+    competition = await open_competition(market, guaranteed=GUARANTEED)
+    project_id, reader = competition.project_id, competition.reader
+    author, payer = market.contributor.address, market.operators[0]
+    holdout, commitment = HoldoutContract(payer, market.deployment), competition.commit(author, MODEL)
+    await competition.register(market.contributor, MODEL)
+    await competition.release()
+    signature = sign_claim(competition, commitment, payer)
+    await holdout.claim_for(project_id, author, commitment, GAIN, min_gain=Micro(0), signature=signature, value=BOND)
+
+    assert await reader.fetch_claim_number(project_id, author, commitment, payer.address) == 1
+    assert await reader.fetch_claim_number(project_id, author, commitment, author) == 0
+    assert await reader.fetch_payee(project_id, author) == Payee(author, 0)
+    assert await reader.fetch_choice(project_id, author) == Choice((), 0)
+    assert not await reader.fetch_needs_bond(project_id)
+    with pytest.raises(Invalid, match="earlier_contracts"):
+        await holdout.move_claim(project_id, 1, author, commitment, Micro(GAIN + 1), signature=signature)

@@ -28,10 +28,10 @@ from tests.kit.chain.market import (
     make_sender,
     open_market,
 )
-from zarathustra.chain.abi import FACT_CLASSES, GATEWAYS, MODEL_SUBMISSION, PROJECT_DESK, encode_call, load_abi
+from zarathustra.chain.abi import FACT_CLASSES, GATEWAYS, MODEL_SUBMISSION, encode_call, load_abi
 from zarathustra.chain.contracts import COIN, SendingContract
 from zarathustra.chain.deployments.deploy import ORDER, build_creation_code, deploy, plan_deployment
-from zarathustra.chain.deployments.releases import SECOND, find_desk
+from zarathustra.chain.deployments.releases import DESKS, SECOND, find_desk
 from zarathustra.chain.deployments.wiring import validate_deployment
 from zarathustra.chain.events.scan import ChainScanner
 from zarathustra.chain.events.search import EventSearch
@@ -472,12 +472,13 @@ async def test_reveal_with_the_wrong_salt_is_rejected_with_a_named_error(
     assert index == SubmissionIndex(1)
 
 
-async def test_deployment_with_modified_project_desk_bytecode_is_rejected(rpc: HttpRpc) -> None:
-    """ModelSubmission delegates to the desk contract, but its own bytecode only pins the desk's address."""
+@pytest.mark.parametrize("name", DESKS)
+async def test_deployment_with_modified_desk_bytecode_is_rejected(rpc: HttpRpc, name: str) -> None:
+    """A contract delegates to its desk, but its own bytecode only pins the desk's address."""
     record = await deploy_record(rpc)
     await validate_deployment(rpc, record)
-    desk, code = find_desk(record.release, record.chain_id, record.addresses, record.parameters) or (b"", b"")
+    desk, code = find_desk(record.release, record.chain_id, record.addresses, record.parameters, name) or (b"", b"")
     await rpc.call("anvil_setCode", format_data(desk), format_data(code + b"\x00"))
     with pytest.raises(Invalid) as caught:
         await validate_deployment(rpc, record)
-    assert (caught.value.reason, caught.value.details["contract"]) == (Reason.WRONG_DEPLOYMENT, PROJECT_DESK)
+    assert (caught.value.reason, caught.value.details["contract"]) == (Reason.WRONG_DEPLOYMENT, name)

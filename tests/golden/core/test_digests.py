@@ -20,6 +20,11 @@ STRUCTS = {
     "envelope": ("Envelope", digests.ENVELOPE_TYPE),
     "entry": ("Entry", digests.ENTRY_TYPE),
     "reveal": ("Reveal", digests.REVEAL_TYPE),
+    "claim": ("Claim", digests.CLAIM_TYPE),
+    "payee": ("Payee", digests.PAYEE_TYPE),
+    "invitation": ("Invitation", digests.INVITATION_TYPE),
+    "join": ("Join", digests.JOIN_TYPE),
+    "choice": ("Choice", digests.CHOICE_TYPE),
 }
 SIGNED_VECTORS = [(name, vector) for name in STRUCTS for vector in GOLDEN[name]]
 
@@ -101,6 +106,8 @@ def _parse_value(kind: str, value: str | bool) -> Any:
     raw = bytes.fromhex(str(value)[2:])
     if kind == "bytes32":
         return raw
+    if kind == "bytes32[]":
+        return [raw[start : start + 32] for start in range(0, len(raw), 32)]
     if kind == "address":
         return "0x" + raw.hex()
     return int.from_bytes(raw, "big", signed=kind.startswith("int"))

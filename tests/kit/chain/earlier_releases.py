@@ -5,7 +5,9 @@ from typing import Final
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import encode_arguments
+from zarathustra.chain.contract_releases import FOURTH
 from zarathustra.chain.deployments.addresses import compute_contract_address
+from zarathustra.chain.deployments.deploy import Step, plan_deployment
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
 from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.deployments.releases import FIRST, SECOND, THIRD, Release
@@ -23,14 +25,12 @@ async def deploy_earlier(
 ) -> DeploymentRecord:
     """Deploy an earlier release's contracts with a plain account as admin, like `chain.deployments.deploy.deploy`."""
     nonce = await sender.fetch_next_nonce()
-    order = THIRD_ORDER if release is THIRD else ORDER
-    addresses = {name: compute_contract_address(sender.address, nonce + step) for step, name in enumerate(order)}
-    list_arguments = {FIRST: list_first_arguments, SECOND: list_second_arguments, THIRD: list_third_arguments}[release]
-    arguments = list_arguments(addresses, parameters)
+    steps = _plan_steps(release, sender.address, nonce, parameters)
+    addresses = {step.contract: step.address for step in steps}
     blocks = []
-    for name in order:
-        contract = release.load_abi(name)
-        code = contract.bytecode + encode_arguments(contract.constructor_inputs, arguments[name])
+    for step in steps:
+        contract = release.load_abi(step.contract)
+        code = contract.bytecode + encode_arguments(contract.constructor_inputs, step.arguments)
         blocks.append((await sender.send(Transaction(None, code))).receipt.block_number)
     return DeploymentRecord(
         chain_id=chain_id,
@@ -39,6 +39,16 @@ async def deploy_earlier(
         contracts=await fetch_contracts(rpc, addresses),
         parameters=parameters,
     )
+
+
+def _plan_steps(release: Release, deployer: Address, nonce: int, parameters: DeploymentParameters) -> tuple[Step, ...]:
+    if release is FOURTH:  # its constructors are those of the newest release
+        return plan_deployment(deployer, nonce, parameters).steps
+    order = THIRD_ORDER if release is THIRD else ORDER
+    addresses = {name: compute_contract_address(deployer, nonce + step) for step, name in enumerate(order)}
+    list_arguments = {FIRST: list_first_arguments, SECOND: list_second_arguments, THIRD: list_third_arguments}[release]
+    arguments = list_arguments(addresses, parameters)
+    return tuple(Step(name, nonce + step, addresses[name], arguments[name]) for step, name in enumerate(order))
 
 
 def list_third_arguments(

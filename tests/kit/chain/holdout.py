@@ -10,7 +10,7 @@ from zarathustra.chain.contracts import MarketContract
 from zarathustra.chain.holdout import HoldoutContract, HoldoutReader, require_holdout
 from zarathustra.chain.sending.transactions import Sender
 from zarathustra.core.competition import Competition, Phase
-from zarathustra.core.digests import commitment
+from zarathustra.core.digests import Domain, commitment
 from zarathustra.core.keccak import keccak
 from zarathustra.core.project import ProjectParams, RewardRule
 from zarathustra.core.types import Address, Cid, Micro, ProjectId, Wei
@@ -33,6 +33,11 @@ class BareCompetition:
     @property
     def reader(self) -> HoldoutReader:
         return HoldoutReader(self.market.rpc, self.market.deployment)
+
+    @property
+    def domain(self) -> Domain:
+        deployment = self.market.deployment
+        return Domain(deployment.chain_id, require_holdout(deployment, self.project_id).address)
 
     async def fetch(self) -> Competition:
         return await self.reader.fetch_competition(self.project_id)
@@ -88,11 +93,16 @@ def make_prize_params(**changes: Any) -> ProjectParams:
 
 
 async def open_competition(
-    market: TestMarket, params: ProjectParams | None = None, *, digest: bytes = DIGEST, guaranteed: Wei | None = None
+    market: TestMarket,
+    params: ProjectParams | None = None,
+    *,
+    digest: bytes = DIGEST,
+    guaranteed: Wei | None = None,
+    slots: int = 0,
 ) -> BareCompetition:
     """Create a project gated by the Holdout contract, certify its baseline, and open registration.
 
-    Without `guaranteed`, the competition has no check, and runs as in 0.3.0.
+    Without `guaranteed`, the competition has no check, and runs as in 0.3.0. With `slots`, it is by invitation.
     """
     params = params or (replace(make_params(), dispute_blocks=5) if guaranteed is None else make_prize_params())
     gate = require_holdout(market.deployment, ProjectId(1)).address
@@ -103,5 +113,5 @@ async def open_competition(
     if guaranteed is None:
         await holdout.open(project_id, keccak(digest), deadline)
     else:
-        await holdout.open_with_guarantee(project_id, keccak(digest), deadline, guaranteed, params)
+        await holdout.open_with_guarantee(project_id, keccak(digest), deadline, guaranteed, params, slots=slots)
     return BareCompetition(market, project_id, digest)

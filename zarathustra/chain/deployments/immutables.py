@@ -55,6 +55,7 @@ def list_immutables(
             "market": market,
             "administration": administration,
             "treasury": parameters.treasury,
+            "_desk": compute_contract_address(holdout, FIRST_NONCE),
             "_releaseDelay": parameters.release_delay_s,
             "_claimTime": parameters.claim_time_s,
             "_turnTime": parameters.turn_time_s,
@@ -65,6 +66,7 @@ def list_immutables(
             "_attemptBlocks": parameters.competition_attempt_blocks,
             "_maxAttempts": parameters.competition_attempts,
         },
+        abi.HOLDOUT_DESK: {},
         abi.MODEL_SUBMISSION: {
             "administration": administration,
             "avsLogic": addresses[abi.AVS_LOGIC],

@@ -1,6 +1,7 @@
 """Identify the release of deployed contracts from their code, so that no file has to record it."""
 
 from collections.abc import Mapping
+from typing import Final
 
 from zarathustra.chain import abi
 from zarathustra.chain.contract_releases import FIRST, MARKET_CONTRACTS, NEWEST, RELEASES, SECOND, THIRD, Release
@@ -12,6 +13,9 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
 
 __all__ = ["FIRST", "MARKET_CONTRACTS", "NEWEST", "RELEASES", "SECOND", "THIRD", "Release"]
+
+# Each delegatecall target, with the contract that runs its code.
+DESKS: Final = {abi.PROJECT_DESK: abi.MODEL_SUBMISSION, abi.HOLDOUT_DESK: abi.HOLDOUT}
 
 
 def find_release(
@@ -47,18 +51,21 @@ def compute_gateways_code(governance: Address) -> bytes:
 
 
 def find_desk(
-    release: Release, chain_id: int, addresses: Mapping[str, Address], parameters: DeploymentParameters
+    release: Release,
+    chain_id: int,
+    addresses: Mapping[str, Address],
+    parameters: DeploymentParameters,
+    desk: str = abi.PROJECT_DESK,
 ) -> tuple[Address, bytes] | None:
-    """Return the address and expected code of the ProjectDesk contract, or None if this release does not have it.
+    """Return the address and expected code of one of the DESKS, or None if this release does not have it.
 
-    ModelSubmission delegatecalls ProjectDesk. Before 0.4.0 it also creates it, and the deployment file does not list
-    it. ProjectDesk must then be verified separately, because ModelSubmission's code hash covers only its address.
+    The deployment file does not list a desk that its caller creates: HoldoutDesk, and ProjectDesk before 0.4.0. Such a
+    desk must be verified separately, because the caller's code hash covers only its address.
     """
-    values = _list_immutables(release, chain_id, addresses, parameters)
-    if "_desk" not in release.load_abi(abi.MODEL_SUBMISSION).template.immutables:
+    caller, values = DESKS[desk], _list_immutables(release, chain_id, addresses, parameters)
+    if caller not in release.contracts or "_desk" not in release.load_abi(caller).template.immutables:
         return None
-    address = Address(bytes(values[abi.MODEL_SUBMISSION]["_desk"]))
-    return address, fill_template(release.load_abi(abi.PROJECT_DESK).template, values[abi.PROJECT_DESK])
+    return Address(bytes(values[caller]["_desk"])), fill_template(release.load_abi(desk).template, values[desk])
 
 
 def _list_immutables(

@@ -12,7 +12,7 @@ from zarathustra.chain.abi import Contract
 from zarathustra.chain.calls import ViewCall, fetch_head, fetch_views
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters, TimelockParameters
 from zarathustra.chain.deployments.deployment import DeployedContract, DeploymentRecord
-from zarathustra.chain.deployments.releases import find_desk
+from zarathustra.chain.deployments.releases import DESKS, find_desk
 from zarathustra.chain.deployments.roles import fetch_role_holders
 from zarathustra.chain.nodes.quantities import format_data, parse_data
 from zarathustra.chain.nodes.rpc import Call, Rpc, validate_chain_id
@@ -158,14 +158,18 @@ def list_contracts(record: DeploymentRecord) -> list[tuple[str, DeployedContract
 
 
 def list_desks(record: DeploymentRecord) -> list[tuple[str, DeployedContract]]:
-    """Return the address and code hash of each market's ProjectDesk, the contract that it delegatecalls.
+    """Return the address and code hash of each contract that a market or its Holdout delegatecalls.
 
     Raises Invalid(WRONG_DEPLOYMENT) for an unknown release.
     """
     markets = [(record.release, record.addresses)]
     markets += [(record.find_release_of(market), record.addresses | market.addresses) for market in record.markets]
-    desks = [find_desk(release, record.chain_id, addresses, record.parameters) for release, addresses in markets]
-    return [(abi.PROJECT_DESK, DeployedContract(desk[0], keccak(desk[1]))) for desk in desks if desk is not None]
+    return [
+        (name, DeployedContract(desk[0], keccak(desk[1])))
+        for release, addresses in markets
+        for name in DESKS
+        if (desk := find_desk(release, record.chain_id, addresses, record.parameters, name))
+    ]
 
 
 async def _validate_code(rpc: Rpc, block: BlockHash, contracts: Sequence[tuple[str, DeployedContract]]) -> None:

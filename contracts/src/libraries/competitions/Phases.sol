@@ -55,6 +55,27 @@ library Phases {
         return self.ranking.best() == 0 ? IHoldout.Phase.NO_WINNER : IHoldout.Phase.TURN;
     }
 
+    function requirePhase(
+        CompetitionRecord storage self,
+        uint256 projectId,
+        IModelSubmission market,
+        IHoldout.Phase expected
+    ) internal view {
+        IHoldout.Phase phase = phaseOf(self, projectId, market);
+        if (phase != expected) revert IHoldout.WrongPhase(phase);
+    }
+
+    /// @notice Revert unless models can be registered.
+    function requireRegistration(CompetitionRecord storage self) internal view {
+        // Only the deadline is checked, because querying the market for the phase would cost 50 % more gas.
+        if (self.deadline == 0) revert IHoldout.WrongPhase(IHoldout.Phase.NONE);
+        if (block.timestamp >= self.deadline) revert IHoldout.RegistrationOver(self.deadline);
+    }
+
+    function requireVersion(CompetitionRecord storage self, uint8 expected) internal view {
+        if (self.version != expected) revert IHoldout.WrongVersion(self.version);
+    }
+
     /// @notice Return the end of a timed phase. Nobody can release or enter during a pause, so those two periods last
     ///         at least one turn beyond it.
     function endOf(CompetitionRecord storage self, IHoldout.Phase phase, uint256 pausedUntil, uint32 turnTime)

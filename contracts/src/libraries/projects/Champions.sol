@@ -7,6 +7,7 @@ import {IModelSubmission} from "../../interfaces/IModelSubmission.sol";
 import {Ledger, Market, ProjectEntry, ProjectRecord} from "../../types/Market.sol";
 import {Evaluation, ProjectStatus, RewardRule, RewardStatus, WithheldReward} from "../../types/Types.sol";
 import {Escrow} from "./Escrow.sol";
+import {Gates} from "./Gates.sol";
 import {Projects} from "./Projects.sol";
 import {Rewards} from "./Rewards.sol";
 import {Tokens} from "../Tokens.sol";
@@ -80,15 +81,15 @@ library Champions {
         _payReward(self, projectId, index, withheld); // if a dispute got no ruling, the verdict stands
     }
 
-    /// @dev Credit the reward to the contributor, together with the bond of any failed dispute.
+    /// @dev Credit the reward to the contributor or its payee, together with the bond of any failed dispute.
     function _payReward(Market storage self, uint256 projectId, uint32 index, WithheldReward memory withheld) private {
         ProjectEntry storage entry = self.entries[projectId];
-        address contributor = entry.submissions[index].contributor;
+        address payee = Gates.payeeOf(entry, projectId, index);
         if (entry.project.disputeBlocks != 0) delete entry.withheld[index];
-        emit IModelSubmission.RewardPaid(projectId, index, contributor, withheld.reward);
-        self.escrow.credit(contributor, self.tokenOf(entry.project), withheld.reward);
+        emit IModelSubmission.RewardPaid(projectId, index, entry.submissions[index].contributor, withheld.reward);
+        self.escrow.credit(payee, self.tokenOf(entry.project), withheld.reward);
         if (withheld.status == RewardStatus.DISPUTED) {
-            self.escrow.credit(contributor, Tokens.COIN, self.limits.disputeBond);
+            self.escrow.credit(payee, Tokens.COIN, self.limits.disputeBond);
         }
     }
 

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.30;
 
+import {IHoldout} from "../../interfaces/IHoldout.sol";
 import {IModelSubmission} from "../../interfaces/IModelSubmission.sol";
 import {Extension, Ledger, Market, ProjectEntry} from "../../types/Market.sol";
 import {ProjectStatus} from "../../types/Types.sol";
 import {Escrow} from "./Escrow.sol";
+import {Gates} from "./Gates.sol";
 import {Guarantees} from "./Guarantees.sol";
 import {Projects} from "./Projects.sol";
 import {Submissions} from "./Submissions.sol";
@@ -28,9 +30,15 @@ library Extensions {
         if (tasks == 0 || tasks > Submissions.MAX_TASKS - extension.prepaid) {
             revert IModelSubmission.BadParameter("tasks");
         }
+        // A claim delays a whole prize, which a fee alone does not price.
+        if (Guarantees.isCovered(entry, index)) {
+            uint256 bonded = IHoldout(entry.gate.where).bondedTasks(projectId);
+            if (extension.bought + tasks > bonded) revert IModelSubmission.BondNeeded(bonded);
+        }
 
         entry.project.hasExtras = true;
         extension.prepaid += tasks;
+        extension.bought += tasks;
         emit IModelSubmission.SubmissionExtended(projectId, index, tasks);
         self.escrow.collect(self.tokenOf(entry.project), uint256(tasks) * entry.project.fee);
     }
@@ -51,13 +59,15 @@ library Extensions {
         return isRenewed;
     }
 
-    /// @notice Credit a final submission's unused prepaid fees to its contributor.
+    /// @notice Credit a final submission's unused prepaid fees to its contributor or payee.
     function refund(Market storage self, uint256 projectId, uint32 index) internal {
         ProjectEntry storage entry = self.entries[projectId];
         if (!entry.project.hasExtras) return;
         Extension memory extension = entry.extensions[index];
         uint256 fees = uint256(extension.prepaid) + (extension.isRunning ? 1 : 0);
         delete entry.extensions[index];
-        self.escrow.credit(entry.submissions[index].contributor, self.tokenOf(entry.project), fees * entry.project.fee);
+        if (fees == 0) return;
+        address payee = Gates.payeeOf(entry, projectId, index);
+        self.escrow.credit(payee, self.tokenOf(entry.project), fees * entry.project.fee);
     }
 }

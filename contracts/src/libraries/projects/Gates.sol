@@ -71,6 +71,14 @@ library Gates {
         return int64(uint64(gain));
     }
 
+    /// @notice Return the account that is credited with a submission's earnings: its contributor, or the payee that
+    ///         the contributor has named in a competition.
+    function payeeOf(ProjectEntry storage self, uint256 projectId, uint32 index) internal view returns (address payee) {
+        payee = self.submissions[index].contributor;
+        // slither-disable-next-line unused-return The sequence number is not needed.
+        if (isCompetition(self)) (payee,) = IHoldout(self.gate.where).payeeOf(projectId, payee);
+    }
+
     /// @dev Query the gate for a submission's data hash. A revert, running out of gas or a response shorter than a word
     ///      counts as no data, so that a gate cannot block `advance`. A caller gains nothing by giving the gate too
     ///      little gas, because the remaining 1/64 is not enough to write storage.

@@ -46,6 +46,11 @@ library ProjectRules {
         _validateTime(params, limits);
     }
 
+    /// Reject a project without a reward. Only a competition may have none.
+    function requireReward(ProjectParams calldata params) internal pure {
+        _require(params.maxReward > 0, "maxReward");
+    }
+
     /// Accept 1 to 64 ASCII letters and digits, without checking that they form a CID. Services could not decode text
     /// that is not UTF-8, and its task would block the queue until it expired.
     function validateCid(string calldata cid) internal pure {
@@ -75,7 +80,6 @@ library ProjectRules {
         _require(params.bond >= twoFees, "bond");
         // Two fees: for the baseline and the first challenger.
         _require(params.budget >= twoFees && params.budget <= MAX_BUDGET, "budget");
-        _require(params.maxReward > 0, "maxReward");
         _require(params.pool >= params.maxReward, "pool");
         _require(hasRate, "rewardRate");
     }

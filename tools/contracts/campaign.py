@@ -56,6 +56,7 @@ GOALS = (
         f"{kind} claim lost its bond"
         for kind in ("silent", "overstated", "invalid", "unavailable", "evaluator-breaking", "unscored", "overturned")
     ),
+    *("paid despite a hostile payer", "hostile payer moved its claim", "outdated payee set"),
     *("cancelled in time", "owner could not cancel", "owner disputed", "test set withheld", "test set unusable"),
     *("competition paused", "operators missing", "token frozen", "period prolonged", "true claim's task expired"),
 )

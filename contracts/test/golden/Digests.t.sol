@@ -100,6 +100,62 @@ contract DigestsGoldenTest is Golden {
         }
     }
 
+    function test_claim_digest_matches_the_golden_vectors() public view {
+        for (uint256 i = 0; i < countOf("claim"); ++i) {
+            bytes32 digest = Digests.claimDigest(
+                separatorAt("claim", i),
+                word("claim", i, "commitment"),
+                uint32(number("claim", i, "minGain")),
+                account("claim", i, "payer")
+            );
+            assertEq(digest, word("claim", i, "digest"));
+        }
+    }
+
+    function test_payee_digest_matches_the_golden_vectors() public view {
+        for (uint256 i = 0; i < countOf("payee"); ++i) {
+            bytes32 digest = Digests.payeeDigest(
+                separatorAt("payee", i),
+                number("payee", i, "projectId"),
+                account("payee", i, "payee"),
+                uint64(number("payee", i, "sequence"))
+            );
+            assertEq(digest, word("payee", i, "digest"));
+        }
+    }
+
+    function test_invitation_digest_matches_the_golden_vectors() public view {
+        for (uint256 i = 0; i < countOf("invitation"); ++i) {
+            bytes32 digest = Digests.invitationDigest(
+                separatorAt("invitation", i), number("invitation", i, "projectId"), account("invitation", i, "code")
+            );
+            assertEq(digest, word("invitation", i, "digest"));
+        }
+    }
+
+    function test_join_digest_matches_the_golden_vectors() public view {
+        for (uint256 i = 0; i < countOf("join"); ++i) {
+            bytes32 digest =
+                Digests.joinDigest(
+                separatorAt("join", i), number("join", i, "projectId"), account("join", i, "account")
+            );
+            assertEq(digest, word("join", i, "digest"));
+        }
+    }
+
+    function test_choice_digest_matches_the_golden_vectors() public view {
+        for (uint256 i = 0; i < countOf("choice"); ++i) {
+            bytes memory words = octets("choice", i, "commitments");
+            bytes32 digest = Digests.choiceDigest(
+                separatorAt("choice", i),
+                number("choice", i, "projectId"),
+                abi.decode(bytes.concat(abi.encode(32, words.length / 32), words), (bytes32[])),
+                uint64(number("choice", i, "sequence"))
+            );
+            assertEq(digest, word("choice", i, "digest"));
+        }
+    }
+
     function test_task_digest_matches_the_golden_vectors() public view {
         for (uint256 i = 0; i < countOf("task"); ++i) {
             bytes32 id = Digests.taskId(

@@ -117,6 +117,14 @@ contract EigenLayerTest is GovernanceTest {
         allocations.registerForOperatorSets(holder, Core.Joining(address(adapter), new uint32[](1), ""));
     }
 
+    function test_empty_list_of_sets_neither_joins_nor_leaves() public {
+        vm.startPrank(restaker);
+        vm.expectRevert(EigenLayerAdapter.WrongOperatorSets.selector);
+        allocations.deregisterFromOperatorSets(Core.Leaving(restaker, address(adapter), new uint32[](0)));
+        vm.expectRevert(EigenLayerAdapter.WrongOperatorSets.selector);
+        allocations.registerForOperatorSets(restaker, Core.Joining(address(adapter), new uint32[](0), ""));
+    }
+
     function test_callbacks_revert_unless_eigenlayer_calls() public {
         bytes memory refusal = abi.encodeWithSelector(EigenLayerAdapter.NotAllocationManager.selector, address(this));
         vm.expectRevert(refusal);

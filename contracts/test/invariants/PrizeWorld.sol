@@ -39,7 +39,9 @@ abstract contract PrizeWorld is PrizeTest {
     }
 
     uint256 internal constant HONEST = 2; // the first entrants, one of them with a relayer
-    uint256 internal constant ENTRANTS = 5;
+    uint256 internal constant ENTRANTS = 6;
+    uint256 internal constant RELAYED = 1;
+    uint256 internal constant HOSTILE_PAYER = 5; // has no entry, but holds the honest entrants' signatures and salts
 
     Entrant[ENTRANTS] internal entrants;
     Plan internal plan;
@@ -78,9 +80,10 @@ abstract contract PrizeWorld is PrizeTest {
         createGated(prizeParams(guaranteed));
         openFor(36 hours, guaranteed);
         certifyHead(Code.VALID, 0);
-        for (uint256 i = 0; i < ENTRANTS; ++i) {
+        for (uint256 i = 0; i < HOSTILE_PAYER; ++i) {
             cast(i, seed);
         }
+        castHostilePayer(seed);
     }
 
     function cast(uint256 i, uint256 seed) private {
@@ -88,11 +91,26 @@ abstract contract PrizeWorld is PrizeTest {
         Model model = i < HONEST ? Model.TRUE : Model(1 + draw(seed, 7));
         // Gains differ, and false claims mostly rank above true ones.
         uint256 gain = ENTRANTS * draw(seed, (i < HONEST ? 2 : 6) * FULL_GAIN / ENTRANTS) + i + 2;
-        address payer = vm.addr(i == 1 ? key + 500 : key);
+        address payer = vm.addr(i == RELAYED ? key + 500 : key);
         // forge-lint: disable-next-line(unsafe-typecast) It is below 7 × FULL_GAIN.
         entrants[i] = Entrant(key, payer, model, uint32(gain), 0);
         fund(payer);
         holdout.register(id, vm.addr(key), commitmentBy(vm.addr(key), 0));
+    }
+
+    /// @dev It overstates an honest entry's gain, and then reveals the model, withholds its file, or does nothing.
+    function castHostilePayer(uint256 seed) private {
+        uint256 victim = draw(seed, HONEST);
+        Model model = [Model.OVERSTATED, Model.UNAVAILABLE, Model.SILENT][draw(seed, 3)];
+        address payer = vm.addr(1_000 * id + HOSTILE_PAYER);
+        entrants[HOSTILE_PAYER] = Entrant(entrants[victim].key, payer, model, overstate(victim), 0);
+        fund(payer);
+    }
+
+    /// @dev Return a gain just above an entrant's, which no other entrant has.
+    function overstate(uint256 victim) internal view returns (uint32) {
+        // forge-lint: disable-next-line(unsafe-typecast) It is below ENTRANTS.
+        return entrants[victim].gain + uint32(HOSTILE_PAYER - victim);
     }
 
     // ---- honest parties
@@ -100,6 +118,7 @@ abstract contract PrizeWorld is PrizeTest {
     /// @dev Keepers, operators, honest entrants and the owner's client each do what is due.
     function honestRound() internal {
         if (blockedUntil != 0 && vm.getBlockTimestamp() >= blockedUntil) unblock();
+        if (competition().claimsUntil != 0) trySetPayee(payeeOf(RELAYED), 2);
         keep();
         IHoldout.Phase phase = competition().phase;
         if (phase == IHoldout.Phase.AWAITING_TEST_SET && plan != Plan.NEVER_RELEASE) {
@@ -107,7 +126,7 @@ abstract contract PrizeWorld is PrizeTest {
             try holdout.release(id, TEST_SET) {} catch {}
         } else if (phase == IHoldout.Phase.CLAIMS) {
             tryClaim(0);
-            tryClaim(1);
+            relay();
         } else if (phase == IHoldout.Phase.TURN) {
             if (bestEntrant().model == Model.TRUE) tryEnter();
         } else if (phase == IHoldout.Phase.CHECKING || phase == IHoldout.Phase.VERIFICATION) {
@@ -157,6 +176,35 @@ abstract contract PrizeWorld is PrizeTest {
         if (isMade) entrant.number = abi.decode(result, (uint32));
     }
 
+    /// @dev The honest relayer puts its bond on a weak entry first, and moves it when it has scored the better one.
+    function relay() private {
+        Entrant memory better = entrants[RELAYED];
+        if (better.number != 0) return;
+        (entrants[RELAYED].key, entrants[RELAYED].gain) = (entrants[HONEST].key, 1);
+        tryClaim(RELAYED);
+        if (entrants[RELAYED].number == 0) entrants[RELAYED] = better;
+        else assertTrue(tryMove(RELAYED, better.key, better.gain), "the relayer could not move its claim");
+    }
+
+    function tryMove(uint256 i, uint256 key, uint32 gain) internal returns (bool isMoved) {
+        Entrant storage entrant = entrants[i];
+        bytes32 commitment = commitmentBy(vm.addr(key), 0);
+        bytes memory signature = signClaim(key, commitment, 0, entrant.payer);
+        bytes memory call =
+            abi.encodeCall(IHoldout.moveClaim, (id, entrant.number, vm.addr(key), commitment, gain, 0, signature));
+        vm.prank(entrant.payer);
+        (isMoved,) = address(holdout).call(call);
+        if (isMoved) (entrant.key, entrant.gain) = (key, gain);
+    }
+
+    /// @dev Send one of the payees that the relayed entrant has signed.
+    function trySetPayee(address payee, uint64 sequence) internal returns (bool isSet) {
+        uint256 key = entrants[RELAYED].key;
+        try holdout.setPayee(id, vm.addr(key), payee, sequence, signPayee(key, payee, sequence)) {
+            isSet = true;
+        } catch {}
+    }
+
     /// @dev Once a true model is public, operators often fall silent, for up to four days.
     function tryEnter() internal {
         try holdout.enterAndReveal(id, BETTER_CID, 0) {
@@ -202,6 +250,11 @@ abstract contract PrizeWorld is PrizeTest {
         uint256 i = 0;
         while (entrants[i].number != best) ++i;
         return entrants[i];
+    }
+
+    /// @dev Return the account in which an honest entrant expects its prize.
+    function payeeOf(uint256 i) internal view returns (address) {
+        return vm.addr(entrants[i].key + (i == RELAYED ? 600 : 0));
     }
 
     function isOver() internal view returns (bool) {

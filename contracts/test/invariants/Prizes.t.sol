@@ -5,8 +5,8 @@ import {IHoldout} from "../../src/interfaces/IHoldout.sol";
 import {Test} from "../support/Test.sol";
 import {PrizeWorld} from "./PrizeWorld.sol";
 
-/// @dev Version 2 competitions under a hostile owner, hostile entrants and outages, all at once. Time passes only in
-///      outages of up to twelve hours, during which honest parties can do nothing and attackers can do everything.
+/// @dev Version 2 competitions under a hostile owner, hostile entrants, a hostile payer and outages, all at once. Time
+///      passes only in outages of up to twelve hours, in which honest parties can do nothing and attackers everything.
 contract PrizeCampaign is PrizeWorld {
     uint256 private constant LONGEST_OUTAGE = 12 hours - 12;
 
@@ -41,7 +41,7 @@ contract PrizeCampaign is PrizeWorld {
         } else if (blockedUntil == 0) {
             blockedUntil = vm.getBlockTimestamp() + 1 days + draw(seed, 2 days);
             if (choice == 1 || token == COIN) setOperatorsMissing(true);
-            else dollar.freeze(choice == 2, address(holdout));
+            else dollar.freeze(choice == 2, draw(seed, 2) == 0 ? address(holdout) : address(submissions));
             note(choice == 1 || token == COIN ? "operators missing" : "token frozen");
         }
     }
@@ -52,13 +52,21 @@ contract PrizeCampaign is PrizeWorld {
         if (draw(seed, 2) == 0) hurry();
         if (draw(seed, 2) == 0) attackAsOwner(draw(seed, 4), draw(seed, 8) == 0);
         IHoldout.Phase phase = competition().phase;
-        if (phase == IHoldout.Phase.CLAIMS) tryClaim(HONEST + draw(seed, ENTRANTS - HONEST));
+        if (phase == IHoldout.Phase.CLAIMS) tryClaim(HONEST + draw(seed, HOSTILE_PAYER - HONEST));
+        if (draw(seed, 2) == 0) attackAsPayer(draw(seed, HONEST));
         // Anyone who learns a salt can enter a true claim, and picks the worst moment for it.
         if (phase == IHoldout.Phase.TURN && bestEntrant().model != Model.SILENT && draw(seed, 2) == 0) tryEnter();
         if (draw(seed, 8) != 0) return;
         // forge-lint: disable-next-line(unsafe-typecast) It is at most ENTRANTS.
         try holdout.refund(id, uint32(1 + draw(seed, ENTRANTS))) {} catch {}
         try holdout.sweep(token) {} catch {}
+    }
+
+    /// @dev In any phase, claim or move to an honest entry, and replay a payee that its author has replaced.
+    function attackAsPayer(uint256 victim) private {
+        if (entrants[HOSTILE_PAYER].number == 0) tryClaim(HOSTILE_PAYER);
+        else if (tryMove(HOSTILE_PAYER, entrants[victim].key, overstate(victim))) note("hostile payer moved its claim");
+        if (trySetPayee(rival, 1)) note("outdated payee set");
     }
 
     function attackAsOwner(uint256 choice, bool wantsToCancel) private {
@@ -103,7 +111,7 @@ contract PrizeCampaign is PrizeWorld {
         Entrant storage best = entrants[bestTrue()];
         assertTrue(current.phase == IHoldout.Phase.WON && current.best == best.number, "the best true claim lost");
         uint256 disputes = hasHappened("owner disputed") ? coin(DISPUTE_BOND) : 0;
-        assertEq(submissions.creditOf(vm.addr(best.key), token), rewardOf(best.gain) + disputes);
+        assertEq(submissions.creditOf(payeeOf(bestTrue()), token), rewardOf(best.gain) + disputes);
     }
 
     /// @dev No false or silent claim wins, and each one that the best standing claim has overtaken has lost its bond.
@@ -167,7 +175,9 @@ contract PrizeCampaign is PrizeWorld {
     function noteEnding(bool isWon) private {
         if (isCancelled) return note("cancelled in time");
         if (!isWon) return note(plan == Plan.UNUSABLE_FILE ? "test set unusable" : "test set withheld");
-        note(bestTrue() == 1 ? "relayed claim paid" : "true claim paid");
+        note(bestTrue() == RELAYED ? "relayed claim paid" : "true claim paid");
+        Entrant storage hostile = entrants[HOSTILE_PAYER];
+        if (hostile.number != 0 && hostile.key == entrants[bestTrue()].key) note("paid despite a hostile payer");
         if (plan == Plan.FORGET_FILE_ONCE) note("paid after a second release");
         bool wasDisturbed = hasHappened("period prolonged") || hasHappened("true claim's task expired");
         if (wasDisturbed && hasHappened("bond lost") && hasHappened("owner could not cancel")) {

@@ -33,7 +33,7 @@ contract FreezingToken is PlainToken {
         (_isPaused, _blocked) = (isPaused, blocked);
     }
 
-    function _update(address from, address to, uint256 amount) internal override {
+    function _update(address from, address to, uint256 amount) internal virtual override {
         bool isBlocked = _blocked != address(0) && (from == _blocked || to == _blocked);
         require(!_isPaused && !isBlocked, "frozen");
         super._update(from, to, amount);

@@ -3,6 +3,7 @@ pragma solidity ^0.8.30;
 
 import {IAttestationCenter} from "../../src/interfaces/IAttestationCenter.sol";
 import {IHoldout} from "../../src/interfaces/IHoldout.sol";
+import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
 import {
     Certificate,
     Code,
@@ -134,7 +135,16 @@ abstract contract PrizeTest is FlowTest {
         returns (bytes memory)
     {
         bytes32 kind = keccak256("Claim(bytes32 commitment,uint32 minGain,address payer)");
-        bytes32 content = keccak256(abi.encode(kind, commitment, minGain, payer));
+        return signForHoldout(key, abi.encode(kind, commitment, minGain, payer));
+    }
+
+    function signPayee(uint256 key, address payee, uint64 sequence) internal view returns (bytes memory) {
+        bytes32 kind = keccak256("Payee(uint256 projectId,address payee,uint64 sequence)");
+        return signForHoldout(key, abi.encode(kind, id, payee, sequence));
+    }
+
+    function signForHoldout(uint256 key, bytes memory encodedStruct) internal view returns (bytes memory) {
+        bytes32 content = keccak256(encodedStruct);
         return signEcdsa(key, keccak256(abi.encodePacked(hex"1901", separatorOf(address(holdout)), content)));
     }
 
@@ -279,6 +289,10 @@ abstract contract PrizeTest is FlowTest {
 
     function assertOwnerPaid(uint256 prize, uint256 fees) internal view {
         assertEq(wealthOf(projectOwner), FUNDS - prize - fees * TASK_FEE);
+    }
+
+    function expectBad(string memory name) internal {
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, name));
     }
 
     function assertCannotCancel() internal {

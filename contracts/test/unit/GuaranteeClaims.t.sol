@@ -146,11 +146,48 @@ contract GuaranteeClaimsTest is PrizeTest {
         goToTurn(HALF, FULL_GAIN, 0);
         uint32 index = enterModel(0);
         vm.prank(winner);
-        submissions.extend{value: coin(10 * TASK_FEE)}(id, index, 10);
+        submissions.extend{value: coin(6 * TASK_FEE)}(id, index, 6);
         expireTasks(9);
         finishWin(FULL_GAIN);
         drain();
         assertEq(wealthOf(winner), FUNDS + PRIZE - 3 * TASK_FEE);
+    }
+
+    function test_further_bond_allows_six_more_tasks_and_comes_back_to_a_winner() public {
+        goToTurn(HALF, FULL_GAIN, 0);
+        uint32 index = enterModel(0);
+        vm.startPrank(winner);
+        for (uint256 bonded = 6; bonded <= 12; bonded += 6) {
+            submissions.extend{value: coin(5 * TASK_FEE)}(id, index, 5);
+            vm.expectRevert(IHoldout.BondNotNeeded.selector);
+            holdout.addBond{value: coin(CLAIM_BOND)}(id);
+            submissions.extend{value: coin(TASK_FEE)}(id, index, 1);
+            expireTasks(7); // tasks that have run still count
+            vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BondNeeded.selector, bonded));
+            submissions.extend{value: coin(TASK_FEE)}(id, index, 1);
+            holdout.addBond{value: coin(CLAIM_BOND)}(id);
+        }
+        vm.stopPrank();
+        assertEq(holdout.sweep(token), 0);
+        finishWin(FULL_GAIN);
+        drain();
+        assertEq(wealthOf(winner), FUNDS + PRIZE - 8 * TASK_FEE);
+    }
+
+    function test_stalling_claim_loses_all_its_bonds() public {
+        goToTurn(HALF, FULL_GAIN, 1);
+        uint32 index = enterModel(1);
+        vm.startPrank(rival);
+        submissions.extend{value: coin(6 * TASK_FEE)}(id, index, 6);
+        holdout.addBond{value: coin(CLAIM_BOND)}(id);
+        submissions.extend{value: coin(6 * TASK_FEE)}(id, index, 6);
+        vm.stopPrank();
+        expireTasks(18);
+        assertFalse(holdout.needsBond(id), "an expired claim takes a bond");
+        holdout.settle(id);
+        win(FULL_GAIN);
+        drain();
+        assertEq(wealthOf(rival), FUNDS - 2 * CLAIM_BOND - 12 * TASK_FEE);
     }
 
     // ---- relayers

@@ -183,7 +183,7 @@ contract GuaranteeOutagesTest is PrizeTest {
     function test_token_that_is_starved_of_gas_does_not_count_as_frozen() public {
         goToTurn(HALF, FULL_GAIN, 0);
         pass(90 days);
-        for (uint256 gas = 20_000; gas < 300_000; gas += 500) {
+        for (uint256 gas = 20_000; gas < 800_000; gas += 1_000) {
             (bool isProlonged,) = address(holdout).call{gas: gas}(abi.encodeCall(IHoldout.prolong, (id)));
             assertFalse(isProlonged, "prolonged");
         }

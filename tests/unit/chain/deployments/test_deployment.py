@@ -40,6 +40,7 @@ from zarathustra.chain.deployments.releases import (
     Release,
     compute_codes,
     compute_gateways_code,
+    find_desk,
 )
 from zarathustra.chain.deployments.roles import Role
 from zarathustra.chain.deployments.wiring import list_first_values, list_fixed_values
@@ -304,6 +305,8 @@ def build_deployed_node(record: DeploymentRecord) -> FakeRpc:
         format_data(record.addresses[name]): code
         for name, code in compute_codes(NEWEST, record.chain_id, record.addresses, record.parameters).items()
     }
+    desk, desk_code = find_desk(NEWEST, record.chain_id, record.addresses, record.parameters, abi.HOLDOUT_DESK)
+    codes[format_data(desk)] = desk_code
     gateways = compute_contract_address(ACCOUNT, len(record.contracts))
     codes[format_data(gateways)] = compute_gateways_code(record.addresses[abi.GOVERNANCE])
     header = {"number": "0x63", "hash": "0x" + "00" * 32, "parentHash": "0x" + "00" * 32, "timestamp": "0x1"}

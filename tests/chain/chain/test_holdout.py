@@ -2,6 +2,7 @@
 
 import pytest
 
+from devnet.token import RESET_FIRST
 from tests.kit.chain.anvil import mine
 from tests.kit.chain.holdout import DIGEST, GUARANTEED, PRIZE, BareCompetition, make_prize_params, open_competition
 from tests.kit.chain.market import (
@@ -20,7 +21,9 @@ from tests.kit.chain.releases import on_fourth_contracts
 from zarathustra.chain.deployments.releases import THIRD
 from zarathustra.chain.holdout import HoldoutContract
 from zarathustra.chain.nodes.rpc import HttpRpc
+from zarathustra.chain.operator_sender import HoldoutCall, HoldoutSender
 from zarathustra.chain.sending.transactions import Sender
+from zarathustra.chain.tokens import TokenContract
 from zarathustra.core.competition import Choice, Details, Payee, Phase, TaskKind, compute_payout
 from zarathustra.core.digests import choice_digest, claim_digest, payee_digest
 from zarathustra.core.errors import Invalid
@@ -174,6 +177,22 @@ async def test_class_without_a_prize_takes_invited_entries_and_ends_without_clai
     await competition.end_claim_period()
     state = await competition.fetch()
     assert (state.phase, state.slots) == (Phase.NO_WINNER, 2)
+
+
+async def test_keeper_has_enough_gas_to_prolong_for_a_blocked_token(market: TestMarket) -> None:
+    token = (await market.offer_token(market.owner, name=RESET_FIRST)).address
+    params, spender = make_prize_params(token=token), market.deployment.get_market(1).address
+    await TokenContract(market.rpc, market.owner, token).approve(spender, params.pool + params.budget)
+    competition = await open_competition(market, params, guaranteed=GUARANTEED)
+    await competition.register(market.contributor, MODEL)
+    until = (await competition.fetch()).details.release_until
+    await competition.skip_to(until)
+    keeper, prolong = HoldoutSender(market.operators[0], market.deployment), HoldoutCall(0, "prolong", (1,))
+    assert await keeper.send(prolong) is None
+
+    await market.rpc.call("anvil_setCode", "0x" + token.hex(), "0xfe")  # every call fails and burns all its gas
+    await keeper.send(prolong)
+    assert (await competition.fetch()).details.release_until > until
 
 
 @on_fourth_contracts

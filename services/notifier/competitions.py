@@ -23,7 +23,9 @@ CREATE TABLE IF NOT EXISTS wakeups (project_id INTEGER PRIMARY KEY, due_ms INTEG
 ENDINGS: Final = (events.ProjectClosed, events.ProjectSuspended, events.ProjectCancelled)
 # The market's events that are stored if their project is a competition.
 OF_MARKET: Final = (*ENDINGS, events.SubmissionReopened, events.SubmissionExtended, events.SubmissionSettled)
-STORED: Final = {kind.__name__: kind for kind in (*get_args(events.HoldoutFact), *OF_MARKET)}
+STORED: Final = {kind.__name__: kind for kind in (*get_args(events.HoldoutFact), *OF_MARKET, events.ProjectCreated)}
+# These cost only gas, and only the first registration changes a reminder that is planned before the release.
+OF_ENTRIES: Final = (events.ModelRegistered, events.EntrantJoined, events.EntriesChosen, events.PayeeSet)
 
 F = TypeVar("F")
 
@@ -44,7 +46,11 @@ class Competitions:
 
     def record(self, fact: Fact | Message, time_s: int, *, is_retracted: bool) -> None:
         """Add or remove an event that concerns a competition; ignore all others."""
-        if not isinstance(fact, events.HoldoutFact) and not (isinstance(fact, OF_MARKET) and self.has(fact.project_id)):
+        if not (
+            isinstance(fact, events.HoldoutFact)
+            or (isinstance(fact, OF_MARKET) and self.has(fact.project_id))
+            or (isinstance(fact, events.ProjectCreated) and not fact.params.max_reward)
+        ):
             return
         query = (
             "DELETE FROM competition_events WHERE (project_id, type, fact, time_s) = (?, ?, ?, ?)"
@@ -52,8 +58,7 @@ class Competitions:
             else "INSERT OR IGNORE INTO competition_events (project_id, type, fact, time_s) VALUES (?, ?, ?, ?)"
         )
         self._connection.execute(query, (fact.project_id, type(fact).__name__, encode(fact), time_s))
-        # A registration costs only gas, and only the first one changes a reminder that is planned before the release.
-        if not isinstance(fact, events.ModelRegistered) or not self._has_wakeup(fact.project_id):
+        if not isinstance(fact, OF_ENTRIES) or not self._has_wakeup(fact.project_id):
             self.set_wakeup(fact.project_id, 0)
 
     def has(self, project_id: ProjectId | None) -> bool:
@@ -76,11 +81,21 @@ class Competitions:
         """Return the authors of all registered models."""
         return frozenset(fact.author for fact in self.list_facts(project_id, events.ModelRegistered))
 
-    def list_claimants(self, project_id: ProjectId, number: int) -> frozenset[Address]:
-        """Return the author of a competition's claim `number` and whoever paid its bond, as far as they are known."""
-        authors = [fact.author for fact in self.list_facts(project_id, events.ClaimMade) if fact.number == number]
-        payers = [fact.payer for fact in self.list_facts(project_id, events.ClaimPaidFor) if fact.number == number]
-        return frozenset([*authors, *payers])
+    def list_authors(self, project_id: ProjectId, number: int) -> list[Address]:
+        """Return the authors of all entries that a claim's bond has ever backed."""
+        first = [fact.author for fact in self.list_facts(project_id, events.ClaimMade) if fact.number == number]
+        return first + [fact.author for fact in self.list_facts(project_id, events.ClaimMoved) if fact.number == number]
+
+    def is_class(self, project_id: ProjectId | None) -> bool:
+        """Return whether a project has no prize. Only then is its creation stored."""
+        return bool(self.list_facts(project_id, events.ProjectCreated))
+
+    def find_payee(self, project_id: ProjectId, author: Address) -> Address:
+        """Return the address to which an entrant's prize is credited."""
+        named = [
+            (one.sequence, one.payee) for one in self.list_facts(project_id, events.PayeeSet) if one.author == author
+        ]
+        return max(named, default=(0, author))[1]
 
     def has_check(self, project_id: ProjectId | None) -> bool:
         """Return whether a project is a competition whose test set is checked, unlike those of release 0.3.0."""

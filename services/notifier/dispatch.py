@@ -104,7 +104,7 @@ class NotificationDispatcher:
             return
         for project_id in self._competitions.list_due(now_ms):
             owner = self._subjects.find_contributor(project_id, BASELINE)
-            plan = plan_reminders(self._competitions.list_events(project_id), owner)
+            plan = plan_reminders(project_id, self._competitions.list_events(project_id), owner)
             later = [due_ms for planned in plan for due_ms in self._add_reminder(planned, now_ms)]
             self._competitions.set_wakeup(project_id, min(later, default=None))
 

@@ -48,6 +48,7 @@ TOLD_FACTS = frozenset(
         events.HoldoutReleased,
         events.PeriodProlonged,
         events.CompetitionEnded,
+        events.ClaimMoved,
         events.ClaimRequeued,
         events.ClaimEnded,
         events.ClaimRefunded,

@@ -17,7 +17,7 @@ from zarathustra.core.formatting.explanations import explain_outcome
 from zarathustra.core.messages import Message
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Micro, Wei
+from zarathustra.core.types import Address, Micro, Wei
 
 RESUME: Final = "`zarathustra submission resume --wait`"
 
@@ -72,9 +72,19 @@ WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
         events.ModelRegistered: "{place}: an entry was registered for {author}.",
         events.HoldoutReleased: (
             f"{{place}}: the test set is released, and claims are open. Entrants: run {RESUME} by {{claims_until}} to"
-            " score your entry, and to claim the prize if it beats the baseline."
+            " score your entry, and to claim the prize if it beats the baseline. A relayer that holds your entry"
+            " does that for you."
         ),
         events.ClaimMade: "{place}: {author} claims a gain of at least {gain} (claim {number}).",
+        events.ClaimMoved: (
+            "{place}: {payer} moved claim {number} to an entry of {author}, with a gain of at least {gain}. The entry"
+            " that it backed before needs another claim to win."
+        ),
+        events.BondAdded: "{place}: a further bond of {amount} was paid for claim {number}, to buy more evaluations.",
+        events.PayeeSet: "{place}: if {author} wins, the prize goes to {payee}.",
+        events.InvitationsRequired: "{place} is by invitation. Entries that count for each account: {slots}.",
+        events.EntrantJoined: "{place}: {author} has used a join code.",
+        events.EntriesChosen: "{place}: {author} has chosen the entries that count. They replace its earlier ones.",
         events.ClaimEntered: "{place} was entered for claim {number}.",
         events.ClaimRequeued: "{place}: claim {number} got no verdict. It keeps its rank and gets a new turn.",
         events.ClaimEnded: "{place}: claim {number} of {author} {meaning}",
@@ -89,12 +99,13 @@ REMINDERS: Final[Mapping[type[Reminder], str]] = MappingProxyType(
             "{meaning}."
         ),
         ClaimDue: (
-            f"{{place}}: the claim period ends at {{claims_until}}. If you registered an entry and have not scored it"
-            f" yet, run {RESUME} before then."
+            f"{{place}}: the claim period ends at {{claims_until}}. If you registered an entry, and have neither"
+            f" scored it nor left it with a relayer, run {RESUME} before then."
         ),
         TurnStarted: (
             f"{{place}}: claim {{number}} is now the best, so it is the turn of {{author}}. Run {RESUME} by"
-            " {turn_until} to enter and reveal your entry, or your claim fails and you can lose your bond."
+            " {turn_until} to enter and reveal your entry, or your claim fails and you can lose your bond. A"
+            " relayer that paid the bond does that for you."
         ),
         ExtensionDue: (
             f"{{place}}: operators have still given no verdict on claim {{number}}. Run {RESUME} to prepay another"
@@ -115,6 +126,16 @@ IN_COMPETITION: Final[Mapping[type, str]] = MappingProxyType(
 # With a checked test set, a claim has days of free tasks, and `ExtensionDue` says when they run out.
 WITH_CHECK: Final[Mapping[type, str]] = MappingProxyType(
     {**IN_COMPETITION, events.SubmissionReopened: "{place} has no verdict yet and gets another task."}
+)
+IN_CLASS: Final[Mapping[type, str]] = MappingProxyType(
+    {
+        **WITH_CHECK,
+        events.GuaranteeOffered: "{place} has no prize. Relayers rank its entries once the test set is released.",
+        events.HoldoutReleased: (
+            "{place}: the test set is released, and relayers are ranking the entries."
+            " `zarathustra project leaderboard {project_id}` shows the result."
+        ),
+    }
 )
 PERIODS: Final = {
     Phase.AWAITING_TEST_SET: "the time to release the test set",
@@ -140,8 +161,9 @@ def describe(fact: Fact | Message | Reminder, subject: Subject, token: Token | N
     """
     values = {name: _format_field(name, value, fact, token) for name, value in vars(fact).items()}
     special = WITH_CHECK if subject.has_check else IN_COMPETITION if subject.is_competition else {}
-    template = special.get(type(fact)) or _TEMPLATES[type(fact)]
-    text = template.format(place=_describe_subject(subject), meaning=_explain_event(fact, token), **values).strip()
+    template = (IN_CLASS if subject.is_class else special).get(type(fact)) or _TEMPLATES[type(fact)]
+    meaning = _explain_event(fact, token, subject.payee)
+    text = template.format(place=_describe_subject(subject), meaning=meaning, **values).strip()
     return f"No longer true, because the chain was reorganised: {text}" if is_retracted else text
 
 
@@ -164,12 +186,14 @@ def _describe_subject(subject: Subject) -> str:
     return f"Submission {subject.index} of project {subject.project_id}"
 
 
-def _explain_event(fact: Fact | Message | Reminder, token: Token | None) -> str:
+def _explain_event(fact: Fact | Message | Reminder, token: Token | None, payee: Address | None) -> str:
     match fact:
         case events.SubmissionSettled():
             return explain_outcome(fact.outcome)
         case events.SubmissionReopened():
             return "" if fact.index == BASELINE else EXTENSION_DUE
+        case events.ClaimEnded() if payee:
+            return f"has won. The prize is credited to {format_data(payee)}."
         case events.ClaimEnded():
             return _explain_claim(fact, token)
         case events.PeriodProlonged():

@@ -63,6 +63,8 @@ class Subject:
     is_competition: bool = False
     has_check: bool = False  # whether the competition's test set is checked, unlike those of release 0.3.0
     is_check: bool = False  # whether the submission is such a check
+    is_class: bool = False  # whether the competition has no prize
+    payee: Address | None = None  # of a winning claim, if not its author
 
 
 @dataclass(frozen=True)

@@ -5,6 +5,7 @@ from typing import Any, Final
 
 from services.notifier.competitions import Competitions
 from services.notifier.rules import Subject
+from services.notifier.states import build_claims
 from zarathustra.core import events
 from zarathustra.core.events import Fact
 from zarathustra.core.messages import Message
@@ -25,6 +26,14 @@ CREATE TABLE IF NOT EXISTS tasks (
 ) STRICT, WITHOUT ROWID;
 """
 BASELINE: Final = 0
+OF_CLAIM: Final = (
+    events.ClaimPaidFor,
+    events.ClaimMoved,
+    events.BondAdded,
+    events.ClaimRequeued,
+    events.ClaimEnded,
+    events.ClaimRefunded,
+)
 
 
 class Subjects:
@@ -65,6 +74,8 @@ class Subjects:
             is_competition=self.competitions.has(project_id),
             has_check=self.competitions.has_check(project_id),
             is_check=self.competitions.is_check(project_id, index),
+            is_class=self.competitions.is_class(project_id),
+            payee=self._find_payee(fact),
         )
 
     def find_contributor(self, project_id: ProjectId | None, index: int | None) -> Address | None:
@@ -85,15 +96,29 @@ class Subjects:
                 return self.competitions.list_entrants(fact.project_id)
             case events.CheckStarted() | events.PeriodProlonged() | events.CompetitionEnded():
                 return self.competitions.list_entrants(fact.project_id) | self._find_owner(fact.project_id)
-            case events.GuaranteeOffered() | events.CheckEnded():
+            case events.GuaranteeOffered() | events.InvitationsRequired() | events.CheckEnded():
                 return self._find_owner(fact.project_id)
-            case events.ModelRegistered() | events.ClaimMade():
+            case events.ModelRegistered() | events.EntrantJoined() | events.EntriesChosen() | events.PayeeSet():
                 return frozenset([fact.author])
-            case events.ClaimEnded() | events.ClaimRefunded():
-                return self.competitions.list_claimants(fact.project_id, fact.number) | {fact.author}
-            case events.ClaimRequeued() | events.ClaimPaidFor():
-                return self.competitions.list_claimants(fact.project_id, fact.number)
-        return frozenset()
+        return self._find_claimants(fact)
+
+    def _find_claimants(self, fact: Fact | Message) -> frozenset[Address]:
+        """Return the current author and the payer of the claim that an event concerns, and a winner's payee."""
+        if isinstance(fact, events.ClaimMade):
+            return frozenset([fact.author])
+        if not isinstance(fact, OF_CLAIM):
+            return frozenset()
+        claim = build_claims(self.competitions.list_events(fact.project_id)).get(fact.number)
+        people = [getattr(source, name, None) for source in (fact, claim) for name in ("author", "payer")]
+        if isinstance(fact, events.ClaimMoved):  # the entries that have lost this bond
+            people += self.competitions.list_authors(fact.project_id, fact.number)
+        return frozenset(filter(None, [*people, self._find_payee(fact)]))
+
+    def _find_payee(self, fact: Fact | Message) -> Address | None:
+        if not (isinstance(fact, events.ClaimEnded) and fact.is_winner):
+            return None
+        payee = self.competitions.find_payee(fact.project_id, fact.author)
+        return None if payee == fact.author else payee
 
     def _find_owner(self, project_id: ProjectId) -> frozenset[Address]:
         owner = self.find_contributor(project_id, BASELINE)

@@ -342,3 +342,36 @@ async def test_amounts_are_named_in_their_token_and_no_message_waits_for_a_node(
             assert site.take(at) == [("owner", "ReleaseDue")]
             assert site.texts[0].endswith(f"you forfeit {amount}.")
             is_up = True
+
+
+def test_turn_goes_to_the_last_author_of_a_moved_claim_until_the_move_is_retracted(site: Site) -> None:
+    site.hear(RELEASED, at=RELEASE_FROM)
+    site.claim(1, CAROL, 5)
+    site.hear(events.ClaimPaidFor(PROJECT, 1, OWNER))
+    moves = [events.ClaimMoved(PROJECT, 1, author, bytes(32), Micro(7), OWNER) for author in (ALICE, BOB)]
+    for move in moves:  # in one block; Bob registered first
+        site.hear(move)
+    assert site.take(CLAIMS_UNTIL - DAY_S) == [(name, "ClaimDue") for name in ("alice", "bob", "carol")]
+    assert site.take(CLAIMS_UNTIL + INDEXING_S) == [("owner", "TurnStarted"), ("bob", "TurnStarted")]
+    site.hear(moves[1], at=RELEASE_FROM, is_retracted=True)
+    assert site.take(site.now_s + HOUR_S) == [("owner", "TurnStarted"), ("alice", "TurnStarted")]
+
+
+def test_move_is_told_to_both_authors_and_the_win_to_the_new_one_and_its_payee(guaranteed: Site) -> None:
+    site = guaranteed
+    site.claim(1, ALICE, 5)
+    site.hear(events.ClaimMoved(PROJECT, 1, BOB, bytes(32), Micro(7), OWNER))
+    assert site.take(site.now_s) == [(name, "ClaimMoved") for name in ("owner", "alice", "bob")]
+    site.hear(events.PayeeSet(PROJECT, BOB, CAROL, 2))
+    site.hear(events.PayeeSet(PROJECT, BOB, ALICE, 1))
+    site.hear(end_claim(1, BOB, Outcome.IMPROVED, is_winner=True))
+    assert site.take(site.now_s) == [(name, "ClaimEnded") for name in ("owner", "bob", "carol")]
+    assert site.texts[0].endswith(f"has won. The prize is credited to 0x{CAROL.hex()}.")
+
+
+def test_class_without_a_prize_is_never_asked_to_claim(guaranteed: Site) -> None:
+    guaranteed.hear(events.ProjectCreated(PROJECT, OWNER, build_params(max_reward=0, pool=0)))
+    guaranteed.hear(RELEASED, at=RELEASE_FROM)
+    assert len(guaranteed.take(RELEASE_FROM)) == 3
+    assert "relayers are ranking" in guaranteed.texts[0]
+    assert guaranteed.take(CLAIMS_UNTIL - HOUR_S) == []

@@ -32,6 +32,7 @@ QUICK = {"FOUNDRY_PROFILE": "quick"}
 
 FAULTS, FAULT_PARTS = 25_000, 4  # in each part; the simulator runs one history per 200 faults
 COMPETITION_FAULTS = 10_000
+FREE_ENTRY_HISTORIES = 300
 
 # With the deployment settings, solc runs out of memory if it compiles all contract tests at once.
 CONTRACT_PARTS = {
@@ -109,8 +110,9 @@ def build_nightly_checks() -> list[Check]:
     return [
         *(Check(name, SLOW, tests[name]) for name in NIGHTLY_TESTS),
         _python("random-properties", "-m", "pytest", "-q", "tests/property", "--hypothesis-profile=random"),
-        *(_simulate(f"faults-{part}", FAULTS, part) for part in range(1, FAULT_PARTS + 1)),
-        _simulate("competitions", COMPETITION_FAULTS, 0, "--competitions"),
+        *(_simulate(f"faults-{part}", part, "--faults", str(FAULTS)) for part in range(1, FAULT_PARTS + 1)),
+        _simulate("competitions", 0, "--competitions", "--faults", str(COMPETITION_FAULTS)),
+        _simulate("free-entry", 0, "--free-entry", str(FREE_ENTRY_HISTORIES)),
         _python("prices", "-m", "benchmarks.models.search", "20000", "--max-ratio", "10"),  # 2 needs a quiet machine
         _python("ceilings", "-m", "benchmarks.models.ceilings"),
         _python("abi", "contracts/tools/export_abi.py", "--check"),
@@ -136,10 +138,10 @@ def _python(name: str, *arguments: str, cores: int = 1) -> Check:
     return Check(name, SLOW, (sys.executable, *arguments), cores=cores)
 
 
-def _simulate(name: str, faults: int, part: int, *options: str) -> Check:
+def _simulate(name: str, part: int, *options: str) -> Check:
     """Build a run of the fault simulator. Its seeds follow from today's date, so each night tests new histories."""
     seed = (datetime.now(UTC).toordinal() * (FAULT_PARTS + 1) + part) * FAULTS
-    return _python(name, "-m", "tests.simnet", *options, "--seed", str(seed), "--faults", str(faults))
+    return _python(name, "-m", "tests.simnet", *options, "--seed", str(seed))
 
 
 def main() -> int:

@@ -26,13 +26,15 @@ class Stage(StrEnum):
     WON = "won"
     OUTRANKED = "outranked"  # a better claim won, or there are too many better claims
     NO_GAIN = "no_gain"  # no model beats the baseline
+    RANKED = "ranked"  # a competition without a prize needs nothing more from the entrant
     FAILED = "failed"  # the claim was false, or its author missed the turn
     MISSED = "missed"  # the deadline or the claim period passed
     CALLED_OFF = "called_off"  # the competition ended without a winner
 
     @property
     def is_final(self) -> bool:
-        return self in (Stage.WON, Stage.OUTRANKED, Stage.NO_GAIN, Stage.FAILED, Stage.MISSED, Stage.CALLED_OFF)
+        losses = Stage.OUTRANKED, Stage.NO_GAIN, Stage.FAILED, Stage.MISSED, Stage.CALLED_OFF
+        return self in (Stage.WON, Stage.RANKED, *losses)
 
     @property
     def is_bond_at_risk(self) -> bool:
@@ -49,12 +51,16 @@ def rank_stage(stage: Stage) -> int:
     return _BY_URGENCY.index(stage) if stage in _BY_URGENCY else len(_BY_URGENCY)
 
 
-def find_stage_without_claim(competition: Competition, *, has_registered: bool, has_unregistered: bool) -> Stage:
+def find_stage_without_claim(
+    competition: Competition, *, has_registered: bool, has_unregistered: bool, has_prize: bool = True
+) -> Stage:
     """Return the competition stage of an entrant that has not claimed the prize, from its registered models."""
     if competition.phase is Phase.REGISTRATION:
         return Stage.UNREGISTERED if has_unregistered else Stage.REGISTERED
     if not has_registered:
         return Stage.MISSED
+    if competition.is_released and not has_prize:
+        return Stage.RANKED
     if duties := list_duties(CompetitionState(competition), Role.ENTRANT):
         return Stage.CLAIMABLE if duties[0].is_due else Stage.REGISTERED
     return Stage.MISSED if competition.is_released else Stage.CALLED_OFF
@@ -96,6 +102,6 @@ def is_worth_claiming(better_claims: int, *, prize: Wei, bond: Wei, are_false_cl
 def is_relayer_late(now: int, *, until: int, period: int) -> bool:
     """Return whether an entrant should stop counting on a relayer's claim or reveal, which is due by `until`.
 
-    A relayer that has bonded another model waits for half of the claim period before it bonds a better one.
+    A relayer of 0.4.0 that has bonded another model waits for half of the claim period before it bonds a better one.
     """
     return 16 * (until - now) < 7 * period

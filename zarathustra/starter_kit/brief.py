@@ -9,7 +9,16 @@ from zarathustra.core.competition import FREE_CLAIM_TASKS, Periods
 from zarathustra.core.formatting.dates import format_date, format_duration
 from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats.measures import ONE, Ceilings, Measure, describe_test_data
-from zarathustra.starter_kit.free_entry import FREE_ACCOUNT, FREE_RULES, FREE_STEPS
+from zarathustra.starter_kit.free_entry import (
+    CLASS_ACCOUNT,
+    CLASS_RULES,
+    COMING_BACK,
+    ENCRYPTED_RULES,
+    ENCRYPTED_STEPS,
+    FREE_ACCOUNT,
+    FREE_RULES,
+    FREE_STEPS,
+)
 from zarathustra.starter_kit.install_source import DISTRIBUTION, find_install_source
 from zarathustra.starter_kit.predictions import PREDICTIONS
 from zarathustra.starter_kit.pretrained_training import Guide
@@ -59,7 +68,9 @@ zarathustra project pull {project_id} project-{project_id}{train}
 ```
 
 {steps}
+"""
 
+WITHDRAWAL: Final = """
 ```sh
 zarathustra account withdraw{token}{to}
 ```
@@ -164,18 +175,16 @@ zarathustra submission dry-run {project_id} project-{project_id}/{model}
 Before the release, this only shows that the file is valid and what it scores on training rows. That cannot tell
 you whether you will win, so judge by your validation split. After the release, it gives the exact verdict.
 
-{entering}
-
-## 7. Withdraw"""
+"""
 
 PAYING_STEPS: Final = """\
 ## 5. Register before {deadline}
 
 ```sh
-zarathustra submission submit {project_id} project-{project_id}/{model}
+zarathustra submission submit {project_id} project-{project_id}/{model}{join}
 ```
 
-This costs only gas. You can register several models; the best one is claimed. The command keeps a ticket and a copy
+This costs only gas. {counting} The command keeps a ticket and a copy
 of the model in your configuration folder. Do not delete them: you cannot claim without them.
 
 ## 6. Come back after the deadline
@@ -200,6 +209,7 @@ turn comes you have {turn} to reveal. It is safe to stop it and run it again.
 | is false, or you miss your turn | is lost |
 | cannot be downloaded by operators | is lost; the running command uploads your model again if needed |{expiry}"""
 
+WITHDRAW: Final = "\n\n## 7. Withdraw"
 CHECK: Final = " Operators then score the baseline on it, and claims open with their verdict."
 EXPIRY: Final = f"\n| gets no verdict in {FREE_CLAIM_TASKS} tries | is lost; the running command prepays more in time |"
 
@@ -243,6 +253,12 @@ class Brief:
     predictions: str = ""  # how to make an entry, if that is a file of predictions
     guide: Guide | None = None  # of a competition on sentences or photos
     has_relayer: bool = False  # whether the network has one
+    has_release_key: bool = False  # whether entries can be encrypted
+    slots: int = 0  # the entries per account that count in a competition by invitation
+
+    @property
+    def is_class(self) -> bool:
+        return self.prize is not None and not self.prize.total
 
     @property
     def is_free(self) -> bool:
@@ -263,7 +279,7 @@ def write_brief(brief: Brief) -> bytes:
     )
     is_table = brief.ceilings is not None and brief.is_competition  # nearly always; another script names its needs
     extra = "train" if is_table and not brief.guide else "torch" if brief.ceilings else "evaluation"
-    page = PAGE.format(
+    page = (PAGE if brief.is_class else PAGE + WITHDRAWAL).format(
         project_id=brief.project_id,
         invitation=brief.invitation,
         fence=FENCE,
@@ -297,6 +313,8 @@ def _list_facts(brief: Brief) -> dict[str, str]:
         "test data": describe_test_data(measure, is_gated=brief.is_gated) if measure else "see the evaluator",
         **({"model": brief.ceilings.describe()} if brief.ceilings and not brief.predictions else {}),
     }
+    if brief.is_class:
+        return {**facts, **_describe_best_model(brief), "deadline": _write_deadline(brief)}
     licence = re.sub("[`|]", "", brief.licence).strip()  # the owner's text must not end its code span or its cell
     if not brief.is_competition:
         gain = f"{brief.min_gain}, as a lower confidence bound"
@@ -356,7 +374,11 @@ def _write_submission(brief: Brief) -> dict[str, str]:
 def _write_competition(brief: Brief) -> dict[str, str]:
     periods, start = brief.periods, "the opening of claims" if brief.has_check else "the release"
     folder = OPEN_FOLDER if brief.ceilings else FIXED_COMPETITION_FOLDER
-    steps = COMPETITION_STEPS.replace("{entering}", FREE_STEPS if brief.is_free else PAYING_STEPS).format(
+    rules, account, entering = _choose_templates(brief)
+    steps = (COMPETITION_STEPS + entering).format(
+        join=" --join YOUR_CODE" if brief.slots else "",
+        pay_to="" if brief.is_class else " --pay-to YOUR_WALLET",
+        counting=_describe_counting(brief),
         folder=brief.predictions or (brief.guide.folder if brief.guide else folder).format(model=MODEL),
         project_id=brief.project_id,
         model=PREDICTIONS if brief.predictions else MODEL,
@@ -369,10 +391,28 @@ def _write_competition(brief: Brief) -> dict[str, str]:
         turn=format_duration(periods.turn_time) if periods else "a limited time",
     )
     funds = f"Send it a little ETH for gas. You need the bond of {brief.bond} only to claim."
-    payouts = _write_payouts(brief.prize) if brief.prize else ""
-    rules = (FREE_RULES if brief.is_free else COMPETITION_RULES).format(promise=f"{brief.promise} {OWN_ENTRY}".strip())
-    account = (FREE_ACCOUNT if brief.is_free else ACCOUNT).format(funds=funds, bond=brief.bond)
-    return {"rules": payouts + rules, "account": account, "steps": steps}
+    payouts = _write_payouts(brief.prize) if brief.prize and not brief.is_class else ""
+    rules = rules.format(promise=f"{brief.promise} {OWN_ENTRY}".strip())
+    return {"rules": payouts + rules, "account": account.format(funds=funds, bond=brief.bond), "steps": steps}
+
+
+def _choose_templates(brief: Brief) -> tuple[str, str, str]:
+    """Return the templates of a competition's rules, of the account's set-up, and of the steps from `submit` on."""
+    if brief.is_class:
+        return CLASS_RULES, CLASS_ACCOUNT, ENCRYPTED_STEPS
+    if not brief.is_free:
+        return COMPETITION_RULES, ACCOUNT, PAYING_STEPS + WITHDRAW
+    if brief.has_release_key:
+        return ENCRYPTED_RULES, FREE_ACCOUNT, ENCRYPTED_STEPS + COMING_BACK
+    return FREE_RULES, FREE_ACCOUNT, FREE_STEPS + WITHDRAW
+
+
+def _describe_counting(brief: Brief) -> str:
+    if brief.slots:
+        latest = "entry counts" if brief.slots == 1 else f"{brief.slots} entries count"
+        return f"The host gives you the join code. Your latest {latest}, unless you use `submission choose`."
+    among = " of your latest few" if brief.is_free and brief.has_release_key else ""
+    return f"You can submit several times; the best{among} on the test set counts."
 
 
 def _write_deadline(brief: Brief) -> str:

@@ -16,20 +16,20 @@ zarathustra network add default network.json
 ```
 
 You need no key and no ETH: `submit` creates an account. If you have one with ETH, it pays its own gas and its own bond
-of {bond}, unless you add `--free`."""
+of {bond}, unless you add `--free` or name a wallet."""
 
 FREE_STEPS: Final = """\
 ## 5. Submit before {deadline}
 
 ```sh
-zarathustra submission submit {project_id} project-{project_id}/{model}
+zarathustra submission submit {project_id} project-{project_id}/{model}{join}
 zarathustra project leaderboard {project_id}
 ```
 
-If the competition has a public leaderboard, this prints your score and place. No money depends on them. Add
+If the competition has a public leaderboard, this prints your score and place. Add
 `--name NAME` to appear by name, and `--notify ADDRESS` for reminders by e-mail or webhook.
 
-You can submit several times; the best entry on the test set counts. Back up `~/.config/zarathustra`: you cannot win
+{counting} Back up `~/.config/zarathustra`: you cannot win
 without your key and the copy of your entry there.
 
 ## 6. Come back after the deadline
@@ -47,3 +47,51 @@ to claim, it tells you how to claim with a bond of your own. It is safe to stop 
 
 If you cannot come back, add `--leave-with-relayer YOUR_WALLET` to `submit`. The relayer then gets your entry at once,
 and sends any prize to that address. You must trust it: it could register a copy and take the prize."""
+
+
+ENCRYPTED_RULES: Final = """\
+This is a competition with at most one winner. Entering is free, and takes one command. It registers a hash of your
+model, and leaves the model with relayers, encrypted with a key that is released with the test set. The relayers then
+score all models, and claim the prize for the best. Operators verify that claim, and the prize goes to your wallet.
+
+{promise}"""
+
+CLASS_RULES: Final = """\
+This competition is by invitation, and has no prize and no bond. Entering takes one command. It registers a hash of
+your model, and leaves the model with relayers, encrypted with a key that is released with the test set. The relayers
+then score and rank all models."""
+
+CLASS_ACCOUNT: Final = """\
+```sh
+zarathustra network add default network.json
+```
+
+You need no key and no ETH: `submit` creates an account."""
+
+ENCRYPTED_STEPS: Final = """\
+## 5. Submit before {deadline}
+
+```sh
+zarathustra submission submit {project_id} project-{project_id}/{model}{join}{pay_to}
+```
+
+Once the command says that you do not have to come back, you are done. If the competition has a public leaderboard, it
+also prints your score and place. Add `--name NAME` to appear by name, and `--notify ADDRESS` to get the result by
+e-mail or webhook.
+
+{counting} Keep `~/.config/zarathustra`, which has your key and your entries.
+
+## 6. See the result
+
+```sh
+zarathustra project leaderboard {project_id}
+```
+
+The owner can release the test set {release}. The final ranking appears soon after."""
+
+COMING_BACK: Final = """
+
+## 7. If you keep your entry at home
+
+Without `--pay-to`, your entry stays on your machine until the deadline has passed. **You must then run
+`zarathustra submission resume --wait` {claim_period}, or you cannot win.** Afterwards, withdraw the prize:"""

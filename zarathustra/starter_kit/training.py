@@ -232,7 +232,7 @@ def write_training(
         return {}
     tries, submits = ("would it win? This is free", "pays the bond and submits it")
     if find_holdout(evaluator):
-        tries, submits = "checks the file; this is free", "registers it, for gas only"
+        tries, submits = "checks the file; this is free", "enters it; brief.md has the options"
     then = (
         f"zarathustra submission dry-run {project_id} {MODEL}    # {tries}",
         f"zarathustra submission submit {project_id} {MODEL}     # {submits}",

@@ -18,7 +18,7 @@ from structlog.testing import capture_logs
 from devnet.parts.anvil import Anvil
 from devnet.token import USDC_MIN_FEE, deploy_usdc
 from tests.kit.chain.competition import Contest, prepare_contest
-from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict
+from tests.kit.chain.market import ACCOUNTS, ETHER, OWNER, TestMarket, Verdict
 from tests.kit.command_line import PASSWORD
 from tests.kit.relayer import RELAYER, run_relayer
 from tests.kit.store.stores import serve_store
@@ -39,7 +39,7 @@ from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
-INIT = "project init waves --data waves.csv --target y --baseline linear --holdout 0.3 --deadline 2d --prize '500 USDC'"
+INIT = "project init waves --data waves.csv --target y --baseline linear --holdout 0.3 --deadline 2d"
 WALLET = "0x" + "77" * 20
 
 
@@ -58,6 +58,26 @@ class Network:
         ended = await asyncio.to_thread(CliRunner().invoke, cli, shlex.split(command), env=environ)
         assert ended.exit_code == status, (ended.output, ended.exception)
         return " ".join(f"{ended.output} {ended.exception or ''}".split())
+
+    async def publish(self, init: str) -> Contest:
+        """Create and publish the competition, and train `good.txt` and `poor.txt` on its rows."""
+        assert "leaderboard 200 more rows" in await self.run("owner", init)
+        assert "leaderboard kept by http" in await self.run("owner", "project publish waves --yes")
+        await self.contest.market.certify(Verdict())
+        await self.run("ada", "project pull 1 entry")
+        train("good.txt", 60)
+        train("poor.txt", 1)
+        project = load_project(Path("waves"))
+        return replace(self.contest, artefacts=project.artefacts, test_set=project.test_set)
+
+    async def release(self, contest: Contest) -> None:
+        await contest.warp((await contest.fetch()).release_from)
+        await self.run("owner", "project release-test-set 1")
+        [baseline] = await score_test_set(contest.artefacts, contest.test_set)
+        await contest.end_check(Verdict(baseline.code, baseline.champion_score, baseline.challenger_score))
+
+    def read_brief(self) -> str:
+        return (self.contest.folder / "entry" / "brief.md").read_text()
 
 
 @pytest_asyncio.fixture
@@ -92,21 +112,86 @@ def train(file: str, trees: int) -> None:
     model.booster_.save_model(file)
 
 
+async def verify_best_claim(contest: Contest) -> None:
+    async def is_claimed() -> bool:
+        return (await contest.fetch()).claims > 0
+
+    async def is_revealed() -> bool:
+        return (await contest.fetch()).phase is Phase.VERIFICATION
+
+    await until(is_claimed)
+    await contest.end_claims()
+    await until(is_revealed)
+    await contest.verify()
+    await contest.owner.holdout.send_if_due("settle", 1)
+
+
+async def test_one_command_puts_the_prize_into_the_wallet(network: Network) -> None:
+    async def is_paid() -> bool:
+        return await fetch_token_balance(contest.market.rpc, network.token, bytes.fromhex(WALLET[2:])) == 500 * 10**6
+
+    run, contest = network.run, await network.publish(f"{INIT} --prize '500 USDC'")
+    assert "--pay-to YOUR_WALLET" in network.read_brief()
+    entered = await run("ada", f"submission submit 1 good.txt --pay-to {WALLET}")
+    assert f"prize goes to {WALLET}" in entered
+    assert entered.endswith("You do not have to come back.")
+    assert "warning" not in entered
+    assert "You do not have to come back" in await run("ada", "submission list")
+    await network.release(contest)
+    await verify_best_claim(contest)
+    await until(is_paid)
+    assert f"The prize is credited to {WALLET}" in await run("ada", "submission resume")
+
+
+async def test_class_joins_by_code_chooses_its_entries_and_is_ranked_without_a_claim(network: Network) -> None:
+    async def list_counting(user: str, choice: str = "") -> dict[str, bool]:
+        rows = json.loads(await run(user, f"submission choose 1 {choice} --json"))
+        return {row["parameters_cid"]: row["counts"] for row in rows}
+
+    async def is_ranked() -> bool:
+        rows = json.loads(await run("ada", "project leaderboard 1 --json"))["final"]["rows"]
+        return [(row["name"], row["evidence"].lower()) for row in rows] == [("Ada", "checked"), ("Bob", "checked")]
+
+    run, contest = network.run, await network.publish(f"{INIT} --invited")
+    assert ("--join YOUR_CODE" in network.read_brief(), "withdraw" in network.read_brief()) == (True, False)
+    ada, bob = (
+        one["code"] for one in json.loads(await run("owner", "project invite 1 --count 2 --json"))["invitations"]
+    )
+    assert "add --join CODE" in await run("ada", "submission submit 1 good.txt", status=1)
+    entered = await run("ada", f"submission submit 1 good.txt --join {ada} --name Ada")
+    assert entered.endswith("You do not have to come back.")
+    assert "bond" not in entered
+    assert "warning" not in entered
+    assert "has used this join code" in await run("bob", f"submission submit 1 good.txt --join {ada}", status=1)
+
+    address = json.loads(await run("bob", "account show --json"))["address"]
+    await contest.market.rpc.call("anvil_setBalance", address, hex(ETHER))
+    assert "pays the gas" not in await run("bob", f"submission submit 1 good.txt --join {bob} --name Bob")
+    for user in ("ada", "bob"):
+        assert "which no longer counts" in await run(user, "submission submit 1 poor.txt --force")
+    good, poor = counting = await list_counting("ada")
+    assert counting == {good: False, poor: True}
+    assert await list_counting("ada", good[:20]) == {good: True, poor: False}
+    assert "does not count, because you have chosen" in await run("ada", "submission submit 1 poor.txt --force")
+
+    await network.release(contest)
+    await until(is_ranked)
+    assert "too late" in await run("bob", f"submission choose 1 {good}", status=1)
+    ranked = await run("bob", "submission resume")
+    assert ("place 2 of 2" in ranked, "There is no prize to claim" in ranked, "warning" in ranked) == (
+        True,
+        True,
+        False,
+    )
+    assert (await contest.fetch()).claims == 0
+
+
 async def test_entrant_without_a_key_or_coins_sees_its_place_and_receives_the_prize(
     network: Network, monkeypatch
 ) -> None:
-    run, contest = network.run, network.contest
-    assert "leaderboard 200 more rows" in await run("owner", INIT)
-    assert "leaderboard kept by http" in await run("owner", "project publish waves --yes")
-    await contest.market.certify(Verdict())
-    project = load_project(Path("waves"))
-    contest = replace(contest, artefacts=project.artefacts, test_set=project.test_set)
-
+    run, contest = network.run, await network.publish(f"{INIT} --prize '500 USDC'")
     assert "free through a relayer" in await run("ada", "submission quote 1")
-    await run("ada", "project pull 1 entry")
-    assert "You need no key and no ETH" in (contest.folder / "entry" / "brief.md").read_text()
-    train("good.txt", 60)
-    train("poor.txt", 1)
+    assert "You need no key and no ETH" in network.read_brief()
     monkeypatch.setenv("XDG_CONFIG_HOME", str(contest.folder / "bob"))
     monkeypatch.setenv("ZARATHUSTRA_NETWORK", "network.json")
     first = await asyncio.to_thread(Zarathustra.from_profile().project(1).submit, "poor.txt", force=True)
@@ -119,20 +204,11 @@ async def test_entrant_without_a_key_or_coins_sees_its_place_and_receives_the_pr
     assert [row["name"] for row in public["rows"]] == ["Ada", ""]
     assert "labels are secret" in await run("bob", "project leaderboard 1 --verify", status=1)
 
-    await contest.warp((await contest.fetch()).release_from)
-    await run("owner", "project release-test-set 1")
-    [baseline] = await score_test_set(contest.artefacts, contest.test_set)
-    await contest.end_check(Verdict(baseline.code, baseline.champion_score, baseline.challenger_score))
+    await network.release(contest)
     assert "with its own bond. You can go offline" in await run("ada", "submission resume")
     assert "ranking place 2 of 2" in await run("bob", "submission resume")
 
-    async def is_revealed() -> bool:
-        return (await contest.fetch()).phase is Phase.VERIFICATION
-
-    await contest.end_claims()
-    await until(is_revealed)
-    await contest.verify()
-    await contest.owner.holdout.send_if_due("settle", 1)
+    await verify_best_claim(contest)
     assert "`zarathustra account withdraw --token USDC --to ADDRESS`" in await run("ada", "submission resume")
     assert "--to" in await run("ada", "account withdraw --token USDC", status=1)
     assert "withdrawn 500 USDC" in await run("ada", f"account withdraw --token USDC --to {WALLET}")

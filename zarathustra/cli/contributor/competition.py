@@ -4,6 +4,7 @@ from functools import partial
 from math import inf
 from urllib.parse import urlsplit
 
+from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.cli.context import Steps, wrap
 from zarathustra.cli.contributor.free_entry import print_subscription
 from zarathustra.cli.contributor.notices import INDENT, print_notice
@@ -16,7 +17,7 @@ from zarathustra.core.types import ProjectId
 from zarathustra.sdk.competitions.entering import Entrant, Position
 from zarathustra.sdk.competitions.leaderboards import describe_placement
 from zarathustra.sdk.competitions.prizes import PrizeTerms, fetch_prize_terms
-from zarathustra.sdk.competitions.registration import EntryOptions, enter_competition
+from zarathustra.sdk.competitions.registration import EntryOptions, Registered, enter_competition
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.submissions.retrying import Notice, retry
 from zarathustra.sdk.submissions.tickets import TicketFolder
@@ -37,18 +38,28 @@ async def register_model(
     steps.add("entry", ticket.parameters_cid, parameters_cid=ticket.parameters_cid)
     steps.add("ticket", path, ticket=str(path))
     terms = await fetch_prize_terms(client.reader, project_id)
-    bond = terms.project.bond
     steps.add("prize", wrap(terms.describe(), indent=INDENT))
-    if entry.relayer:
-        text = f"none: {urlsplit(entry.relayer).hostname} pays the gas, and lends you the bond"
-        steps.add("cost", wrap(text, indent=INDENT), relayer=entry.relayer, bond=bond)
-    else:
-        steps.add("bond", f"none now; {terms.token.format(bond)} if you claim a win later", bond=bond)
+    _print_cost(steps, entry, terms)
+    if entry.holders:
+        text = " and ".join(urlsplit(url).netloc for url in entry.holders)
+        steps.add("left with", wrap(text, indent=INDENT), relayers=entry.holders)
+    if entry.holders and options.pay_to and terms.project.max_reward:
+        steps.add("prize goes to", format_address(options.pay_to), pay_to=options.pay_to)
     if entry.placement is not None:
         text = describe_placement(entry.placement, terms.measure)
         steps.add("leaderboard", wrap(text, indent=INDENT), leaderboard=entry.placement)
     if entry.subscribed is not None:
         print_subscription(steps, options.contact or "", entry.subscribed)
+
+
+def _print_cost(steps: Steps, entry: Registered, terms: PrizeTerms) -> None:
+    bond, has_prize = terms.project.bond, terms.project.max_reward > 0
+    if entry.relayer:
+        loan = ", and a relayer lends you the bond" * (has_prize and entry.has_lender)
+        text = f"none: {urlsplit(entry.relayer).hostname} pays the gas{loan}"
+        steps.add("cost", wrap(text, indent=INDENT), relayer=entry.relayer, bond=bond)
+    if has_prize and not entry.has_lender:
+        steps.add("bond", f"none now; {terms.token.format(bond)} if you claim a win later", bond=bond)
 
 
 async def compete(
@@ -110,5 +121,7 @@ class _StagePrinter:
         steps.add("your entry", measure.format_score(scores.challenger_score), challenger_score=scores.challenger_score)
         min_gain = self._terms.project.min_gain
         needed = f"; a win needs {measure.format_gain(min_gain)}" if min_gain > 1 else ""
+        if needed and measure.is_plain_gain:
+            needed += f", which is {measure.format_score(scores.champion_score + min_gain)}"
         label = "gain" if measure.is_plain_gain else "proven gain"
         steps.add(label, measure.format_gain(gain) + needed, gain_lower_bound=gain)

@@ -93,6 +93,8 @@ def _describe_test_set(trial: Trial, measure: Measure, token: Token) -> dict[str
     verdict = "it beats the baseline" if trial.is_promoted else "it has no gain to claim"
     bound, needed = measure.format_gain(trial.gain_lower_bound), measure.format_gain(trial.min_gain)
     proof = "" if measure.is_plain_gain else f", with a lower bound of {bound}; the bound must reach {needed}"
+    if measure.is_plain_gain and trial.min_gain > 1:
+        proof = f"; a win needs {needed}, which is {measure.format_score(trial.champion_score + trial.min_gain)}"
     return {
         "outcome": f"{trial.outcome.name}: {verdict}",
         "scored on": "the released test set, exactly as operators score it",
@@ -100,8 +102,8 @@ def _describe_test_set(trial: Trial, measure: Measure, token: Token) -> dict[str
         "your predictions" if measure.is_predictions else "your model": measure.format_score(trial.challenger_score),
         "gain": measure.format_gain(trial.challenger_score - trial.champion_score) + proof,
         "reward": f"{reward}, if it was registered before the deadline, is claimed in time "
-        "(`submission resume --wait`), "
+        "(by a relayer or `submission resume --wait`), "
         "and no better claim is verified"
-        if trial.is_promoted
+        if trial.is_promoted and trial.reward != 0
         else "none",
     }

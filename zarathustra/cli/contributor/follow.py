@@ -44,9 +44,10 @@ from zarathustra.core.timeline import Step
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.formats.measures import Measure
 from zarathustra.sdk.competitions.entrant_warnings import fetch_weak_rules, find_missing_tickets
-from zarathustra.sdk.competitions.positions import Position, fetch_position
+from zarathustra.sdk.competitions.leaving import fetch_relayed_position
+from zarathustra.sdk.competitions.positions import Position
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
-from zarathustra.sdk.competitions.registration import offers_free_entry
+from zarathustra.sdk.competitions.registration import describe_entry_cost
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.listing import Entry
@@ -110,10 +111,14 @@ async def _echo_competition_quote(reader: Reader, project_id: ProjectId, *, as_j
     project, competition = terms.project, terms.competition
     rows = {
         "competition": describe_phase(competition),
-        "registering": "free through a relayer" if await offers_free_entry(reader, project_id) else "gas only",
+        "registering": await describe_entry_cost(reader, project_id),
         "bond": f"{terms.token.format(project.bond)} per claim; lost if it is false or you miss your turn",
         "reward": terms.describe(),
     }
+    if not project.max_reward:
+        del rows["bond"]
+    if competition.slots:
+        rows["invitation"] = f"you need a join code, and {competition.slots} of your entries can count"
     if competition.details.guaranteed:
         rows["cancelling"] = f"the owner cannot cancel after {format_date(competition.details.cancel_until)}"
     numbers = {"bond": project.bond, "max_reward": project.max_reward, "min_gain": project.min_gain}
@@ -146,7 +151,11 @@ def list_command(
                 competing.setdefault(ticket.project_id, []).append(ticket)
             elif await is_unfinished(reader, ticket):
                 left.append({"project_id": ticket.project_id, "interrupted": {"ticket": str(path), "then_run": GO_ON}})
-        positions = [await fetch_position(reader, own) for one, own in competing.items() if chosen in (None, one)]
+        positions = [
+            await fetch_relayed_position(reader, tickets, own)
+            for one, own in competing.items()
+            if chosen in (None, one)
+        ]
         return await list_submissions(reader, address, project_id=chosen), left, positions
 
     entries, unfinished, positions = read(network, fetch_submissions)

@@ -36,29 +36,39 @@ payer_option = click.option(
     "is_free",
     default=None,
     help="In a competition, let a relayer pay the gas and lend the bond, or pay both yourself. By default, an account "
-    "that had no ETH when it entered uses a relayer.",
+    "that had no ETH when it entered, or used --pay-to, uses a relayer.",
 )
 
 
 def entry_options(command: F) -> F:
     """Add the options about relayers and leaderboards, which the command receives together as `entry`."""
 
+    @click.option(
+        "--pay-to",
+        "wallet",
+        type=ADDRESS,
+        metavar="WALLET",
+        help="Leave the entry with relayers, encrypted until the test set is released, so that you never have to come "
+        "back. If it wins, the prize arrives at the address WALLET.",
+    )
+    @click.option("--join", "join_code", metavar="CODE", help="Your join code, for your first entry by invitation.")
     @payer_option
     @click.option("--name", help="The name that leaderboards show for your account.")
     @click.option("--notify", "contact", metavar="ADDRESS", help="An e-mail address or a webhook URL for reminders.")
-    @click.option("--private", "is_private", is_flag=True, help="Send no predictions or scores to the leaderboards.")
+    @click.option("--private", "is_private", is_flag=True, help="Keep this entry's scores off the leaderboards.")
     @click.option(
         "--leave-with-relayer",
         "pay_to",
         type=ADDRESS,
         metavar="WALLET",
-        help="Give the relayer the entry now, so that you never have to come back. It sends any prize to the address "
-        "WALLET. You must trust it: it could register a copy of your entry and take the prize.",
+        help="As --pay-to, but if the competition or its relayers are from 0.4.0, one relayer gets the entry "
+        "unencrypted. You must then trust it: it could register a copy of your entry and take the prize.",
     )
     @wraps(command)
     def with_entry(*arguments: Any, **options: Any) -> Any:
-        chosen = {name: options.pop(name) for name in ("is_free", "name", "contact", "is_private", "pay_to")}
-        return command(*arguments, entry=EntryOptions(**chosen), **options)
+        names = "is_free", "name", "contact", "is_private", "pay_to", "join_code"
+        entry = EntryOptions(**{name: options.pop(name) for name in names}).encrypt_for(options.pop("wallet"))
+        return command(*arguments, entry=entry, **options)
 
     return cast(F, with_entry)
 

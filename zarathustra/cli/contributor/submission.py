@@ -24,6 +24,7 @@ from zarathustra.cli.context import (
     wrap,
 )
 from zarathustra.cli.contributor.checking import ModelFile, model_argument, prepare_model
+from zarathustra.cli.contributor.choosing import choose
 from zarathustra.cli.contributor.competition import compete, register_model
 from zarathustra.cli.contributor.dispute import dispute
 from zarathustra.cli.contributor.dry_run import dry_run
@@ -32,6 +33,7 @@ from zarathustra.cli.contributor.extend import extend_command
 from zarathustra.cli.contributor.follow import list_command, quote, show, watch
 from zarathustra.cli.contributor.free_entry import create_entrant, deliver, entry_options, notify_command, payer_option
 from zarathustra.cli.contributor.notices import INDENT, print_engine_warning, print_notice
+from zarathustra.cli.contributor.refund import refund
 from zarathustra.cli.contributor.resuming import Resumer, follow_submission, print_commit_progress
 from zarathustra.cli.contributor.session import Session, is_interruption, tickets_option
 from zarathustra.cli.contributor.signed import send, sign
@@ -63,7 +65,8 @@ extensions_option = click.option(
     "--max-extensions",
     type=click.IntRange(min=0),
     help="If operators give no verdict, pay one fee each for at most this many more evaluations to stay first in the "
-    "queue. By default, as many as the bond would cover.",
+    "queue. By default, as many as the bond would cover. In a competition, every six after the first six also "
+    "need a further bond, and the default is at most twelve.",
 )
 
 
@@ -86,6 +89,8 @@ for command in (
     dispute,
     notify_command,
     deliver,
+    choose,
+    refund,
 ):
     submission.add_command(command)
 
@@ -117,10 +122,10 @@ def submit(
     fixed architecture accepts weights, as safetensors or a torch checkpoint. A competition on predictions accepts a
     table like its sample_submission.csv.
 
-    In a competition, this registers your entry's hash. The entry stays on your machine. If you have no ETH, a relayer
-    pays the gas, and if you have no key, one is created. Your predictions for the public leaderboard's rows are sent
-    to the relayer, and your score and place are printed. Run `zarathustra submission resume --wait` once the test set
-    is released.
+    In a competition, this registers your entry's hash, and prints your score and place on the public leaderboard. If
+    you have no ETH, a relayer pays the gas, and if you have no key, one is created. With --pay-to, and in a competition
+    without a prize, there is nothing more to do. Otherwise the entry stays on your machine, and you must run
+    `zarathustra submission resume --wait` once the test set is released.
 
     In a continuous project, this pays the bond, waits for the submission's turn, and reveals the model. If the model
     cannot beat a new champion by then, it is forfeited for one fee and stays private. Once the bond is paid, the
@@ -179,8 +184,9 @@ def resume(
     the result is final; it also finds the models that you register later. Without `--wait`, it exits if claims are not
     open yet, and also after the reveal. `--wait 0` does only what is due now, for example from cron.
 
-    If you entered for free, it sends a model that beats the baseline to the relayer instead, which pays the bond and
-    does the rest. It tells you when you can go offline, and warns you if the relayer fails to claim.
+    If you entered for free, it sends a model that beats the baseline to relayers instead, which pay the bond and do
+    the rest. It tells you when you can go offline, and warns you if they fail to claim. After --pay-to you do not need
+    this command, but it checks that the relayers still have your entry, and sends it again if not.
 
     In a continuous project, this commits and reveals your submissions, the most urgent first. It never pays a bond that
     you asked another account to pay with `sign-entry`.

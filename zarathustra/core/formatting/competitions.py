@@ -90,6 +90,7 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
             "Your claim in project {project} has ended without a win: operators did not confirm it, or you missed your "
             "turn. `zarathustra project show {project}` has the details."
         ),
+        Stage.RANKED: "There is no prize to claim. `zarathustra project leaderboard {project}` has the ranking.",
         Stage.MISSED: "The time to register or to claim in project {project} has passed. You paid only gas.",
         Stage.CALLED_OFF: "The competition of project {project} ended without a winner{why}. You keep your bond.",
     }
@@ -120,8 +121,8 @@ _FREE_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
     {
         **_CHECKED_STAGES,
         Stage.CLAIMED: (
-            "The relayer has claimed the prize of project {project} for you, with its own bond. You can go offline. "
-            "Claims are verified best first, from {claims_until}."
+            "A relayer has claimed the prize of project {project} for you. Claims are verified best first, from "
+            "{claims_until}. `zarathustra submission resume --wait` checks the claim, and steps in if need be."
         ),
         Stage.YOUR_TURN: (
             "Yours is the best claim in project {project}. The relayer must reveal your entry by {turn_until}."
@@ -132,7 +133,7 @@ _FREE_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
             "`zarathustra account withdraw{token} --to ADDRESS`."
         ),
         Stage.OUTRANKED: "Other entrants claimed larger gains in project {project}. You paid nothing.",
-        Stage.NO_GAIN: "Your entry does not beat the baseline of project {project} by enough to win. You paid nothing.",
+        Stage.NO_GAIN: "Your entry does not beat the baseline of project {project} by enough to win. You paid no bond.",
         Stage.FAILED: (
             "Your claim in project {project} has ended without a win: operators did not confirm it, or the relayer "
             "missed its turn. `zarathustra project show {project}` has the details."
@@ -151,10 +152,36 @@ _HELD_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
             "prize and sends it to your address. You do not have to come back."
         ),
         Stage.STANDING_BY: (
-            "The relayer has your entry, but there is a better claim in project {project}. It claims for you only if "
-            "yours is the best entry that it has. You can go offline."
+            "The relayer has scored your entry, but there is a better claim in project {project}. It claims for you "
+            "only if yours is among the best entries that it has. You can go offline."
+        ),
+        Stage.CLAIMED: (
+            "The relayer has claimed the prize of project {project} for you, with its own bond. You can go offline. "
+            "Claims are verified best first, from {claims_until}."
         ),
     }
+)
+
+# These replace them in a class competition, which has no prize.
+_CLASS_STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
+    {
+        Stage.REGISTERED: (
+            "Your entry is registered in project {project}, but no relayer confirms that it has it. To be ranked, run "
+            "`zarathustra submission resume --wait` by {release_from}."
+        ),
+        Stage.CLAIMABLE: "The test set of project {project} is released. Relayers rank entries until {claims_until}.",
+        Stage.RELAYED: "The relayer has your entry for project {project}, and has not scored it yet.",
+        Stage.MISSED: "The time to register in project {project} has passed.",
+        Stage.CALLED_OFF: "The competition of project {project} ended without a ranking{why}.",
+    }
+)
+_HELD_IN_CLASS: Final = (
+    "Your entry is registered in project {project}, and the relayer has it. It is ranked once the test set is "
+    "released. You do not have to come back."
+)
+_WON_FOR_PAYEE: Final = (
+    "You won project {project}. The prize is credited to {payee}, and a relayer sends it there. If it does not arrive, "
+    "run `zarathustra account withdraw{token} --to {payee}`."
 )
 _CHECKING: Final = (
     "Operators are checking the test set of project {project}, and claims open once it passes. Keep `zarathustra "
@@ -177,16 +204,25 @@ def explain_stage(
     token: str = "",
     is_free: bool = False,
     is_held: bool = False,
+    has_prize: bool = True,
+    payee: str = "",
 ) -> str:
     """Return a message that gives an entrant's status in a competition, the next step and its deadline.
 
     `token` names the prize's ERC-20 token. With `is_free` a relayer pays, and with `is_held` it also has the entry.
+    `payee` is the wallet that the prize was credited to.
     """
     paying = _CHECKED_STAGES if competition.has_check else _STAGES
     text = (_HELD_STAGES if is_held else _FREE_STAGES if is_free else paying)[stage]
     if stage is Stage.REGISTERED and competition.phase is Phase.CHECKING and not is_held:
         text = _CHECKING
-    return text.format(project=project_id, token=token and f" --token {token}", **_build_template_fields(competition))
+    if not has_prize:
+        text = _HELD_IN_CLASS if is_held and stage is Stage.REGISTERED else _CLASS_STAGES.get(stage, text)
+    if stage is Stage.WON and payee:
+        text = _WON_FOR_PAYEE
+    return text.format(
+        project=project_id, payee=payee, token=token and f" --token {token}", **_build_template_fields(competition)
+    )
 
 
 def describe_last_tasks(project_id: ProjectId, index: SubmissionIndex, left: int) -> str:

@@ -1,9 +1,11 @@
 """The requests of an account that may have no ETH: withdrawing a prize, moving it to a wallet, and setting a name."""
 
 import asyncio
+from collections.abc import AsyncIterator
 from typing import Final
 
 from zarathustra.chain.calls import fetch_head
+from zarathustra.chain.contracts import SendingContract, find_fact
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.port import Receipt
 from zarathustra.chain.sending.pool import AccountView
@@ -11,6 +13,7 @@ from zarathustra.chain.sending.transactions import Transaction
 from zarathustra.chain.tokens import TokenContract
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.events import Withdrawn
 from zarathustra.core.formatting.amounts import ETH
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
@@ -65,6 +68,8 @@ async def withdraw_to(client: Client, token: Address, to: Address | None) -> Wei
     """
     if to is not None:
         validate_recipient(client.reader, to)
+        if (project_id := await find_undelivered_prize(client, token, to)) is not None:
+            return await _deliver_prize(client, project_id, token, to)
     if not await needs_relayer(client):
         return await withdraw_credit(client, token, to or client.address)
     if not (credit := await client.reader.market.fetch_credit(client.address, token)):
@@ -79,6 +84,28 @@ async def withdraw_to(client: Client, token: Address, to: Address | None) -> Wei
             "Your prize is safe in the contract. With a little ETH for gas, you need no relayer to withdraw."
         )
         raise
+
+
+async def find_undelivered_prize(client: Client, token: Address, to: Address) -> ProjectId | None:
+    """Return the competition whose prize still waits as a credit of `to`, the payee that the account named there."""
+    reader = client.reader
+    if to == client.address or not await reader.market.fetch_credit(to, token):
+        return None
+    async for project_id in _iter_won_competitions(reader, client.address, token):
+        if (await reader.holdout.fetch_payee(project_id, client.address)).address == to:
+            return project_id
+    return None
+
+
+async def _deliver_prize(client: Client, project_id: ProjectId, token: Address, payee: Address) -> Wei:
+    if await needs_relayer(client):
+        why = (
+            "the prize is safe as a credit of that wallet, and no relayer has sent it yet. To send it yourself, first "
+            f"send a little ETH for gas to {format_address(client.address)}"
+        )
+        raise Invalid(Reason.LOW_BALANCE, why)
+    market = SendingContract(client.sender, client.reader.deployment.get_market(project_id))
+    return find_fact(await market.send("withdrawFor", payee, token), Withdrawn).amount
 
 
 async def authorize_withdrawal(client: Client, relayer: RelayerClient, project_id: ProjectId, to: Address) -> None:
@@ -122,7 +149,11 @@ async def _explain_missing_credit(client: Client, token: Address) -> Invalid:
 
 async def _withdraw_prize(client: Client, token: Address, to: Address, credit: Wei) -> Wei:
     reader = client.reader
-    project_id = await _find_won_competition(reader, client.address, token)
+    project_id = await anext(_iter_won_competitions(reader, client.address, token), None)
+    if project_id is None:
+        raise Invalid(
+            Reason.LOW_BALANCE, "this account has no ETH for gas, and relayers send only competitions' prizes"
+        )
 
     async def request(relayer: RelayerClient) -> RelayerClient:
         await authorize_withdrawal(client, relayer, project_id, to)
@@ -139,12 +170,11 @@ async def _withdraw_prize(client: Client, token: Address, to: Address, credit: W
     raise Retry(Reason.RELAYER_FAILED, "the relayer has not sent the prize yet", relayer=relayer.url)
 
 
-async def _find_won_competition(reader: Reader, account: Address, token: Address) -> ProjectId:
-    """Return the latest competition in a token that an account has won. Relayers pay gas only for winners."""
+async def _iter_won_competitions(reader: Reader, account: Address, token: Address) -> AsyncIterator[ProjectId]:
+    """Yield the competitions in a token that an account has won, the latest first."""
     for project_id in reversed(await reader.market.fetch_project_ids()):
         competition = await reader.holdout.fetch_competition(project_id)
         if competition.phase is Phase.WON and competition.has_check:
             winner = (await reader.holdout.fetch_claim(project_id, competition.best)).author
             if winner == account and (await reader.market.fetch_stored_project(project_id)).token == token:
-                return project_id
-    raise Invalid(Reason.LOW_BALANCE, "this account has no ETH for gas, and relayers send only competitions' prizes")
+                yield project_id

@@ -13,7 +13,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, ProjectId, Wei
 from zarathustra.relaying.messages import DEFAULT_ENTRANTS
 from zarathustra.sdk.accounts.credits import fetch_credit
-from zarathustra.sdk.accounts.gasless import set_display_name, withdraw_to
+from zarathustra.sdk.accounts.gasless import find_undelivered_prize, set_display_name, withdraw_to
 from zarathustra.sdk.accounts.profiles import Profile, find_folder, load_profile
 from zarathustra.sdk.api.connection import Connection
 from zarathustra.sdk.api.projects import ProjectHandle, parse_number, parse_recipient
@@ -148,7 +148,8 @@ class Zarathustra(Connection):
         async def withdraw_if_owed(client: Client, _tickets: TicketFolder) -> Wei:
             currency = ZERO_ADDRESS if token is None else (await client.reader.tokens.find(token)).address
             credit = await fetch_credit(client.reader, client.address, currency)
-            return await withdraw_to(client, currency, recipient) if credit else credit
+            is_owed = credit or (recipient and await find_undelivered_prize(client, currency, recipient))
+            return await withdraw_to(client, currency, recipient) if is_owed else credit
 
         return self.act(withdraw_if_owed)
 

@@ -1,7 +1,7 @@
 """`ProjectHandle`: what owners and contributors can do with a published project."""
 
 import asyncio
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from math import inf
 from operator import index as to_integer
@@ -15,10 +15,11 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, Micro, ProjectId, SubmissionIndex
+from zarathustra.core.types import Address, Cid, Micro, ProjectId, SubmissionIndex, Wei
 from zarathustra.relaying.messages import DEFAULT_ENTRANTS
 from zarathustra.sdk.api.connection import Connection
 from zarathustra.sdk.api.submissions import SubmissionHandle
+from zarathustra.sdk.competitions.choosing import choose_entries
 from zarathustra.sdk.competitions.closing import close_project
 from zarathustra.sdk.competitions.delivery import deliver_code
 from zarathustra.sdk.competitions.entering import Entrant, Position
@@ -26,6 +27,7 @@ from zarathustra.sdk.competitions.hosting import release_test_set
 from zarathustra.sdk.competitions.invitations import Invitation, invite
 from zarathustra.sdk.competitions.leaderboards import Leaderboards, fetch_leaderboards
 from zarathustra.sdk.competitions.luck import fetch_confidence_bound
+from zarathustra.sdk.competitions.refunds import refund_bonds
 from zarathustra.sdk.competitions.registration import EntryOptions, choose_payer, enter_competition, offers_free_entry
 from zarathustra.sdk.competitions.relay import Relay
 from zarathustra.sdk.evaluation.dry_runs import Trial, try_model
@@ -62,8 +64,7 @@ class ProjectHandle:
         project = zarathustra.Zarathustra.from_profile().project(2)
         rows = pandas.read_parquet(project.pull_to("entry") / "train.parquet")
         model = lightgbm.LGBMRegressor().fit(rows.drop(columns="price"), rows["price"])
-        project.submit(model)
-        print(project.resume(wait=True).status)
+        print(project.submit(model, pay_to="0x7777777777777777777777777777777777777777").status)
     """
 
     network: Connection = field(repr=False)
@@ -131,7 +132,7 @@ class ProjectHandle:
         content = self._convert_and_check(model, force=force)
         return self.network.read(lambda reader: try_model(reader, self.project_id, content))
 
-    def submit(
+    def submit(  # noqa: PLR0913  (one keyword for each option of the command)
         self,
         model: Any,
         *,
@@ -141,6 +142,8 @@ class ProjectHandle:
         free: bool | None = None,
         private: bool = False,
         leave_with_relayer: str | None = None,
+        pay_to: str | None = None,
+        join: str | None = None,
     ) -> SubmissionHandle | Position:
         """Submit a model to the project.
 
@@ -160,9 +163,12 @@ class ProjectHandle:
             force: Go on even if the model's score on the training rows, which is printed first, shows that it is no
                 better than a constant or was misread.
             free: In a competition, whether a relayer pays the gas and lends the bond. By default, if you have no ETH.
-            private: Send no predictions or scores to the leaderboards.
-            leave_with_relayer: Your wallet's address. The relayer gets the model now and sends any prize there, so you
-                never have to come back. You must trust it: it could register a copy of the model and take the prize.
+            private: Keep this model's scores off the leaderboards.
+            leave_with_relayer: As `pay_to`, but if the competition or its relayers are from 0.4.0, one relayer gets the
+                model unencrypted. You must then trust it: it could register a copy of the model and take the prize.
+            pay_to: Your wallet's address. Relayers get the model, encrypted until the test set is released, and send
+                any prize there, so you never have to come back. The result's `is_held` confirms that.
+            join: Your join code, for your first entry in a competition by invitation.
 
         Returns:
             Your `Position` in a competition, and otherwise a `SubmissionHandle`.
@@ -170,8 +176,8 @@ class ProjectHandle:
         Raises:
             Invalid: The model is unsupported or does not fit, submissions are closed, or your balance is too low.
         """
-        pay_to = None if leave_with_relayer is None else parse_recipient(leave_with_relayer)
-        options = EntryOptions(is_free=free, is_private=private, pay_to=pay_to)
+        trusting, wallet = (None if one is None else parse_recipient(one) for one in (leave_with_relayer, pay_to))
+        options = EntryOptions(is_free=free, is_private=private, pay_to=trusting, join_code=join).encrypt_for(wallet)
         content = self._convert_and_check(model, force=force)
         may_create = not self.network.has_key and free is not False
         if may_create and self.network.read(lambda reader: offers_free_entry(reader, self.project_id)):
@@ -243,6 +249,32 @@ class ProjectHandle:
             return await entrant.resume(until_final=wait, seconds=seconds)
 
         return self.network.act(take_steps)
+
+    def choose(self, entries: Sequence[str] | None = None) -> Mapping[Cid, bool]:
+        """Choose which of your entries count in a competition by invitation. Later ones do not replace them.
+
+        Args:
+            entries: Their CIDs. With an empty list, your latest entries count again. If omitted, nothing changes.
+
+        Returns:
+            Whether each of your entries counts, by CID, the oldest first.
+
+        Raises:
+            Invalid: An entry is not on this machine, there are too many, or the deadline has passed.
+        """
+        names = [entries] if isinstance(entries, str) else entries
+        return self.network.act(
+            lambda client, tickets: choose_entries(client, tickets, self.project_id, names, log_notice)
+        )
+
+    def refund(self, *, to: str | None = None) -> Wei:
+        """Take back the bonds of your claims that have ended, and return their sum. `resume` does this too.
+
+        Args:
+            to: The address that receives them, if the prize's token has blocked your account.
+        """
+        recipient = None if to is None else parse_recipient(to)
+        return self.network.act(lambda client, _tickets: refund_bonds(client, self.project_id, recipient))
 
     def subscribe(self, address: str) -> str:
         """Have the relayer of a competition that you have entered send you reminders and results.

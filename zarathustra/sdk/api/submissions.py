@@ -92,17 +92,21 @@ class SubmissionHandle:
 
         return self.network.act(lambda client, tickets: asyncio.wait_for(reveal_and_wait(client, tickets), timeout))
 
-    def extend(self, tasks: int = 1) -> None:
+    def extend(self, tasks: int = 1, *, add_bond: bool = False) -> None:
         """Prepay more evaluations, so that the submission does not expire while operators give no verdict.
 
-        Each costs one fee, which comes back unless that evaluation also expires. In a competition, each lasts a day.
+        Each costs one fee, which comes back unless that evaluation also expires. In a competition, each lasts a day,
+        and each bond allows six. With `add_bond`, a further bond is paid if one is due. It is lost with the claim's
+        first bond, or refunded to the account that paid that one.
 
         Raises:
             Invalid: The submission is final, `tasks` is not between 1 and 255, or your balance is too low.
         """
         if not isinstance(tasks, int) or not 1 <= tasks <= MAX_TASKS:
             raise Invalid(Reason.BAD_SETTING, f"tasks is a whole number from 1 to {MAX_TASKS}, not {tasks!r}")
-        self.network.act(lambda client, _tickets: extend(client, self.project_id, self.index, tasks))
+        self.network.act(
+            lambda client, _tickets: extend(client, self.project_id, self.index, tasks, may_add_bond=add_bond)
+        )
 
     async def _reveal(self, client: Client, tickets: TicketFolder) -> Entered | None:
         """Reveal the submission's model, using the copy that was saved on this machine when it was committed.

@@ -17,7 +17,8 @@ from zarathustra.core.types import BlockNumber, Micro, ProjectId, SubmissionInde
 from zarathustra.gateways.project_uploads import ProjectUploads
 from zarathustra.sdk.accounts.payments import prepare_payment
 from zarathustra.sdk.competitions.local_models import LocalModels
-from zarathustra.sdk.competitions.positions import Position
+from zarathustra.sdk.competitions.payer_tickets import list_openings
+from zarathustra.sdk.competitions.positions import Position, require_ticket
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.upload_service import find_competition_uploads
 from zarathustra.sdk.submissions.contributor import upload_model, uploading_model
@@ -67,11 +68,11 @@ class Claimant:
         project = await self._reader.market.fetch_stored_project(self._project_id)
         holdout = require_holdout(self._reader.deployment, self._project_id).address
         value = await prepare_payment(self._client, project.token, project.bond, to=holdout)
-        await self._client.holdout.claim(self._project_id, _get_ticket(position).commitment, gain, value=value)
+        await self._client.holdout.claim(self._project_id, require_ticket(position).commitment, gain, value=value)
 
     async def enter(self, position: Position) -> None:
         """Take the claim's turn. With a checked test set, this also uploads and reveals the model."""
-        ticket, holdout = _get_ticket(position), self._client.holdout
+        ticket, holdout = self._get_opening(position), self._client.holdout
         if position.competition.has_check:
             opening = self._project_id, ticket.parameters_cid, ticket.salt
             await holdout.validate_entry(*opening)
@@ -83,7 +84,7 @@ class Claimant:
 
     async def reveal(self, position: Position) -> None:
         """Upload and reveal the model of a claim that was entered without it."""
-        client, ticket, index = self._client, _get_ticket(position), position.competition.index
+        client, ticket, index = self._client, require_ticket(position), position.competition.index
         reveal = self._project_id, index, ticket.parameters_cid, ticket.salt
         try:
             await client.market.validate_reveal(*reveal)
@@ -97,7 +98,7 @@ class Claimant:
 
     async def support_verification(self, position: Position) -> None:
         """Keep a revealed claim from expiring, and keep its files available to the operators."""
-        ticket, index = _get_ticket(position), position.competition.index
+        ticket, index = require_ticket(position), position.competition.index
         action = choose_action(await fetch_turn(self._reader, ticket, index))
         if action is Action.NOTHING:
             return
@@ -105,7 +106,7 @@ class Claimant:
         if action is not Action.UPLOAD or not self._models.has_model(ticket):
             return
         if not await self._upload_model_if_due(position):
-            await self._restore_model_if_due(ticket)
+            await self._restore_model_if_due(ticket, self._get_opening(position).salt)
         else:
             with suppress(ZarathustraError):  # a missing test set delays the verdict, but is not the entrant's fault
                 await self._upload_test_set(position)
@@ -136,15 +137,15 @@ class Claimant:
 
     async def _probe_uploads(self, position: Position) -> None:
         """Raise if the model is missing, or the operators would not accept its upload."""
-        self._models.read_model(_get_ticket(position))
+        self._models.read_model(require_ticket(position))
         await (await self._find_uploads()).probe(0)
 
     async def _upload_model_if_due(self, position: Position) -> bool:
         """Upload the model once for each of the operators' attempts, in case it was lost. Return whether it was due."""
-        ticket = _get_ticket(position)
+        ticket = require_ticket(position)
         if await self._reader.tasks.fetch_block_number() < self._next_upload.get(ticket, 0):
             return False
-        await upload_model(self._client, ticket, self._models.read_model(ticket))
+        await upload_model(self._client, self._get_opening(position), self._models.read_model(ticket))
         await self._schedule_upload(ticket)
         return True
 
@@ -154,14 +155,14 @@ class Claimant:
         self._next_upload[ticket] = BlockNumber(head + project.attempt_blocks)
         self._next_check = BlockNumber(head + CHECK_BLOCKS)
 
-    async def _restore_model_if_due(self, ticket: Ticket) -> None:
+    async def _restore_model_if_due(self, ticket: Ticket, salt: bytes) -> None:
         """Upload the model to gateways that should have it by now, in case its holders withhold it or have lost it."""
         head = await self._reader.tasks.fetch_block_number()
         if head < self._next_check:
             return
         self._next_check = BlockNumber(head + CHECK_BLOCKS)
         try:
-            await (await self._find_uploads()).restore_model(self._models.read_model(ticket), salt=ticket.salt)
+            await (await self._find_uploads()).restore_model(self._models.read_model(ticket), salt=salt)
         except Retry as error:
             if not self._reader.network.upload_url:  # otherwise operators may well have it from there
                 self._notify(build_warning(f"Few gateways serve your entry, so keep this command running: {error}"))
@@ -184,8 +185,7 @@ class Claimant:
             self._extenders[place[1]] = Extender(self._client, *place, limit=self._max_extensions, notify=self._notify)
         await self._extenders[place[1]].extend_if_due()
 
-
-def _get_ticket(position: Position) -> Ticket:
-    if position.ticket is None:
-        raise ValueError("a claim has a ticket")
-    return position.ticket
+    def _get_opening(self, position: Position) -> Ticket:
+        """Return the ticket whose salt opens a claim. A relayer may have claimed with its own copy."""
+        ticket = require_ticket(position)
+        return list_openings(self._reader, ticket)[position.claim.commitment] if position.claim else ticket

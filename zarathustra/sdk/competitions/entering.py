@@ -3,8 +3,8 @@
     register ─ wait for the test set ─ score locally ─ claim with the bond ─ wait for the turn ─ upload ─ reveal
                    and its check             └─ no gain: done                       └─ a better claim wins: refund
 
-An account that enters for free leaves every transaction to a relayer. In place of a claim, it sends the relayer its
-model, and from then on only watches the chain.
+An account that enters for free leaves every transaction to relayers. In place of a claim, it sends them its model
+unless they have it already, and compares their claims with its own score.
 
 Every pass starts from the chain and the ticket folder as they are now, and the contract rejects a repeated step. So a
 process can be killed at any point and restarted, and several can run at once.
@@ -14,7 +14,6 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -33,11 +32,12 @@ from zarathustra.sdk.competitions.entrant_warnings import (
     find_claim_without_ticket,
 )
 from zarathustra.sdk.competitions.local_models import LocalModels, build_missing_model_error
+from zarathustra.sdk.competitions.payer_tickets import needs_copies
 from zarathustra.sdk.competitions.positions import Entries, fetch_entries
 from zarathustra.sdk.competitions.positions import Position as Position  # noqa: PLC0414  (released here)
 from zarathustra.sdk.competitions.positions import fetch_position as fetch_position  # noqa: PLC0414
+from zarathustra.sdk.competitions.registrar import Registrar
 from zarathustra.sdk.competitions.registration import register as register  # noqa: PLC0414
-from zarathustra.sdk.competitions.registration import send_registration
 from zarathustra.sdk.competitions.relay import Relay
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
@@ -88,6 +88,7 @@ class Entrant:
         self._models = LocalModels(client.reader, tickets, project_id)
         self._claimant = Claimant(client, project_id, self._models, self._notify, max_extensions)
         self._relay = Relay(client, tickets, project_id, self._notify)
+        self._registrar = Registrar(client, tickets, project_id, self._notify)
         self._is_reported: bool | None = None  # the score for the final ranking; False if the relayer was down
         self._may_have_claimed = False
         self._warned_at: tuple[Stage, int] | None = None
@@ -118,16 +119,15 @@ class Entrant:
                 is_staked = entries.is_bond_at_risk
                 is_waiting = until_final or is_staked
                 await self._relay.choose_by_balance(entries.competition)
-                position = self._relay.describe(entries, await self._choose_position(entries))
+                position = await self._relay.attend(entries, await self._choose_position(entries))
                 self._tell(position)
                 if position.stage is Stage.CLAIMABLE:  # a claim that fails would keep the warnings from being shown
                     await self._warn(entries, position)
                 if await self._take_due_step(entries, position):
                     continue
                 await self._warn(entries, position)
+                await self._relay.require_progress(entries, position)
                 await self._report_score(entries)
-                if await self._relay.watch(entries, position):
-                    continue
                 is_waiting |= self._relay.expects_claim(position)
             except ZarathustraError as error:
                 may_wait = (is_waiting or self._may_have_claimed) and clock() < end
@@ -157,7 +157,7 @@ class Entrant:
             self._notify(build_warning(str(obstacle)))
         elif position.stage.is_final:
             if self._is_reported is not False or entries.competition.phase.is_over:
-                for ticket in entries.registered_at:
+                for ticket in self._paths if entries.has_joined else entries.registered_at:
                     self._folder.finish(self._paths[ticket])
                 self._models.forget_test_set(entries.competition)
             if position.stage is Stage.MISSED and position.reward:
@@ -183,6 +183,7 @@ class Entrant:
         self._paths |= listed
         entries = await fetch_entries(reader, self._project_id, self._client.address, list(self._paths))
         self._may_have_claimed |= any(one.stage is Stage.VERIFYING and not one.is_free for one in entries.claimed)
+        entries = await self._check_sponsored_claims(entries.without_replaced(self._relay.choice.pending))
         if all(entries.registered_at.values()):
             return entries
         head = await reader.tasks.fetch_block_number()
@@ -190,10 +191,33 @@ class Entrant:
         times = {ticket: time for ticket, time in entries.registered_at.items() if time or ticket in due}
         return replace(entries, registered_at=times)
 
+    async def _check_sponsored_claims(self, entries: Entries) -> Entries:
+        """Compare other payers' claims with the true gains, and set the wrong ones aside."""
+        competition, misstated = entries.competition, []
+        if entries.position.is_bond_at_risk and competition.phase is not Phase.CLAIMS:
+            return entries  # scoring must not delay the account's own reveal
+        for one in entries.claimed:
+            if one.is_free and not one.stage.is_final and await self._is_misstated(one):
+                text = f"Claim {one.number}, which another account paid for, does not state your entry's true gain."
+                self._notify(build_warning(text))
+                misstated.append(one)
+        return entries.without_claims(misstated)
+
+    async def _is_misstated(self, position: Position) -> bool:
+        """Return whether a claim will fail, or is too low while there is still time for a higher one."""
+        competition, ticket, claim = position.competition, position.ticket, position.claim
+        with suppress(ZarathustraError):  # a test set that is gone must not stop a reveal
+            if ticket and claim and (found := await self._models.find_best(competition, [ticket])):
+                gain = found[1].gain_lower_bound
+                return claim.gain > gain or (claim.gain < gain and competition.phase is Phase.CLAIMS)
+        return False
+
     async def _choose_position(self, entries: Entries) -> Position:
         """Return the position to act on: that of a claim, unless a better model should be claimed first."""
-        position, competition = entries.position, entries.competition
-        is_left = competition.is_released and self._relay.choice.is_free  # the relayer may have had the model
+        position, competition, choice = entries.position, entries.competition, self._relay.choice
+        if not entries.has_prize:
+            return await self._choose_class_position(entries)
+        is_left = competition.is_released and (choice.is_free or choice.has_left)  # a relayer may have had the model
         if position.stage is Stage.MISSED and (is_left or self._models.has_test_set(competition)):
             with suppress(Invalid):  # the test set is unusable
                 return await self._explain_missing_claim(entries)
@@ -203,10 +227,29 @@ class Entrant:
             return replace(position, stage=Stage.NO_GAIN)  # another process has scored them, and deleted the models
         if competition.phase is not Phase.CLAIMS or (best := await self._judge_best_model(entries)) is None:
             return position
-        # A claim whose ticket is elsewhere may never be revealed, so it is no reason to hold back.
-        claimed = [one.claim.gain for one in entries.claimed if one.claim and one.ticket]
-        is_better = best.scores is not None and all(best.scores.gain_lower_bound > gain for gain in claimed)
-        return best if not entries.claimed or (best.stage is Stage.CLAIMABLE and is_better) else position
+        is_due = best.stage is Stage.CLAIMABLE and not self._is_covered(entries, best)
+        return best if is_due or not entries.claimed else position
+
+    def _is_covered(self, entries: Entries, best: Position) -> bool:
+        """Return whether the account has a claim that is as good as its `best` unclaimed model.
+
+        A claim whose ticket is elsewhere may never be revealed. Another payer's claim may be moved to another entry, so
+        an account that pays its own way does not count on it, unless the market has no moves.
+        """
+        has_moves = self._client.reader.deployment.get_release(self._project_id).has_payer_claims
+        counted = [one for one in entries.claimed if not one.is_free or self._relay.choice.is_free or not has_moves]
+        gains = [one.claim.gain for one in counted if one.claim and one.ticket]
+        return best.scores is None or any(gain >= best.scores.gain_lower_bound for gain in gains)
+
+    async def _choose_class_position(self, entries: Entries) -> Position:
+        """Return the position in a competition without a prize. CLAIMABLE means that relayers can rank a model now."""
+        position, competition = entries.position, entries.competition
+        public = [one for one in entries.registered if not self._relay.choice.is_private(one)]
+        if position.stage is not Stage.RANKED or competition.phase is not Phase.CLAIMS:
+            return position
+        if (best := await self._models.find_best(competition, public or entries.registered)) is None:
+            return position
+        return replace(position, stage=Stage.CLAIMABLE if public else Stage.RANKED, ticket=best[0], scores=best[1])
 
     async def _explain_missing_claim(self, entries: Entries) -> Position:
         """Return the final position of an entrant that had the test set while claims were open, but made no claim."""
@@ -215,14 +258,20 @@ class Entrant:
         if best is None:
             return entries.position
         stages = {Stage.CLAIMABLE: Stage.MISSED, Stage.STANDING_BY: Stage.OUTRANKED}
-        if self._relay.choice.is_free and entries.has_better_claim(best):  # relayers bond only their best model
+        choice = self._relay.choice
+        if (choice.is_free or choice.has_left) and entries.has_better_claim(best):  # relayers bond only their best
             stages[Stage.CLAIMABLE] = Stage.OUTRANKED
         return replace(best, stage=stages.get(best.stage, best.stage))
 
     async def _judge_best_model(self, entries: Entries) -> Position | None:
         """Score the unclaimed models, and return the best one's position: CLAIMABLE, STANDING_BY or NO_GAIN."""
         project, competition = entries.project, entries.competition
-        if (best := await self._models.find_best(competition, entries.unclaimed)) is None:
+        misstated = {one.claim.commitment for one in entries.misstated if one.claim}
+        void = [
+            one for one in entries.unclaimed if one.commitment in misstated and needs_copies(self._client.reader, one)
+        ]
+        tickets = [one for one in entries.unclaimed if one not in void]
+        if (best := await self._models.find_best(competition, tickets)) is None:
             return None
         ticket, scores = best
         position, gain = Position(self._project_id, competition, Stage.NO_GAIN, ticket, scores), scores.gain_lower_bound
@@ -241,6 +290,8 @@ class Entrant:
         """Take the action for the current stage, such as claiming or revealing. Return whether the entry advanced."""
         if position.ticket is None and position.stage not in (Stage.UNREGISTERED, Stage.REFUNDABLE):
             return False
+        if position.stage is Stage.CLAIMABLE and (position.is_free or not position.has_prize):
+            return False
         if position.claim and position.is_free and self._relay.choice.is_free:
             if not await self._relay.must_reveal(position):
                 return False
@@ -248,7 +299,7 @@ class Entrant:
             await self._claimant.support_verification(position)
         steps: dict[Stage, Callable[[Position], Awaitable[None]]] = {
             Stage.UNREGISTERED: lambda _position: self._register(entries),
-            Stage.CLAIMABLE: partial(self._claim, entries),
+            Stage.CLAIMABLE: self._claim,
             Stage.YOUR_TURN: self._claimant.enter,
             Stage.REVEALING: self._claimant.reveal,
             Stage.REFUNDABLE: self._claimant.refund,
@@ -271,21 +322,21 @@ class Entrant:
         # The market or its token is paused, it has too few operators, or the RPC node lags.
         if position.competition.has_check:  # without operators, there may be no keeper to do this
             await self._client.holdout.send_if_due("prolong", self._project_id)
+        if position.stage is Stage.REFUNDABLE:
+            text = f"If the token has blocked your account, run `submission refund {self._project_id} --to ADDRESS`."
+            self._notify(build_warning(text))
         what = "the entry" if position.stage.is_bond_at_risk else "the transaction"
         raise Retry(Reason.REVERTED, f"the market cannot take {what} now", **error.details) from error
 
     async def _register(self, entries: Entries) -> None:
         for ticket, registered_at in entries.registered_at.items():
             if not registered_at:
-                await send_registration(self._client, self._relay, ticket)
+                await self._registrar.register(ticket)
+                await self._registrar.register_copies(ticket)
 
-    async def _claim(self, entries: Entries, position: Position) -> None:
+    async def _claim(self, position: Position) -> None:
         if position.scores is None or position.ticket is None:
             raise ValueError("a claimable model has a ticket and scores")
-        if position.is_free:
-            model = self._models.read_model(position.ticket)
-            await self._relay.hand_over(entries, position.ticket, model, position.scores.gain_lower_bound)
-            return
         await self._claimant.prepare_claim(position)
         try:
             await self._claimant.claim(position, position.scores.gain_lower_bound)
@@ -296,8 +347,9 @@ class Entrant:
 
     async def _report_score(self, entries: Entries) -> None:
         """Report the best model's score for the final ranking, once. An outage of the relayer is only a warning."""
-        competition, tickets = entries.competition, [one for one, time in entries.registered_at.items() if time]
-        if self._is_reported is not None or not (competition.is_released and self._relay.choice.is_ranked):
+        competition, choice = entries.competition, self._relay.choice
+        tickets = [one for one in entries.registered if not choice.is_private(one)]
+        if self._is_reported is not None or not (competition.is_released and tickets):
             return
         if entries.claimed and not any(self._models.get_scores(competition, one) for one in tickets):
             return  # the claim is in the ranking, and scoring must not delay its reveal
@@ -323,10 +375,12 @@ class Entrant:
     async def _find_warnings(self, entries: Entries, position: Position) -> list[str]:
         reader, account = self._client.reader, self._client.address
         funds = (
-            "" if position.is_free else await fetch_balance_warning(reader, account, entries.project, position.stage)
+            ""
+            if position.is_free or position.is_held
+            else await fetch_balance_warning(reader, account, entries.project, position.stage)
         )
         if funds and reader.network.relayers and entries.competition.has_check and not entries.claimed:
-            funds += " With `submission resume --free`, a relayer lends you the bond."
+            funds += " `submission resume --free` asks a relayer to lend you the bond."
         warnings = [funds, await fetch_registration_warning(reader, self._folder, account, entries)]
         if entries.competition.phase in BEFORE_CLAIMS_CLOSE - {Phase.CLAIMS}:  # later, it is an error
             missing = [one for one in entries.unclaimed if not self._models.has_model(one)]

@@ -19,6 +19,7 @@ from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.project import ProjectStatus, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, SubmissionIndex, Wei
+from zarathustra.sdk.competitions.payer_tickets import list_openings
 from zarathustra.sdk.competitions.positions import Entries, Position, fetch_entries
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure
@@ -38,6 +39,8 @@ async def fetch_weak_rules(reader: Reader, project_id: ProjectId) -> list[str]:
     """Return a sentence for each rule of a competition that protects entrants less than the current defaults do."""
     competition = await reader.holdout.fetch_competition(project_id)
     project = await reader.market.fetch_stored_project(project_id)
+    if not project.max_reward:  # a class competition puts nothing at stake
+        return []
     has_guarantees = reader.deployment.get_release(project_id).has_guarantees
     guaranteed = competition.details.guaranteed
     rules = {
@@ -78,7 +81,7 @@ async def _describe_unchecked_sequence(reader: Reader, project: StoredProject) -
 
 async def fetch_balance_warning(reader: Reader, account: Address, project: StoredProject, stage: Stage) -> str:
     """Return a warning if an account cannot pay for the steps that it has ahead in a competition, and else ""."""
-    if stage.is_final or stage in (Stage.VERIFYING, Stage.REFUNDABLE):
+    if not project.max_reward or stage.is_final or stage in (Stage.VERIFYING, Stage.REFUNDABLE):
         return ""
     view, has_claimed = AccountView(reader.rpc, account), stage.is_bond_at_risk
     gas = Wei((TURN_GAS if has_claimed else CLAIM_GAS + TURN_GAS) * (await view.fetch_fees()).max_fee)
@@ -112,6 +115,9 @@ async def fetch_registration_warning(reader: Reader, folder: TicketFolder, accou
     except Retry:  # many public nodes serve no old logs
         return f"The node cannot list your registrations in project {project_id}, so some may have no ticket here."
     unclaimed = set(registered) - {one.claim.commitment for one in entries.claimed if one.claim}
+    unclaimed -= {commitment for ticket in entries.registered_at for commitment in list_openings(reader, ticket)}
+    if entries.has_joined:
+        unclaimed &= set((await reader.holdout.fetch_choice(project_id, account)).commitments)
     missing = sum(not folder.has_ticket(chain_id, project_id, one) for one in unclaimed)
     if not missing:
         return ""

@@ -1,12 +1,14 @@
 """Reads a competition's public leaderboard and final ranking, and recomputes the former after the release."""
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from textwrap import fill
 from typing import Final
 
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.competition import Phase
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId
 from zarathustra.formats.measures import Measure, format_number
@@ -14,11 +16,12 @@ from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.public_split import load_public_split
 from zarathustra.relaying.responses import Board, Evidence, Placement, Ranking, RankingRow
 from zarathustra.sdk.competitions.leaderboard_rows import fetch_labels, fetch_scoring_files, fetch_split
+from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.relayers import find_leaderboard_host, list_relayers_of, try_relayers
-from zarathustra.sdk.projects.scoring import fetch_measure
 
 SHOWN_ROWS: Final = 20
+WIDTH: Final = 80
 FEW_UPLOADS: Final = 4
 NO_VALUE: Final = "-"
 VOUCHED_BY: Final = {
@@ -35,13 +38,15 @@ class Leaderboards:
 
     Attributes:
         measure: The metric. Its `to_value` converts a score to the metric's own unit.
-        public: The scores on the public rows, on which no money depends. None if the competition has no such rows.
+        public: The scores on the public rows, which are not test rows. None if the competition has no such rows.
         final: The ranking on the test set. None until that is released.
+        rule: The score that wins and what it earns, in words.
     """
 
     measure: Measure = field(repr=False)
     public: Board | None
     final: Ranking | None
+    rule: str = ""
 
     def __str__(self) -> str:
         return self.describe()
@@ -55,7 +60,7 @@ class Leaderboards:
             parts.append(self._describe_public(self.public, limit, account))
         if self.final is None:
             parts.append("The final ranking appears once the test set is released.")
-        return "\n\n".join(parts)
+        return "\n\n".join(filter(None, [*parts, fill(self.rule, WIDTH)]))
 
     def _describe_final(self, ranking: Ranking, limit: int, account: Address | None) -> str:
         state = "Final ranking" if ranking.is_over else "Ranking so far"
@@ -75,7 +80,7 @@ class Leaderboards:
         return "\nThe winner has not delivered its code." if winner and self.measure.is_predictions else ""
 
     def _describe_public(self, board: Board, limit: int, account: Address | None) -> str:
-        title = f"Public leaderboard on {board.split_rows:,} rows, with rounded scores. No money depends on it."
+        title = f"Public leaderboard on {board.split_rows:,} rows, with rounded scores."
         rows = [
             (*_name(row.place, row.account, row.name, account), self._format(row.score), str(row.uploads))
             for index, row in enumerate(board.rows)
@@ -130,7 +135,12 @@ async def fetch_leaderboards(reader: Reader, project_id: ProjectId) -> Leaderboa
         board = await relayer.fetch_board(project_id) if has_board else None
         return board, await relayer.fetch_ranking(project_id) if competition.is_released else None
 
-    board, ranking = await try_relayers(await list_relayers_of(reader.network, project_id), fetch_both)
+    relayers = await list_relayers_of(reader.network, project_id)
+    board, ranking = await try_relayers(relayers, fetch_both)
+    for other in relayers[1:]:  # the first may have lost its disk, or have a stalled evaluator
+        if ranking is not None and not _count_checked(ranking):
+            with suppress(ZarathustraError):
+                ranking = max(ranking, await other.fetch_ranking(project_id), key=_count_checked)
     if board is None and ranking is None and await fetch_split(reader, project_id):
         await find_leaderboard_host(reader.network, project_id)  # raises why the leaderboard is missing
     if ranking is not None:
@@ -138,7 +148,12 @@ async def fetch_leaderboards(reader: Reader, project_id: ProjectId) -> Leaderboa
         winner = (await reader.holdout.fetch_claim(project_id, competition.best)).author if has_winner else None
         rows = tuple(replace(row, is_winner=row.account == winner) for row in ranking.rows)
         ranking = replace(ranking, is_over=competition.phase.is_over, rows=rows)
-    return Leaderboards(await fetch_measure(reader, project_id), board, ranking)
+    terms = await fetch_prize_terms(reader, project_id)
+    return Leaderboards(terms.measure, board, ranking, "" if competition.phase.is_over else terms.describe())
+
+
+def _count_checked(ranking: Ranking) -> int:
+    return sum(row.evidence is Evidence.CHECKED for row in ranking.rows)
 
 
 async def verify_leaderboard(reader: Reader, project_id: ProjectId, board: Board) -> None:

@@ -3,8 +3,9 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.stored import StoredProject
-from zarathustra.core.competition import Claim, ClaimStatus, Competition, Registration
+from zarathustra.core.competition import Claim, ClaimStatus, Competition, Phase, Registration
 from zarathustra.core.entrant import (
     Stage,
     count_better_claims,
@@ -20,9 +21,10 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, Wei
 from zarathustra.relaying.responses import Placement
 from zarathustra.sdk.accounts.amounts import name_token
-from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.competitions.payer_tickets import list_openings
+from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.projects.quotes import compute_reward
-from zarathustra.sdk.submissions.tickets import Ticket
+from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
 
 @dataclass(frozen=True)
@@ -37,9 +39,12 @@ class Position:
         number: The number of that claim.
         reward: What that model's gain earns if it wins, once the gain is known.
         is_free: Whether a relayer pays your gas and your bond.
-        is_held: Whether a relayer has your model, and has not claimed with it yet.
+        is_held: Whether a relayer has just confirmed that it has your model.
         token: The symbol or address of the prize's token, once you have claimed. It is empty for ETH.
         placement: The model's `score` on the public leaderboard and your `place` there, if this call submitted it.
+        relayers: The URLs of the relayers that have your model.
+        payee: The wallet that your prize was credited to, if that is not your account.
+        has_prize: False in a class competition, which only ranks its entries.
     """
 
     project_id: ProjectId
@@ -54,17 +59,31 @@ class Position:
     is_held: bool = False
     token: str = ""
     placement: Placement | None = None
+    relayers: tuple[str, ...] = ()
+    payee: str = ""
+    has_prize: bool = True
 
     @property
     def status(self) -> str:
         """Your stage in words, with what you have to do next and by when."""
-        flags = {"is_free": self.is_free, "is_held": self.is_held}
-        return explain_stage(self.stage, self.competition, self.project_id, token=self.token, **flags)
+        flags = {"is_free": self.is_free, "is_held": self.is_held, "has_prize": self.has_prize}
+        return explain_stage(self.stage, self.competition, self.project_id, token=self.token, payee=self.payee, **flags)
 
     @property
     def is_bond_at_risk(self) -> bool:
         """Whether you lose a bond of your own unless your client acts in time."""
         return self.stage.is_bond_at_risk and not self.is_free
+
+
+def require_ticket(position: Position) -> Ticket:
+    if position.ticket is None:
+        raise ValueError("this step needs a ticket")
+    return position.ticket
+
+
+def add_holders(position: Position, urls: Sequence[str]) -> Position:
+    """Return a position whose model these relayers have."""
+    return replace(position, is_held=bool(urls), relayers=tuple(urls))
 
 
 @dataclass(frozen=True)
@@ -73,6 +92,7 @@ class Entries:
 
     `registered_at` has the registration time of each local ticket, or 0 if it is not registered. `claims` has the
     claims of all entrants. `claimed` has a position for each of the account's claims, even if it has no local ticket.
+    Those of other payers are marked `is_free`.
     """
 
     project_id: ProjectId
@@ -81,26 +101,50 @@ class Entries:
     registered_at: Mapping[Ticket, int]
     claims: Sequence[Claim]
     claimed: Sequence[Position]
+    has_joined: bool = False  # a competition by invitation
+    misstated: Sequence[Position] = ()
 
     @property
     def position(self) -> Position:
         """The position of the account's most urgent claim, or else of its registrations."""
         if self.claimed:
-            return min(self.claimed, key=lambda one: (one.stage.is_final, one.ticket is None, rank_stage(one.stage)))
+            return min(self.claimed, key=_rank_claim)
         times = self.registered_at.values()
-        stage = find_stage_without_claim(self.competition, has_registered=any(times), has_unregistered=not all(times))
-        return Position(self.project_id, self.competition, stage)
+        stage = find_stage_without_claim(
+            self.competition, has_registered=any(times), has_unregistered=not all(times), has_prize=self.has_prize
+        )
+        return Position(self.project_id, self.competition, stage, has_prize=self.has_prize)
+
+    @property
+    def has_prize(self) -> bool:
+        return self.project.max_reward > 0
+
+    @property
+    def registered(self) -> list[Ticket]:
+        """The registered tickets, the earliest registration first."""
+        found = [ticket for ticket, time in self.registered_at.items() if time]
+        return sorted(found, key=lambda ticket: (self.registered_at[ticket], ticket.drawn_at))
 
     @property
     def unclaimed(self) -> list[Ticket]:
-        """The registered tickets that have no claim, the earliest registration first."""
-        claimed = {one.ticket for one in self.claimed}
-        found = [ticket for ticket, time in self.registered_at.items() if time and ticket not in claimed]
-        return sorted(found, key=self.registered_at.__getitem__)
+        """The registered tickets for which the account has paid no bond. Another payer's claim may be false."""
+        claimed = {one.ticket for one in self.claimed if not one.is_free}
+        return [ticket for ticket in self.registered if ticket not in claimed]
 
     @property
     def is_bond_at_risk(self) -> bool:
         return any(one.is_bond_at_risk for one in self.claimed)
+
+    def without_replaced(self, pending: bytes | None = None) -> "Entries":
+        """Leave out the tickets that have no slot in a competition by invitation, except the `pending` one."""
+        times = {ticket: time for ticket, time in self.registered_at.items() if time or ticket.commitment == pending}
+        return replace(self, registered_at=times) if self.has_joined else self
+
+    def without_claims(self, misstated: Sequence[Position]) -> "Entries":
+        """Set aside the claims in which other payers have misstated the account's gain."""
+        claims = [claim for claim in self.claims if all(claim != one.claim for one in misstated)]
+        claimed = [one for one in self.claimed if one not in misstated]
+        return replace(self, claims=claims, claimed=claimed, misstated=misstated)
 
     def has_better_claim(self, position: Position) -> bool:
         """Return whether a claim that has not failed ranks above a scored model."""
@@ -109,6 +153,18 @@ class Entries:
         won = ClaimStatus.WON
         claims = [replace(one, status=ClaimStatus.STANDING) if one.status is won else one for one in self.claims]
         return count_better_claims(claims, position.scores.gain_lower_bound, self.registered_at[position.ticket]) > 0
+
+
+def _rank_claim(position: Position) -> tuple[int, ...]:
+    """Sort key: the most urgent claim first, then the account's own before another payer's, then the larger gain."""
+    stage, gain = position.stage, position.claim.gain if position.claim else 0
+    return stage.is_final, position.ticket is None, rank_stage(stage), position.is_free, -gain
+
+
+def list_tickets(client: Client, folder: TicketFolder, project_id: ProjectId) -> list[Ticket]:
+    """Return an account's open tickets in a competition, the oldest first."""
+    found = folder.list_open(client.reader.deployment, client.address).tickets
+    return sorted((ticket for _path, ticket in found if ticket.project_id == project_id), key=lambda one: one.drawn_at)
 
 
 async def fetch_position(reader: Reader, tickets: Sequence[Ticket]) -> Position:
@@ -124,7 +180,8 @@ async def fetch_entries(reader: Reader, project_id: ProjectId, author: Address, 
     claims = await reader.holdout.fetch_claims(project_id) if competition.claims else []
     if len(claims) < competition.claims:  # a missing claim would look like a missed one, and its model would be deleted
         raise Retry(Reason.STALE_HEAD, "the node does not know all claims yet")
-    by_commitment = {ticket.commitment: ticket for ticket in tickets}
+    by_commitment = {commitment: ticket for ticket in tickets for commitment in list_openings(reader, ticket)}
+    payee = (await reader.holdout.fetch_payee(project_id, author)).address if competition.phase is Phase.WON else author
     claimed = [
         Position(
             project_id,
@@ -134,13 +191,15 @@ async def fetch_entries(reader: Reader, project_id: ProjectId, author: Address, 
             claim=claim,
             number=number,
             reward=compute_reward(project, claim.gain, competition.details.guaranteed),
-            is_free=await reader.holdout.fetch_payer(project_id, number) != author,
+            is_free=claim.payer != author,
+            payee="" if payee == author else format_address(payee),
             token=name_token(reader.network, project.token),
         )
         for number, claim in enumerate(claims, start=1)
         if claim.author == author
     ]
-    return Entries(project_id, project, competition, registered_at, claims, claimed)
+    has_joined = competition.slots > 0 and (await reader.holdout.fetch_choice(project_id, author)).sequence > 0
+    return Entries(project_id, project, competition, registered_at, claims, claimed, has_joined)
 
 
 async def fetch_registration(reader: Reader, ticket: Ticket) -> Registration:
@@ -155,8 +214,4 @@ async def _fetch_stage(
     if competition.best == number and competition.index:
         submission = await reader.market.fetch_stored_submission(project_id, competition.index)
         is_unrevealed = submission.status is SubmissionStatus.COMMITTED
-    stage = find_stage_of_claim(competition, number, claim, is_unrevealed=is_unrevealed)
-    if stage is Stage.REFUNDABLE and await reader.holdout.fetch_payer(project_id, number) != claim.author:
-        # The bond is a sponsor's, and if that is a contract, only it can collect the refund.
-        return find_stage_of_claim(competition, number, replace(claim, bond=Wei(0)), is_unrevealed=False)
-    return stage
+    return find_stage_of_claim(competition, number, claim, is_unrevealed=is_unrevealed)

@@ -2,16 +2,16 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from zarathustra.chain.block_time import fetch_block_seconds
 from zarathustra.chain.calls import fetch_head
-from zarathustra.core.competition import Competition, Phase
+from zarathustra.core.competition import Competition, Payee, Phase
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, ProjectId
+from zarathustra.core.types import ZERO_ADDRESS, Address, Cid, ProjectId
 from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.relaying.messages import validate_name
@@ -20,21 +20,32 @@ from zarathustra.sdk.accounts.gasless import needs_relayer, set_display_name, va
 from zarathustra.sdk.competitions.entrant_warnings import (
     fetch_weak_rules,
 )
+from zarathustra.sdk.competitions.joining import choose_sequence, fetch_admission
 from zarathustra.sdk.competitions.leaderboard_rows import post_predictions
-from zarathustra.sdk.competitions.local_models import is_intact
-from zarathustra.sdk.competitions.positions import fetch_registration
+from zarathustra.sdk.competitions.leaving import Leaver, fetch_release_key
+from zarathustra.sdk.competitions.local_models import LocalModels, is_intact
+from zarathustra.sdk.competitions.positions import fetch_entries, fetch_registration, list_tickets
+from zarathustra.sdk.competitions.registrar import Registrar
 from zarathustra.sdk.competitions.relay import Relay
 from zarathustra.sdk.competitions.relayer_choice import ChoiceFile, RelayerChoice
+from zarathustra.sdk.competitions.relayer_views import fetch_views
 from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.relayers import list_relayers_of
+from zarathustra.sdk.projects.scoring import fetch_measure
 from zarathustra.sdk.projects.upload_service import require_operator_uploads, validate_upload
 from zarathustra.sdk.submissions.contributor import create_ticket, find_open_tickets, fit_to_project
-from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice
+from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice, skip_repeats
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
+from zarathustra.starter_kit.predictions import LOOKS_SHUFFLED
 from zarathustra.store.unixfs import compute_cid
 
 TRUST_WARNING: Final = (
     "The relayer gets your entry before the deadline. It could register a copy and take the prize, as the host of an "
     "ordinary competition could."
+)
+CANNOT_ENCRYPT: Final = (
+    "This competition or its relayers are from release 0.4.0, and take no encrypted entries. You must come back after "
+    "the deadline, or trust one relayer with the unencrypted entry by using --leave-with-relayer."
 )
 
 
@@ -42,43 +53,70 @@ TRUST_WARNING: Final = (
 class EntryOptions:
     """An entrant's choices about relayers.
 
-    `is_free` has a relayer pay the gas and lend the bond. By default that is so if the account has no ETH, or has
-    entered this competition for free before. With `is_private`, no score goes to the leaderboards. With `pay_to`, the
-    relayer gets the model now, and sends any prize to that address. `name` is the account's display name, and `contact`
-    an e-mail address or a webhook for reminders.
+    `is_free` has a relayer pay the gas and lend the bond. By default that is so if the account has no ETH, names a
+    wallet, or has entered this competition for free before. With `is_private`, the model's scores stay off the
+    leaderboards. `name` is the account's display name, and `contact` an e-mail address or a webhook for reminders.
+
+    With `pay_to`, relayers get the model now, encrypted, and send any prize to that wallet. Where encryption is not
+    possible, one relayer gets the model as it is, unless `must_encrypt` is set.
     """
 
     is_free: bool | None = None
     is_private: bool = False
     pay_to: Address | None = None
+    must_encrypt: bool = False
     name: str | None = None
     contact: str | None = None
+    join_code: str | None = field(default=None, repr=False)
 
     def __post_init__(self) -> None:
-        if self.pay_to is not None and self.is_free is False:
+        if self.pay_to is not None and not self.must_encrypt and self.is_free is False:
             raise Invalid(Reason.BAD_ARGUMENT, "--leave-with-relayer and --pay cannot be combined")
         validate_name(self.name or "")
 
+    def encrypt_for(self, wallet: Address | None) -> "EntryOptions":
+        """Return these options with `--pay-to WALLET`, if a wallet is given."""
+        if wallet is not None and self.pay_to is not None:
+            raise Invalid(Reason.BAD_ARGUMENT, "--pay-to and --leave-with-relayer cannot be combined")
+        return self if wallet is None else replace(self, pay_to=wallet, must_encrypt=True)
+
     def require_defaults(self, project_id: ProjectId) -> None:
         """Raise Invalid if an option needs a relayer. Relayers do not serve continuous projects."""
-        if self.is_free or self.pay_to or self.name is not None or self.contact is not None:
+        if self.is_free or self.pay_to or self.join_code or self.name is not None or self.contact is not None:
             why = f"project {project_id} is no competition, so it has no free entry and no leaderboard"
             raise Invalid(Reason.BAD_ARGUMENT, why)
 
 
 @dataclass(frozen=True)
 class Registered:
-    """A registered model. `relayer` is the URL of the one that pays for it, and empty if the account does."""
+    """A registered model.
+
+    `relayer` is the URL of the one that pays for it, and empty if the account does. `has_lender` says whether any
+    relayer offers the bond, and `holders` are the URLs of those that have the model.
+    """
 
     ticket: Ticket
     relayer: str = ""
     placement: Placement | None = None
     subscribed: Subscribed | None = None
+    has_lender: bool = False
+    holders: tuple[str, ...] = ()
 
 
 async def offers_free_entry(reader: Reader, project_id: ProjectId) -> bool:
     """Return whether a project is a competition of the kind that relayers serve, on a network that has one."""
     return bool(reader.network.relayers) and (await reader.holdout.fetch_competition(project_id)).has_check
+
+
+async def describe_entry_cost(reader: Reader, project_id: ProjectId) -> str:
+    """Ask the relayers whether they would register an entry and lend its bond now, and return that in a few words."""
+    if not await offers_free_entry(reader, project_id):
+        return "gas only"
+    views, errors = await fetch_views(reader, project_id, ZERO_ADDRESS)
+    offer = max((view.offer for view in views), key=lambda one: (one.registers, one.lends), default=None)
+    if offer is None or not offer.registers:
+        return f"gas only, because {offer.detail if offer else errors[0].message}"
+    return "free through a relayer" + ("" if offer.lends else f", but {offer.detail}")
 
 
 async def enter_competition(
@@ -87,49 +125,153 @@ async def enter_competition(
     """Register a model as `register` does, and take the other steps that `options` ask for.
 
     A failure of the leaderboard, the name or the reminders is only a warning, because the entry counts without them.
+    If the model should be left with relayers and none takes it, this raises their reason.
     """
-    relay, reader = Relay(client, tickets, project_id, notify), client.reader
-    if options.pay_to is not None:
-        validate_recipient(reader, options.pay_to)
+    reader, notify = client.reader, skip_repeats(notify)
+    file, model = (
+        ChoiceFile(reader, client.address, tickets, project_id),
+        await fit_to_project(reader, project_id, model),
+    )
     competition = await reader.holdout.fetch_competition(project_id)
-    relay.choose(choice := await _choose(client, competition, relay.choice, options))
+    await _validate_options(client, project_id, competition, file.load(), options)
+    await _save_options(client, file, project_id, competition, compute_cid(model), options)
     ticket = await register(client, tickets, project_id, model, notify=notify)
-    model, placement, subscribed = await fit_to_project(reader, project_id, model), None, None
-    if options.pay_to is not None:
-        notify(build_warning(TRUST_WARNING))
-        await relay.leave(ticket, model, options.pay_to)
+    choice, is_open = file.load(), competition.phase is Phase.REGISTRATION
+    if is_open:
+        await Registrar(client, tickets, project_id, notify).register_copies(ticket)
+    entry = Registered(ticket, choice.url if choice.is_free else "")
     if options.name is not None:
         with _warning_of_failure("Your name is not set", notify):
             await set_display_name(client, options.name)
-    if choice.is_ranked and not options.is_private and competition.phase is Phase.REGISTRATION:
+    if is_open and not choice.is_private(ticket):
         with _warning_of_failure("Your entry is registered, but not on the public leaderboard", notify):
-            placement = await post_predictions(client, project_id, model)
+            entry = replace(entry, placement=await _post_predictions(client, project_id, model, notify))
     if options.contact is not None:
         with _warning_of_failure("You will get no reminders", notify):
-            subscribed = await relay.subscribe(options.contact)
-    return Registered(ticket, relay.choice.url if choice.is_free else "", placement, subscribed)
+            subscribed = await Relay(client, tickets, project_id, notify).subscribe(options.contact)
+            entry = replace(entry, subscribed=subscribed)
+    if not competition.is_released and await _decide_to_leave(reader, file, ticket, options, notify):
+        entry = replace(entry, holders=await leave_models(client, tickets, project_id, notify, ticket))
+    has_lender = bool(entry.holders) or (choice.is_free and await _find_lender(client, project_id, notify))
+    return replace(entry, has_lender=has_lender)
+
+
+async def leave_models(
+    client: Client, folder: TicketFolder, project_id: ProjectId, notify: Notify, submitted: Ticket | None = None
+) -> tuple[str, ...]:
+    """Send relayers the registered models that the account wants them to have, and return their URLs."""
+    reader = client.reader
+    choice = ChoiceFile(reader, client.address, folder, project_id).load()
+    entries = await fetch_entries(reader, project_id, client.address, list_tickets(client, folder, project_id))
+    if not choice.has_left or submitted not in (None, *entries.registered):
+        return ()
+    try:
+        holders = await Leaver(client, LocalModels(reader, folder, project_id), choice, entries, notify).leave(
+            submitted
+        )
+    except ZarathustraError as error:
+        error.add_note(
+            "Your entry is registered, but no relayer has it. Run this again, or come back after the deadline for "
+            "`submission resume --wait`."
+        )
+        raise
+    return tuple(view.url for view in holders)
 
 
 def choose_payer(client: Client, tickets: TicketFolder, project_id: ProjectId, *, is_free: bool | None) -> None:
     """Change who pays for an account's next steps in a competition: a relayer, or the account. None changes nothing."""
     if is_free is not None:
-        file = ChoiceFile(client, tickets, project_id)
-        file.save(replace(file.load(), is_free=is_free))
+        ChoiceFile(client.reader, client.address, tickets, project_id).update(is_free=is_free)
 
 
-async def _choose(
-    client: Client, competition: Competition, known: RelayerChoice, options: EntryOptions
-) -> RelayerChoice:
-    """Decide who pays. An account whose relayer has refused it, and that has got ETH since, pays its own way."""
-    is_served = competition.has_check and bool(client.reader.network.relayers) and client.sign is not None
-    is_free = True if options.pay_to else options.is_free
-    if is_free is None:
-        is_free = is_served and ((known.is_free and bool(known.url)) or await needs_relayer(client))
-    if is_free and not client.reader.network.relayers:
+async def _validate_options(
+    client: Client, project_id: ProjectId, competition: Competition, known: RelayerChoice, options: EntryOptions
+) -> None:
+    if options.pay_to is not None:
+        validate_recipient(client.reader, options.pay_to)
+    if (options.is_free or options.pay_to) and not client.reader.network.relayers:
         raise Invalid(Reason.BAD_SETTING, "the network file lists no relayer, so you must pay for your entry")
-    if is_free and not competition.has_check:
+    if (options.is_free or options.pay_to) and not competition.has_check:
         raise Invalid(Reason.EARLIER_CONTRACTS, "this competition has the rules of 0.3.0, which relayers do not serve")
-    return replace(known, is_free=is_free, is_ranked=is_served and not options.is_private)
+    if competition.slots:
+        await fetch_admission(client, project_id, options.join_code or known.join_code)
+    elif options.join_code:
+        raise Invalid(Reason.BAD_ARGUMENT, f"project {project_id} is open to everybody, so leave out --join")
+
+
+async def _save_options(
+    client: Client, file: ChoiceFile, project_id: ProjectId, competition: Competition, cid: Cid, options: EntryOptions
+) -> None:
+    """Save the entrant's wishes before anything is sent, so that `resume` can finish an interrupted submission."""
+    reader, known, is_free = client.reader, file.load(), options.is_free
+    if not (reader.network.relayers or competition.slots or file.exists()):
+        return
+    is_served = competition.has_check and bool(reader.network.relayers) and client.sign is not None
+    if is_free is None:  # an account whose relayer has refused it, and that has got ETH since, pays its own way
+        was_free = known.is_free and bool(known.url)
+        is_free = options.pay_to is not None or (is_served and (was_free or await needs_relayer(client)))
+    is_ranked, has_prize = (
+        is_served and not options.is_private,
+        (await reader.market.fetch_stored_project(project_id)).max_reward > 0,
+    )
+    is_encrypted = (options.pay_to is not None if has_prize else is_ranked) and await _can_encrypt(client, project_id)
+    payee = known.payee
+    if options.pay_to is not None and has_prize:
+        latest = (await reader.holdout.fetch_payee(project_id, client.address)).sequence
+        payee = Payee(options.pay_to, choose_sequence(max(latest, payee.sequence if payee else 0)))
+    file.update(
+        is_free=is_free,
+        is_ranked=known.is_ranked or is_ranked,
+        private=_remove(known.private, cid) + (cid,) * options.is_private,
+        encrypted=(*_remove(known.encrypted, cid), cid) if is_encrypted or cid in known.encrypted else known.encrypted,
+        payee=payee,
+        join_code=options.join_code or known.join_code,
+    )
+
+
+def _remove(cids: tuple[Cid, ...], cid: Cid) -> tuple[Cid, ...]:
+    return tuple(one for one in cids if one != cid)
+
+
+async def _can_encrypt(client: Client, project_id: ProjectId) -> bool:
+    """Return whether a competition has a release key, and a relayer that takes encrypted entries or is just down."""
+    if await fetch_release_key(client.reader, project_id) is None:
+        return False
+    views, _errors = await fetch_views(client.reader, project_id, client.address)
+    return not views or not all(view.is_legacy for view in views)
+
+
+async def _post_predictions(client: Client, project_id: ProjectId, model: bytes, notify: Notify) -> Placement | None:
+    placement = await post_predictions(client, project_id, model)
+    if placement and placement.looks_shuffled and (await fetch_measure(client.reader, project_id)).is_predictions:
+        notify(build_warning(LOOKS_SHUFFLED))
+    return placement
+
+
+async def _decide_to_leave(
+    reader: Reader, file: ChoiceFile, ticket: Ticket, options: EntryOptions, notify: Notify
+) -> bool:
+    """Return whether relayers get a model now, and record the entrant's consent if it has to go unencrypted."""
+    choice = file.load()
+    if ticket.parameters_cid in choice.encrypted:
+        return True
+    if options.pay_to is None:
+        return False
+    notify(build_warning(CANNOT_ENCRYPT if options.must_encrypt else TRUST_WARNING))
+    if not options.must_encrypt:
+        trusted = (await list_relayers_of(reader.network, ticket.project_id, first=choice.url))[0]
+        file.update(url=trusted.url, left=tuple(dict.fromkeys((*choice.left, ticket.commitment))))
+    return not options.must_encrypt
+
+
+async def _find_lender(client: Client, project_id: ProjectId, notify: Notify) -> bool:
+    """Return whether any relayer offers the bond now, and warn if none does."""
+    views, errors = await fetch_views(client.reader, project_id, client.address)
+    if any(view.offer.lends for view in views):
+        return True
+    why = views[0].offer.detail if views else errors[0].message
+    notify(build_warning(f"The relayer will not lend you the bond: {why}."))
+    return False
 
 
 @contextmanager
@@ -166,7 +308,7 @@ async def register(
         known = [tickets.create_once(await create_ticket(client, project_id, cid), parameters, known=())]
     path, ticket = known[0]
     try:
-        await send_registration(client, Relay(client, tickets, project_id, notify), ticket)
+        await Registrar(client, tickets, project_id, notify).register(ticket)
     except Invalid:
         tickets.finish(path)  # otherwise a later `resume` would register it and might pay a bond
         raise
@@ -186,18 +328,6 @@ async def _validate_registration(reader: Reader, project_id: ProjectId, length: 
     await require_operator_uploads(reader)
     if not competition.has_check:  # otherwise the whole turn is there for the upload
         validate_upload(length, params.reveal_blocks, await fetch_block_seconds(reader.rpc))
-
-
-async def send_registration(client: Client, relay: Relay, ticket: Ticket) -> None:
-    """Put a ticket's commitment on chain, through a relayer if the account has chosen that."""
-    try:
-        if relay.choice.is_free:
-            await relay.register(ticket)
-        else:
-            await client.holdout.register(ticket.project_id, ticket.contributor, ticket.commitment)
-    except ZarathustraError:
-        if not await _is_registered(client.reader, ticket):  # otherwise another process got there first
-            raise
 
 
 async def _is_registered(reader: Reader, ticket: Ticket) -> bool:

@@ -1,38 +1,41 @@
-"""The steps that an entrant leaves to a relayer: registering a model, claiming with it, and ranking its score.
+"""Watches the relayers for an entrant that comes back, and turns to others if they refuse or make no progress.
 
-A relayer's word counts for nothing here. A model is registered or claimed only once the chain says so, and until then
-the entrant is told how to pay its own way.
+A model is claimed only once the chain says so, and until then the entrant is told how to pay its own way.
 """
 
 import asyncio
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from dataclasses import replace
+from math import inf
 from typing import Final
 
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.entrant import Stage, is_relayer_late
-from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.errors import Retry, ZarathustraError
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, Micro, ProjectId
+from zarathustra.core.types import Micro, ProjectId
 from zarathustra.relaying.client import RelayerClient
-from zarathustra.relaying.responses import Entry, EntryState, Subscribed
-from zarathustra.sdk.accounts.gasless import CONFIRMATION_SECONDS, authorize_withdrawal, needs_relayer
-from zarathustra.sdk.competitions.positions import Entries, Position, fetch_registration
+from zarathustra.relaying.responses import EntryState, Subscribed
+from zarathustra.sdk.accounts.gasless import needs_relayer
+from zarathustra.sdk.competitions.leaving import Leaver, list_holders
+from zarathustra.sdk.competitions.local_models import LocalModels
+from zarathustra.sdk.competitions.payer_tickets import fetch_ticket_for, needs_copies
+from zarathustra.sdk.competitions.positions import Entries, Position, add_holders, require_ticket
 from zarathustra.sdk.competitions.relayer_choice import ChoiceFile, RelayerChoice
+from zarathustra.sdk.competitions.relayer_views import WANTED_RELAYERS, RelayerView, fetch_views
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
-from zarathustra.sdk.network.relayers import list_relayers, list_relayers_of, sign_in, try_relayers
+from zarathustra.sdk.network.relayers import choose_error, list_relayers_of, sign_in, try_relayers
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
 PATIENCE_SECONDS: Final = 90.0  # `resume` stays this long after sending a model, to see the relayer's claim
 MAX_PAUSE_SECONDS: Final = 60.0  # between requests while waiting for days, because a relayer serves many entrants
-HELD: Final = (EntryState.HELD, EntryState.SCORED, EntryState.CLAIMED, EntryState.WON)
+WITHOUT_MODEL: Final = (EntryState.QUEUED, EntryState.REGISTERED)
 
 
 class Relay:
@@ -43,9 +46,12 @@ class Relay:
         self._reader = client.reader
         self._project_id = project_id
         self._notify = notify
-        self._file = ChoiceFile(client, tickets, project_id)
-        self._held: dict[Ticket, tuple[RelayerClient, float]] = {}  # by whom, and since when
-        self._refusals: set[tuple[Ticket, str]] = set()  # with the relayer's URL
+        self._file = ChoiceFile(client.reader, client.address, tickets, project_id)
+        self._models = LocalModels(client.reader, tickets, project_id)
+        self._holders: list[RelayerView] = []
+        self._problem: ZarathustraError | None = None
+        self._asked_about: object = None
+        self._sent_at = -inf
         self._next_request = 0.0
         self._pause = POLL_SECONDS
 
@@ -54,53 +60,10 @@ class Relay:
         """The account's current choice, which another process may have changed."""
         return self._file.load()
 
-    def choose(self, choice: RelayerChoice) -> None:
-        if self._reader.network.relayers or self._file.exists():
-            self._file.save(choice)
-
     async def choose_by_balance(self, competition: Competition) -> None:
         """Use a relayer if the account has no ETH and has made no choice, as with a ticket from a browser wallet."""
         if competition.has_check and not self._file.exists() and await needs_relayer(self._client):
-            self.choose(RelayerChoice(is_free=True, is_ranked=True))
-
-    async def register(self, ticket: Ticket) -> None:
-        """Have a relayer register a ticket's commitment, and wait until it is on chain."""
-
-        async def request(relayer: RelayerClient) -> None:
-            await (await sign_in(self._client, relayer)).register(self._project_id, ticket.commitment)
-            self.choose(replace(self.choice, url=relayer.url))
-            await self._confirm_registration(ticket, relayer)
-            with suppress(ZarathustraError):
-                if not (offer := await relayer.fetch_offer(self._project_id)).lends:
-                    self._notify(build_warning(f"This relayer will not lend you the bond: {offer.detail}."))
-
-        address = format_address(self._client.address)
-        with _adding_note(f"To enter without a relayer, send a little ETH for gas to {address}, and add --pay."):
-            await try_relayers(await self._list_relayers(), request)
-
-    async def _confirm_registration(self, ticket: Ticket, relayer: RelayerClient) -> None:
-        for _ in range(int(CONFIRMATION_SECONDS / POLL_SECONDS)):
-            is_open = (await self._reader.holdout.fetch_competition(self._project_id)).phase is Phase.REGISTRATION
-            if (await fetch_registration(self._reader, ticket)).registered_at:
-                return
-            if not is_open:
-                raise Invalid(Reason.WRONG_PHASE, "the deadline passed before the relayer registered your entry")
-            await asyncio.sleep(POLL_SECONDS)
-        raise Retry(Reason.RELAYER_FAILED, "the relayer has not registered your entry yet", relayer=relayer.url)
-
-    async def leave(self, ticket: Ticket, model: bytes, pay_to: Address) -> str:
-        """Give one relayer a registered model before the deadline, with the address for the prize. Return its URL."""
-        min_gain = (await self._reader.market.fetch_stored_project(self._project_id)).min_gain
-
-        async def request(relayer: RelayerClient) -> str:
-            await self._send_model(relayer, ticket, model, min_gain)
-            left = tuple(dict.fromkeys((*self.choice.left, ticket.commitment)))
-            await authorize_withdrawal(self._client, relayer, self._project_id, pay_to)
-            self.choose(replace(self.choice, url=relayer.url, left=left))
-            return relayer.url
-
-        with _adding_note("Your entry is registered. Run this again, or come back for `submission resume --wait`."):
-            return await try_relayers((await self._list_relayers())[:1], request)  # the user trusts only one
+            self._file.update(is_free=True, is_ranked=True)
 
     async def subscribe(self, target: str) -> Subscribed:
         """Have the account's relayer send reminders and results to an e-mail address or a webhook; "" stops them."""
@@ -108,65 +71,112 @@ class Relay:
         async def request(relayer: RelayerClient) -> Subscribed:
             return await (await sign_in(self._client, relayer)).subscribe(target)
 
-        return await try_relayers((await self._list_relayers())[:1], request)
+        relayers = await list_relayers_of(self._reader.network, self._project_id, first=self.choice.url)
+        for other in () if target else relayers[1:]:  # it may have stood in during an outage
+            with suppress(ZarathustraError):
+                await request(other)
+        return await try_relayers(relayers if target else relayers[:1], request)
 
-    def describe(self, entries: Entries, position: Position) -> Position:
-        """Return a position as it is for an account that enters for free. A paying account's stays the same."""
-        choice, ticket = self.choice, position.ticket
-        if not choice.is_free or position.claim is not None:
+    async def attend(self, entries: Entries, position: Position) -> Position:
+        """Send the relayers what they lack, and add their responses to a position. `require_progress` raises errors."""
+        choice = self.choice
+        if position.claim is None:
+            position = replace(
+                position, is_free=choice.is_free or (choice.has_left and position.stage is Stage.NO_GAIN)
+            )
+        if not self._depends_on_relayers(position):
+            self._problem = self._asked_about = None
             return position
-        is_left = bool(choice.left) and all(one.commitment in choice.left for one in entries.registered_at)
-        position = replace(position, is_free=True, is_held=is_left and position.stage is Stage.REGISTERED)
-        if position.stage is Stage.CLAIMABLE and ticket in self._held:
-            stage = Stage.STANDING_BY if entries.has_better_claim(position) else Stage.RELAYED
-            return replace(position, stage=stage, is_held=True)
-        return position
+        if self._is_request_due((position, choice, entries.registered)):
+            await self._update_holders(Leaver(self._client, self._models, choice, entries, self._notify), position)
+        if position.stage is Stage.REGISTERED:
+            return add_holders(position, list_holders(self._holders, choice, entries))
+        if self._holders and position.stage is Stage.CLAIMABLE:
+            is_done = any(_has_done_its_part(view, entries, position) for view in self._holders)
+            done = Stage.STANDING_BY if entries.has_prize else Stage.RANKED
+            position = replace(position, stage=done if is_done else Stage.RELAYED)
+        return add_holders(position, [view.url for view in self._holders])
+
+    async def require_progress(self, entries: Entries, position: Position) -> None:
+        """Raise if no relayer has taken a model that is due, or if the relayers' claim is overdue."""
+        if self._problem is not None and position.stage is Stage.CLAIMABLE:
+            self._notify(build_warning(f"No relayer has taken your entry. {await self._explain_paying(entries)}"))
+            raise self._problem.with_traceback(None)
+        if self._problem is not None:
+            self._notify(build_warning(f"No relayer confirms that it has your entry: {self._problem}"))
+        if position.stage is Stage.RELAYED and not self.expects_claim(position) and await self._is_late(entries):
+            what = "claimed for you" if entries.has_prize else "scored your entry"
+            raise Retry(Reason.RELAYER_FAILED, f"the relayer has not {what} yet. {await self._explain_paying(entries)}")
 
     def expects_claim(self, position: Position) -> bool:
-        """Return whether the relayer got the model so recently that its claim is worth waiting for."""
-        if position.stage is not Stage.RELAYED or position.ticket not in self._held:
+        """Return whether a relayer got the model so recently that its claim is worth waiting for."""
+        return position.stage is Stage.RELAYED and asyncio.get_running_loop().time() < self._sent_at + PATIENCE_SECONDS
+
+    def _depends_on_relayers(self, position: Position) -> bool:
+        if position.stage is Stage.REGISTERED:
+            return self.choice.has_left
+        is_relayed = position.is_free or not position.has_prize
+        return is_relayed and position.scores is not None and position.stage in (Stage.CLAIMABLE, Stage.CLAIMED)
+
+    def _is_request_due(self, subject: object) -> bool:
+        """Return whether to ask the relayers: at once if the `subject` has changed, and otherwise ever more rarely."""
+        now = asyncio.get_running_loop().time()
+        if subject == self._asked_about and now < self._next_request:
             return False
-        return asyncio.get_running_loop().time() < self._held[position.ticket][1] + PATIENCE_SECONDS
+        self._pause = min(MAX_PAUSE_SECONDS, 1.5 * self._pause) if subject == self._asked_about else POLL_SECONDS
+        self._asked_about, self._next_request = subject, now + self._pause
+        return True
 
-    async def hand_over(self, entries: Entries, ticket: Ticket, model: bytes, gain: Micro) -> None:
-        """After the release, send a model with its salt and a signed claim to the first relayer that takes it."""
-
-        async def request(relayer: RelayerClient) -> None:
-            entry = await self._fetch_entry(relayer, ticket)
-            if entry is None or entry.state not in HELD:
-                if (ticket, relayer.url) in self._refusals:  # it has the model, and may yet find the funds
-                    raise _build_refusal(relayer, entry)
-                await self._send_model(relayer, ticket, model, gain)
-            self._held[ticket] = relayer, asyncio.get_running_loop().time()
-            self._pause = POLL_SECONDS
-
-        await asyncio.sleep(self._next_request - asyncio.get_running_loop().time())
-        self._postpone_next_request()
+    async def _update_holders(self, leaver: Leaver, position: Position) -> None:
+        self._holders, self._problem = [], None
         try:
-            await try_relayers(await self._list_relayers(), request)
-        except ZarathustraError:
-            self._notify(build_warning(f"No relayer has taken your entry. {await self._explain_paying(entries)}"))
-            raise
+            is_early = position.stage is Stage.REGISTERED
+            self._holders = await (leaver.leave() if is_early else self._hand_over(leaver, position))
+        except ZarathustraError as error:
+            self._problem = error
 
-    async def watch(self, entries: Entries, position: Position) -> bool:
-        """Return whether the relayer has given up a model that it held. Raises Retry if its claim is overdue."""
-        if position.ticket not in self._held or not position.is_held:
-            return False
-        ticket, (relayer, _since) = position.ticket, self._held[position.ticket]
-        if asyncio.get_running_loop().time() >= self._next_request:
-            self._postpone_next_request()
-            with suppress(Retry):  # only a missing claim matters, and claims are read from the chain
-                entry = await self._fetch_entry(relayer, ticket)
-                if entry is None or entry.state not in HELD:
-                    self._refusals.add((ticket, relayer.url))
-                    del self._held[ticket]
-                    return True
-        if position.stage is Stage.RELAYED and not self.expects_claim(position):
-            period = (await self._reader.holdout.fetch_periods(self._project_id)).claim_time
-            if is_relayer_late(await self._fetch_time(), until=entries.competition.claims_until, period=period):
-                text = f"the relayer has not claimed for you yet. {await self._explain_paying(entries)}"
-                raise Retry(Reason.RELAYER_FAILED, text)
-        return False
+    async def _hand_over(self, leaver: Leaver, position: Position) -> list[RelayerView]:
+        """After the release, see to it that two relayers have the best model, or all if those are late."""
+        entries, ticket = leaver.entries, require_ticket(position)
+        views, errors = await fetch_views(self._reader, self._project_id, self._client.address)
+        is_late, holders = await self._is_late(entries), list[RelayerView]()
+        for view in sorted(views, key=lambda one: not one.holds(ticket)):
+            working = sum(not is_late or _has_done_its_part(one, entries, position) for one in holders)
+            if view.holds(ticket) or await self._should_add(view, position, working):
+                try:
+                    holders.append(await self._supply(leaver, view, position))
+                except ZarathustraError as error:
+                    errors.append(error)
+        if not holders:
+            raise choose_error(errors)
+        return holders
+
+    async def _should_add(self, view: RelayerView, position: Position, working: int) -> bool:
+        """Return whether one more relayer should get the model. One that could void or expose it is a last resort."""
+        if position.claim and position.competition.phase is not Phase.CLAIMS:
+            return position.claim.payer == view.info.address
+        reader, ticket = self._reader, require_ticket(position)
+        could_void = needs_copies(reader, ticket) and await fetch_ticket_for(reader, ticket, view.url) == ticket
+        is_last_resort = could_void or (view.is_legacy and self.choice.is_private(ticket))
+        return working < (1 if is_last_resort else WANTED_RELAYERS)
+
+    async def _supply(self, leaver: Leaver, view: RelayerView, position: Position) -> RelayerView:
+        """Send one relayer the model and the payee if it lacks them. Raises if it refuses, or has claimed falsely."""
+        ticket, entries = require_ticket(position), leaver.entries
+        if any(one.claim and one.claim.payer == view.info.address for one in entries.misstated):
+            raise view.build_refusal("it has claimed a wrong gain")
+        entry = view.find_entry(ticket)
+        if entry is None or entry.needs_model or entry.state in WITHOUT_MODEL:
+            gain = position.scores.gain_lower_bound if position.scores else 0
+            await leaver.put_unencrypted(view, ticket, Micro(max(gain, entries.project.min_gain)))
+            view, self._sent_at = await view.refresh(), asyncio.get_running_loop().time()
+        view.require_held(ticket)
+        await leaver.sign_payee(view)
+        return view
+
+    async def _is_late(self, entries: Entries) -> bool:
+        period = (await self._reader.holdout.fetch_periods(self._project_id)).claim_time
+        return is_relayer_late(await self._fetch_time(), until=entries.competition.claims_until, period=period)
 
     async def must_reveal(self, position: Position) -> bool:
         """Return whether the account must reveal for the relayer, which is late. Raises Retry if it has no gas."""
@@ -199,25 +209,12 @@ class Relay:
                     text = f"place {row.place} of {len(rows)} on the test set so far"
                     self._notify(Notice("ranking", text, {"place": row.place, "entrants": len(rows)}))
 
-    async def _send_model(self, relayer: RelayerClient, ticket: Ticket, model: bytes, min_gain: Micro) -> None:
-        account = await sign_in(self._client, relayer)
-        entry = await account.put_claim(self._project_id, model, ticket.parameters_cid, ticket.salt, min_gain)
-        if entry.state not in HELD:
-            self._refusals.add((ticket, relayer.url))
-            raise _build_refusal(relayer, entry)
-
-    async def _fetch_entry(self, relayer: RelayerClient, ticket: Ticket) -> Entry | None:
-        entries = (await relayer.fetch_status(self._project_id, self._client.address)).entries
-        return next((entry for entry in entries if entry.commitment == ticket.commitment), None)
-
     async def _fetch_time(self) -> int:
         return (await fetch_head(self._reader.rpc)).timestamp_s
 
-    async def _list_relayers(self) -> list[RelayerClient]:
-        network, url = self._reader.network, self.choice.url
-        return list_relayers(network, first=url) if url else await list_relayers_of(network, self._project_id)
-
     async def _explain_paying(self, entries: Entries) -> str:
+        if not entries.has_prize:
+            return f"Run `zarathustra submission resume` again before {format_date(entries.competition.claims_until)}."
         bond = (await self._reader.tokens.fetch(entries.project.token)).format(entries.project.bond)
         return (
             f"To claim without a relayer, send the bond of {bond} and ETH for gas to "
@@ -225,21 +222,12 @@ class Relay:
             f"{format_date(entries.competition.claims_until)}."
         )
 
-    def _postpone_next_request(self) -> None:
-        self._next_request = asyncio.get_running_loop().time() + self._pause
-        self._pause = min(MAX_PAUSE_SECONDS, 1.5 * self._pause)
 
-
-def _build_refusal(relayer: RelayerClient, entry: Entry | None) -> Invalid:
-    why = "it has lost the file" if entry is None else entry.detail or f"it is {entry.state.value}"
-    return Invalid(Reason.RELAYER_DECLINED, f"the relayer will not claim with your entry: {why}", relayer=relayer.url)
-
-
-@contextmanager
-def _adding_note(note: str) -> Iterator[None]:
-    try:
-        yield
-    except ZarathustraError as error:
-        if error.reason is not Reason.WRONG_PHASE:
-            error.add_note(note)
-        raise
+def _has_done_its_part(view: RelayerView, entries: Entries, position: Position) -> bool:
+    """Return whether a relayer has claimed with a model, or has scored it and has no reason to claim."""
+    ticket = require_ticket(position)
+    if any(one.ticket == ticket and one.claim and one.claim.payer == view.info.address for one in entries.claimed):
+        return True
+    entry = view.find_entry(ticket)
+    is_scored = entry is not None and entry.state is EntryState.SCORED
+    return is_scored and (not entries.has_prize or entries.has_better_claim(position))

@@ -2,23 +2,25 @@
 
     <ticket folder>/<chain id>-<project id>-<market>-<account>.relayer
 
-The file exists only on networks that have a relayer.
+It records the entrant's wishes, never what a relayer has done.
 """
 
 from contextlib import suppress
-from dataclasses import dataclass
-from typing import Final
+from dataclasses import dataclass, field, replace
+from typing import Any, Final
 
+from zarathustra.core.competition import Payee
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ProjectId
+from zarathustra.core.types import Address, Cid, ProjectId
 from zarathustra.relaying.codec import decode, encode
 from zarathustra.sdk.files.user_files import read_file
-from zarathustra.sdk.network.client import Client
-from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.system.atomic_files import PRIVATE, replace_file
 
-FORMAT: Final = "relayer-choice/1"
+FORMAT: Final = "relayer-choice/2"
+READABLE_FORMATS: Final = ("relayer-choice/1", FORMAT)  # the first lacks the fields after `left`
 MAX_BYTES: Final = 1 << 20
 
 
@@ -28,25 +30,48 @@ class RelayerChoice:
 
     Attributes:
         is_free: Whether a relayer pays the gas and lends the bond.
-        is_ranked: Whether the account's scores go to the leaderboards.
-        url: The relayer that has registered a model or holds one, if any has.
-        left: The commitments of the models that the relayer got before the deadline.
+        is_ranked: Whether any of the account's scores go to the leaderboards.
+        url: The relayer that has registered a model, if any has.
+        left: The commitments of the models that this one relayer may have unencrypted before the deadline.
+        encrypted: The models that any relayer may have encrypted, in the order of their submission.
+        private: The models whose scores stay off the leaderboards.
+        payee: The wallet for the prize.
+        join_code: The account's code for a competition by invitation.
+        pinned: The commitments that the account has chosen there, which later entries do not replace.
+        pending: The commitment that is about to get a slot there. Other unregistered tickets have lost theirs.
     """
 
     is_free: bool = False
     is_ranked: bool = False
     url: str = ""
     left: tuple[bytes, ...] = ()
+    encrypted: tuple[Cid, ...] = ()
+    private: tuple[Cid, ...] = ()
+    payee: Payee | None = None
+    join_code: str = field(default="", repr=False)
+    pinned: tuple[bytes, ...] = ()
+    pending: bytes | None = None
     format: str = FORMAT
+
+    @property
+    def has_left(self) -> bool:
+        """Whether relayers should have any model before the release."""
+        return bool(self.left or self.encrypted)
+
+    def trusts(self, url: str, ticket: Ticket) -> bool:
+        """Return whether a relayer may have a model unencrypted before the deadline."""
+        return url == self.url and ticket.commitment in self.left
+
+    def is_private(self, ticket: Ticket) -> bool:
+        return not self.is_ranked or ticket.parameters_cid in self.private
 
 
 class ChoiceFile:
     """The file that holds one account's `RelayerChoice` for one competition."""
 
-    def __init__(self, client: Client, tickets: TicketFolder, project_id: ProjectId) -> None:
-        deployment = client.reader.deployment
-        market = deployment.get_market(project_id).address
-        self._path = tickets.path / f"{deployment.chain_id}-{project_id}-{market.hex()}-{client.address.hex()}.relayer"
+    def __init__(self, reader: Reader, account: Address, tickets: TicketFolder, project_id: ProjectId) -> None:
+        chain_id, market = reader.deployment.chain_id, reader.deployment.get_market(project_id).address
+        self._path = tickets.path / f"{chain_id}-{project_id}-{market.hex()}-{account.hex()}.relayer"
 
     def exists(self) -> bool:
         return self._path.exists()
@@ -55,14 +80,16 @@ class ChoiceFile:
         """Return the saved choice. A missing or damaged file must not stop a reveal, so it counts as paying."""
         with suppress(Invalid):
             choice = decode(RelayerChoice, read_file(self._path, max_bytes=MAX_BYTES))
-            if choice.format == FORMAT:
+            if choice.format in READABLE_FORMATS:
                 return choice
         return RelayerChoice()
 
-    def save(self, choice: RelayerChoice) -> None:
-        """Write the choice durably if it has changed. Raises Invalid(BAD_TICKET)."""
-        if self.exists() and choice == self.load():
+    def update(self, **changes: Any) -> None:
+        """Change fields of the saved choice durably. Raises Invalid(BAD_TICKET)."""
+        known = self.load()
+        if self.exists() and replace(known, **changes) == known:
             return
+        choice = replace(known, format=FORMAT, **changes)
         try:
             self._path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             replace_file(self._path, encode(choice).encode(), mode=PRIVATE)

@@ -38,8 +38,13 @@ async def try_relayers(relayers: Sequence[RelayerClient], request: Callable[[Rel
             return await request(relayer)
         except ZarathustraError as error:
             errors.append(error)
+    raise choose_error(errors)
+
+
+def choose_error(errors: Sequence[ZarathustraError]) -> ZarathustraError:
+    """Return the first temporary one of several relayers' errors, or else the first."""
     missing = Invalid(Reason.RELAYER_DECLINED, "the network file lists no relayer")
-    raise min(errors, key=lambda error: not isinstance(error, Retry), default=missing)
+    return min(errors, key=lambda error: not isinstance(error, Retry), default=missing)
 
 
 async def find_leaderboard_host(network: Network, project_id: ProjectId) -> RelayerClient:
@@ -56,9 +61,9 @@ async def find_leaderboard_host(network: Network, project_id: ProjectId) -> Rela
     return await try_relayers(list_relayers(network), require_labels)
 
 
-async def list_relayers_of(network: Network, project_id: ProjectId) -> list[RelayerClient]:
-    """Return the network's relayers with the leaderboard's host first, so that entrants meet in one ranking."""
-    if len(network.relayers) > 1:
+async def list_relayers_of(network: Network, project_id: ProjectId, *, first: str = "") -> list[RelayerClient]:
+    """Return the network's relayers. By default the leaderboard's is `first`, so that entrants meet in one ranking."""
+    if len(network.relayers) > 1 and not first:
         with suppress(ZarathustraError):
             return list_relayers(network, first=(await find_leaderboard_host(network, project_id)).url)
-    return list_relayers(network)
+    return list_relayers(network, first=first)

@@ -8,7 +8,9 @@ ends without a verdict.
 import asyncio
 
 from zarathustra.chain.events.history import ChainHistory
+from zarathustra.chain.holdout import require_holdout
 from zarathustra.chain.stored import StoredProject
+from zarathustra.core.competition import TASKS_PER_BOND
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.events import SubmissionExtended
 from zarathustra.core.project import Submission, SubmissionStatus
@@ -75,6 +77,8 @@ class Extender:
     async def _pay_for_extra_evaluation(self) -> None:
         project = await self._client.reader.market.fetch_stored_project(self._place[0])
         paid, limit = await self._count_paid(project), limit_extensions(self._limit, bond=project.bond, fee=project.fee)
+        if await self._client.reader.holdout.fetch_needs_bond(self._place[0]) and not await self._may_add_bond(paid):
+            limit = paid
         if paid >= limit:
             self._is_exhausted = True
             text = (
@@ -83,11 +87,18 @@ class Extender:
             )
             self._notify(Notice("last task", text))
             return
+        amount = await extend(self._client, *self._place, 1, may_add_bond=True)
         text = (
-            f"no verdict so far: prepaid {await extend(self._client, *self._place, 1)} for a further task, {paid + 1} "
+            f"no verdict so far: prepaid {amount} for a further task, {paid + 1} "
             f"of at most {limit}. The fee comes back unless that task also expires."
         )
         self._notify(Notice("extended", text, {"extensions": paid + 1}))
+
+    async def _may_add_bond(self, paid: int) -> bool:
+        """Return whether to stake a further bond: by default only one, and never where another payer gets it back."""
+        holdout, project_id = self._client.reader.holdout, self._place[0]
+        claim = await holdout.fetch_claim(project_id, (await holdout.fetch_competition(project_id)).best)
+        return claim.payer == self._client.address and (self._limit is not None or paid < 2 * TASKS_PER_BOND)
 
     async def _count_paid(self, project: StoredProject) -> int:
         """Count the tasks that are paid for so far.
@@ -109,17 +120,33 @@ class Extender:
         return paid
 
 
-async def extend(client: Client, project_id: ProjectId, index: SubmissionIndex, tasks: int) -> str:
+async def extend(
+    client: Client, project_id: ProjectId, index: SubmissionIndex, tasks: int, *, may_add_bond: bool = False
+) -> str:
     """Prepay one fee for each of `tasks` more evaluations of a submission, and return the amount as text.
 
-    Unused fees are credited to the submission's contributor. Raises Invalid if the submission is final or the balance
-    is too low.
+    Unused fees are credited to the submission's contributor. Raises Invalid if the submission is final, the balance is
+    too low, or a claim's bonds do not allow that many evaluations.
     """
     reader = client.reader
     if (await reader.market.fetch_stored_submission(project_id, index)).status is SubmissionStatus.FINAL:
         raise Invalid(Reason.WRONG_PHASE, f"submission {index} is final, so it needs no more evaluations")
     project = await reader.market.fetch_stored_project(project_id)
     token, amount = await reader.tokens.fetch(project.token), Wei(tasks * project.fee)
+    bond = token.format(project.bond)
+    rule = f"each bond of {bond} allows {TASKS_PER_BOND} paid evaluations of a claim"
+    if needs_bond := await reader.holdout.fetch_needs_bond(project_id):
+        if not may_add_bond or tasks > TASKS_PER_BOND:
+            raise Invalid(Reason.BAD_ARGUMENT, f"{rule}: use --add-bond, with at most that many --tasks")
+        holdout = require_holdout(reader.deployment, project_id).address
+        await client.holdout.add_bond(
+            project_id, value=await prepare_payment(client, project.token, project.bond, to=holdout)
+        )
     await prepare_payment(client, project.token, amount, to=reader.deployment.get_market(project_id).address)
-    await client.market.extend(project_id, index, tasks, project.token, project.fee)
-    return token.format(amount)
+    try:
+        await client.market.extend(project_id, index, tasks, project.token, project.fee)
+    except Invalid as error:
+        if error.details.get("error") == "BondNeeded":
+            raise Invalid(Reason.BAD_ARGUMENT, f"{rule}: buy fewer now, and the rest with --add-bond") from error
+        raise
+    return token.format(amount) + f" and a further bond of {bond}" * needs_bond

@@ -25,6 +25,7 @@ from zarathustra.formats.open_architecture import is_open_architecture, parse_op
 from zarathustra.formats.preprocessing import find_attachments, find_prediction_files
 from zarathustra.formats.preprocessing.attachments import DATA_ARCHIVE, IMAGE_ARCHIVE
 from zarathustra.formats.python_evaluator import is_python
+from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.files.user_files import write_file
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.download import fetch_files
@@ -39,7 +40,6 @@ from zarathustra.sdk.projects.folder import (
     require_empty,
     write_folder,
 )
-from zarathustra.sdk.projects.guarantees import build_prize
 from zarathustra.sdk.projects.quotes import fetch_offer
 from zarathustra.starter_kit.brief import (
     BRIEF,
@@ -119,11 +119,10 @@ async def build_kit(
     else:
         competition = await reader.holdout.fetch_competition(project_id)
         periods = await reader.holdout.fetch_periods(project_id) if competition.deadline else None
-        prize = build_prize(project, competition.details.guaranteed, token, measure)
-        prize = replace(prize, baseline=about.baseline_score, margin=about.margin)
+        prize = replace((await fetch_prize_terms(reader, project_id)).prize, measure=measure)
         release = reader.network.deployment.get_release(project_id)
         brief = replace(_add_competition(brief, competition, prize, release), periods=periods)
-        brief = replace(brief, has_relayer=bool(reader.network.relayers))
+        brief = replace(brief, has_relayer=bool(reader.network.relayers), has_release_key=about.release_key is not None)
         obstacle = _explain_closed_registration(competition) or obstacle
     if obstacle:
         brief = replace(brief, invitation=f"Nothing can be won now: {obstacle}.")
@@ -178,6 +177,7 @@ def _add_competition(brief: Brief, competition: Competition, prize: Prize, relea
         prize=prize,
         promise=promise,
         has_check=competition.has_check,
+        slots=competition.slots,
     )
 
 

@@ -1,69 +1,32 @@
 """Tests the client's side of free entry against a real relayer that works, refuses, stalls or is gone."""
 
 from collections.abc import AsyncIterator
-from dataclasses import dataclass, field, replace
-from functools import partial
-from typing import Any
+from dataclasses import replace
 
 import pytest
 import pytest_asyncio
 
-from tests.kit.chain.competition import BAD, BEST, ENTRANTS, GOOD, PRIZE_TERMS, Contest, prepare_contest
+from tests.kit.chain.competition import BAD, BEST, GOOD, PRIZE_TERMS, Contest, prepare_contest
 from tests.kit.chain.market import ETHER, TestMarket
+from tests.kit.entrants import Entrants
 from tests.kit.relayer import BOARD_ARTEFACTS, LABELS, RELAYER, RunningRelayer, release_with_real_check, run_relayer
 from tests.kit.waiting import until
 from zarathustra.core.competition import Phase
 from zarathustra.core.entrant import Stage
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.sdk.competitions import entering, relay
-from zarathustra.sdk.competitions.entering import Entrant, Position
+from zarathustra.sdk.competitions import entering, registrar, relay
 from zarathustra.sdk.competitions.leaderboard_rows import start_leaderboard
 from zarathustra.sdk.competitions.leaderboards import fetch_leaderboards, verify_leaderboard
-from zarathustra.sdk.competitions.registration import EntryOptions, Registered, choose_payer, enter_competition
-from zarathustra.sdk.network.client import Client
-from zarathustra.sdk.submissions.retrying import Notice
-from zarathustra.signing.ecdsa import sign_digest
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 WALLET = b"\x77" * 20
 
 
-@dataclass(frozen=True)
-class Entrants:
-    """The entrants of a competition on a network that lists one relayer."""
-
-    contest: Contest
-    url: str
-    notices: list[Notice] = field(default_factory=list)
-
-    @property
-    def warnings(self) -> str:
-        return " ".join(one.text for one in self.notices if one.is_warning)
-
-    def open(self, number: int) -> Client:
-        client = self.contest.entrant(number)
-        local = {"rpc_urls": ("http://127.0.0.1",), "ipfs_api_url": "", "relayers": (self.url,)}
-        reader = replace(client.reader, network=replace(client.reader.network, **local))
-        return replace(client, reader=reader, sign=partial(sign_digest, ENTRANTS[number]))
-
-    async def fund(self, number: int, amount: int) -> None:
-        await self.contest.market.rpc.call("anvil_setBalance", "0x" + self.open(number).address.hex(), hex(amount))
-
-    async def enter(self, number: int, model: bytes, **options: Any) -> Registered:
-        place = self.open(number), self.contest.tickets(number), 1
-        return await enter_competition(*place, model, EntryOptions(**options), self.notices.append)
-
-    async def resume(self, number: int, *, is_free: bool | None = None, seconds: float = 0) -> Position:
-        place = self.open(number), self.contest.tickets(number), 1
-        choose_payer(*place, is_free=is_free)
-        return await Entrant(*place, notify=self.notices.append).resume(seconds=seconds)
-
-
 @pytest_asyncio.fixture
 async def contest(market: TestMarket, tmp_path, monkeypatch) -> AsyncIterator[Contest]:
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
-    for module in (entering, relay):
+    for module in (entering, registrar, relay):
         monkeypatch.setattr(module, "POLL_SECONDS", 0.02)
     async with prepare_contest(market, tmp_path) as prepared:
         yield await replace(prepared, artefacts=BOARD_ARTEFACTS).publish(PRIZE_TERMS)
@@ -71,7 +34,7 @@ async def contest(market: TestMarket, tmp_path, monkeypatch) -> AsyncIterator[Co
 
 async def open_entrants(contest: Contest, relayer: RunningRelayer) -> Entrants:
     """Start the leaderboard. Entrants 0 and 1 have no ETH, and the others have enough."""
-    entrants = Entrants(contest, relayer.url)
+    entrants = Entrants(contest, [relayer.url])
     await start_leaderboard(entrants.open(0).reader, 1, LABELS)
     for number in (0, 1):
         await entrants.fund(number, 0)
@@ -82,14 +45,14 @@ async def test_entrant_learns_in_time_that_the_relayer_stalls_and_wins_with_its_
     async with run_relayer(contest, in_background=True) as relayer:
         assert (await (await open_entrants(contest, relayer)).enter(0, BEST)).relayer == relayer.url
     await release_with_real_check(contest)
-    gone = Entrants(contest, relayer.url)
+    gone = Entrants(contest, [relayer.url])
     with pytest.raises(Retry, match="did not respond"):
         await gone.resume(0)
     assert "No relayer has taken your entry. To claim without a relayer, send the bond of" in gone.warnings
 
     monkeypatch.setattr(relay, "PATIENCE_SECONDS", 0)
     async with run_relayer(contest) as idle:
-        entrants = Entrants(contest, idle.url)
+        entrants = Entrants(contest, [idle.url])
         assert (await entrants.resume(0)).stage is Stage.RELAYED
         await contest.warp((await contest.fetch()).claims_until - 200)
         with pytest.raises(Retry, match=r"has not claimed for you yet.*resume --pay"):
@@ -191,7 +154,7 @@ async def test_losing_model_stays_private_and_its_ticket_is_kept_until_the_score
     assert (await entrants.resume(0)).stage is Stage.NO_GAIN
     assert "not in the final ranking" in entrants.warnings
     async with run_relayer(contest) as relayer:
-        entrants = Entrants(contest, relayer.url)
+        entrants = Entrants(contest, [relayer.url])
         scores, reader = (await entrants.resume(0)).scores, entrants.open(0).reader
         boards = await fetch_leaderboards(reader, 1)
         assert [(row.score, row.evidence) for row in boards.final.rows] == [(scores.challenger_score, "self_reported")]

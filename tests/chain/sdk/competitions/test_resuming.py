@@ -386,6 +386,26 @@ async def test_extension_is_offered_on_the_fifth_task_and_saves_the_claim(contes
         await extend(contest.entrant(0), 1, 2, 1)
 
 
+async def test_seventh_paid_task_needs_a_further_bond_and_the_thirteenth_needs_consent(prepared):
+    contest = await publish(prepared, bond=20 * PRIZE_TERMS.fee)
+    await reach_turn(contest)
+    screen, client = Screen(contest), contest.entrant(0)
+    await contest.resume(0)
+    with pytest.raises(Invalid, match="buy fewer now"):
+        await extend(client, 1, 2, 7)
+    await extend(client, 1, 2, 6)
+    with pytest.raises(Invalid, match="use --add-bond"):
+        await extend(client, 1, 2, 1)
+    for task in range(1, 18):
+        await expire_task(contest)
+        if task > 10:
+            await screen.start().resume(seconds=0)
+    assert screen.shows("the limit of 12 paid tasks is reached")
+    assert (await contest.reader.holdout.fetch_claim(1, 1)).bond == 40 * PRIZE_TERMS.fee
+    assert "further bond" in await extend(contest.entrant(0), 1, 2, 1, may_add_bond=True)
+    await pay_winner(contest)
+
+
 async def test_client_waits_for_the_check_and_wins_the_guarantee_and_more(contest):
     await contest.register(0, GOOD)
     await contest.release(passes_check=False)

@@ -1,0 +1,46 @@
+"""`zarathustra submission choose`: the entries that count in a competition by invitation."""
+
+from functools import partial
+
+import click
+
+from zarathustra.cli.context import ID, Account, Steps, echo_json, echo_table, signing_options
+from zarathustra.cli.contributor.notices import print_notice
+from zarathustra.cli.contributor.session import tickets_option
+from zarathustra.cli.running import act
+from zarathustra.core.types import ProjectId
+from zarathustra.sdk.competitions.choosing import choose_entries
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.submissions.tickets import TicketFolder
+
+
+@click.command()
+@click.argument("project_id", type=ID)
+@click.argument("entries", nargs=-1)
+@click.option("--latest", is_flag=True, help="Undo your choice, so that your latest entries count again.")
+@tickets_option
+@signing_options
+def choose(
+    network: Network,
+    account: Account,
+    tickets: TicketFolder,
+    project_id: int,
+    entries: tuple[str, ...],
+    latest: bool,
+    as_json: bool,
+) -> None:
+    """Choose which of your entries count in a competition by invitation. Without ENTRIES, list them, the oldest first.
+
+    Name an entry by the start of the CID that `submit` printed. Later submissions from this machine do not replace a
+    chosen entry. You can choose again until the deadline.
+    """
+    if entries and latest:
+        raise click.UsageError("name entries or use --latest, but not both")
+    names, notify = entries if entries or latest else None, partial(print_notice, Steps(as_json=as_json))
+    counts = act(
+        network, account.unlock(), lambda client: choose_entries(client, tickets, ProjectId(project_id), names, notify)
+    )
+    if as_json:
+        echo_json([{"parameters_cid": cid, "counts": value} for cid, value in counts.items()])
+    else:
+        echo_table(("entry", "counts"), [(cid, "yes" if value else "no") for cid, value in counts.items()])

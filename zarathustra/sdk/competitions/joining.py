@@ -1,0 +1,46 @@
+"""Join codes and slots, from the side of an entrant in a competition by invitation."""
+
+import time
+from collections.abc import Sequence
+
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.holdout import require_holdout
+from zarathustra.core.competition import Admission
+from zarathustra.core.digests import Domain
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ProjectId
+from zarathustra.sdk.network.client import Client
+from zarathustra.signing.join_codes import parse_join_code, sign_admission, validate_admission
+
+
+async def fetch_admission(client: Client, project_id: ProjectId, join_code: str) -> Admission | None:
+    """Use a join code for the account, or return None if it has joined. Raises Invalid unless the code is usable."""
+    reader = client.reader
+    if (await reader.holdout.fetch_choice(project_id, client.address)).sequence:
+        return None
+    if not join_code:
+        why = f"project {project_id} is by invitation: ask its host for a join code, and add --join CODE"
+        raise Invalid(Reason.BAD_ARGUMENT, why)
+    code = parse_join_code(join_code)
+    if code.project_id != project_id:
+        raise Invalid(Reason.BAD_ARGUMENT, f"this join code is for project {code.project_id}, not {project_id}")
+    domain = Domain(reader.deployment.chain_id, require_holdout(reader.deployment, project_id).address)
+    admission = sign_admission(domain, code, client.address)
+    owner = (await reader.market.fetch_stored_project(project_id)).owner
+    validate_admission(domain, project_id, owner, client.address, admission)
+    if (user := await reader.holdout.fetch_code_account(project_id, code.address)) and user != client.address:
+        why = f"the account {format_address(user)} has used this join code: use that account, or ask for a new code"
+        raise Invalid(Reason.BAD_ARGUMENT, why)
+    return admission
+
+
+def fill_slots(pinned: Sequence[bytes], latest: Sequence[bytes], slots: int) -> tuple[bytes, ...]:
+    """Return the commitments that count: the `pinned` ones, and the last of `latest` in the remaining slots."""
+    by_priority = list(dict.fromkeys((*pinned, *reversed(latest))))
+    return tuple(reversed(by_priority[:slots]))
+
+
+def choose_sequence(known: int) -> int:
+    """Return the number of a new signed choice or payee. The clock orders it after those that are not on chain yet."""
+    return max(known + 1, time.time_ns() // 1_000_000)

@@ -1,0 +1,165 @@
+"""Leaves an entrant's models with relayers before the release, so that it never has to come back.
+
+The choice file says what the entrant wants the relayers to have. Only their responses say what they do have, and
+whatever is missing is sent again.
+"""
+
+import asyncio
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from zarathustra.core.entrant import Stage
+from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Micro, ProjectId
+from zarathustra.formats.release_key import encrypt_entry
+from zarathustra.sdk.accounts.gasless import authorize_withdrawal
+from zarathustra.sdk.competitions.local_models import LocalModels
+from zarathustra.sdk.competitions.payer_tickets import fetch_ticket_for
+from zarathustra.sdk.competitions.positions import Entries, Position, add_holders, fetch_entries
+from zarathustra.sdk.competitions.relayer_choice import ChoiceFile, RelayerChoice
+from zarathustra.sdk.competitions.relayer_views import WANTED_RELAYERS, RelayerView, fetch_views
+from zarathustra.sdk.network.client import Client, Reader
+from zarathustra.sdk.network.relayers import choose_error, sign_in
+from zarathustra.sdk.projects.listing import fetch_published_metadata
+from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning
+from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
+
+OWNER_WARNING: Final = (
+    "The competition's owner runs the relayer {url}. It has the key to your entry, so it can read the entry before "
+    "the deadline, and could register a copy."
+)
+KEY_WARNING: Final = (
+    "Keep your account's secret key until the prize has arrived. With contracts or a relayer of 0.4.0, anybody can "
+    "have a prize paid to your account instead of your wallet."
+)
+
+
+@dataclass(frozen=True)
+class Leaver:
+    """Uploads one account's models and payee in one competition. Every method is safe to repeat."""
+
+    client: Client
+    models: LocalModels
+    choice: RelayerChoice
+    entries: Entries
+    notify: Notify
+
+    async def leave(self, submitted: Ticket | None = None) -> list[RelayerView]:
+        """Bring two relayers up to date, and return them. Raises the reason if not even one has the models.
+
+        The model that was just `submitted` is sent in any case, because its options may have changed.
+        """
+        views, errors = await fetch_views(self.client.reader, self.entries.project_id, self.client.address)
+        holders: list[RelayerView] = []
+        for view in views:
+            if len(holders) < WANTED_RELAYERS or view.held:
+                try:
+                    holders += await self._update(view, submitted)
+                except ZarathustraError as error:
+                    errors.append(error)
+        if not holders and (errors or submitted):
+            raise choose_error(errors)
+        if errors and len(holders) < WANTED_RELAYERS:
+            self.notify(build_warning(f"Only one relayer has your entry: {choose_error(errors)}"))
+        return holders
+
+    async def sign_payee(self, view: RelayerView, *, is_new: bool = False) -> None:
+        """Tell a relayer where to send the prize, if the entrant has named a wallet that the relayer lacks."""
+        payee, project_id = self.choice.payee, self.entries.project_id
+        if payee is None or (view.pays(payee.address) and not is_new):
+            return
+        if view.is_legacy or not self.client.reader.deployment.get_release(project_id).has_payer_claims:
+            await authorize_withdrawal(self.client, view.client, project_id, payee.address)
+            self.notify(build_warning(KEY_WARNING))
+        else:
+            await (await sign_in(self.client, view.client)).set_payee(project_id, payee.address, payee.sequence)
+
+    async def put_unencrypted(self, view: RelayerView, ticket: Ticket, min_gain: Micro) -> None:
+        """Send a model with its salt, and with permission to claim any gain of at least `min_gain`."""
+        if (is_private := self.choice.is_private(ticket)) and view.is_legacy:
+            self.notify(build_warning(f"The relayer {view.url} runs 0.4.0, and shows even private scores."))
+        own, model = await fetch_ticket_for(self.client.reader, ticket, view.url), self.models.read_model(ticket)
+        account = await sign_in(self.client, view.client)
+        await account.put_claim(own.project_id, model, own.parameters_cid, own.salt, min_gain, is_private=is_private)
+
+    async def _update(self, before: RelayerView, submitted: Ticket | None) -> list[RelayerView]:
+        """Send a relayer what it lacks. Return its new view, or nothing if it is not meant to have the models."""
+        view, wanted = before, _list_wanted(before, self.choice, self.entries, has_new=submitted is not None)
+        if not wanted or submitted not in (None, *wanted):
+            return []
+        unsent = list(wanted)
+        while ticket := next((one for one in unsent if one == submitted or not view.holds(one)), None):
+            unsent.remove(ticket)
+            await self._put(view, ticket)
+            view = await view.refresh()  # an upload can replace another model that should stay
+        for ticket in wanted:
+            view.require_held(ticket)
+        await self.sign_payee(view, is_new=submitted is not None)
+        self._report_replaced(before, view)
+        return [await view.refresh()]
+
+    async def _put(self, view: RelayerView, ticket: Ticket) -> None:
+        reader, min_gain = self.client.reader, self.entries.project.min_gain
+        if not view.offer.lends and not view.held:
+            raise view.build_refusal(view.offer.detail)
+        if self.choice.trusts(view.url, ticket):
+            await self.put_unencrypted(view, ticket, min_gain)
+            return
+        if (key := await fetch_release_key(reader, ticket.project_id)) is None:
+            raise Invalid(Reason.BAD_KEY, "this competition was published without a key for encrypted entries")
+        if view.is_owner:
+            self.notify(build_warning(OWNER_WARNING.format(url=view.url)))
+        own, is_private = await fetch_ticket_for(reader, ticket, view.url), self.choice.is_private(ticket)
+        ciphertext = await asyncio.to_thread(encrypt_entry, key, self.models.read_model(ticket), own.salt)
+        account = await sign_in(self.client, view.client)
+        await account.put_encrypted(own.project_id, own.commitment, ciphertext, min_gain, is_private=is_private)
+
+    def _report_replaced(self, before: RelayerView, after: RelayerView) -> None:
+        if self.entries.competition.slots or before.held <= after.held:
+            return
+        lost = [one.parameters_cid for one in self.entries.registered if before.holds(one) and not after.holds(one)]
+        text = (
+            f"{', '.join(lost) or 'an entry from another machine'}, because a relayer keeps your latest "
+            f"{after.offer.encrypted_per_account}. That entry now counts only if you submit it again, or run "
+            "`submission resume` while claims are open."
+        )
+        self.notify(Notice("replaces", text, {"replaced": lost}))
+
+
+async def fetch_release_key(reader: Reader, project_id: ProjectId) -> bytes | None:
+    """Return the public key that a competition was created with. Later metadata and relayers have no say."""
+    return (await fetch_published_metadata(reader, await reader.market.fetch_project(project_id))).release_key
+
+
+async def fetch_relayed_position(reader: Reader, folder: TicketFolder, tickets: Sequence[Ticket]) -> Position:
+    """Read an account's position from the chain and the relayers, without sending anything."""
+    project_id, account = tickets[0].project_id, tickets[0].contributor
+    entries = (await fetch_entries(reader, project_id, account, tickets)).without_replaced()
+    choice, position = ChoiceFile(reader, account, folder, project_id).load(), entries.position
+    if position.stage is not Stage.REGISTERED or not choice.has_left:
+        return position if position.claim else replace(position, is_free=choice.is_free)
+    views, _errors = await fetch_views(reader, project_id, account)
+    return add_holders(position, list_holders(views, choice, entries))
+
+
+def list_holders(views: Sequence[RelayerView], choice: RelayerChoice, entries: Entries) -> list[str]:
+    """Return the URLs of the relayers that can do without the entrant: they have its latest models and its wallet."""
+    needed = entries.registered if entries.competition.slots else entries.registered[-1:]
+    if not all(one.commitment in choice.left or one.parameters_cid in choice.encrypted for one in needed):
+        return []
+    wallet = choice.payee.address if choice.payee else None
+    paying = [view for view in views if view.pays(wallet) or not entries.has_prize]
+    wanted = {view: _list_wanted(view, choice, entries) for view in paying}
+    return [view.url for view, tickets in wanted.items() if tickets and all(map(view.holds, tickets))]
+
+
+def _list_wanted(view: RelayerView, choice: RelayerChoice, entries: Entries, *, has_new: bool = False) -> list[Ticket]:
+    """Return the models that a relayer should have, the oldest first. Those from other machines keep their slots."""
+    registered = {ticket.parameters_cid: ticket for ticket in entries.registered}
+    unencrypted = [ticket for ticket in registered.values() if choice.trusts(view.url, ticket)]
+    foreign = 0 if entries.competition.slots else len(view.held) - sum(map(view.holds, registered.values()))
+    count = 0 if view.is_legacy else max(int(has_new), view.offer.encrypted_per_account - foreign)
+    encrypted = [registered[cid] for cid in choice.encrypted if cid in registered]
+    return list(dict.fromkeys(unencrypted + (encrypted[-count:] if count else [])))

@@ -1,0 +1,97 @@
+"""Asks the relayers what they offer in a competition, and what they hold of one account."""
+
+import asyncio
+from dataclasses import dataclass, replace
+from typing import Final
+
+from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address, ProjectId
+from zarathustra.relaying.client import RelayerClient
+from zarathustra.relaying.responses import AccountStatus, Entry, EntryState, Offer, RelayerInfo, WithdrawalState
+from zarathustra.sdk.competitions.payer_tickets import derive_ticket
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.network.relayers import list_relayers
+from zarathustra.sdk.submissions.tickets import Ticket
+
+WANTED_RELAYERS: Final = 2  # an entry is paid if either of them is honest
+HELD: Final = (EntryState.HELD, EntryState.SCORED, EntryState.CLAIMED, EntryState.WON)
+
+
+@dataclass(frozen=True)
+class RelayerView:
+    """One relayer's responses about an account. `is_owner` means that it signs with the competition owner's key."""
+
+    client: RelayerClient
+    project_id: ProjectId
+    account: Address
+    info: RelayerInfo
+    offer: Offer
+    status: AccountStatus
+    is_owner: bool
+
+    @property
+    def url(self) -> str:
+        return self.client.url
+
+    @property
+    def is_legacy(self) -> bool:
+        """Whether the relayer runs 0.4.0, which has no encrypted entries, payees, invitations or private scores."""
+        return self.info.protocol < 2
+
+    @property
+    def held(self) -> set[bytes]:
+        """The commitments whose models the relayer has."""
+        return {entry.commitment for entry in self.status.entries if entry.state in HELD}
+
+    def find_entry(self, ticket: Ticket) -> Entry | None:
+        """Return the state of the relayer's own commitment to a model, or else of the original one."""
+        entries = {entry.commitment: entry for entry in self.status.entries}
+        found = [entries.get(one.commitment) for one in (derive_ticket(ticket, self.url), ticket)]
+        return min(filter(None, found), key=lambda entry: entry.state not in HELD, default=None)
+
+    def holds(self, ticket: Ticket) -> bool:
+        entry = self.find_entry(ticket)
+        return entry is not None and entry.state in HELD
+
+    def pays(self, wallet: Address | None) -> bool:
+        """Return whether the relayer can send a prize to `wallet`, or to any address if that is None."""
+        is_signed = self.status.withdrawal in (WithdrawalState.WAITING, WithdrawalState.SENT)
+        return is_signed and (self.is_legacy or wallet in (None, self.status.payee))
+
+    def require_held(self, ticket: Ticket) -> None:
+        """Raise Invalid(RELAYER_DECLINED) with the relayer's reason unless it has a model and may claim with it."""
+        if not self.holds(ticket):
+            entry = self.find_entry(ticket)
+            raise self.build_refusal((entry.detail if entry else "") or "it does not have the file")
+
+    def build_refusal(self, why: str) -> Invalid:
+        return Invalid(Reason.RELAYER_DECLINED, f"the relayer will not claim with your entry: {why}", relayer=self.url)
+
+    async def refresh(self) -> "RelayerView":
+        return replace(self, status=await self.client.fetch_status(self.project_id, self.account))
+
+
+async def fetch_views(
+    reader: Reader, project_id: ProjectId, account: Address
+) -> tuple[list[RelayerView], list[ZarathustraError]]:
+    """Ask all relayers at once. Return their views, the most suitable first, and the errors of those that failed."""
+    owner = (await reader.market.fetch_stored_project(project_id)).owner
+
+    async def fetch_view(relayer: RelayerClient) -> RelayerView | ZarathustraError:
+        try:
+            info, offer = await relayer.fetch_info(), await relayer.fetch_offer(project_id)
+            status = await relayer.fetch_status(project_id, account)
+        except ZarathustraError as error:
+            return error
+        return RelayerView(relayer, project_id, account, info, offer, status, is_owner=info.address == owner)
+
+    results = await asyncio.gather(*map(fetch_view, list_relayers(reader.network)))
+    views = sorted((one for one in results if isinstance(one, RelayerView)), key=_rank)
+    return views, [one for one in results if isinstance(one, ZarathustraError)]
+
+
+def _rank(view: RelayerView) -> tuple[bool, ...]:
+    """Stay with the same relayers, and prefer those that other entrants use, so that all meet in one ranking."""
+    offer = view.offer
+    return not view.held, not offer.lends, view.is_owner, view.is_legacy, not offer.paid, not offer.has_leaderboard

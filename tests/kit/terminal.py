@@ -31,13 +31,13 @@ def run_command(command: str) -> str:
 
 
 @contextmanager
-def skip_waiting(project_id: int) -> Iterator[None]:
-    """Move the chain's clock past a competition's deadline, and past its claim period once somebody has claimed."""
+def skip_waiting(project_id: int, *, claims: int = 1) -> Iterator[None]:
+    """Move the chain's clock past a competition's deadline, and past its claim period after that many claims."""
     owner = Zarathustra.from_profile("owner")
     owner.project(project_id).wait_until_open(timeout=STEP_SECONDS)
     # If the block fails, the thread ends with the network.
     pool = ThreadPoolExecutor(1)
-    skipping = pool.submit(owner.read, lambda reader: skip_to_the_first_turn(reader, project_id))
+    skipping = pool.submit(owner.read, lambda reader: skip_to_the_first_turn(reader, project_id, claims=claims))
     pool.shutdown(wait=False)
     yield
     skipping.result(STEP_SECONDS)

@@ -28,6 +28,10 @@ from tests.kit.forked_cli import fork_command
 from tests.kit.paths import ROOT
 from tests.kit.terminal import STEP_SECONDS, run_command, run_network, skip_waiting
 from tests.kit.waiting import until
+from zarathustra import Zarathustra
+from zarathustra.chain.deployments.addresses import parse_address
+from zarathustra.chain.tokens import fetch_token_balance
+from zarathustra.sdk.network.client import Reader
 
 PAGE = (ROOT / "docs" / "tutorial.md").read_text(encoding="utf-8")
 COMMAND = re.compile(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ |```).*\n)*)", re.MULTILINE)
@@ -62,7 +66,7 @@ def network(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Network]:
         with run_network(start) as printed:
             outputs = [(shown, printed)]
             for command, shown in steps:
-                with skip_waiting(2) if "release-test-set" in command else nullcontext():
+                with skip_waiting(2, claims=2) if "release-test-set" in command else nullcontext():
                     outputs.append((shown, run_command(command)))
             yield Network(folder / "network", outputs)
 
@@ -70,6 +74,13 @@ def network(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Network]:
 def test_tutorial_commands_print_the_documented_output(network: Network) -> None:
     assert any("You won" in shown for shown, _ in network.outputs)
     assert [passage for shown, printed in network.outputs for passage in find_missing(shown, printed)] == []
+
+    async def is_paid(reader: Reader) -> bool:
+        return (
+            await fetch_token_balance(reader.rpc, reader.network.tokens["USDC"], parse_address(WALLET)) == 5_000 * 10**6
+        )
+
+    Zarathustra.from_profile("owner").read(lambda reader: until(lambda: is_paid(reader)))
 
 
 @pytest.mark.slow

@@ -17,7 +17,7 @@ from zarathustra.relaying.messages import ChoiceRequest, require_signer
 from zarathustra.relaying.responses import Entry, EntryState
 from zarathustra.signing.join_codes import validate_admission
 
-CONFIRMATIONS: Final = 12  # blocks after which a registration is read again, in case a reorg removed it
+CONFIRMATIONS: Final = 12  # blocks for which a registration is watched, in case a reorg removes it
 NOT_INVITED: Final = "this competition is by invitation: enter it with a join code from its host"
 
 
@@ -90,25 +90,34 @@ class Choices:
         entries = await self.list_entries(snapshot, account) if snapshot.competition.slots else []
         return {entry.commitment for entry in entries if entry.state is not EntryState.MISSED}
 
-    async def send_due(self, snapshot: Snapshot) -> None:
-        """Send a competition's queued choices, and check earlier ones for reorgs."""
-        query = "SELECT request, state FROM choices WHERE project = ? AND check_at_block <= ? ORDER BY rowid"
-        for text, stored in self._database.read(query, snapshot.project_id, snapshot.block):
-            request, failure = decode(ChoiceRequest, text), ""
-            if is_missing := not await self._is_on_chain(snapshot, request):
-                failure = await self._send(snapshot, request)
-            is_final = failure or (not is_missing and stored == EntryState.REGISTERED)
-            check_at = None if is_final else (await self._context.chain.fetch_head()).number + CONFIRMATIONS
-            self._database.write(  # unless a later choice has replaced this one meanwhile
-                "UPDATE choices SET state = ?, detail = ?, check_at_block = ? WHERE project = ? AND request = ?",
-                *(
-                    EntryState.MISSED if failure else EntryState.REGISTERED,
-                    failure,
-                    check_at,
-                    snapshot.project_id,
-                    text,
-                ),
-            )
+    async def send_queued(self, snapshot: Snapshot) -> None:
+        for request, _ in self._list_watched(snapshot, EntryState.QUEUED):
+            if not await self._is_on_chain(snapshot, request) and (failure := await self._send(snapshot, request)):
+                self._set_state(snapshot, request, EntryState.MISSED, None, failure)
+            else:
+                block = (await self._context.chain.fetch_head()).number
+                self._set_state(snapshot, request, EntryState.REGISTERED, block + CONFIRMATIONS)
+
+    async def requeue_removed(self, snapshot: Snapshot) -> None:
+        """Queue the recent choices that a reorg has removed."""
+        for request, check_at in self._list_watched(snapshot, EntryState.REGISTERED):
+            if not await self._is_on_chain(snapshot, request):
+                self._set_state(snapshot, request, EntryState.QUEUED, 0)
+            elif check_at <= snapshot.block:
+                self._set_state(snapshot, request, EntryState.REGISTERED, None)
+
+    def _list_watched(self, snapshot: Snapshot, state: EntryState) -> list[tuple[ChoiceRequest, int]]:
+        query = "SELECT * FROM choices WHERE project = ? AND state = ? AND check_at_block IS NOT NULL ORDER BY rowid"
+        rows = self._database.read(query, snapshot.project_id, state)
+        return [(decode(ChoiceRequest, row["request"]), row["check_at_block"]) for row in rows]
+
+    def _set_state(
+        self, snapshot: Snapshot, request: ChoiceRequest, state: EntryState, check_at: int | None, detail: str = ""
+    ) -> None:
+        """Record a choice's progress, unless a later one has replaced it meanwhile."""
+        if self.find(snapshot.project_id, request.account) == request:
+            statement = "UPDATE choices SET state = ?, check_at_block = ?, detail = ? WHERE project = ? AND account = ?"
+            self._database.write(statement, state, check_at, detail, snapshot.project_id, request.account)
 
     async def _is_on_chain(self, snapshot: Snapshot, request: ChoiceRequest) -> bool:
         current = await self._holdout.fetch_choice(snapshot.project_id, request.account)

@@ -9,15 +9,16 @@ from typing import Final
 
 from services.relayer.bonds import Bonds
 from services.relayer.choices import CONFIRMATIONS, NOT_INVITED, Choices
-from services.relayer.competitions import Snapshot
+from services.relayer.competitions import MAX_CACHED, Snapshot
 from services.relayer.context import Context, DailyQuota
 from services.relayer.policy import Purpose, decline, find_budget_objection
 from services.relayer.wallet import DAY, GAS, TOO_EXPENSIVE, Funds
 from zarathustra.chain.holdout import require_holdout
+from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ZERO_ADDRESS, Address
+from zarathustra.core.types import ZERO_ADDRESS, Address, BlockHash, ProjectId
 from zarathustra.relaying.messages import ChoiceRequest, RegistrationRequest, require_signer
 from zarathustra.relaying.responses import Entry, EntryState
 
@@ -34,6 +35,7 @@ class Registrations:
     def __init__(self, context: Context, bonds: Bonds) -> None:
         self.choices = Choices(context)
         self._bonds = bonds
+        self._checked = BoundedDict[ProjectId, BlockHash](MAX_CACHED)  # the block of the last look for reorgs
         self._context = context
         self._database = context.database
         self._settings = context.settings
@@ -142,17 +144,29 @@ class Registrations:
         await self._context.attend([row[0] for row in waiting], self._register)
 
     async def _register(self, snapshot: Snapshot) -> None:
-        await self.choices.send_due(snapshot)
-        if unconfirmed := self._select(snapshot, "check_at_block <= ?", snapshot.block):
-            self._set_state(snapshot, await self._drop_registered(snapshot, unconfirmed, None), EntryState.QUEUED)
+        if self._checked.get(snapshot.project_id) != snapshot.block_hash:
+            await self._requeue_removed(snapshot)
+            await self.choices.requeue_removed(snapshot)
+            self._checked[snapshot.project_id] = snapshot.block_hash
+        await self.choices.send_queued(snapshot)
         batch = self._select(snapshot, "state = ?", EntryState.QUEUED)
         if not batch or not self._is_due(batch):
             return
-        missing = await self._drop_registered(snapshot, batch, snapshot.block + CONFIRMATIONS)
+        found, missing = await self._split_registered(snapshot, batch)
+        self._set_state(snapshot, found, EntryState.REGISTERED, snapshot.block + CONFIRMATIONS)
         if snapshot.phase is not Phase.REGISTRATION:
             self._set_state(snapshot, missing, EntryState.MISSED)
         elif missing:
             await self._send(snapshot, missing)
+
+    async def _requeue_removed(self, snapshot: Snapshot) -> None:
+        """Queue the recent registrations that a reorg has removed, while there may be time to send them again."""
+        if not (recent := self._select(snapshot, "check_at_block IS NOT ?", None)):
+            return
+        found, missing = await self._split_registered(snapshot, recent)
+        self._set_state(snapshot, missing, EntryState.QUEUED)
+        confirmed = [row for row in found if row["check_at_block"] <= snapshot.block]
+        self._set_state(snapshot, confirmed, EntryState.REGISTERED)
 
     async def _send(self, snapshot: Snapshot, rows: Sequence[Row]) -> None:
         """Register a batch, or its oldest entries if a rise in the gas price has left too little for all."""
@@ -172,14 +186,13 @@ class Registrations:
         waited = self._context.runtime.now_ms() / 1000 - batch[0]["queued_at"]
         return len(batch) == MAX_BATCH or not 0 <= waited < self._settings.batch_seconds  # the clock may be set back
 
-    async def _drop_registered(self, snapshot: Snapshot, rows: Sequence[Row], check_at: int | None) -> list[Row]:
-        """Mark the entries that are on chain as registered, and return the others."""
+    async def _split_registered(self, snapshot: Snapshot, rows: Sequence[Row]) -> tuple[list[Row], list[Row]]:
+        """Return the entries that are on chain, and the others."""
         found = await self._context.chain.fetch_registered(
             snapshot, [(row["account"], row["commitment"]) for row in rows]
         )
         pairs = list(zip(rows, found, strict=True))
-        self._set_state(snapshot, [row for row, is_found in pairs if is_found], EntryState.REGISTERED, check_at)
-        return [row for row, is_found in pairs if not is_found]
+        return [row for row, is_found in pairs if is_found], [row for row, is_found in pairs if not is_found]
 
     def _select(self, snapshot: Snapshot, condition: str, value: object) -> list[Row]:
         query = f"SELECT * FROM entries WHERE project = ? AND {condition} ORDER BY rowid LIMIT ?"  # noqa: S608

@@ -24,6 +24,7 @@ from zarathustra.core.promotion import ModelRun
 from zarathustra.core.types import Address, Micro, ProjectId
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_any_architecture
+from zarathustra.formats.release_key import embed_private_key, encrypt_entry, generate_key_pair
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.operator.assessment import Evaluate
 from zarathustra.relaying.client import RelayedAccount, RelayerClient
@@ -56,6 +57,14 @@ BOARD_ARTEFACTS = replace(
     metadata=json.dumps(json.loads(PRIZE_ARTEFACTS.metadata) | {"leaderboard": _SPLIT}).encode(),
     leaderboard=INPUTS,
 )
+RELEASE_KEY = generate_key_pair()
+
+
+def add_release_key(contest: Contest) -> Contest:
+    """Return an unpublished contest whose entries can be encrypted to RELEASE_KEY."""
+    metadata = json.loads(contest.artefacts.metadata) | {"releaseKey": "0x" + RELEASE_KEY.public.hex()}
+    artefacts = replace(contest.artefacts, metadata=json.dumps(metadata).encode())
+    return replace(contest, artefacts=artefacts, test_set=embed_private_key(contest.test_set, RELEASE_KEY.private))
 
 
 async def evaluate(request: EvaluateRequest) -> EvaluateResult:
@@ -82,6 +91,17 @@ class RunningRelayer:
         """Run each of the relayer's steps once, in the order of a competition's life."""
         for step in self.relayer.steps.values():
             await step()
+
+    def list_messages(self, account: Address) -> dict[str, dict[str, Any]]:
+        """Return the messages that were written for an account, by their kinds."""
+        rows = self.relayer.context.database.read("SELECT kind, data FROM outbox WHERE account = ?", account)
+        return {kind: json.loads(data) for kind, data in rows}
+
+    def subscribe(self, *entrants: "FreeEntrant") -> None:
+        """Have messages written for entrants, but sent nowhere."""
+        for one in entrants:
+            statement = "INSERT INTO subscriptions VALUES (?, '', 0, ?, 1)"
+            self.relayer.context.database.write(statement, one.address, one.address.hex())
 
     async def sign_in(self, key: EcdsaSecretKey) -> RelayedAccount:
         return await self.client.sign_in(compute_address(key), partial(sign_digest, key))
@@ -176,6 +196,10 @@ class FreeEntrant:
     async def leave_model(self, min_gain: int = 1) -> Entry:
         return await self.account.put_claim(self.project_id, self.model, compute_cid(self.model), SALT, Micro(min_gain))
 
+    async def leave_encrypted(self, ciphertext: bytes = b"", *, is_private: bool = False) -> Entry:
+        file = ciphertext or encrypt_entry(RELEASE_KEY.public, self.model, SALT)
+        return await self.account.put_encrypted(self.project_id, self.commitment, file, Micro(1), is_private=is_private)
+
     async def fetch_entry(self) -> Entry:
         entries = (await self.account.client.fetch_status(self.project_id, self.address)).entries
         return next(entry for entry in entries if entry.commitment == self.commitment)
@@ -200,6 +224,15 @@ async def reach_turn(running: RunningRelayer, contest: Contest, entrant: FreeEnt
     await entrant.leave_model()
     await running.work()
     await contest.end_claims()
+
+
+async def finish(running: RunningRelayer, contest: Contest) -> None:
+    """End the claim period, confirm the claim that the relayer reveals, and let it deliver the prize."""
+    await contest.end_claims()
+    await running.work()
+    await contest.verify()
+    await contest.keep("settle")
+    await running.work()
 
 
 async def win_prize(running: RunningRelayer, contest: Contest, entrant: FreeEntrant) -> None:

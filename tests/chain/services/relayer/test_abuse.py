@@ -5,7 +5,6 @@ from dataclasses import replace
 
 import pytest
 
-from services.relayer.registrations import CONFIRMATIONS
 from tests.kit.chain.anvil import mine
 from tests.kit.chain.competition import BAD, BASELINE, BEST, ENTRANTS, GOOD, PRIZE_TERMS, Contest
 from tests.kit.chain.market import SALT, Verdict
@@ -193,7 +192,7 @@ async def test_registration_that_a_reorg_removed_is_sent_again(contest):
         before = await rpc.call("evm_snapshot")
         [entrant] = await register_all(running, contest, [BEST])
         await rpc.call("evm_revert", before)
-    await mine(rpc, CONFIRMATIONS + 1)
+    await mine(rpc, 2)
     async with run_relayer(contest) as running:
         await running.work()
     assert (await contest.reader.holdout.fetch_entry(1, entrant.address, entrant.commitment)).registered_at

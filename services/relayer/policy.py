@@ -158,9 +158,9 @@ class Estimate:
 
 
 def estimate_needs(request: QuoteRequest, *, service_fee: int, fee_per_gib: int) -> Estimate:
-    """Estimate a competition's gas and storage. Raises Invalid(OUT_OF_RANGE) for an impossible size or amount."""
-    if min(request.entrants, request.model_bytes) < 1 or min(request.prize, request.bond) < 0:
-        raise Invalid(Reason.OUT_OF_RANGE, "entrants and model_bytes must be positive, and no amount negative")
+    """Estimate a competition's gas and storage. Raises Invalid(OUT_OF_RANGE) for an impossible size."""
+    if min(request.entrants, request.model_bytes) < 1:
+        raise Invalid(Reason.OUT_OF_RANGE, "entrants and model_bytes must be positive")
     registrations = request.entrants * QUOTED_REGISTRATIONS
     gas = registrations * (QUOTED_CHOICE_GAS if request.is_invited else QUOTED_REGISTRATION_GAS)
     size = request.entrants * ENCRYPTED_PER_ACCOUNT * request.model_bytes

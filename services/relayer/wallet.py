@@ -7,6 +7,7 @@ the real cost. A crash can therefore overstate the spending, but never understat
 import asyncio
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Final, NamedTuple
 
 from services.relayer.database import Database
@@ -87,9 +88,10 @@ class Wallet:
         self._runtime = runtime
         self.max_price = max_price
         max_fee = Wei(DUTY_PRICE_FACTOR * max_price)
-        self._sender = Sender(
-            rpc, key.reveal(), chain_id=chain_id, on_intent=self._charge, poll_s=poll_seconds, max_fee=max_fee
+        self._open_sender = partial(
+            Sender, rpc, key.reveal(), chain_id=chain_id, on_intent=self._charge, poll_s=poll_seconds, max_fee=max_fee
         )
+        self._sender = self._open_sender()
         self.address = self._sender.address
         self._view = AccountView(rpc, self.address)
         self._lock = asyncio.Lock()
@@ -185,7 +187,8 @@ class Wallet:
             order = self._order = _Order(project_id, purpose, gas)
             try:
                 async with asyncio.timeout(SEND_SECONDS):
-                    receipt = (await self._sender.send(capped, may_restart=False)).receipt
+                    # A new sender reads its nonce from the chain. A remembered one leaves a gap after a reorg.
+                    receipt = (await self._open_sender().send(capped, may_restart=False)).receipt
             except TimeoutError as error:
                 raise Retry(Reason.RPC_TIMEOUT, "the transaction was not mined in time", function=function) from error
             except Invalid as error:

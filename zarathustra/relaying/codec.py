@@ -1,6 +1,7 @@
 """JSON encoding of the relayer's requests and responses, derived from their dataclasses.
 
-Bytes are `0x…` strings. Unknown keys are ignored, so that a later release can add fields.
+Bytes are `0x…` strings, and amounts are decimal strings, because they exceed JSON's safe integers. Unknown keys are
+ignored, so that a later release can add fields.
 """
 
 import dataclasses
@@ -12,7 +13,7 @@ from typing import Any, Final, TypeVar, get_args, get_origin, get_type_hints
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, EcdsaSignature
+from zarathustra.core.types import Address, EcdsaSignature, Wei
 from zarathustra.formats.strict_json import parse_object
 
 T = TypeVar("T")
@@ -43,12 +44,21 @@ def parse_hex(text: object, name: str, length: int) -> bytes:
 
 
 def _to_json(value: Any) -> Any:
-    return "0x" + value.hex() if isinstance(value, bytes) else vars(value)
+    if isinstance(value, bytes):
+        return "0x" + value.hex()
+    fields = _list_fields(value.__class__)
+    return {name: str(item) if fields[name][0] is Wei else item for name, item in vars(value).items()}
+
+
+def _parse_amount(text: object, name: str) -> int:
+    if not isinstance(text, str) or not re.fullmatch("[0-9]{1,78}", text):
+        raise Invalid(Reason.BAD_JSON, f"{name} is not a string of decimal digits")
+    return int(text)
 
 
 def _convert(kind: Any, value: object, name: str) -> Any:
-    if kind in _LENGTHS:
-        return parse_hex(value, name, _LENGTHS[kind])
+    if kind is Wei or kind in _LENGTHS:
+        return _parse_amount(value, name) if kind is Wei else parse_hex(value, name, _LENGTHS[kind])
     kind = getattr(kind, "__supertype__", kind)
     if kind in _KINDS:
         return _require(value, kind, name, _KINDS[kind])

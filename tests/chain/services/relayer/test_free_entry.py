@@ -68,7 +68,7 @@ async def test_entrant_who_never_returns_wins_after_a_false_claim_falls(contest)
         await good.leave_model()
         await bad.account.report_score(project_id, bad.commitment, Micro(0))  # a perfect score, and a lie
         await running.work()
-        assert [(await one.fetch_entry()).state for one in (best, good)] == [EntryState.CLAIMED, EntryState.SCORED]
+        assert [(await one.fetch_entry()).state for one in (best, good)] == [EntryState.CLAIMED] * 2
 
         await contest.end_claims()
         await running.work()

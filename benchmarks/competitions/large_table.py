@@ -19,7 +19,7 @@ import pandas as pd
 
 from zarathustra import load_predictor
 
-HIDDEN_ROWS: Final = 15_000  # the most that a test set has
+HIDDEN_ROWS: Final = 15_000
 # ru_maxrss would include the memory of this process, which the child inherits until it starts Python.
 MEASURED: Final = """
 import atexit, re, sys, time
@@ -28,7 +28,7 @@ atexit.register(lambda: print(time.process_time(), status()))
 """
 INIT: Final = """
 import runpy
-options = "--data sales.csv --target sales --time at --holdout 0.3 --deadline 30d"
+options = "--data sales.csv --target sales --time at --holdout {holdout} --deadline 30d"
 sys.argv[1:] = ["project", "init", "project", *options.split()]
 runpy.run_module("zarathustra.cli", run_name="__main__")
 """
@@ -52,7 +52,7 @@ def main() -> None:
     with TemporaryDirectory() as name:
         folder, hidden = Path(name), sales[-HIDDEN_ROWS:]
         sales.to_csv(folder / "sales.csv", index=False)
-        costs = [measure(program, folder) for program in (INIT, PEER)]
+        costs = [measure(program, folder) for program in (INIT.format(holdout=HIDDEN_ROWS / len(sales)), PEER)]
         predictions = load_predictor(folder / "project").predict(hidden).values, np.load(folder / "peer.npy")
     print(f"{'program':<24}{'CPU s':>7}{'MiB':>7}{'RMSE':>8}")
     for label, (seconds, memory), found in zip(("project init", "one plain fit"), costs, predictions, strict=True):

@@ -1,7 +1,8 @@
 """Estimates the gain from flooding: registering many variations of the baseline, and claiming with the luckiest.
 
 A variation shifts or scales all outputs, and adds noise that depends on a hash of the row. Luck grows in proportion to
-the noise and the harm with its square, so one amount of noise is best, and the estimate searches for it.
+the noise and the harm with its square, so one amount of noise is best, and the estimate searches for it. It is no
+bound: an attacker who predicts better which rows have large errors gains more.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -67,7 +68,7 @@ class Sample:
 def estimate_luck(
     architecture: bytes, baseline: bytes, evaluator: bytes, test_set: bytes, *, base: bytes = b""
 ) -> Micro:
-    """Return the gain that the luckiest of 10,000 variations of the baseline stays below, 19 times in 20.
+    """Estimate the gain that the luckiest of 10,000 variations of the baseline stays below, 19 times in 20.
 
     It is rounded up to two digits, so that it can be published without revealing a label. Raises Invalid if the
     baseline cannot be scored on the test set.

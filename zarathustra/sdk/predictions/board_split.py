@@ -11,6 +11,7 @@ from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.preprocessing import Array, is_present
 from zarathustra.sdk.datasets.features import Rows
 from zarathustra.sdk.datasets.splits import LEADERBOARD_SHARE, MIN_LEADERBOARD_GROUPS, MIN_LEADERBOARD_ROWS
+from zarathustra.sdk.datasets.tables.columns import encode_texts
 from zarathustra.sdk.datasets.tables.table import RawTable, refuse
 from zarathustra.sdk.predictions.ids import mark_first_matches, parse_column
 from zarathustra.sdk.predictions.leaks import explain_by_group
@@ -91,9 +92,8 @@ def _list_groupings(values: Array, *, is_date: bool) -> list[Array]:
         return [values, np.floor(values), np.searchsorted(np.sort(values), values) * PERIODS // len(values)]
     if values.dtype != object and (values[is_present(values)] % 1).any():
         return []
-    numbers: dict[str, int] = {}
-    groups = np.array([numbers.setdefault(str(one), len(numbers)) for one in values.tolist()])
-    return [groups] if len(numbers) >= MIN_LEADERBOARD_GROUPS else []
+    groups = encode_texts(values)[0] if values.dtype == object else values
+    return [groups] if len(np.unique(groups)) >= MIN_LEADERBOARD_GROUPS else []
 
 
 def _measure_sharing(groups: Array, labels: Array, is_public: Array) -> float:

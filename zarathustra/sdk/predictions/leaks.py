@@ -12,13 +12,14 @@ from zarathustra.core.errors import Invalid
 from zarathustra.formats.preprocessing import Array, is_present
 from zarathustra.sdk.datasets.features import Rows
 from zarathustra.sdk.datasets.tables.arrow_types import convert_to_text
-from zarathustra.sdk.datasets.tables.table import INDEX_COLUMNS, RawTable
+from zarathustra.sdk.datasets.tables.table import INDEX_COLUMNS, RawTable, sample_row_mask
 from zarathustra.sdk.predictions.ids import has_columns, mark_first_matches, parse_column, read_texts, sort_ids
 from zarathustra.sdk.predictions.public_tables import PublicTestTable, iter_tables, list_id_columns
 from zarathustra.sdk.predictions.solution import Solution
 
 MAX_JOINED_COLUMNS: Final = 16
 MIN_ROWS: Final = 50
+SAMPLE_ROWS: Final = 10_000  # on which a column is compared with the labels
 BINS: Final = 20
 MIN_EXPLAINED: Final = 0.05  # of the labels' variance, beyond chance, for an order to count as a leak
 COPIED: Final = 0.98  # the share of the variance that a copy of the labels explains, whatever its coding or unit
@@ -56,7 +57,7 @@ def _check_table(
         for column in raw.cells.column_names:
             if column != id_column and _is_copy(matched, column, targets[known]):
                 return [copied.format(column, name)]
-        if number == 0 and not _is_sorted(known, solution.ids) and _follows_order(targets[known]):
+        if number == 0 and _follows_order(targets[known]) and not _is_sorted(known, solution.ids):
             advice = "Shuffle them, unless they are a time series."
             warnings = [f"The order of the rows in {name} predicts their labels. {advice}"]
     return [copied.format(one, name) for one in _list_reordered_labels(raw, solution)][:1] or warnings
@@ -101,8 +102,9 @@ def _is_sorted(rows: Rows, ids: Sequence[str]) -> bool:
 def _is_copy(raw: RawTable, name: str, labels: Array) -> bool:
     with suppress(Invalid):
         values = parse_column(raw, name)[0]
-        if (is_known := is_present(values)).sum() >= MIN_ROWS:
-            return _explain(values[is_known], labels[is_known]) >= COPIED
+        if len(known := np.flatnonzero(is_present(values))) >= MIN_ROWS:
+            sample = known[sample_row_mask(len(known), SAMPLE_ROWS)]
+            return _explain(values[sample], labels[sample]) >= COPIED
     return False
 
 

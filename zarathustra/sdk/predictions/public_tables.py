@@ -53,12 +53,12 @@ def iter_tables(files: Mapping[str, Path], id_column: str, *, first: str = "") -
 def list_id_columns(raw: RawTable, solution: Solution) -> list[str]:
     """Return the columns that may hold the solution's ids, under any name, with the most likely one first."""
     sample = raw.keep(sample_row_mask(len(raw.lines), SAMPLED_IDS * (1 + len(raw.lines) // len(solution.ids))), {})
-    ranks = {}
+    ranks, min_distinct = {}, min(len(raw.lines), len(solution.used_rows)) // 2
     for name in raw.cells.column_names:
         with suppress(Invalid):
             found = len(set(solution.index.match(read_texts(sample, name)).tolist()) - {-1})
             is_named = fold_name(name) == fold_name(solution.id_column)
-            if is_named or found >= SAMPLED_IDS // 8:
+            if is_named or (found >= SAMPLED_IDS // 8 and len(raw.cells[name].unique()) >= min_distinct):
                 ranks[name] = (is_named, name not in INDEX_COLUMNS, found)
     return sorted(ranks, key=ranks.__getitem__, reverse=True)[:MAX_ID_COLUMNS]
 

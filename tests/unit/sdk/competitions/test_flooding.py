@@ -58,3 +58,16 @@ def test_sample_of_a_large_test_set_gives_about_the_same_estimate(tmp_path, monk
     monkeypatch.setattr(flooding, "MAX_ROWS", 2_000)
     assert whole in (1_200, 1_300)  # z² / 2 / rows, with two digits
     assert estimate_luck(*files) == pytest.approx(whole, rel=0.4)
+
+
+@pytest.mark.parametrize(
+    ("metric", "targets", "values"),
+    [("r2", 2, 9), ("smape", 1, 9), ("auc", 3, 2), ("f1", 3, 2), ("log-loss", 1, 4), ("quadratic-kappa", 1, 4)],
+)
+def test_luck_is_estimated_with_weights_groups_and_several_outputs(tmp_path, metric, targets, values):
+    random = np.random.default_rng(0)
+    labels = {f"y{number}": random.integers(0, values, 500) for number in range(targets)}
+    solution = make_solution(500, w=random.integers(0, 3, 500), shop=random.integers(0, 99, 500), **labels)
+    draft = build(tmp_path, solution, metric=metric, weight="w", group="shop")
+    files = draft.artefacts.architecture, draft.artefacts.parameters, draft.artefacts.evaluator, draft.test_set
+    assert 1_000 < estimate_luck(*files) < 400_000

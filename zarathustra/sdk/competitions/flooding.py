@@ -135,10 +135,9 @@ def _climb(score: Callable[[float], float]) -> float:
 def _find_unit(sample: Sample) -> Array:
     """Return the size of a large change to each output. Of several classes, only the predicted one changes."""
     outputs, metric = sample.outputs, sample.scorer.metric
-    if metric.needs_raw_values:  # errors are relative
-        return np.asarray(np.abs(outputs) / 2)
     if metric.is_regression:
-        return np.broadcast_to(np.abs(outputs - sample.targets).mean(axis=0), outputs.shape)
+        is_relative = metric.needs_raw_values & (outputs != 0)
+        return np.where(is_relative, np.abs(outputs) / 2, np.abs(outputs - sample.targets).mean(axis=0))
     if outputs.shape == sample.targets.shape:
         return np.ones_like(outputs)
     changed = outputs.argmax(axis=1, keepdims=True) if outputs.shape[1] > 2 else np.ones((len(outputs), 1))

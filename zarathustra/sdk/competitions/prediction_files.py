@@ -330,7 +330,7 @@ def _build_dummy_rows(template: Template, baseline: Array, extras: Columns) -> E
     """Return the public rows on which operators try the baseline when the project opens. They hold no real label."""
     numbers, classes = np.arange(MIN_ROWS)[:, None], len(template.setup.target.classes)
     if classes:
-        targets = np.tile(numbers % classes, len(template.setup.target_names))
+        targets: Array = np.tile(numbers % classes, len(template.setup.target_names))
     else:  # near the predictions, so that every metric is defined and within its range
         values = baseline[:MIN_ROWS]
         targets = values + np.where(values < 0, -1, 1) * template.scale * (1 + numbers % 2)

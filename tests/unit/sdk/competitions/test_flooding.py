@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from tests.kit.prediction_files import build, make_solution
-from zarathustra.formats.metrics import METRICS
+from zarathustra.formats.metrics import METRICS, get_metric
 from zarathustra.scoring.rows import RowScorer
 from zarathustra.sdk.competitions import flooding
 from zarathustra.sdk.competitions.flooding import DEVIATIONS, Sample, compute_luck, estimate_luck
@@ -70,4 +70,4 @@ def test_luck_is_estimated_with_weights_groups_and_several_outputs(tmp_path, met
     solution = make_solution(500, w=random.integers(0, 3, 500), shop=random.integers(0, 99, 500), **labels)
     draft = build(tmp_path, solution, metric=metric, weight="w", group="shop")
     files = draft.artefacts.architecture, draft.artefacts.parameters, draft.artefacts.evaluator, draft.test_set
-    assert 1_000 < estimate_luck(*files) < 400_000
+    assert 1_000 < estimate_luck(*files) < get_metric(metric).best_score - draft.estimates[0].score

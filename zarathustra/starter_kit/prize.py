@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from math import floor, log10
 from typing import Final, NamedTuple
 
 from zarathustra.core.competition import compute_payout
@@ -105,7 +106,11 @@ class Prize:
 
     def format_score(self, score: int) -> str:
         """Format a score in the metric's unit, and say if it is an estimate."""
-        return f"{'about ' if self.is_estimate else ''}{format_number(self.measure.to_value(score))}"
+        value, margin = self.measure.to_value(score), abs(self.measure.to_value(self.min_gain))
+        text = format_number(value)
+        if self.min_gain > ANY_GAIN and score == self.winning_score:  # four digits could round the margin away
+            text = max(text, f"{value:,.{max(0, -floor(log10(margin)))}f}", key=len)
+        return f"about {text}" if self.is_estimate else text
 
     def _describe_goal(self, whole: Payout) -> str:
         measure = self.measure

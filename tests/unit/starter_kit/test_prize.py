@@ -62,5 +62,6 @@ def test_winning_score_includes_the_margin() -> None:
     assert (prize.winning_score, prize.wins(999), prize.wins(1_000)) == (-299_000, False, True)
     assert prize.describe_winning_score() == "RMSE about 23,920 or better, margin included"
     assert "RMSE by 80 (a score of about 23,920) wins" in prize.describe()
+    assert "0.83467 or better" in replace(PRIZE, measure=AUC, baseline=834_600, min_gain=71).describe_winning_score()
     assert PRIZE.describe_winning_score() == "RMSE better than about 24,000"
     assert replace(prize, total=0).describe_winning_score() == ""

@@ -41,22 +41,26 @@ def payment_options(command: F) -> F:
 
 @click.command("pay-relayers")
 @click.argument("project_id", type=ID)
+@click.option("--top-up", is_flag=True, help="Pay again, for further --entrants or because gas has become expensive.")
 @payment_options
 @signing_options
 def pay(
     network: Network,
     account: Account,
     project_id: ProjectId,
+    top_up: bool,
     entrants: int,
     max_relayer_price: str | None,
     yes: bool,
     as_json: bool,
 ) -> None:
-    """Pay relayers to keep entering a competition free, if `project publish` could not. It is safe to repeat.
+    """Pay relayers to keep entering a competition free, if `project publish` could not.
 
-    A relayer that you have paid from this machine is only told about that payment again, in case it has lost its data.
+    Without --top-up, a relayer that you have paid from this machine is only told about that payment again, in case it
+    has lost its data.
     """
-    budget, address, steps = RelayerBudget(entrants, max_relayer_price), account.address, Steps(as_json=as_json)
+    budget = RelayerBudget(entrants, max_relayer_price, top_up)
+    address, steps = account.address, Steps(as_json=as_json)
     plan = read(network, lambda reader: plan_late_payments(reader, address, project_id, budget))
     show_plan(steps, plan)
     if plan.cost and not yes:

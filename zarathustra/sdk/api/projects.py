@@ -334,12 +334,15 @@ class ProjectHandle:
         """
         return self.network.act(lambda client, _tickets: invite(client, self.project_id, people))
 
-    def pay_relayers(self, *, entrants: int = DEFAULT_ENTRANTS, max_relayer_price: str | None = None) -> list[str]:
-        """Pay relayers to keep entering free, if `publish` could not. It is safe to repeat.
+    def pay_relayers(
+        self, *, entrants: int = DEFAULT_ENTRANTS, max_relayer_price: str | None = None, top_up: bool = False
+    ) -> list[str]:
+        """Pay relayers to keep entering free, if `publish` could not. Only a `top_up` pays one again.
 
         Args:
             entrants: The number of free entrants that you pay for.
             max_relayer_price: The most to pay each relayer, as for `Zarathustra.publish`.
+            top_up: Pay for further entrants, or because gas has become expensive.
 
         Returns:
             The URLs of the relayers that are paid.
@@ -347,7 +350,7 @@ class ProjectHandle:
         from zarathustra.sdk.publishing.relayer_payments import pay_relayers
         from zarathustra.sdk.publishing.relayer_quotes import RelayerBudget
 
-        budget = RelayerBudget(entrants, max_relayer_price)
+        budget = RelayerBudget(entrants, max_relayer_price, top_up)
         return self.network.act(lambda client, _tickets: pay_relayers(client, self.project_id, budget))
 
     def load_champion(self) -> "Predictor":

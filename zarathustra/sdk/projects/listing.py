@@ -47,6 +47,7 @@ class Listing:
     competition: Competition | None = None
     token: Token = ETH
     baseline_test_score: Micro | None = None  # once operators have scored a competition's baseline on the test set
+    is_edited: bool = False  # whether the owner has replaced the metadata; always False in `list_projects`
 
     @property
     def entries(self) -> int:
@@ -64,16 +65,18 @@ async def fetch_listing(reader: Reader, project_id: ProjectId) -> Listing:
     indices = range(max(0, project.submission_count - MAX_SHOWN), project.submission_count)
     entries = await asyncio.gather(*(fetch_entry(reader, project_id, SubmissionIndex(index)) for index in indices))
     competition = await _find_competition(reader, project_id)
+    metadata_cid = await fetch_metadata_cid(reader, project_id, project)
     return Listing(
         project_id,
         project,
-        await fetch_metadata(reader, project_id, project),
+        await _find_merged_metadata(reader, project.params.metadata_cid, metadata_cid),
         tuple(one for one in entries if not (competition and competition.is_check(one.index))),
         gate=await reader.market.find_gate(project_id),
         covered=await reader.market.fetch_covered_entries(project_id),
         competition=competition,
         token=await reader.tokens.fetch(project.params.token),
         baseline_test_score=await fetch_baseline_test_score(reader, project_id, competition),
+        is_edited=metadata_cid != project.params.metadata_cid,
     )
 
 
@@ -131,8 +134,12 @@ async def fetch_metadata(reader: Reader, project_id: ProjectId, project: Project
     An unreadable replacement does not hide the terms, and an unreadable original does not let a replacement set them.
     """
     cid = await fetch_metadata_cid(reader, project_id, project)
-    published = await find_metadata(reader, project.params.metadata_cid)
-    latest = None if cid == project.params.metadata_cid else await find_metadata(reader, cid)
+    return await _find_merged_metadata(reader, project.params.metadata_cid, cid)
+
+
+async def _find_merged_metadata(reader: Reader, published_cid: Cid, latest_cid: Cid) -> Metadata | None:
+    published = await find_metadata(reader, published_cid)
+    latest = None if latest_cid == published_cid else await find_metadata(reader, latest_cid)
     return published if latest is None else merge_metadata(published or NO_TERMS, latest)
 
 

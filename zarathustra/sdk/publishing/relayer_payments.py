@@ -1,5 +1,7 @@
 """Pays a competition's relayers by plain transfers, each at most once."""
 
+from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from zarathustra.chain.sending.flights import Transaction
@@ -22,10 +24,11 @@ from zarathustra.sdk.publishing.relayer_quotes import (
     choose_relayers,
     fetch_quotes,
 )
-from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice
+from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice, retry
 from zarathustra.telemetry.log import get_logger
 
 MAX_TRANSFER_GAS: Final = 100_000  # a relayer could name a contract that burns the owner's gas
+REPORT_SECONDS: Final = 30.0  # the relayer's node may lag behind the owner's
 
 
 async def pay_relayers(client: Client, project_id: ProjectId, budget: RelayerBudget) -> list[str]:
@@ -55,7 +58,7 @@ async def plan_late_payments(
     )
     journals = await _open_journals(reader, account, project_id)
     quotes = [
-        RelayerQuote(one.url, one.address, is_paid=True) if await _is_mined(view, journals[one.url]) else one
+        replace(one, is_paid=True) if await _is_mined(view, journals[one.url]) else one
         for one in await fetch_quotes(reader.network, request, project_id)
     ]
     return choose_relayers(request, quotes, budget, funds=await view.fetch_balance())
@@ -66,36 +69,41 @@ async def send_payments(client: Client, project_id: ProjectId, plan: FreeEntryPl
 
     A relayer's failure is only a warning, because the competition is published by now.
     """
-    journals, paid = await _open_journals(client.reader, client.address, project_id), []
-    begun = [
-        quote for quote in plan.quotes if journals[quote.url].is_begun
-    ]  # an interrupted run may have chosen others
-    for quote in list(dict.fromkeys(begun + plan.accepted))[:PAID_RELAYERS]:
+    journals, paid = await _open_journals(client.reader, client.address, project_id, is_top_up=plan.is_top_up), []
+    # An interrupted run may have chosen other relayers than this one would.
+    begun = [quote for quote in plan.quotes if journals[quote.url].is_begun]
+    chosen = list(dict.fromkeys(begun + plan.accepted))[:PAID_RELAYERS]
+    for quote in chosen:
         try:
-            await _pay(client, project_id, plan.request, quote, journals[quote.url])
+            await _pay(client, project_id, plan.request, quote, journals[quote.url], notify)
             paid.append(quote.url)
         except ZarathustraError as error:
             state = "has not confirmed your payment" if journals[quote.url].is_begun else "was not paid"
-            retry = f"Run `zarathustra project pay-relayers {project_id}`, which never pays twice."
-            notify(build_warning(f"{quote.url} {state}: {error.message}. {retry}"))
+            options = f"--entrants {plan.request.entrants}" + " --top-up" * plan.is_top_up
+            advice = f"Run `zarathustra project pay-relayers {project_id} {options}`, which does not pay twice."
+            notify(build_warning(f"{quote.url} {state}: {error.message}. {advice}"))
+    if plan.is_top_up and len(paid) == len(chosen):
+        for url in paid:
+            journals[url].finish()
     return paid
 
 
 async def _pay(
-    client: Client, project_id: ProjectId, request: QuoteRequest, quote: RelayerQuote, journal: Payment
+    client: Client, project_id: ProjectId, request: QuoteRequest, quote: RelayerQuote, journal: Payment, notify: Notify
 ) -> None:
     # Signing in comes first, so that no money goes to a relayer that is down or cannot be told about it.
     relayer = await sign_in(client, list_relayers(client.reader.network, first=quote.url)[0])
-    mined = await client.sender.find_mined(journal)
-    if mined is None and quote.problem:
-        raise Invalid(Reason.RELAYER_DECLINED, quote.problem)
-    if mined is None and quote.price:
+    if (mined := await client.sender.find_mined(journal)) is None:
+        if quote.problem:
+            raise Invalid(Reason.RELAYER_DECLINED, quote.problem)
+        if quote.is_paid or not quote.price:
+            return
         transfer = Transaction(quote.address, b"", quote.price, max_gas=MAX_TRANSFER_GAS)
         mined = await client.sender.send_once(transfer, journal)
-    if mined is not None:
-        offer = await relayer.report_payment(project_id, mined.receipt.transaction_hash, request)
-        if not offer.paid:
-            raise Invalid(Reason.RELAYER_DECLINED, offer.detail or "it did not credit the transfer")
+    report = partial(relayer.report_payment, project_id, mined.receipt.transaction_hash, request)
+    offer = await retry(report, notify, seconds=REPORT_SECONDS)
+    if not (offer.paid and offer.lends):
+        notify(build_warning(f"{quote.url} is paid, but takes no models now: {offer.detail or 'it gave no reason'}."))
 
 
 async def _is_mined(view: AccountView, journal: Payment) -> bool:
@@ -104,10 +112,12 @@ async def _is_mined(view: AccountView, journal: Payment) -> bool:
     return found is not None and found.has_succeeded
 
 
-async def _open_journals(reader: Reader, account: Address, project_id: ProjectId) -> dict[str, Payment]:
-    """Open a journal for each relayer's URL. It is never finished, so a relayer that denies a payment gets no other."""
+async def _open_journals(
+    reader: Reader, account: Address, project_id: ProjectId, *, is_top_up: bool = False
+) -> dict[str, Payment]:
+    """Open a journal for each relayer's URL. Only a top-up's is ever finished, so denying a payment earns no other."""
     folder, seal = PaymentFolder(find_folder() / "payments"), (await reader.holdout.fetch_competition(project_id)).seal
     return {
-        url: folder.open(reader.deployment, account, f"pay {url} for project {project_id}", seal)
+        url: folder.open(reader.deployment, account, f"pay {url} for project {project_id}", seal, is_top_up)
         for url in reader.network.relayers
     }

@@ -23,14 +23,19 @@ PAID_RELAYERS: Final = 2  # entrants leave their models with this many
 # Relayers are untrusted, and scripts publish without asking. By default, one gets at most the lower of these.
 MAX_PRICE: Final = Wei(WEI_PER_ETHER // 10)
 PRIZE_DIVISOR: Final = 10
+FINE_TUNED_BYTES: Final = 48 * 2**20  # about a ResNet-18
 
 
 @dataclass(frozen=True)
 class RelayerBudget:
-    """The number of entrants to pay for, and the most that one relayer may get, as an amount such as "0.2 ETH"."""
+    """The number of entrants to pay for, and the most that one relayer may get, as an amount such as "0.2 ETH".
+
+    With `is_top_up`, these are further entrants, so relayers that are paid already get paid again.
+    """
 
     entrants: int = DEFAULT_ENTRANTS
     max_price: str | None = None
+    is_top_up: bool = False
 
     def __post_init__(self) -> None:
         if type(self.entrants) is not int or self.entrants < 1:
@@ -58,7 +63,7 @@ class RelayerQuote:
 
     def describe(self) -> str:
         if self.is_paid:
-            return f"{self.url} is paid already"
+            return f"{self.url} is paid already" + (f"; it gave no new quote: {self.problem}" if self.problem else "")
         price = f" asks {format_ether(self.price)}" if self.price or not self.problem else ""
         return self.url + price + (f"; not paid: {self.problem}" if self.problem else "")
 
@@ -69,21 +74,23 @@ class FreeEntryPlan:
 
     request: QuoteRequest
     quotes: tuple[RelayerQuote, ...]
+    is_top_up: bool = False
 
     @property
     def accepted(self) -> list[RelayerQuote]:
-        return [quote for quote in self.quotes if not quote.problem]
+        return [quote for quote in self.quotes if quote.is_paid or not quote.problem]
 
     @property
     def cost(self) -> Wei:
-        return Wei(sum(quote.price for quote in self.accepted))
+        return Wei(sum(quote.price for quote in self.accepted if not quote.is_paid))
 
     def describe(self) -> str:
         """Say whether entering will be free to the end, and what that costs."""
         if self.accepted:
-            cost = f" You pay {format_ether(self.cost)}, which is not refunded." if self.cost else ""
+            size = f"{self.request.entrants:,}{' more' * self.is_top_up} entrants"
+            cost = f", for about {size}. You pay {format_ether(self.cost)}, which is not refunded" if self.cost else ""
             risk = " There is no second relayer to take over if this one fails." * (len(self.accepted) == 1)
-            return f"Entry is free to the end, for about {self.request.entrants:,} entrants.{cost}{risk}"
+            return f"Entry is free to the end{cost}.{risk}"
         loss = "need ETH for gas, and the bond to claim" if self.request.prize else "need ETH for gas, and get no rank"
         if not self.quotes:
             return f"Entry is not free, because the network has no relayer. Entrants {loss}."
@@ -99,17 +106,17 @@ def build_request(
 
 
 def _estimate_model_bytes(architecture: bytes) -> int:
-    """Estimate a typical entry's size. Only fine-tuned models come near the ceiling."""
+    """Estimate a typical entry's size, which is far below the ceiling."""
     parsed = parse_any_architecture(architecture)
     if not isinstance(parsed, OpenArchitecture):
         return max(DEFAULT_MODEL_BYTES, 4 * parsed.parameters)
-    return parsed.max_bytes // 2 if parsed.max_bytes >= PRETRAINED_BYTES else min(parsed.max_bytes, DEFAULT_MODEL_BYTES)
+    return FINE_TUNED_BYTES if parsed.max_bytes >= PRETRAINED_BYTES else min(parsed.max_bytes, DEFAULT_MODEL_BYTES)
 
 
 async def fetch_quotes(
     network: Network, request: QuoteRequest, project_id: ProjectId | None = None
 ) -> list[RelayerQuote]:
-    """Ask every relayer for its price, less what it has received for a published project. A failure is a `problem`."""
+    """Ask every relayer for its price, and whether a published project has paid it. A failure is a `problem`."""
     return await asyncio.gather(*(_fetch_quote(relayer, request, project_id) for relayer in list_relayers(network)))
 
 
@@ -118,17 +125,17 @@ async def _fetch_quote(relayer: RelayerClient, request: QuoteRequest, project_id
         if (await relayer.fetch_info()).protocol < PROTOCOL:
             return RelayerQuote(relayer.url, problem="it runs release 0.4.0, and takes no payment or encrypted model")
         quote = await relayer.fetch_quote(request)
-        paid = 0 if project_id is None else max(0, (await relayer.fetch_offer(project_id)).paid)
+        is_paid = project_id is not None and (await relayer.fetch_offer(project_id)).paid > 0
     except ZarathustraError as error:
         return RelayerQuote(relayer.url, problem=error.message or error.reason.code)
-    return RelayerQuote(relayer.url, quote.address, Wei(max(0, quote.price - paid)), is_paid=0 < quote.price <= paid)
+    return RelayerQuote(relayer.url, quote.address, Wei(max(0, quote.price)), is_paid=is_paid)
 
 
 def choose_relayers(
     request: QuoteRequest, quotes: Iterable[RelayerQuote], budget: RelayerBudget, *, funds: int
 ) -> FreeEntryPlan:
     """Accept the first two quotes that are within the budget and the owner's spare `funds`. Paid ones come first."""
-    plan, limit = FreeEntryPlan(request, ()), budget.compute_limit(request)
+    plan, limit = FreeEntryPlan(request, (), budget.is_top_up), budget.compute_limit(request)
     for quote in sorted(quotes, key=lambda quote: not quote.is_paid):
         problems = {
             "two others are enough": len(plan.accepted) >= PAID_RELAYERS,
@@ -136,6 +143,7 @@ def choose_relayers(
             f"the limit is {format_ether(limit)}. Raise --max-relayer-price, or lower --entrants": quote.price > limit,
             "your account has too little ETH": quote.price > max(0, funds - plan.cost),
         }
-        problem = next((text for text, applies in problems.items() if applies and not quote.is_paid), "")
-        plan = replace(plan, quotes=(*plan.quotes, replace(quote, problem=quote.problem or problem)))
+        is_paid = quote.is_paid and not budget.is_top_up
+        problem = next((text for text, applies in problems.items() if applies and not is_paid), "")
+        plan = replace(plan, quotes=(*plan.quotes, replace(quote, problem=quote.problem or problem, is_paid=is_paid)))
     return plan

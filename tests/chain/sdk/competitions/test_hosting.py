@@ -1,6 +1,7 @@
 """Tests of the owner's side of a competition on the real contracts: publishing, cancelling and releasing."""
 
 import asyncio
+import json
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import replace
@@ -15,18 +16,20 @@ from tests.kit.chain.market import TestMarket, Verdict, deploy_release, open_mar
 from tests.kit.scoring.holdout import TEST_SET
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import until, within
-from zarathustra.chain.contract_releases import THIRD
+from zarathustra.chain.contract_releases import FOURTH, THIRD
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.metadata import parse_metadata
 from zarathustra.gateways import upload_service
 from zarathustra.runtime.http import serve_http
 from zarathustra.sdk.competitions.closing import close_project
 from zarathustra.sdk.competitions.hosting import release_test_set
+from zarathustra.sdk.projects.download import fetch_files
 from zarathustra.sdk.projects.listing import fetch_listing
-from zarathustra.sdk.publishing.owner import top_up
+from zarathustra.sdk.publishing.owner import change_metadata, top_up
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.store.writer import Writer
 
@@ -81,6 +84,37 @@ async def test_terms_of_an_earlier_release_are_published_under_the_networks_rule
     await contest.warp((await contest.fetch()).release_from)
     with pytest.raises(Invalid, match="nobody registered an entry: keep the test set"):
         await release_test_set(contest.owner, contest.project_id, TEST_SET)
+
+
+async def test_margin_is_published_unless_contracts_0_4_0_would_refuse_it(prepared: Contest, tmp_path: Path) -> None:
+    async def publish_margin(contest: Contest, **changes: int) -> int:
+        terms = replace(PRIZE_TERMS, min_gain=2_500, **changes)
+        contest = await replace(contest, artefacts=PRIZE_ARTEFACTS).publish(terms)
+        return (await contest.reader.market.fetch_stored_project(contest.project_id)).min_gain
+
+    assert await publish_margin(prepared) == 2_500
+    market = open_market(prepared.market.rpc, await deploy_release(prepared.market.rpc, FOURTH))
+    await market.register_operators()
+    async with prepare_contest(market, tmp_path) as old:
+        with pytest.raises(Invalid, match="without --invited"):
+            await publish_margin(old, invited_entries=1)
+        assert [await publish_margin(old), await publish_margin(old, guaranteed=0)] == [1, 2_500]
+
+
+async def test_licence_and_score_to_beat_stay_as_published(prepared: Contest) -> None:
+    def describe(title: str, score: int) -> bytes:
+        return json.dumps({"format": "metadata/1", "title": title, "licence": title, "baselineScore": score}).encode()
+
+    artefacts, notices = replace(PRIZE_ARTEFACTS, metadata=describe("MIT", 1)), []
+    contest = await replace(prepared, artefacts=artefacts).publish(PRIZE_TERMS)
+    await change_metadata(contest.owner, 1, describe("Mine", 2), notify=notices.append)
+    assert "stay as published" in notices[0].text
+
+    for replacement, title in ((describe("Mine", 2), "Mine"), (b"malformed", "MIT")):  # as a modified client would
+        await contest.owner.market.set_metadata(1, await contest.market.artefacts.add(replacement))
+        shown = (await fetch_listing(contest.reader, 1)).metadata
+        assert (shown.title, shown.licence, shown.baseline_score) == (title, "MIT", 1)
+        assert parse_metadata((await fetch_files(contest.reader, 1))["metadata.json"]) == shown
 
 
 async def test_guaranteed_prize_can_be_cancelled_only_at_first(contest: Contest) -> None:

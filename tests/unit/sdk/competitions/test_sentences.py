@@ -231,12 +231,12 @@ def test_long_texts_are_cut_with_advice() -> None:
     assert notes["long texts"].startswith("100.0% are cut after 128 tokens. If their ends matter")
 
 
-@pytest.mark.parametrize(("length", "rows"), [(16, 15_000), (32, 8_192), (48, 5_120), (64, 3_584), (128, 1_536)])
+@pytest.mark.parametrize(("length", "rows"), [(16, 17_664), (32, 8_192), (48, 5_120), (64, 3_584), (128, 1_536)])
 def test_default_ceiling_leaves_room_for_the_documented_test_set(length: int, rows: int) -> None:
     architecture = describe_pretrained_architecture(Input("x", (length,), True, 30_522), [Output("y", (2,))])
     evaluator = describe_scoring("x", {"labels": {"target": 1}}, {"target": "target", "metric": "accuracy"})
 
-    assert min(15_000, count_scorable_rows(architecture, evaluator, rows=50_000, row_bytes=8 * length + 8)) == rows
+    assert count_scorable_rows(architecture, evaluator, rows=50_000, row_bytes=8 * length + 8) == rows
 
 
 class Mean(nn.Module):

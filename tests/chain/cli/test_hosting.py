@@ -1,0 +1,119 @@
+"""Tests the owner's commands on the real contracts: a class with join codes, and the payment of relayers."""
+
+import csv
+import json
+import shutil
+from collections.abc import AsyncIterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import pytest
+import pytest_asyncio
+
+from devnet.parts.anvil import Anvil
+from tests.kit.chain.competition import ENTRANTS, Contest, prepare_contest
+from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict
+from tests.kit.command_line import PASSWORD, run_command
+from tests.kit.relayer import FUNDS, RELAYER, RunningRelayer, fetch_balance, run_relayer
+from tests.kit.store.stores import serve_store
+from tests.kit.tables import write_credit_table
+from zarathustra.core.competition import Choice
+from zarathustra.core.digests import Domain
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.relaying.client import RelayedAccount
+from zarathustra.sdk.network.client import open_client
+from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, load_network, save_network
+from zarathustra.sdk.publishing.folders import publish_folder
+from zarathustra.signing.join_codes import parse_join_code, sign_admission
+from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+
+@dataclass(frozen=True)
+class Host:
+    """An owner with a table, on a network with one relayer."""
+
+    contest: Contest
+    relayer: RunningRelayer
+
+    async def run(self, *arguments: str, account: str = "owner", status: int = 0) -> str:
+        out, err = await run_command(self.contest.folder, account, "project", *arguments, status=status)
+        return err if status else out
+
+    async def init(self, *arguments: str) -> None:
+        data = ("--data", "credit.csv", "--target", "status", "--holdout", "0.3", "--baseline", "linear")
+        await self.run("init", "credit", *data, "--deadline", "30d", *arguments)
+
+    async def fetch_paid(self) -> int:
+        return await fetch_balance(self.contest, RELAYER) - FUNDS
+
+
+@pytest_asyncio.fixture
+async def host(anvil: Anvil, market: TestMarket, tmp_path: Path, monkeypatch) -> AsyncIterator[Host]:
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    write_credit_table(tmp_path / "credit.csv", rows=2_100)
+    (tmp_path / "password").write_text(PASSWORD)
+    for name, key in {"owner": ACCOUNTS[OWNER], "student": ENTRANTS[0]}.items():
+        save_ecdsa_keystore(tmp_path / f"{name}.json", key, PASSWORD, cost=KeystoreCost.DEVELOPMENT)
+    async with serve_store(tmp_path / "store") as url:
+        network = NetworkFile((anvil.url,), url, market.record, engines=PROCESSOR_ENGINES, formats=OPT_IN_FORMATS)
+        async with (
+            open_client(network.network, ACCOUNTS[OWNER]) as owner,
+            prepare_contest(replace(market, artefacts=owner.reader.artefacts), tmp_path) as contest,
+            run_relayer(contest) as relayer,
+        ):
+            network = replace(network, upload_url=contest.upload_url, relayers=(relayer.url,))
+            save_network(network, tmp_path / "network.json")
+            yield Host(contest, relayer)
+
+
+async def test_class_costs_fees_and_the_quote_and_its_join_codes_admit_students(host: Host, tmp_path: Path) -> None:
+    await host.init("--invited", "--entries", "2")
+    published = json.loads(await host.run("publish", "credit", "--entrants", "30", "--yes", "--json"))
+    await host.contest.market.certify(Verdict())
+    offer = await host.relayer.client.fetch_offer(1)
+    assert (published["pool"], published["paid_relayers"], offer.has_leaderboard) == (0, [host.relayer.url], True)
+    assert int(published["quotes"][0]["price"]) == offer.paid == await host.fetch_paid() > 0
+    assert "2 entries count for each join code" in await host.run("show", "1")
+
+    (tmp_path / "names.txt").write_text("Lovelace, Ada\n\nGrace\n")
+    ada, grace = csv.DictReader((await host.run("invite", "1", "--names", "names.txt")).splitlines())
+    student, deployment = host.contest.entrant(0), host.contest.market.deployment
+    domain = Domain(deployment.chain_id, deployment.find_holdout(1).address)
+    admission = sign_admission(domain, parse_join_code(ada["code"]), student.address)
+    await student.holdout.choose(1, student.address, Choice((b"c" * 32,), 1), admission=admission)
+
+    joined, waiting = csv.DictReader((await host.run("invite", "1", "--names", "names.txt")).splitlines())
+    assert (joined["code"], joined["account"].lower(), waiting) == (ada["code"], f"0x{student.address.hex()}", grace)
+    assert "only the owner" in await host.run("invite", "1", "--count", "1", account="student", status=1)
+
+
+async def test_relayer_is_paid_once_despite_interruptions(host: Host, tmp_path: Path, monkeypatch) -> None:
+    failures = [Invalid(Reason.NOT_FOUND, "no such project"), InterruptedError()]
+
+    async def fail(*_arguments: object) -> None:
+        raise failures.pop()
+
+    await host.init("--prize", "2 ETH")
+    async with open_client(load_network(tmp_path / "network.json"), ACCOUNTS[OWNER], poll_seconds=0.01) as owner:
+        with monkeypatch.context() as patch:
+            patch.setattr(RelayedAccount, "report_payment", fail)
+            with pytest.raises(InterruptedError):
+                await publish_folder(owner, tmp_path / "credit")
+            price = await host.fetch_paid()
+            assert await publish_folder(owner, tmp_path / "credit") == 1
+
+    assert "is paid already" in await host.run("pay-relayers", "1")
+    shutil.rmtree(tmp_path / "zarathustra" / "payments")  # as on another machine
+    await host.run("pay-relayers", "1", "--yes")
+    assert (await host.relayer.client.fetch_offer(1)).paid == await host.fetch_paid() == price > 0
+
+    assert "may not be free" in await host.run("publish", "credit", "--max-relayer-price", "1 gwei", "--yes")
+    assert await host.fetch_paid() == price
+    await host.run("pay-relayers", "2", "--yes")
+    assert (await host.relayer.client.fetch_offer(2)).paid == await host.fetch_paid() - price > 0
+    await host.run("pay-relayers", "1", "--top-up", "--yes")
+    assert (await host.relayer.client.fetch_offer(1)).paid > price

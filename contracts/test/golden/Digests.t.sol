@@ -135,8 +135,7 @@ contract DigestsGoldenTest is Golden {
 
     function test_join_digest_matches_the_golden_vectors() public view {
         for (uint256 i = 0; i < countOf("join"); ++i) {
-            bytes32 digest =
-                Digests.joinDigest(
+            bytes32 digest = Digests.joinDigest(
                 separatorAt("join", i), number("join", i, "projectId"), account("join", i, "account")
             );
             assertEq(digest, word("join", i, "digest"));

@@ -19,7 +19,7 @@ ENCRYPTED_PER_ACCOUNT: Final = 3
 # A quote assumes this much for each entrant.
 QUOTED_REGISTRATIONS: Final = 5
 QUOTED_REGISTRATION_GAS: Final = 55_000  # in a transaction of its own
-QUOTED_CHOICE_GAS: Final = 110_000
+QUOTED_CHOICE_GAS: Final = 110_000  # on average; an account's first costs about twice as much as a later one
 MAX_RETRY_SECONDS: Final = 3_600
 
 

@@ -3,6 +3,7 @@
 A request is on disk before it is acknowledged. The contract skips known commitments, so a batch may be sent twice.
 """
 
+from collections import Counter
 from collections.abc import Sequence
 from sqlite3 import Row
 from typing import Final
@@ -116,24 +117,29 @@ class Registrations:
         query = "SELECT count(DISTINCT account) FROM entries WHERE project = ? AND account != ?"
         if self._database.read_value(query, snapshot.project_id, account) >= self._settings.entries_per_competition:
             return f"the relayer has registered its {self._settings.entries_per_competition:,} entrants here"
-        # The gas must cover the whole queue, because those entrants have been told that they are in.
-        queues = self._database.read("SELECT count(*) FROM entries WHERE state = 'queued' GROUP BY project")
         choices = self._database.read_value("SELECT count(*) FROM choices WHERE state = 'queued'")
-        if choices and snapshot.competition.slots and closes_at - snapshot.now < choices * CHOICE_SECONDS:
+        if snapshot.competition.slots and closes_at - snapshot.now < choices * CHOICE_SECONDS:
             return "the relayer has more choices in its queue than it can send before the deadline"
-        gas = sum(compute_gas(count) for (count,) in queues) + choices * GAS["choose"]
-        gas += GAS["choose"] if snapshot.competition.slots else compute_gas(1)
-        return self._find_gas_objection(snapshot, gas * funds.price * PRICE_MARGIN_PERCENT // 100, funds)
+        return self._find_gas_objection(snapshot, funds)
 
-    def _find_gas_objection(self, snapshot: Snapshot, cost: int, funds: Funds) -> str:
-        wallet = self._context.wallet
+    def _find_gas_objection(self, snapshot: Snapshot, funds: Funds) -> str:
+        """Return why the gas does not cover one more entry besides the queued ones, which have been promised."""
+        gas = Counter({snapshot.project_id: GAS["choose"] if snapshot.competition.slots else compute_gas(1)})
+        read, wallet = self._database.read, self._context.wallet
+        for project_id, count in read("SELECT project, count(*) FROM entries WHERE state = 'queued' GROUP BY project"):
+            gas[project_id] += compute_gas(count)
+        for (project_id,) in read("SELECT project FROM choices WHERE state = 'queued'"):
+            gas[project_id] += GAS["choose"]
+        costs = {one: amount * funds.price * PRICE_MARGIN_PERCENT // 100 for one, amount in gas.items()}
         if funds.price > wallet.max_price:
             return TOO_EXPENSIVE
-        if cost > self._bonds.compute_spare_ether(funds):
+        if sum(costs.values()) > self._bonds.compute_spare_ether(funds):
             return "the relayer has too little ETH"
-        if wallet.choose_purpose(snapshot.project_id, cost) is Purpose.PREPAID:
+        unpaid = {one: cost for one, cost in costs.items() if wallet.choose_purpose(one, cost) is not Purpose.PREPAID}
+        if snapshot.project_id not in unpaid:
             return ""
-        return find_budget_objection(cost, spent=wallet.get_spending(snapshot.project_id), budget=wallet.budget)
+        spent = wallet.get_spending(snapshot.project_id)
+        return find_budget_objection(sum(unpaid.values()), spent=spent, budget=wallet.budget)
 
     async def step(self) -> None:
         """Send the batches and choices that are due, and check earlier ones for reorgs."""

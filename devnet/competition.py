@@ -1,7 +1,8 @@
 """The demo's competition: a guaranteed prize for grading the cut of diamonds better than the default baseline.
 
 There are three honest entrants, a memorizer and a false claim, and the owner tries to cancel. Everybody uses the SDK as
-users do, except that the cheat sends its claim directly.
+users do, except that the cheat sends its claim directly. The best entrant leaves its encrypted model with the relayer
+and does nothing more, and the others pay their own way.
 """
 
 import asyncio
@@ -21,6 +22,7 @@ from devnet.diamonds import (
     COLUMN,
     CREDIT,
     ENTRANTS,
+    LIGHTGBM,
     MEMORIZER,
     NEW_ROWS,
     NEW_ROWS_FILE,
@@ -36,8 +38,9 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Micro, ProjectId, Wei
+from zarathustra.core.types import Address, Micro, ProjectId, Wei
 from zarathustra.formats.measures import Measure
+from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.sdk.audits.verdicts import check_evidence, collect_evidence
@@ -45,22 +48,25 @@ from zarathustra.sdk.baselines.networks import TARGET
 from zarathustra.sdk.competitions.closing import close_project
 from zarathustra.sdk.competitions.entering import Entrant, register
 from zarathustra.sdk.competitions.hosting import release_test_set
+from zarathustra.sdk.competitions.positions import fetch_position
+from zarathustra.sdk.competitions.registration import EntryOptions, enter_competition
 from zarathustra.sdk.datasets.sources import load_rows
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.network.client import Client, Reader
-from zarathustra.sdk.network.polling import wait_for_project_open, wait_for_time
+from zarathustra.sdk.network.polling import POLL_SECONDS, wait_for_project_open, wait_for_time
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.projects.guarantees import GuaranteedPrize, find_prize
 from zarathustra.sdk.publishing.folders import LocalProject, load_project
 from zarathustra.sdk.publishing.owner import publish_project
-from zarathustra.sdk.submissions.contributor import withdraw
-from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.sdk.submissions.retrying import log_notice
+from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
 from zarathustra.store.unixfs import compute_cid
 
 PERIOD_SECONDS: Final = 20  # on an idle machine
+WALLET: Final = Address(b"\x77" * 20)
 MAX_SLOWDOWN: Final = 3
 FALSE_GAIN: Final = Micro(700_000)  # nearly all of the baseline's loss
 
@@ -138,6 +144,7 @@ async def hold_competition(
     """
     reader, project = owner.reader, plan.project
     clients = dict(zip(ENTRANTS, entrants, strict=True))
+    paying = [name for name in ENTRANTS if name != LIGHTGBM]
     tickets = {name: TicketFolder(plan.new_rows.parent / "tickets" / name) for name in ENTRANTS}
     with progress.step("Competition: the owner offers a prize for grading the cut of diamonds"):
         terms = await _choose_terms(reader, project.terms)
@@ -145,25 +152,27 @@ async def hold_competition(
     rows = f"{project.measure.rows:,} public and {project.measure.test_rows:,} hidden"
     progress.say(f"project {project_id}: {rows} {CREDIT}")
     prize, token = find_prize(terms, terms.guaranteed), terms.currency
-    progress.say(f"prize: {prize.describe(token, project.measure, None)}")
+    estimate = parse_metadata(project.artefacts.metadata).baseline_score
+    progress.say(f"prize: {prize.describe(token, project.measure, estimate)}")
     with progress.step("Competition: five entrants register models of three libraries; the deadline passes"):
-        *_, cheat = await asyncio.gather(
-            *(register(clients[name], tickets[name], project_id, plan.models[name]) for name in ENTRANTS)
+        absent, *_, cheat = await asyncio.gather(
+            _leave(clients[LIGHTGBM], tickets[LIGHTGBM], project_id, plan.models[LIGHTGBM]),
+            *(register(clients[name], tickets[name], project_id, plan.models[name]) for name in paying),
         )
         await wait_for_project_open(reader, project_id)
         await wait_for_time(reader, terms.deadline)
     with progress.step("Competition: the owner cannot cancel, and releases the test set; operators check it"):
         is_binding = await _is_cancellation_refused(owner, project_id)
         await release_test_set(owner, project_id, project.test_set, wait=True)
-    with progress.step("Competition: entrants claim, and operators verify the best claims"):
+    with progress.step("Competition: entrants and the relayer claim, and operators verify the best claims"):
         await clients[CHEAT].holdout.claim(project_id, cheat.commitment, FALSE_GAIN, value=terms.bond)
         positions = await asyncio.gather(
-            *(Entrant(clients[name], tickets[name], project_id).resume(until_final=True) for name in ENTRANTS)
+            *(Entrant(clients[name], tickets[name], project_id).resume(until_final=True) for name in paying)
         )
-    with progress.step("Competition: the winner withdraws, and the owner predicts new rows with its model"):
-        stages = {name: position.stage for name, position in zip(ENTRANTS, positions, strict=True)}
+    with progress.step("Competition: the prize reaches the absent winner's wallet; the owner predicts new rows"):
+        stages = {name: position.stage for name, position in zip(paying, positions, strict=True)}
+        stages[LIGHTGBM], reward = await _wait_for_prize(reader, absent)
         standings = await _fetch_standings(stores or [reader.network.ipfs_api_url], plan, stages)
-        reward = Wei(sum([await withdraw(clients[name]) for name in ENTRANTS if stages[name] is Stage.WON]))
         accuracies = await _measure_accuracies(reader, project_id, plan)
     progress.say(f"the winner earned {token.format(reward)}")
     progress.say(f"accuracy on {NEW_ROWS} new rows: baseline {accuracies[0]:.1%}, winner {accuracies[1]:.1%}")
@@ -176,6 +185,21 @@ async def _choose_terms(reader: Reader, terms: Terms) -> Terms:
     """Return the terms that `project init` wrote, with the periods shortened for the demo."""
     deadline = (await fetch_head(reader.rpc)).timestamp_s + choose_period()
     return replace(terms, deadline=deadline, seed_delay=2, dispute_blocks=3)
+
+
+async def _leave(client: Client, tickets: TicketFolder, project_id: ProjectId, model: bytes) -> Ticket:
+    """Enter as `submission submit --pay-to WALLET` does."""
+    options = EntryOptions().encrypt_for(WALLET)
+    return (await enter_competition(client, tickets, project_id, model, options, log_notice)).ticket
+
+
+async def _wait_for_prize(reader: Reader, ticket: Ticket) -> tuple[Stage, Wei]:
+    """Watch an entry without acting for it, and return its final stage and what has reached its wallet."""
+    while True:
+        stage, balance = (await fetch_position(reader, [ticket])).stage, await reader.market.fetch_balance(WALLET)
+        if stage.is_final and (balance or stage is not Stage.WON):
+            return stage, balance
+        await asyncio.sleep(POLL_SECONDS)
 
 
 async def _is_cancellation_refused(owner: Client, project_id: ProjectId) -> bool:
@@ -240,7 +264,9 @@ async def _check_results(reader: Reader, results: Results) -> dict[str, bool]:
     problems = check_evidence(await collect_evidence(reader, project_id, project.champion_index))
     return {
         "the best honest model won the competition": (competition.phase, best.stage) == (Phase.WON, Stage.WON),
-        "it was paid the guaranteed part, and more for its gain": results.reward == earned > results.prize.guaranteed,
+        "its wallet got the guaranteed part, and more for its gain": results.reward
+        == earned
+        > results.prize.guaranteed,
         "another evaluation of the winner finds the same": not any(problems.values()),
         "the memorizer fit the training rows best, and could not claim": fits_best == MEMORIZER
         and standings[MEMORIZER].stage is Stage.NO_GAIN,

@@ -105,7 +105,7 @@ def _build_competition_table(results: Results) -> Table:
     baseline = next(iter(results.standings.values())).scores.champion_score
     table = Table(
         title=f"Competition (the default baseline has {measure.format_score(baseline)} on the test set)",
-        caption=f"Prize: {prize.describe(token, measure, baseline)}",
+        caption=f"Prize: {prize.describe(token, measure, None)}",
     )
     table.add_column("entrant")
     for name in ("training", "test set", "if it wins"):

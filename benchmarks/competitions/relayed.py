@@ -1,7 +1,8 @@
 """What entrants without ETH cost a relayer: `python -m benchmarks.competitions.relayed [ENTRANTS]`
 
-The relayer and its evaluator are real processes, on the real contracts on anvil. Each entrant registers a model and
-uploads predictions for 5,000 rows. After the release, all of them hand in their models, which is the worst case.
+The relayer and its evaluator are real processes with their default limits, on the real contracts on anvil. The owner
+pays the quote. Each entrant has its own loopback address, registers a forest of 5 MB, uploads predictions, leaves the
+encrypted model, names a wallet, and never comes back. The leaderboard and the test set have 5,000 rows each.
 """
 
 import asyncio
@@ -10,12 +11,15 @@ import sys
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import AsyncExitStack, asynccontextmanager
+from contextvars import ContextVar
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
+from unittest.mock import patch
 
+import aiohttp
 import numpy as np
 import psutil
 from safetensors.numpy import save
@@ -23,21 +27,30 @@ from safetensors.numpy import save
 from devnet.parts.anvil import DEFAULT_CHAIN_ID, Anvil
 from devnet.parts.ports import find_free_port
 from tests.kit.chain.competition import PRIZE_ARTEFACTS, PRIZE_TERMS, Contest, prepare_contest
-from tests.kit.chain.market import DEV_KEYS, OWNER, build_parameters, make_sender, open_market
-from tests.kit.relayer import FUNDS, RELAYER, RELAYER_KEY, FreeEntrant, release_with_real_check
-from tests.kit.scoring.artefacts import square_parameters
+from tests.kit.chain.market import ACCOUNTS, DEV_KEYS, OWNER, SALT, build_parameters, make_sender, open_market
+from tests.kit.entrants import add_release_key
+from tests.kit.relayer import FUNDS, RELAYER, RELAYER_KEY, release_with_real_check
+from tests.kit.scoring.artefacts import node
 from tests.kit.scoring.evaluator_service import run_replica, wait_until_ready
-from tests.kit.scoring.holdout import build_rows
+from tests.kit.scoring.holdout import build_rows, holdout_evaluator
+from tests.kit.scoring.open_models import build_stump, open_architecture
 from tests.kit.store.stores import serve_store
 from zarathustra.chain.deployments.deploy import deploy
 from zarathustra.chain.deployments.deployment import dump_record
 from zarathustra.chain.nodes.rpc import HttpRpc
+from zarathustra.chain.sending.transactions import Transaction
 from zarathustra.core.competition import Phase
-from zarathustra.core.types import Address, ProjectId
-from zarathustra.formats.metadata import LeaderboardSplit, set_leaderboard
+from zarathustra.core.formatting.amounts import format_ether
+from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
+from zarathustra.formats.metadata import LeaderboardSplit, parse_metadata, set_leaderboard
+from zarathustra.formats.model_file import encode_model
+from zarathustra.formats.release_key import encrypt_entry
+from zarathustra.formats.versions import EVALUATOR_4
 from zarathustra.relaying.client import RelayerClient
-from zarathustra.relaying.public_split import encode_predictions, load_public_split
+from zarathustra.relaying.messages import QuoteRequest
+from zarathustra.relaying.public_split import encode_predictions
 from zarathustra.relaying.responses import Evidence
+from zarathustra.sdk.converters.forests import Tree, encode_forest
 from zarathustra.signing.ecdsa import compute_address, sign_digest
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
@@ -50,10 +63,14 @@ T = TypeVar("T")
 R = TypeVar("R")
 
 ENTRANTS: Final = 1_000
-CONCURRENT: Final = 4  # the relayer's limit for one IP address
+CONCURRENT: Final = 4
 DAY: Final = 86_400
 PROJECT: Final = ProjectId(1)
-PAYEE: Final = Address(b"\x77" * 20)
+TREES: Final = 1_630
+LEAVES: Final = 256
+TERMS: Final = replace(PRIZE_TERMS, bond=Wei(PRIZE_TERMS.max_reward // 20))
+SOURCE: Final = ContextVar("source address", default="127.0.0.1")
+TEST_ROWS: Final = build_rows(5_000, seed=2)
 ROWS: Final = build_rows(5_000, seed=3)
 INPUTS: Final = save({"x": ROWS["x"]})
 LABELS: Final = save({name: values for name, values in ROWS.items() if name != "x"})
@@ -70,16 +87,24 @@ async def run(entrants: int, folder: Path) -> None:
         await market.register_operators()
         split = LeaderboardSplit(len(ROWS["x"]), compute_cid(INPUTS), compute_cid(LABELS))
         artefacts = replace(
-            PRIZE_ARTEFACTS, metadata=set_leaderboard(PRIZE_ARTEFACTS.metadata, split), leaderboard=INPUTS
+            PRIZE_ARTEFACTS,
+            architecture=open_architecture(scale=1),
+            parameters=build_stump(1),
+            evaluator=holdout_evaluator(
+                format=EVALUATOR_4, gain="plain", holdout={"rows": len(TEST_ROWS["x"]), "codec": "raw"}
+            ),
+            metadata=set_leaderboard(PRIZE_ARTEFACTS.metadata, split),
+            leaderboard=INPUTS,
         )
-        contest = await replace(await enter(prepare_contest(market, folder)), artefacts=artefacts).publish(PRIZE_TERMS)
+        prepared = replace(await enter(prepare_contest(market, folder)), artefacts=artefacts, test_set=save(TEST_ROWS))
+        contest = await add_release_key(prepared).publish(TERMS)
 
         store = await enter(serve_store(folder / "store"))
         for file in (
             artefacts.architecture,
             artefacts.evaluator,
             artefacts.parameters,
-            artefacts.metadata,
+            contest.artefacts.metadata,
             contest.test_set,
         ):
             await Writer(store, source=MemoryStore()).add(file)
@@ -108,10 +133,6 @@ async def start_relayer(contest: Contest, urls: dict[str, str]) -> AsyncIterator
         "HTTP_LISTEN": address,
         "UPLOAD_URL": contest.upload_url,
         "PEER_NETWORKS": "127.0.0.0/8",
-        "MAX_BONDS": "ETH=10",
-        "DAILY_GAS_BUDGET": "1 ETH",
-        "ENTRIES_PER_CLIENT": "1000000",  # all entrants share one IP address
-        "REQUESTS_PER_MINUTE": "1000000",
         "LOG_LEVEL": "WARNING",
     }
     process = await asyncio.create_subprocess_exec(sys.executable, "-m", "services.relayer", env=settings)
@@ -124,59 +145,125 @@ async def start_relayer(contest: Contest, urls: dict[str, str]) -> AsyncIterator
 
 
 async def compete(contest: Contest, client: RelayerClient, count: int, processes: dict[str, psutil.Process]) -> None:
-    offsets = np.random.default_rng(0).uniform(0, 2, count)  # about half of the models beat the baseline
-    keys = [EcdsaSecretKey.from_int(0xF000 + number) for number in range(count)]
-    accounts = [await client.sign_in(compute_address(key), partial(sign_digest, key)) for key in keys]
-    entrants = [
-        FreeEntrant(one, PROJECT, square_parameters(noise=float(at))) for one, at in zip(accounts, offsets, strict=True)
-    ]
+    random = np.random.default_rng(0)
+    offsets = random.uniform(0.1, 2, count)  # about half of the models beat the baseline, and the smallest offset wins
+    shown = offsets + random.normal(0, 0.05, count)  # the leaderboard's order is not quite the final one
+    await pay_quote(contest, client, count)
     await client.put_labels(PROJECT, LABELS)
 
-    async def enter(number: int) -> float:
-        await entrants[number].register()
-        file, start = encode_predictions(ROWS["x"] ** 2 + offsets[number]), time.perf_counter()
-        await accounts[number].put_predictions(PROJECT, file)
-        return time.perf_counter() - start
-
     async def is_registered() -> bool:
-        last = entrants[-CONCURRENT:]
-        found = [await contest.reader.holdout.fetch_entry(PROJECT, one.address, one.commitment) for one in last]
+        found = [await contest.reader.holdout.fetch_entry(PROJECT, *one) for one in entries[-CONCURRENT:]]
         return all(one.registered_at for one in found)
 
     async def is_claimed() -> bool:
-        rows = (await client.fetch_ranking(PROJECT)).rows
-        return all(row.evidence is Evidence.CHECKED for row in rows) and (await contest.fetch()).claims > 0
+        return (await contest.fetch()).claims > 0
 
+    async def is_best_claimed() -> bool:
+        return any((one.author, one.commitment) == best for one in await contest.reader.holdout.fetch_claims(PROJECT))
+
+    async def is_ranked() -> bool:
+        return sum(row.evidence is Evidence.CHECKED for row in (await client.fetch_ranking(PROJECT)).rows) == count
+
+    async with measure("entries", processes):
+        entries = await run_all(
+            lambda number: submit(contest, client, number, offsets[number], shown[number]), range(count)
+        )
+        await wait_for(is_registered)
+    best = entries[offsets.argmin()]
+    print(f"  disk at the deadline: {measure_disk(contest):,} MB")
+    await release_with_real_check(contest)
+    for name, condition in {
+        "first claim": is_claimed,
+        "then the best entry's claim": is_best_claimed,
+        "then all ranks": is_ranked,
+    }.items():
+        async with measure(name, processes):
+            await wait_for(condition)
+    print(f"  disk after scoring: {measure_disk(contest):,} MB")
+    async with measure("reveal and payment", processes):
+        await finish(contest, best[0])
+    print(
+        f"{count:,} entrants, {(await contest.fetch()).claims} bonds lent and returned; the best entry's wallet is paid"
+    )
+    print(f"peak memory of the relayer: {read_peak_kib(processes['relayer']) >> 10} MiB")
+
+
+async def pay_quote(contest: Contest, client: RelayerClient, count: int) -> None:
+    owner, size = contest.owner, len(build_model(0))
+    request = QuoteRequest(owner.address, ZERO_ADDRESS, TERMS.max_reward, TERMS.bond, entrants=count, model_bytes=size)
+    quote = await client.fetch_quote(request)
+    receipt = (await owner.sender.send(Transaction(quote.address, b"", quote.price))).receipt
+    account = await client.sign_in(owner.address, partial(sign_digest, ACCOUNTS[OWNER]))
+    await account.report_payment(PROJECT, receipt.transaction_hash, request)
+    print(f"quote for models of {size:,} bytes: {format_ether(quote.price)} at {quote.gas_price / 1e9:.2f} gwei")
+
+
+async def submit(
+    contest: Contest, client: RelayerClient, number: int, offset: float, shown: float
+) -> tuple[Address, bytes]:
+    """Send the requests of `submission submit --pay-to`, and return the entry's author and commitment."""
+    SOURCE.set(f"127.{1 + number // 250}.{number % 250}.1")
+    key, model = EcdsaSecretKey.from_int(0xF000 + number), build_model(offset)
+    account = await client.sign_in(compute_address(key), partial(sign_digest, key))
+    commitment = account.digests.commitment(PROJECT, account.account, compute_cid(model), SALT)
+    ciphertext = encrypt_entry(parse_metadata(contest.artefacts.metadata).release_key or b"", model, SALT)
+    await account.register(PROJECT, commitment)
+    await account.put_predictions(PROJECT, encode_predictions(ROWS["x"] ** 2 + shown))
+    await account.put_encrypted(PROJECT, commitment, ciphertext, TERMS.min_gain)
+    await account.set_payee(PROJECT, derive_wallet(account.account), 1)
+    return account.account, commitment
+
+
+async def finish(contest: Contest, winner: Address) -> None:
     async def is_revealed() -> bool:
         return (await contest.fetch()).phase is Phase.VERIFICATION
 
     async def is_paid() -> bool:
         bonds = sum(claim.bond for claim in await contest.reader.holdout.fetch_claims(PROJECT))
-        return not bonds and await contest.reader.market.fetch_balance(PAYEE) > 0
+        return not bonds and await contest.reader.market.fetch_balance(derive_wallet(winner)) >= TERMS.max_reward // 2
 
-    async with measure("registrations and predictions", processes):
-        median, p99, slowest = np.percentile(await run_all(enter, range(count)), (50, 99, 100))
-        await wait_for(is_registered)
-    print(f"  upload to score: median {median:.3f} s, 99th percentile {p99:.3f} s, slowest {slowest:.3f} s")
-    await release_with_real_check(contest)
-    async with measure("models", processes):
-        await run_all(FreeEntrant.leave_model, entrants)
-        await wait_for(is_claimed)
-    async with measure("reveal and payment", processes):
-        await contest.warp((await contest.fetch()).claims_until - DAY)  # when a later, better model gets its bond
-        await asyncio.sleep(5)
-        await contest.end_claims()
-        await wait_for(is_revealed)
-        await contest.verify()
-        first = (await client.fetch_ranking(PROJECT)).rows[0]
-        await next(one for one in accounts if one.account == first.account).withdraw(PROJECT, PAYEE, now=2**33)
-        await wait_for(is_paid)
-    async with measure("recomputing the leaderboard", processes):
-        board, files = await client.fetch_board(PROJECT), (contest.artefacts.architecture, contest.artefacts.evaluator)
-        split = load_public_split(*files, await client.fetch_labels(PROJECT), board.split_rows)
-        assert await client.recompute_board(PROJECT, board, split) == board
-    memory = processes["relayer"].memory_info().rss >> 20
-    print(f"{len(board.rows):,} entrants, {(await contest.fetch()).claims} bonds lent, {memory} MiB of memory")
+    await contest.end_claims()
+    await wait_for(is_revealed)
+    await contest.verify()
+    await wait_for(is_paid)
+
+
+def derive_wallet(account: Address) -> Address:
+    return Address(account[::-1])
+
+
+def build_model(offset: float) -> bytes:
+    """Return a model of x² + `offset`, plus a random forest that adds almost nothing but takes time to score."""
+    arguments, tensors = build_forest()
+    nodes = [
+        node("square", "Mul", "x", "x"),
+        node("forest", "Trees", "x", **arguments),
+        node("sum", "Add", "square", "forest"),
+        node("y", "Affine", "sum", shape=[1]),
+    ]
+    affine = {"y.scale": np.ones(1, np.float32), "y.shift": np.array([offset], np.float32)}
+    return encode_model(nodes, ["y"], {f"forest.{name}": one for name, one in tensors.items()} | affine)
+
+
+@cache
+def build_forest() -> tuple[dict[str, int], dict[str, Any]]:
+    random, nodes = np.random.default_rng(1), np.arange(2 * LEAVES - 1)
+    left, right = (np.where(nodes < LEAVES - 1, 2 * nodes + side, -1) for side in (1, 2))
+    thresholds, values = random.uniform(-2, 2, (TREES, len(nodes))), random.normal(0, 1e-5, (TREES, len(nodes), 1))
+    trees = [Tree(left, right, 0 * nodes, at, nodes < 0, value) for at, value in zip(thresholds, values, strict=True)]
+    return encode_forest([trees], 1)
+
+
+def connect_from_source(**_options: object) -> aiohttp.TCPConnector:
+    return aiohttp.TCPConnector(local_addr=(SOURCE.get(), 0))
+
+
+def measure_disk(contest: Contest) -> int:
+    return sum(path.stat().st_size for path in (contest.folder / "relayer").rglob("*")) // 10**6
+
+
+def read_peak_kib(process: psutil.Process) -> int:
+    return int(Path(f"/proc/{process.pid}/status").read_text().partition("VmHWM:")[2].split()[0])
 
 
 async def run_all(work: Callable[[T], Awaitable[R]], items: Iterable[T]) -> list[R]:
@@ -190,7 +277,7 @@ async def run_all(work: Callable[[T], Awaitable[R]], items: Iterable[T]) -> list
 
 
 async def wait_for(condition: Callable[[], Awaitable[bool]]) -> None:
-    async with asyncio.timeout(600):
+    async with asyncio.timeout(3_600):
         while not await condition():
             await asyncio.sleep(2)
 
@@ -217,5 +304,8 @@ async def print_gas(rpc: HttpRpc, entrants: int) -> None:
 
 if __name__ == "__main__":
     configure_logging("benchmark", level="WARNING")
-    with TemporaryDirectory() as scratch:
+    with (
+        TemporaryDirectory() as scratch,
+        patch("zarathustra.relaying.client.build_guarded_connector", connect_from_source),
+    ):
         asyncio.run(run(int(sys.argv[1]) if sys.argv[1:] else ENTRANTS, Path(scratch)))

@@ -28,8 +28,7 @@ from devnet.parts.anvil import DEFAULT_CHAIN_ID, Anvil
 from devnet.parts.ports import find_free_port
 from tests.kit.chain.competition import PRIZE_ARTEFACTS, PRIZE_TERMS, Contest, prepare_contest
 from tests.kit.chain.market import ACCOUNTS, DEV_KEYS, OWNER, SALT, build_parameters, make_sender, open_market
-from tests.kit.entrants import add_release_key
-from tests.kit.relayer import FUNDS, RELAYER, RELAYER_KEY, release_with_real_check
+from tests.kit.relayer import FUNDS, RELAYER, RELAYER_KEY, RELEASE_KEY, add_release_key, release_with_real_check
 from tests.kit.scoring.artefacts import node
 from tests.kit.scoring.evaluator_service import run_replica, wait_until_ready
 from tests.kit.scoring.holdout import build_rows, holdout_evaluator
@@ -42,7 +41,7 @@ from zarathustra.chain.sending.transactions import Transaction
 from zarathustra.core.competition import Phase
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
-from zarathustra.formats.metadata import LeaderboardSplit, parse_metadata, set_leaderboard
+from zarathustra.formats.metadata import LeaderboardSplit, set_leaderboard
 from zarathustra.formats.model_file import encode_model
 from zarathustra.formats.release_key import encrypt_entry
 from zarathustra.formats.versions import EVALUATOR_4
@@ -206,7 +205,7 @@ async def submit(
     key, model = EcdsaSecretKey.from_int(0xF000 + number), build_model(offset)
     account = await client.sign_in(compute_address(key), partial(sign_digest, key))
     commitment = account.digests.commitment(PROJECT, account.account, compute_cid(model), SALT)
-    ciphertext = encrypt_entry(parse_metadata(contest.artefacts.metadata).release_key or b"", model, SALT)
+    ciphertext = encrypt_entry(RELEASE_KEY.public, model, SALT)
     await account.register(PROJECT, commitment)
     await account.put_predictions(PROJECT, encode_predictions(ROWS["x"] ** 2 + shown))
     await account.put_encrypted(PROJECT, commitment, ciphertext, TERMS.min_gain)

@@ -1,7 +1,6 @@
 """Entrants who use the SDK as the commands do, on a network with relayers."""
 
 import asyncio
-import json
 from collections.abc import Awaitable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -9,7 +8,6 @@ from typing import Any, TypeVar
 
 from tests.kit.chain.competition import ENTRANTS, Contest
 from tests.kit.relayer import RunningRelayer
-from zarathustra.formats.release_key import embed_private_key, generate_key_pair
 from zarathustra.sdk.competitions.entering import Entrant, Position
 from zarathustra.sdk.competitions.registration import EntryOptions, Registered, choose_payer, enter_competition
 from zarathustra.sdk.network.client import Client
@@ -17,14 +15,6 @@ from zarathustra.sdk.submissions.retrying import Notice
 from zarathustra.signing.ecdsa import sign_digest
 
 T = TypeVar("T")
-
-
-def add_release_key(contest: Contest) -> Contest:
-    """Give an unpublished competition a key pair, as `project init` does."""
-    keys = generate_key_pair()
-    metadata = json.dumps(json.loads(contest.artefacts.metadata) | {"releaseKey": "0x" + keys.public.hex()}).encode()
-    artefacts = replace(contest.artefacts, metadata=metadata)
-    return replace(contest, artefacts=artefacts, test_set=embed_private_key(contest.test_set, keys.private))
 
 
 @dataclass(frozen=True)

@@ -13,8 +13,8 @@ import pytest_asyncio
 from services.relayer import scoring
 from tests.kit.chain.competition import BAD, BEST, GOOD, PRIZE_ARTEFACTS, PRIZE_TERMS, Contest, prepare_contest
 from tests.kit.chain.market import ACCOUNTS, ETHER, OWNER, TestMarket
-from tests.kit.entrants import Entrants, add_release_key
-from tests.kit.relayer import RunningRelayer, release_with_real_check, run_relayer
+from tests.kit.entrants import Entrants
+from tests.kit.relayer import RunningRelayer, add_release_key, release_with_real_check, run_relayer
 from tests.kit.scoring.artefacts import square_parameters
 from zarathustra.chain.contract_releases import FOURTH, NEWEST
 from zarathustra.core.competition import Payee, Phase

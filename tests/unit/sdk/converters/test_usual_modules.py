@@ -61,6 +61,17 @@ def test_module_with_weight_norm_and_a_max_norm_constraint_is_imported() -> None
     assert_imports(module, module)
 
 
+class Stacking(nn.Module):
+    def forward(self, x: Tensor) -> Tensor:
+        columns = torch.column_stack([x[:, 0], x[:, 1, 0].relu()])
+        return torch.hstack([columns, torch.dstack([columns, -columns]).flatten(1)])
+
+
+@pytest.mark.slow
+def test_module_that_stacks_columns_is_imported() -> None:
+    assert_imports(Stacking(), Stacking())
+
+
 class Decoder(nn.Module):
     """Collects its predictions in a tensor of zeros, whose first axis is either the batch or time."""
 

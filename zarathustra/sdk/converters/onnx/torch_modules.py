@@ -35,18 +35,26 @@ PACKED: Final = (
     "it uses `pack_padded_sequence`. Run the layer on the padded batch and take its output at `lengths - 1`, or pass "
     "a file from `torch.onnx.export(dynamo=False)`"
 )
+REWRITES: Final[dict[Any, Callable[..., Tensor]]] = {
+    READ_DATA: lambda tensor: tensor.detach(),
+    torch.column_stack: lambda tensors: torch.cat([one if one.ndim > 1 else one.reshape(-1, 1) for one in tensors], 1),
+    torch.hstack: lambda tensors: torch.cat(list(map(torch.atleast_1d, tensors)), int(tensors[0].ndim > 1)),
+    torch.dstack: lambda tensors: torch.cat(list(map(torch.atleast_3d, tensors)), 2),
+}
 
 
-class DataAsDetach(TorchFunctionMode):
-    """Reads `tensor.data` as `tensor.detach()`, because torch's exporter crashes the process on the former.
+class ExportableCalls(TorchFunctionMode):
+    """Replaces the calls that torch's exporter handles badly by their REWRITES.
 
-    Models use it for EEGNet's max-norm constraint, and to create an RNN's first state.
+    It crashes the process on `tensor.data`, which models use for EEGNet's max-norm constraint and to create an RNN's
+    first state. It writes `column_stack` and its relatives as loops over ONNX sequences.
     """
 
     def __torch_function__(
         self, func: Callable[..., Any], types: Any, args: Sequence[Any] = (), kwargs: dict[str, Any] | None = None
     ) -> Any:
-        return args[0].detach() if func == READ_DATA else func(*args, **kwargs or {})
+        rewritten: Callable[..., Any] = REWRITES.get(func, func)
+        return rewritten(*args, **kwargs or {})
 
 
 class Prepared(nn.Module):
@@ -58,7 +66,7 @@ class Prepared(nn.Module):
         self.eval()
 
     def forward(self, *inputs: Tensor) -> list[Tensor]:
-        with DataAsDetach() if torch.onnx.is_in_onnx_export() else nullcontext():
+        with ExportableCalls() if torch.onnx.is_in_onnx_export() else nullcontext():
             return flatten_outputs(self.model(*inputs))
 
 

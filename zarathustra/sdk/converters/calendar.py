@@ -18,6 +18,7 @@ CENTURY_DAYS: Final = 36_524
 FOUR_YEARS_DAYS: Final = 1_461
 FIRST_MARCH: Final = 60  # 2000-03-01
 FIRST_WEEKDAY: Final = 5  # 2000-01-01 was a Saturday, and Monday is 0
+TYPICAL_DAYS: Final = range(38_351, 48_578)  # the years 2105 to 2132, which have all 28 calendars
 
 # A year that starts in March ends with the leap day, so its nth day is always the same day of the same month.
 _DAYS: Final = np.arange("2003-03-01", "2004-03-01", dtype="datetime64[D]")
@@ -35,6 +36,28 @@ def extract_date_part(part: str, day: Value, second: Value | None = None) -> Val
     if part in _CLOCK_PARTS:
         return zero if second is None else add(_CLOCK_PARTS[part](second), zero)
     return add(_CALENDAR_PARTS[part](day), zero)
+
+
+def count_days(year: Value, month: Value, day: Value | float) -> Value:
+    """Return the days since 2000-01-01 of a date. A month beyond 1 to 12 belongs to another year."""
+    months = add(affine(year, 12, -2000 * 12), affine(month, shift=-3))  # since March 2000
+    years = floor_divide(months, 12)
+    leap_days = add(subtract(floor_divide(years, 4), floor_divide(years, 100)), floor_divide(years, 400))
+    in_year = lookup(remainder(months, 12), np.arange(12), np.flatnonzero(_DAYS_OF_MONTH == 1))
+    return add(add(affine(years, 365, FIRST_MARCH - 1), leap_days), add(in_year, day))
+
+
+def to_typical_day(day: Value) -> Value:
+    """Return the day among TYPICAL_DAYS that has the same calendar from the year before to the year after."""
+    starts = (np.arange("1999", "2402", dtype="datetime64[Y]") - np.datetime64("2000-01-01")).astype(np.int64)
+    calendars = [(starts[year + 1] % 7, *np.diff(starts[year : year + 4])) for year in range(400)]
+    typical = {
+        calendar: start
+        for calendar, start in zip(calendars, starts[1:].tolist(), strict=False)
+        if start in TYPICAL_DAYS
+    }
+    eves = lookup(remainder(_extract_year(day), 400), np.arange(400), [typical[one] - 1 for one in calendars])
+    return add(eves, extract_date_part("day_of_year", day))
 
 
 def floor_divide(x: Value, divisor: int) -> Value:

@@ -50,6 +50,8 @@ class Columns:
         self.is_exact = True  # see `Original`
         self.is_traced = False  # whether the model has code of its own
         self.dtypes: dict[int, str] = {}  # the pandas dtype in which that code reads a categorical column or a date
+        self.uncovered: list[Value] = []  # conditions for the rows beyond the stated limits of that code's conversion
+        self.rounded: list[str] = []  # the lines of that code whose results may differ in their last digits
         self.warnings: list[str] = []
         self._spelled: dict[int, Feature] = {}
         self._categories: dict[int, Sequence[Any]] = {}

@@ -68,7 +68,11 @@ def softplus(x: Value) -> Value:
 
 def sine(x: Value, *, turns: float = 0.0) -> Value:
     """Return sin(x + 2π · turns). The engine has no such op, so this evaluates a polynomial."""
-    phase = affine(x, 1 / (2 * pi), turns)
+    return sine_of_turns(affine(x, 1 / (2 * pi), turns))
+
+
+def sine_of_turns(phase: Value) -> Value:
+    """Return sin(2π · phase)."""
     angle = affine(subtract(phase, elementwise("Round", phase)), 2 * pi)
     square = multiply(angle, angle)
     series = affine(square, 0, 1)

@@ -18,9 +18,8 @@ class Runner:
 
     def run(self, value: Value) -> Array:
         """Return a value for each row, as rows × elements."""
-        for node in sort_nodes([value.node]):
-            if node not in self._results:
-                self._results[node] = self._run_node(node)
+        for node in sort_nodes([value.node], self._results):
+            self._results[node] = self._run_node(node)
         return self._results[value.node].reshape(-1, value.size)
 
     def _run_node(self, node: Node) -> Array:

@@ -16,6 +16,7 @@ from zarathustra.scoring.float32.graph import Graph
 from zarathustra.sdk.converters.builder import Array
 from zarathustra.sdk.converters.columns import Columns
 from zarathustra.sdk.converters.loading import summarize
+from zarathustra.sdk.converters.new_rows import generate_rows, is_covered, repair_dates
 from zarathustra.sdk.converters.outputs import Adapted, compute_probabilities
 from zarathustra.sdk.converters.ties import find_near_ties
 
@@ -27,7 +28,8 @@ ROUNDING: Final = 1e-5  # of an output's own size
 NEAR_THRESHOLDS: Final = 0.03  # share of rows that may reach another leaf, where a tree splits on a computed number
 MISSING_SHARE: Final = 0.15
 PROBE_RANGE: Final = (1e-11, 1e30)  # the engine flushes smaller magnitudes, and larger ones only separate NaN
-DAYS: Final = (-730_119, 2_921_939)  # the years 1 to 9999
+REAL_ROWS: Final = "rows of the project"
+NEW_ROWS: Final = "generated rows with new numbers and dates"
 
 Batch = list[Array]  # the same rows of each input
 Run = Callable[[Sequence[Array]], list[Array]]
@@ -76,9 +78,20 @@ def verify(graph: Architecture, tensors: Tensors, original: Original, outputs: S
             rows = {item.id: x[differences > 1] for item, x in zip(graph.inputs, batch, strict=True)}
             if find_near_ties([output.value for output in outputs], rows, precision=original.precision).all():
                 continue
-        if wrong > (0 if original.is_exact else allowed):
-            why = f"the converted model differs from the original on {wrong} of {len(differences)} {name}"
-            raise Invalid(Reason.BAD_SHAPE, f"{why}, by up to {differences.max():.3g} times the tolerance")
+        if wrong:
+            _report_differences(differences, name, original)
+
+
+def _report_differences(differences: Array, name: str, original: Original) -> None:
+    """Raise Invalid, unless rounding can explain the differences. For a pipeline's own code, warn of them."""
+    wrong, columns = int((differences > 1).sum()), original.columns
+    why = f"the converted model differs from the original on {wrong} of {len(differences)} {name}"
+    lines = ", ".join(list(dict.fromkeys(columns.rounded))[:5]) if columns else ""
+    cause = f". It may depend on the last digits of {lines}. Keep at most six digits, as with `round`" if lines else ""
+    if original.is_exact or wrong > NEAR_THRESHOLDS * len(differences):
+        raise Invalid(Reason.BAD_SHAPE, f"{why}, by up to {differences.max():.3g} times the tolerance{cause}")
+    if columns and columns.is_traced and name in (REAL_ROWS, NEW_ROWS):  # the other rows lie on thresholds by design
+        columns.warnings.append(f"{why}, because it computes in float32{cause}")
 
 
 def _run_original(run: Run, batch: Batch, outputs: Sequence[Adapted], *, is_real: bool) -> list[Array]:
@@ -122,12 +135,14 @@ def _list_batches(
         base = [
             x[chosen].astype(np.int64 if one.is_integer else np.float32) for one, x in zip(inputs, real, strict=True)
         ]
-        yield "rows of the project", _make_acceptable(base, columns)
+        yield REAL_ROWS, _make_acceptable(base, columns)
     else:
         base = [_generate_random_inputs(item, count, random) for item in inputs]
     if columns is None:
         yield from [] if real else [("generated rows", base)]
         return
+    if real and columns.is_traced and not inputs[0].is_integer:
+        yield NEW_ROWS, _make_acceptable([generate_rows(columns)[0][:count].reshape(-1, *inputs[0].shape)], columns)
     varied = _insert_edge_values(base[0], columns, random, share=0.5 if real else 1)
     yield "generated rows with all categories and values on thresholds", _make_acceptable([varied], columns)
     if not inputs[0].is_integer:
@@ -166,8 +181,5 @@ def _make_acceptable(batch: Batch, columns: Columns | None) -> Batch:
     for index, accepted in columns.accepted.items():
         is_accepted = np.isin(rows[:, index], accepted) | (np.isnan(rows[:, index]) & np.isnan(accepted).any())
         rows[~is_accepted, index] = accepted[0]
-    for day, second in columns.dates.items():
-        rows[:, day] = np.floor(rows[:, day]).clip(*DAYS)
-        if second is not None:
-            rows[:, second] = np.floor(np.nan_to_num(rows[:, second])).clip(0, 86_399) + 0 * rows[:, day]  # NaN alike
-    return [rows.reshape(batch[0].shape)]
+    rows = repair_dates(rows, columns)
+    return [rows[is_covered(rows, columns)].reshape(-1, *batch[0].shape[1:])]

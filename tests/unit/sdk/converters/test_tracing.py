@@ -2,7 +2,6 @@
 
 import math
 import sys
-from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from datetime import date
 from types import ModuleType
@@ -12,17 +11,9 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from tests.kit.shops import COLUMNS, PUBLIC, SALES, TABLE, X
+from tests.kit.shops import PUBLIC, SALES, TABLE, X
+from tests.kit.tracing import Code, compute, find_wrong_rows, run_in_pandas
 from zarathustra.core.errors import Invalid
-from zarathustra.formats.nodes import Input
-from zarathustra.formats.preprocessing import RawPreprocessing, Target
-from zarathustra.sdk.converters.builder import declare_input
-from zarathustra.sdk.converters.columns import Columns
-from zarathustra.sdk.converters.features import Feature, compute_features
-from zarathustra.sdk.converters.running import Runner
-from zarathustra.sdk.converters.tracing import trace_function
-from zarathustra.sdk.converters.tracing.symbols import locate
-from zarathustra.starter_kit.table import build_frame
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 
@@ -32,34 +23,12 @@ STATISTICS = KNOWN.groupby(["shop", "hour"], as_index=False)["sales"].agg(["mean
 HISTORY = pd.Series(np.arange(3000.0), pd.date_range("2019-01-01", periods=3000))
 HOLIDAYS = TABLE.sold.dt.normalize()[::9]
 CENTERS = KNOWN[["price", "margin"]].mean()
-Code = Callable[[Any], Any]
-
-
-def compute(code: Code, x: np.ndarray = X) -> tuple[list[np.ndarray], bool]:
-    """Trace code on the public rows. Return its columns for `x`, and whether the converter takes them for exact."""
-    with np.errstate(all="ignore"):
-        columns = Columns(declare_input(Input("x", X.shape[1:], False)), COLUMNS, list(TABLE), rows=X[:PUBLIC])
-        features, runner = trace_function(code, "code", columns.frame, columns).features, Runner({"x": x})
-
-        def run(feature: Feature) -> np.ndarray:
-            if feature.values.dtype == object:
-                return feature.values[locate(feature, runner.run(feature.value)[:, 0])]
-            return runner.run(compute_features([feature]))[:, 0]
-
-        return list(map(run, features)), columns.is_exact
 
 
 def assert_same(code: Code, *, is_exact: bool, x: np.ndarray = X) -> None:
-    found, seems_exact = compute(code, x)
-    expected = pd.DataFrame(code(build_frame(RawPreprocessing(COLUMNS, Target("sales")), x)))
-    for values, (_, column) in zip(found, expected.items(), strict=True):
-        wanted = column.astype(object).where(column.notna(), np.nan).to_numpy()
-        if values.dtype == object:
-            assert list(map(str, values)) == list(map(str, wanted))
-        else:
-            tolerance = 0 if is_exact else 2e-5
-            np.testing.assert_allclose(values, wanted.astype(np.float32), rtol=tolerance, atol=tolerance)
-    assert seems_exact or not is_exact
+    found, columns = compute(code, x)
+    assert not find_wrong_rows(found, run_in_pandas(code, x), tolerance=0 if is_exact else 2e-5).any()
+    assert columns.is_exact or not is_exact
 
 
 def in_place(x: Any) -> Any:
@@ -228,21 +197,22 @@ def test_dates_are_exact_in_years_that_training_never_saw(code: Code) -> None:
 
 REFUSED: list[tuple[Code, str]] = [
     (lambda x: x.groupby("shop").price.transform("mean"), r"`groupby` looks at other rows.*\.map\(means\)"),
-    (lambda x: x.price - x.price.mean(), "`mean` looks at other rows"),
+    (lambda x: x.price - x.price.mean(), r'`train_mean = rows\["price"\].mean\(\)` once.*use `train_mean`'),
     (lambda x: x.price / np.std(x.price), "`std` looks at other rows"),
     (lambda x: x.price.shift(1), r"`shift` looks at other rows.*\.map\(history\)"),
-    (lambda x: x.price.rank(), "`rank` looks at other rows.*KBinsDiscretizer"),
-    (lambda x: pd.qcut(x.price, 4), "`qcut` looks at other rows"),
+    (lambda x: x.price.rank(), "`rank` looks at other rows.*searchsorted"),
+    (lambda x: pd.qcut(x.price, 4), r'`edges = pd.qcut\(rows\["price"\].*`pd.cut\(x\["price"\], edges'),
+    (lambda x: x.shop.map(x.shop.value_counts()), r'`counts = rows\["shop"\].value_counts.*map\(counts\)'),
     (lambda x: pd.cut(x.price, 4), "edges of bins looks at other rows"),
     (lambda x: x.margin.ffill(), "`ffill` looks at other rows.*SimpleImputer"),
     (lambda x: x[x.price > 1], "filtering looks at other rows"),
     (lambda x: x.price / len(x), "the number of rows"),
     (lambda x: x.assign(trend=np.arange(len(x))), "by row position"),
     (lambda x: x.units.astype("category").cat.codes, "numbering the values that occur.*pd.Categorical"),
-    (lambda x: x.units.astype(str).str[0], "values in the training rows"),
+    (lambda x: x.margin.astype(str).str[0], "all values of a number"),
     (lambda x: x.price if x.price > 1 else x.units, "whole column.*np.where"),
-    (lambda x: MEANS.loc[x.shop], r"actual values.*x\.map\(table\)"),
-    (lambda x: x.sold.dt.strftime("%b"), "`strftime` is not supported"),
+    (lambda x: np.float32(x.price), r"actual values.*x\.map\(table\)"),
+    (lambda x: x.sold.dt.strftime("%c"), "`%c` is not supported"),
     (lambda x: x["weight"], "raises KeyError"),
 ]
 

@@ -248,6 +248,11 @@ def _normalize(step: Any, frame: Frame, _: Columns) -> Frame:
     return to_frame(divide(x, clip(elementwise("Sqrt", total(multiply(x, x))), 1e-11)))
 
 
+def _measure_cluster_distances(step: Any, frame: Frame, _: Columns) -> Frame:
+    differences = affine(to_vector(frame), shift=-step.cluster_centers_)
+    return to_frame(elementwise("Sqrt", total(multiply(differences, differences))).reshape((step.n_clusters,)))
+
+
 STEPS: Final[Mapping[str, Step]] = {
     "Pipeline": _convert_pipeline,
     "ColumnTransformer": _convert_column_transformer,
@@ -268,6 +273,8 @@ STEPS: Final[Mapping[str, Step]] = {
     "PolynomialFeatures": _expand_polynomial,
     "KBinsDiscretizer": convert_bins,
     "SplineTransformer": convert_splines,
+    "KMeans": _measure_cluster_distances,
+    "MiniBatchKMeans": _measure_cluster_distances,
     "Normalizer": _normalize,
     "SelectorMixin": lambda step, frame, _: frame.select(step.get_support(indices=True)),
 }

@@ -10,7 +10,7 @@ import pandas as pd
 from zarathustra.sdk.converters.tracing import operations
 from zarathustra.sdk.converters.tracing.choices import build_constant
 from zarathustra.sdk.converters.tracing.errors import HISTORY, STATISTICS, refuse, refuse_other_rows
-from zarathustra.sdk.converters.tracing.symbols import Choice, Number, Symbol, is_numeric, note_read, sample
+from zarathustra.sdk.converters.tracing.symbols import TRACE, Choice, Number, Symbol, is_numeric, note_read, sample
 
 # The length that traced code sees, so that `np.zeros(len(x))` works. No real constant is likely to be this prime.
 ROWS: Final = 65_521
@@ -34,6 +34,10 @@ class Block:
         if len(self.symbols) != 1:
             raise refuse(f"one column is needed here, but there are {len(self.symbols)}")
         return self.symbols[0]
+
+    @property
+    def is_cell(self) -> bool:
+        return self.is_single and self.is_flat
 
     def holding(self, symbol: Symbol, name: Hashable = None) -> "Block":
         """Return a Series or one-dimensional array of the same kind with this column."""
@@ -59,6 +63,12 @@ class Block:
         table = pd.DataFrame(dict(enumerate(map(sample, self.symbols)))).set_axis(list(self.names), axis=1)
         found = table.iloc[:, 0] if self.is_flat else table
         return found.to_numpy(copy=True) if self.is_array else found
+
+    def get_example(self) -> Any:
+        """Return a real object of the type that this block stands for."""
+        if self.is_cell:
+            return next(iter(sample(self.symbol).dropna()), np.nan)
+        return np.empty(0) if self.is_array else pd.Series() if self.is_flat or self.is_single else pd.DataFrame()
 
     def list_dtypes(self) -> Any:
         for symbol in self.symbols:
@@ -86,6 +96,8 @@ def to_block(value: Any) -> Block:
     """Return a block as it is, and a constant or a real array with the same values in all rows as traced columns."""
     if isinstance(value, Block):
         return value
+    if pd.api.types.is_list_like(value) and (join_loop := TRACE.get().loops.get(len(value))):
+        return join_loop(value)  # type: ignore[no-any-return]
     row = to_constants(value)
     symbols = tuple(map(build_constant, row))
     return Block(symbols, tuple(range(len(row))), is_flat=np.ndim(value) < 2, is_array=not isinstance(value, pd.Series))
@@ -109,11 +121,17 @@ def spread(like: Block, operand: Any) -> list[Any]:
     if isinstance(operand, Block):
         is_aligned = not like.is_array and not operand.is_array and not operand.is_flat and not like.is_flat
         by_name = dict(zip(operand.names, operand.symbols, strict=True))
-        found = [by_name[name] for name in like.names] if is_aligned else list(operand.symbols)
+        found = (
+            [by_name[name] for name in like.names]
+            if is_aligned and like.names != operand.names
+            else list(operand.symbols)
+        )
     elif not like.is_flat and isinstance(operand, Mapping | pd.Series) and len(operand) != ROWS:
         found = list(operand) if like.is_array else [operand.get(name, np.nan) for name in like.names]
     elif not like.is_flat and np.ndim(operand) > 0 and len(operand) != ROWS:
         found = list(np.ravel(operand))
+    elif pd.api.types.is_list_like(operand) and len(operand) in TRACE.get().loops:
+        found = list(to_block(operand).symbols)
     else:
         found = to_constants(operand)
     if len(found) not in (1, count):

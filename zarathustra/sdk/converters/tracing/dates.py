@@ -1,27 +1,70 @@
 """Arithmetic on dates and time spans. Days and seconds stay apart, so that both remain exact in float32."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from datetime import timedelta
+from functools import partial, reduce
 from typing import Any, Final
 
 import numpy as np
 import pandas as pd
 
-from zarathustra.sdk.converters.arithmetic import add, affine, clip, divide, fill_nan, subtract, to_value, where
+from zarathustra.formats.preprocessing import join_dates
+from zarathustra.sdk.converters.arithmetic import (
+    add,
+    affine,
+    clip,
+    divide,
+    elementwise,
+    fill_nan,
+    greater,
+    subtract,
+    to_value,
+    where,
+)
 from zarathustra.sdk.converters.builder import Array, Value
-from zarathustra.sdk.converters.elementary import floor
+from zarathustra.sdk.converters.calendar import TYPICAL_DAYS, count_days, to_typical_day
+from zarathustra.sdk.converters.elementary import absolute, floor
 from zarathustra.sdk.converters.features import Feature, compute_features
-from zarathustra.sdk.converters.tracing.choices import single_out, tabulate
+from zarathustra.sdk.converters.tracing.choices import (
+    MAX_COMBINATIONS,
+    build_choice,
+    build_constant,
+    limit_to,
+    single_out,
+    split,
+    tabulate,
+)
 from zarathustra.sdk.converters.tracing.errors import refuse
-from zarathustra.sdk.converters.tracing.symbols import ORIGIN, TRACE, Choice, Moment, Number, Series, note_read
+from zarathustra.sdk.converters.tracing.symbols import (
+    ORIGIN,
+    TRACE,
+    Choice,
+    Moment,
+    Number,
+    Series,
+    compute,
+    list_occurring,
+    note_read,
+    present_dates,
+    to_floats,
+)
 
 DAY: Final = 86_400  # seconds
 FLOAT32: Final = np.dtype(np.float32)
+MARGIN_DAYS: Final = 18_262  # `list_days` adds fifty years on each side
+FIELDS: Final = {
+    "year": (1000, 9999),
+    "month": (1, 12),
+    "day": (1, 31),
+    "hour": (0, 23),
+    "minute": (0, 59),
+    "second": (0, 59),
+}
 
 
-def to_moment(operand: Any, *, is_span: bool = False) -> Moment:
-    """Convert a column or a constant. `is_span` says how to read a string or a missing value."""
+def to_moment(operand: Any, *, is_span: bool = False, zone: Any = None) -> Moment:
+    """Convert a column or a constant. `is_span` and `zone` say how to read a string or a missing value."""
     if isinstance(operand, Moment):
         return operand
     if isinstance(operand, Number):
@@ -31,21 +74,18 @@ def to_moment(operand: Any, *, is_span: bool = False) -> Moment:
         is_span = operand.dtype.kind == "m"
         parts = _split_seconds((pd.to_timedelta if is_span else pd.to_datetime)(operand.values))
         day, second = (compute_features([operand.key.encode(part)]) for part in parts)
-        return Moment(day, second if np.nan_to_num(parts[1]).any() else 0.0, is_span)
+        return Moment(
+            day, second if np.nan_to_num(parts[1]).any() else 0.0, is_span, zone=getattr(operand.dtype, "tz", None)
+        )
     if isinstance(operand, pd.offsets.BaseOffset):
-        operand = _to_fixed_span(operand)
+        operand = pd.Timedelta(operand)
+    if isinstance(operand, str) and not is_span:
+        operand = pd.Timestamp(operand, tz=zone)
     if pd.isna(operand):
         return Moment(np.nan, 0.0, is_span)
     is_span = isinstance(operand, timedelta | np.timedelta64) or (is_span and isinstance(operand, str))
     days, seconds = _split_seconds(pd.Series([pd.Timedelta(operand) if is_span else pd.Timestamp(operand)]))
     return Moment(float(days[0]), float(seconds[0]), is_span)
-
-
-def _to_fixed_span(offset: Any) -> Any:
-    is_plain = type(offset) is pd.DateOffset and offset.kwds.keys() <= {"weeks", "days", "hours", "minutes", "seconds"}
-    if not is_plain and not isinstance(offset, pd.offsets.Tick | pd.offsets.Day):
-        raise refuse(f"the length of {offset!r} depends on the date", "Use a `pd.Timedelta`, or compute on `.dt.month`")
-    return pd.Timestamp(ORIGIN) + offset - pd.Timestamp(ORIGIN)
 
 
 def _split_seconds(values: Series) -> tuple[Array, Array]:
@@ -119,16 +159,58 @@ def choose(condition: Value, a: Moment, b: Moment) -> Moment:
 
 def single_out_moments(moment: Moment, wanted: Iterable[Any]) -> Choice:
     """Return a date or span as a choice between these values, NaT, and values that stand for all others."""
-    parse = pd.to_timedelta if moment.is_span else pd.to_datetime
-    parts = _split_seconds(parse(pd.Series(list(wanted), dtype=object), errors="coerce"))
+    parse = pd.to_timedelta if moment.is_span else partial(pd.to_datetime, utc=True, format="mixed")
+    starts = pd.Series([getattr(one, "start_time", one) for one in wanted], dtype=object)
+    parts = _split_seconds(parse(starts, errors="coerce"))
     day, second = get_parts(moment)
     last = np.nan_to_num(parts[0]).max(initial=0)
-    days = single_out(Number(Feature(day, 0), FLOAT32), parts[0].tolist(), other=last + 1)
-    seconds = single_out(Number(Feature(fill_nan(second), 0), FLOAT32), parts[1].tolist(), other=0.5)
+    days = single_out(Number(Feature(day, 0), FLOAT32), parts[0].tolist(), other=last + 366)  # in another period, too
+    other = min(set(range(len(starts) + 1)) - set(parts[1].tolist()))
+    seconds = single_out(Number(Feature(fill_nan(second), 0), FLOAT32), parts[1].tolist(), other=other)
+    return _join_parts(moment, days) if moment.second == 0 else _join_parts(moment, days, seconds)
 
-    def assemble(day: Series, second: Series | None = None) -> Series:
-        total = day.astype(np.float64) * DAY + (0 if second is None else second.astype(np.float64))
-        spans = pd.Series((total.to_numpy() * 1e6).astype("timedelta64[us]"))
-        return spans if moment.is_span else (ORIGIN + spans).dt.date if moment.is_object else ORIGIN + spans
 
-    return tabulate(assemble, days) if moment.second == 0 else tabulate(assemble, days, seconds)
+def _join_parts(like: Moment, *parts: Choice) -> Choice:
+    return tabulate(lambda *columns: present_dates(like, join_dates(*map(to_floats, columns))), *parts)
+
+
+def split_days(moment: Moment, edges: Iterable[Any]) -> Choice:
+    """Return a date or span as a choice between each of these edges, a value in each gap beside them, and NaT."""
+    days, seconds = _split_seconds(pd.Series(edges))
+    if seconds.any():
+        raise refuse("the edges of these bins must be whole days", "Use comparisons and `np.select`")
+    sides = split(compute_sign(moment), days)
+    return _join_parts(moment, sides, tabulate(lambda day: day % 1 > 0, sides))
+
+
+def list_days(moment: Moment) -> Choice:
+    """Return a date without a time as a choice between the days around those of the project's rows, and warn."""
+    number = Number(Feature(get_parts(moment)[0], 0), FLOAT32)
+    days = list_occurring(number)
+    if moment.second != 0 or moment.is_span or not days.max() - days.min() < MAX_COMBINATIONS:
+        raise refuse("this needs a table of all dates, and there are too many", "Use `.dt.normalize()` or other parts")
+    listed = np.arange(days.min() - MARGIN_DAYS, days.max() + MARGIN_DAYS)
+    first, last = join_dates(listed[[0, -1]]).astype("datetime64[D]")
+    return _join_parts(moment, limit_to(number, listed.tolist(), f"the dates from {first} to {last}"))
+
+
+def list_typical_days(moment: Moment) -> Choice:
+    """Return a choice between days that differ from a date only in the number of their year."""
+    return _join_parts(Moment(0.0), build_choice(to_typical_day(get_parts(moment)[0]), TYPICAL_DAYS, FLOAT32))
+
+
+def build_date(fields: Mapping[str, Any]) -> Moment:
+    """Return the date that has these numeric columns or constants as its FIELDS. An impossible date is missing."""
+    trace, values, faults = TRACE.get(), {}, []
+    for name, given in fields.items():
+        value = compute(given if isinstance(given, Number | Choice) else build_constant(given))[0]
+        values[name] = value
+        faults.append(greater(absolute(subtract(value, clip(elementwise("Round", value), *FIELDS[name]))), 0))
+    trace.uncovered.append(is_absurd := reduce(add, faults))  # pandas may read month 101 as January of the next year
+    day = count_days(values["year"], values["month"], values["day"])
+    is_beyond = greater(day, count_days(values["year"], add(values["month"], 1), 0))
+    date = Moment(where(add(is_absurd, is_beyond), np.nan, day))
+    times = [
+        affine(values[name], unit) for name, unit in (("hour", 3600), ("minute", 60), ("second", 1)) if name in values
+    ]
+    return carry(replace(date, second=reduce(add, times))) if times else date

@@ -1,76 +1,153 @@
 """The errors of tracing. Each names the line of the user's code, and a way to do the same that can be converted."""
 
+import linecache
 import sys
-from collections.abc import Mapping
+from collections.abc import Hashable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
 from pathlib import Path
-from traceback import extract_tb, walk_tb
-from types import FrameType
-from typing import Final
+from traceback import walk_stack, walk_tb
+from types import FrameType, FunctionType
+from typing import Any, Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
-LIBRARIES: Final = sys.stdlib_module_names | {"numpy", "pandas", "pyarrow", "scipy", "sklearn", "zarathustra"}
+LIBRARIES: Final = sys.stdlib_module_names | {
+    "dateutil",
+    "pytz",
+    "lightgbm",
+    "xgboost",
+    "numpy",
+    "pandas",
+    "pyarrow",
+    "scipy",
+    "sklearn",
+    "zarathustra",
+}
 
-STATISTICS: Final = (
-    "Compute the statistic once from the training rows, outside the function or in `fit`, and use it as a constant "
-    'or a lookup: `means = rows.groupby("shop")["sales"].mean()`, then `x["shop"].map(means).astype(float)`'
+
+def _show_rewrite(once: str, then: str) -> str:
+    return f"Run `{once}` once on the training rows, outside the function or in `fit`. In the function, use `{then}`"
+
+
+# `refuse_other_rows` puts the column's name in place of COLUMN, and `refuse_call` the method's in place of METHOD.
+STATISTICS: Final = _show_rewrite('means = rows.groupby("shop")[COLUMN].mean()', 'x["shop"].map(means).astype(float)')
+CONSTANT: Final = _show_rewrite("train_METHOD = rows[COLUMN].METHOD()", "train_METHOD")
+QUANTILE: Final = _show_rewrite("limit = rows[COLUMN].quantile(0.99)", "limit")
+COUNTS: Final = _show_rewrite("counts = rows[COLUMN].value_counts()", "x[COLUMN].map(counts).astype(float)")
+HISTORY: Final = _show_rewrite(
+    'history = rows.groupby("date")[COLUMN].mean()', '(x["date"] - pd.Timedelta(days=364)).map(history)'
 )
-HISTORY: Final = (
-    "Look up past training rows by their date instead: "
-    '`history = rows.groupby("date")["sales"].mean()`, then `(x["date"] - pd.Timedelta(days=364)).map(history)`'
+BINS: Final = _show_rewrite(
+    "edges = pd.qcut(rows[COLUMN], 4, retbins=True)[1]", "pd.cut(x[COLUMN], edges, include_lowest=True)"
 )
-RANKS: Final = "Add a KBinsDiscretizer to the pipeline instead, or call `pd.cut` with edges that you computed once"
+RANKS: Final = _show_rewrite("edges = np.nanpercentile(rows[COLUMN], range(100))", "np.searchsorted(edges, x[COLUMN])")
+CODES: Final = _show_rewrite("known = list(rows[COLUMN].dropna().unique())", "pd.Categorical(x[COLUMN], known).codes")
+FITTING: Final = _show_rewrite("step.fit(rows[names])", "step.transform(x[names])")
 FILLING: Final = "Call `fillna` with a constant or another column instead, or add a SimpleImputer to the pipeline"
 SELECTING: Final = "Every row needs a prediction, so filter and sort the training rows before `fit`"
-CODES: Final = "Name the categories, as in `pd.Categorical(x, categories=[…]).codes`, or use an OrdinalEncoder"
 BRANCHING: Final = "Use `np.where(condition, a, b)`, and combine conditions with `&`, `|` and `~`"
-CONCRETE: Final = (
-    "Use pandas' methods and numpy's functions on whole columns, such as `x.map(table)`, `x.astype(int)` and "
-    "`np.where`, and call them through `pd.` and `np.`. A fitted transformer must be a step of the pipeline"
-)
+CONCRETE: Final = "Use pandas' methods and numpy's functions on whole columns, such as `x.map(table)` and `np.where`"
 SUPPORTED: Final = "docs/guides/model-formats.md lists what a pipeline's own code may use"
 
 _USES_OTHER_ROWS: Final = {
-    STATISTICS: "groupby agg aggregate transform mean median std var sem skew kurt sum prod min max count quantile "
-    "percentile average nanmean nanmedian nanstd nanvar nansum nanmin nanmax nanpercentile nanquantile mode unique "
-    "nunique value_counts describe corr cov any all idxmin idxmax argmin argmax ptp crosstab pivot pivot_table",
+    STATISTICS: "groupby agg aggregate average corr cov ptp crosstab pivot pivot_table",
+    CONSTANT: "mean median std var sem skew kurt kurtosis sum prod min max count mode unique nunique describe any all "
+    "idxmin idxmax argmin argmax",
+    QUANTILE: "quantile percentile",
+    COUNTS: "value_counts",
+    BINS: "qcut",
+    FITTING: "fit fit_transform fit_predict",
     HISTORY: "shift diff pct_change rolling expanding ewm resample cumsum cumprod cummin cummax roll gradient convolve",
-    RANKS: "rank qcut argsort",
+    RANKS: "rank argsort",
     FILLING: "ffill bfill interpolate",
-    SELECTING: "dropna drop_duplicates duplicated query sort sort_values head tail sample nlargest nsmallest set_index",
+    SELECTING: "dropna drop_duplicates duplicated query sort sort_values head tail sample nlargest nsmallest",
     CODES: "factorize",
 }
 ADVICE: Final[Mapping[str, str]] = {name: text for text, names in _USES_OTHER_ROWS.items() for name in names.split()}
+_REFUSALS: Final[ContextVar[list[Invalid]]] = ContextVar("refusals")
 
 
 def refuse(problem: str, advice: str = SUPPORTED) -> Invalid:
     return Invalid(Reason.UNKNOWN_OP, f"{problem}. {advice}")
 
 
-def refuse_other_rows(what: str, advice: str) -> Invalid:
+def refuse_other_rows(what: str, advice: str, column: Hashable = None) -> Invalid:
+    advice = advice.replace("COLUMN", f'"{column}"' if isinstance(column, str) else "name")
     return refuse(f"{what} looks at other rows, but a model gets one row at a time", advice)
 
 
-def refuse_call(name: str) -> Invalid:
+def refuse_call(name: str, column: Hashable = None) -> Invalid:
     """Return the error for a method or function that is not supported."""
     if name in ADVICE:
-        return refuse_other_rows(f"`{name}`", ADVICE[name])
+        return refuse_other_rows(f"`{name}`", ADVICE[name].replace("METHOD", name), column)
     return refuse(f"`{name}` is not supported here")
 
 
+@contextmanager
+def record_refusals() -> Iterator[None]:
+    """Record a refusal on its way into the user's code, where an `except` may swallow it."""
+    try:
+        yield
+    except Invalid as refusal:
+        _REFUSALS.get([]).append(refusal)
+        raise
+
+
+@contextmanager
+def raise_recorded_refusal() -> Iterator[None]:
+    """Raise the first refusal that the user's code met, whatever that code returned or raised afterwards."""
+    refusals: list[Invalid] = []
+    token = _REFUSALS.set(refusals)
+    try:
+        yield
+    finally:
+        _REFUSALS.reset(token)
+        if refusals:
+            raise refusals[0]
+
+
 def is_user_code(frame: FrameType) -> bool:
-    return str(frame.f_globals.get("__name__")).partition(".")[0] not in LIBRARIES
+    return _is_user_module(frame.f_globals)
+
+
+def is_user_function(value: object) -> bool:
+    return isinstance(value, FunctionType) and _is_user_module(value.__globals__)
+
+
+def _is_user_module(names: Mapping[str, Any]) -> bool:
+    return str(names.get("__name__")).partition(".")[0] not in LIBRARIES
+
+
+def describe_line(frames: Iterable[tuple[FrameType, int]] | None = None) -> str:
+    """Describe the first line of the user's code among these frames. By default, it is the line that is running."""
+    frames = walk_stack(sys._getframe()) if frames is None else frames
+    return next((_quote(frame.f_code.co_filename, number) for frame, number in frames if is_user_code(frame)), "")
+
+
+def describe_function(function: Any) -> str:
+    function = getattr(function, "func", function)
+    return _quote(function.__code__.co_filename, function.__code__.co_firstlineno) if is_user_function(function) else ""
+
+
+def _quote(path: str, number: int) -> str:
+    text = linecache.getline(path, number).strip()
+    return f"line {number} of {Path(path).name}" + (f" (`{text}`)" if text else "")
+
+
+class WrongColumn(Invalid):
+    """A traced column differs from the real one. `line` describes the code that computed it."""
+
+    def __init__(self, problem: str, line: str) -> None:
+        super().__init__(Reason.UNKNOWN_OP, problem)
+        self.line = line
 
 
 def locate_error(error: Exception, name: str) -> Invalid:
     """Return an error that arose in the traced function `name`, with the innermost line of the user's code."""
-    pairs = zip(walk_tb(error.__traceback__), extract_tb(error.__traceback__), strict=True)
-    lines = [line for (frame, _), line in pairs if is_user_code(frame)]
-    place = name
-    if lines:
-        text = f" (`{lines[-1].line}`)" if lines[-1].line else ""
-        place = f"line {lines[-1].lineno} of {Path(lines[-1].filename).name}{text}"
+    frames = reversed(list(walk_tb(error.__traceback__)))
+    place = (error.line if isinstance(error, WrongColumn) else describe_line(frames)) or name
     if isinstance(error, Invalid):
         return Invalid(error.reason, f"cannot convert {place}: {error.message}", **error.details)
     cause = f"{type(error).__name__}: {str(error).strip().partition(chr(10))[0][:200].rstrip('.')}"

@@ -15,6 +15,7 @@ from zarathustra.sdk.converters.arithmetic import (
     clip,
     divide,
     elementwise,
+    equal,
     fill_nan,
     find_value,
     greater,
@@ -35,11 +36,13 @@ from zarathustra.sdk.converters.elementary import (
     power,
     sign,
     sine,
+    softplus,
     truncate,
 )
 from zarathustra.sdk.converters.features import WIDEN, Function
 from zarathustra.sdk.converters.shaping import Operand
-from zarathustra.sdk.converters.tracing.symbols import TRACE, Number, is_wide, to_number
+from zarathustra.sdk.converters.tracing.accuracy import correct_jumps, round_exactly
+from zarathustra.sdk.converters.tracing.symbols import TRACE, Number, build_number, compute, is_wide, to_number
 
 
 def _root(x: Value) -> Value:
@@ -74,7 +77,15 @@ def _power(x: Operand, exponent: Operand) -> Value:
     if isinstance(x, Value) and not isinstance(exponent, Value):
         return power(x, exponent)
     base, exponent = _to_values(x, exponent)
-    return where(exponent, elementwise("Exp", multiply(elementwise("Log", base), exponent)), 1)
+    magnitude = elementwise("Exp", multiply(elementwise("Log", absolute(base)), exponent))
+    parity = divide_with_remainder(exponent, 2)[1]
+    negative = where(subtract(parity, floor(parity)), np.nan, affine(parity, -2, 1))  # (-1) to that power
+    is_one = add(equal(base, 1), equal(exponent, 0))  # even if the other is NaN
+    return where(is_one, 1, multiply(magnitude, where(greater(0, base), negative, 1)))
+
+
+def _box_cox(logarithm: Value, exponent: Operand) -> Value:
+    return where(exponent, divide(expm1(multiply(logarithm, exponent)), exponent), logarithm)
 
 
 def _choose(a: Operand, b: Operand, is_second: Value, *, skips_nan: bool) -> Value:
@@ -129,8 +140,6 @@ GENERAL: Final[Mapping[str, Callable[..., Value]]] = {
     "square": lambda x: multiply(x, x),
     "reciprocal": lambda x: divide(1, x),
     "hypot": _hypot,
-    "sin": sine,
-    "cos": lambda x: sine(x, turns=0.25),
     "tan": lambda x: divide(sine(x), sine(x, turns=0.25)),
     "arcsin": _arcsin,
     "arccos": lambda x: affine(arctangent(_root(divide(affine(x, -1, 1), affine(x, 1, 1)))), 2),
@@ -139,6 +148,10 @@ GENERAL: Final[Mapping[str, Callable[..., Value]]] = {
     "arctanh": lambda x: affine(subtract(log1p(x), log1p(affine(x, -1))), 0.5),
     "expit": lambda x: elementwise("Sigmoid", x),
     "logit": lambda x: elementwise("Log", divide(x, affine(x, -1, 1))),
+    "copysign": lambda a, b: multiply(absolute(_to_values(a, b)[0]), where(greater(0, _to_values(a, b)[1]), -1, 1)),
+    "logaddexp": lambda a, b: add(b, softplus(subtract(a, b))),
+    "boxcox": lambda x, exponent: _box_cox(elementwise("Log", x), exponent),
+    "boxcox1p": lambda x, exponent: _box_cox(log1p(x), exponent),
     "maximum": lambda a, b: _choose(a, b, greater(b, a), skips_nan=False),
     "minimum": lambda a, b: _choose(a, b, greater(a, b), skips_nan=False),
     "fmax": lambda a, b: _choose(a, b, greater(b, a), skips_nan=True),
@@ -153,11 +166,24 @@ def add_step(name: str, operands: list[Any], dtype: Any) -> Number | None:
     number, *others = operands[::-1] if name in ("add", "multiply") and isinstance(operands[1], Number) else operands
     if not isinstance(number, Number) or not all(isinstance(one, float) and np.isfinite(one) for one in others):
         return None
+    if name in ("floor", "ceil", "trunc", "rint"):
+        return round_exactly(convert_dtype(number, dtype), INCREASING[name])
+    if name == "floor_divide" and dtype == np.float64 and others[0] > 0:
+        return _divide_exactly(convert_dtype(number, dtype), others[0])
     if name in INCREASING:
         number = restrict_domain(number, LOWEST_ARGUMENT[name]) if name in LOWEST_ARGUMENT else number
         return _append(number, INCREASING[name], None, dtype)
     step = _find_step(name, others[0], is_finite=TRACE.get().columns.is_input(number.feature)) if others else None
     return None if step is None else _append(number, *step, dtype)
+
+
+def _divide_exactly(number: Number, divisor: float) -> Number:
+    """Return number // divisor as in float64."""
+    step = Function(
+        "floor_divide", lambda x, _: np.where(np.isinf(x), x, x // divisor), lambda x, _: floor(divide(x, divisor))
+    )
+    quotient, is_exact = compute(correct_jumps(number, step))
+    return build_number(add(quotient, subtract(quotient, quotient)), number.dtype, is_exact=is_exact)  # inf // 2 is NaN
 
 
 def _find_step(name: str, constant: float, *, is_finite: bool) -> tuple[Function, Any] | None:

@@ -3,37 +3,46 @@
 import operator
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
+from functools import partial, reduce
 from typing import Any, Final
 
 import numpy as np
 import pandas as pd
 
-from zarathustra.sdk.converters.arithmetic import clip, subtract
+from zarathustra.sdk.converters.arithmetic import add, affine, clip, fill_nan, subtract
 from zarathustra.sdk.converters.builder import Value
 from zarathustra.sdk.converters.columns import explain_unknown_columns
-from zarathustra.sdk.converters.tracing import dates
+from zarathustra.sdk.converters.elementary import floor
+from zarathustra.sdk.converters.tracing import dates, offsets, texts
+from zarathustra.sdk.converters.tracing.accuracy import compute_wave, round_exactly
 from zarathustra.sdk.converters.tracing.choices import (
+    MAX_COMBINATIONS,
     build_constant,
     count_combinations,
-    list_occurring,
+    list_ranges,
     single_out,
-    single_out_occurring,
     split,
     tabulate,
 )
+from zarathustra.sdk.converters.tracing.date_parts import compute_part, write_date
 from zarathustra.sdk.converters.tracing.errors import refuse, refuse_call
 from zarathustra.sdk.converters.tracing.numbers import GENERAL, INCREASING, add_step, convert_dtype
 from zarathustra.sdk.converters.tracing.symbols import (
     Absent,
     Choice,
+    Digits,
     Moment,
     Number,
     Symbol,
+    Text,
     build_number,
     compute,
+    get_origin,
     is_numeric,
     is_same,
     is_wide,
+    list_occurring,
+    note_constants,
     run,
     sample,
     to_floats,
@@ -41,6 +50,7 @@ from zarathustra.sdk.converters.tracing.symbols import (
 )
 
 MAX_NUMERIC_COMBINATIONS: Final = 4096  # arithmetic is cheaper than a larger table
+NAT: Final = -(2.0**63)  # a missing date as an integer
 COMPARISONS: Final = ("less", "less_equal", "greater", "greater_equal", "equal", "not_equal")
 TESTS: Final = ("isna", "isnan", "isnat", "isinf", "isfinite", "logical_not")  # they tell only 0, NaN and ±inf apart
 LOGIC: Final = ("logical_and", "logical_or", "logical_xor")
@@ -52,6 +62,17 @@ Real = Callable[..., Any]  # the operation on real Series and constants
 def apply(name: str, real: Real, *operands: Any) -> Symbol:
     """Apply the operation that numpy calls `name`, or "where", "fillna" or "isna"."""
     require_present(*operands)
+    note_constants(operands)
+    result = _apply(name, real, tuple(map(get_origin, operands)))
+    first = operands[name == "where"]
+    stays_category = name in ("where", "fillna") and get_origin(first) is not first
+    return to_categorical(result, pd.CategoricalDtype()) if stays_category else result
+
+
+def _apply(name: str, real: Real, operands: Sequence[Any]) -> Symbol:
+    if name == "add" and all(map(_is_text, operands)):
+        return texts.join_texts(*operands)
+    operands = tuple(_resolve_text(name, one, operands) if isinstance(one, Text) else one for one in operands)
     if not any(isinstance(one, Symbol) for one in operands):
         operands = (build_constant(operands[0]), *operands[1:])
     symbols = [one for one in operands if isinstance(one, Symbol)]
@@ -68,8 +89,38 @@ def apply(name: str, real: Real, *operands: Any) -> Symbol:
         return tabulate(call, *(astype(one, np.dtype(bool)) for one in symbols))  # type: ignore[arg-type]
     expected = pd.Series(call(*map(sample, symbols)))
     if any(isinstance(one, Moment) or one.dtype.kind in "mM" for one in symbols) or expected.dtype.kind in "mM":  # type: ignore[union-attr]
-        return _apply_to_dates(name, real, operands, expected)
-    return _apply_to_numbers(name, real, operands, expected)
+        return match_dtype(_apply_to_dates(name, real, operands, expected), expected)
+    return _wrap_around(_apply_to_numbers(name, real, operands, expected))
+
+
+def _is_text(operand: Any) -> bool:
+    if isinstance(operand, Choice):
+        return bool(pd.api.types.infer_dtype(operand.values) == "string")
+    return isinstance(operand, Text | str)
+
+
+def _resolve_text(name: str, text: Text, operands: Sequence[Any]) -> Choice:
+    if name in ("equal", "not_equal") and any(isinstance(one, str) for one in operands):
+        return to_choice(text, operands)
+    return texts.list_texts(text)
+
+
+def _wrap_around(symbol: Symbol) -> Symbol:
+    """Let a small or unsigned integer overflow as in numpy."""
+    if not isinstance(symbol, Number) or not (
+        symbol.dtype.kind == "u" or (symbol.dtype.kind == "i" and symbol.dtype.itemsize < 4)
+    ):
+        return symbol
+    (value, is_exact), size = compute(symbol), 256.0**symbol.dtype.itemsize
+    turns = floor(affine(value, 1 / size, 0.5 * (symbol.dtype.kind == "i")))
+    return build_number(subtract(value, affine(turns, size)), symbol.dtype, is_exact=is_exact)
+
+
+def match_dtype(symbol: Symbol, expected: Any) -> Symbol:
+    """Give a date the time zone and the unit that pandas gave its sample."""
+    if not isinstance(symbol, Moment) or expected.dtype.kind not in "mM":
+        return symbol
+    return replace(symbol, zone=getattr(expected.dtype, "tz", None), unit=expected.dt.unit, is_object=False)
 
 
 def require_present(*operands: Any) -> None:
@@ -84,7 +135,7 @@ def _fit_a_table(choices: Sequence[Choice]) -> bool:
 def _apply_to_numbers(name: str, real: Real, operands: Sequence[Any], expected: Any) -> Symbol:
     if name in COMPARISONS or name == "sign":
         return _compare(real, *operands)
-    if name not in GENERAL and name not in INCREASING:
+    if name not in GENERAL and name not in INCREASING and name not in ("sin", "cos"):
         raise refuse_call(name)
     if any(isinstance(one, str) for one in operands):
         raise refuse("a column would hold both numbers and text", "Use `np.nan` or a number in place of the text")
@@ -92,6 +143,8 @@ def _apply_to_numbers(name: str, real: Real, operands: Sequence[Any], expected: 
     dtype = expected.dtype if is_numeric(expected.dtype) else np.dtype(np.float64)
     if (stepped := add_step(name, given, dtype)) is not None:
         return stepped
+    if name in ("sin", "cos"):
+        return build_number(compute_wave(given[0], is_cosine=name == "cos"), dtype, is_exact=False)  # type: ignore[arg-type]
     values, are_exact = zip(
         *(compute(one) if isinstance(one, Number | Choice) else (one, True) for one in given), strict=True
     )
@@ -113,6 +166,7 @@ def _compare(real: Real, *operands: Any) -> Choice:
         return _compare(real, build_number(difference, np.dtype(np.float32), is_exact=x.is_exact and y.is_exact), 0.0)
     number = a if isinstance(a, Number) else b
     constant: Any = b if number is a else a
+    constant = np.nan if constant is None or isinstance(constant, str) else constant  # it equals no number
     is_rounded = not is_wide(number.dtype) and not isinstance(constant, np.float64)  # numpy's rule for Python's floats
     edge = float(np.float32(constant) if is_rounded else constant)
     sides = split(number, np.array([edge]))
@@ -122,13 +176,17 @@ def _compare(real: Real, *operands: Any) -> Choice:
 
 
 def _apply_to_dates(name: str, real: Real, operands: Sequence[Any], expected: Any) -> Symbol:
-    is_span = any(one.is_span for one in operands if isinstance(one, Moment))
+    like = next((one for one in operands if isinstance(one, Moment)), Moment(0.0))
+    convert = partial(dates.to_moment, is_span=like.is_span, zone=like.zone)
+    if like.period:
+        raise refuse("arithmetic on periods is not supported", "Use `.dt.start_time`, or `12 * year + month`")
+    if offset := next(filter(offsets.is_calendar_offset, operands), None):
+        return offsets.add_offset(convert(operands[operands[0] is offset]), offset if name == "add" else -offset)
     if name == "where":
-        condition, *branches = operands
-        return dates.choose(compute(condition)[0], *(dates.to_moment(one, is_span=is_span) for one in branches))
+        return dates.choose(compute(operands[0])[0], *map(convert, operands[1:]))
     if name in ("multiply", "divide") and expected.dtype.kind == "m":
         return _scale_span(name, operands)
-    a, *others = (dates.to_moment(one, is_span=is_span) for one in operands)
+    a, *others = map(convert, operands)
     if name in ("negative", "absolute"):
         negated = dates.shift(Moment(0.0, 0.0, is_span=True), a, -1)
         return negated if name == "negative" else apply("maximum", np.maximum, a, negated)
@@ -167,6 +225,10 @@ def is_missing(symbol: Symbol) -> Choice:
 def to_choice(symbol: Symbol, wanted: Iterable[Any]) -> Choice:
     """Return a column in a form in which `tabulate` tells at least these values and missing ones from all others."""
     require_present(symbol)
+    symbol, wanted = get_origin(symbol), list(wanted)
+    note_constants(wanted)
+    if isinstance(symbol, Text):
+        return texts.single_out_texts(symbol, wanted)
     if isinstance(symbol, Moment):
         return dates.single_out_moments(symbol, wanted)
     if isinstance(symbol, Number):
@@ -175,47 +237,88 @@ def to_choice(symbol: Symbol, wanted: Iterable[Any]) -> Choice:
     return symbol
 
 
+def list_values(symbol: Symbol) -> Choice:
+    """Return a column in a form to which `tabulate` can apply any function. For numbers and dates, that is a range."""
+    match symbol := get_origin(symbol):
+        case Text():
+            return texts.list_texts(symbol)
+        case Moment():
+            return dates.list_days(symbol)
+        case Number():
+            return list_ranges([symbol])[0]
+    return to_choice(symbol, [])
+
+
 def astype(symbol: Symbol, wanted: Any) -> Symbol:
     require_present(symbol)
     dtype = pd.api.types.pandas_dtype(wanted)
     if isinstance(dtype, pd.CategoricalDtype):
         return to_categorical(symbol, dtype)
-    if isinstance(symbol, Choice):
-        return tabulate(lambda x: x.astype(wanted), symbol)
-    expected = sample(symbol).astype(wanted)
-    if isinstance(symbol, Moment):
-        return _cast_moment(symbol, expected)
-    assert isinstance(symbol, Number)  # noqa: S101
+    match symbol := get_origin(symbol):
+        case Choice():
+            return tabulate(lambda x: x.astype(wanted), symbol)
+        case Moment() if dtype != np.dtype(object):
+            return _cast_moment(symbol, dtype)
+        case Number():
+            return _cast_number(symbol, wanted)
+        case Text() if dtype.kind not in "OU":
+            return _parse_number(symbol, dtype)
+    return symbol
+
+
+def _cast_number(number: Number, wanted: Any) -> Symbol:
+    dtype = pd.api.types.pandas_dtype(wanted)
+    if dtype == np.dtype(object):  # Python's numbers
+        return convert_dtype(number, np.dtype(np.float64 if number.dtype.kind == "f" else np.int64))
     if dtype.kind == "b":
-        return tabulate(lambda x: x.astype(wanted), single_out(symbol, [0]))
-    if dtype.kind in "iu" and symbol.dtype.kind == "f":
-        return convert_dtype(replace(symbol, feature=symbol.feature.then(INCREASING["trunc"])), dtype)
-    if is_numeric(dtype):
-        return convert_dtype(symbol, dtype)
-    return tabulate(lambda x: x.astype(wanted), single_out_occurring(symbol))
+        return tabulate(lambda x: x.astype(wanted), single_out(number, [0]))
+    if dtype == np.float16:
+        raise refuse("float16 is not supported", "Use float32")
+    if dtype.kind in "mM":
+        raise refuse("a number is cast to a date", "Use `pd.to_datetime` or `pd.to_timedelta` with a unit")
+    if not is_numeric(dtype):
+        return Text((Digits(number, lambda x: x.astype(wanted)),))
+    if dtype.kind in "iu" and number.dtype.kind == "f":
+        number = round_exactly(number, INCREASING["trunc"])
+    return _wrap_around(convert_dtype(number, dtype))
 
 
-def _cast_moment(moment: Moment, expected: Any) -> Symbol:
-    if expected.dtype.kind in "mM" and np.datetime_data(getattr(expected.dtype, "base", expected.dtype))[0] != "D":
-        return replace(moment, is_object=False)
-    if not is_numeric(expected.dtype):
-        raise refuse("a date is turned into text", "Compute on its parts instead, such as `.dt.year` and `.dt.month`")
+def _parse_number(text: Text, dtype: Any) -> Symbol:
+    if dtype.kind not in "fiu" or (groups := texts.list_digit_groups(text)) is None:
+        return astype(texts.list_texts(text), dtype)
+    terms = [apply("multiply", operator.mul, astype(part, float), place) for part, place in groups]
+    return astype(reduce(partial(apply, "add", operator.add), terms), dtype)
+
+
+def _cast_moment(moment: Moment, dtype: Any) -> Symbol:
+    if dtype.kind in "mM" and isinstance(dtype, np.dtype) and np.datetime_data(dtype)[0] == "D":
+        return replace(moment, second=0.0, is_object=False, unit="D")
+    expected = sample(moment).astype(dtype)
+    if dtype.kind in "mM":
+        return match_dtype(moment, expected)
+    if not is_numeric(dtype):
+        return write_date(moment)
+    if moment.period == "M":  # the months since 1970
+        year, month = (compute(compute_part(part, moment))[0] for part in ("year", "month"))
+        return build_result(fill_nan(add(affine(year, 12, -1970 * 12 - 1), month), NAT), expected)
+    if moment.period:
+        return astype(dates.list_days(moment), dtype)
     since = moment if moment.is_span else dates.shift(moment, dates.to_moment("1970-01-01"), -1)
-    return build_result(dates.count_units(since, Moment(0.0, 1e-6)), expected)
+    count = dates.count_units(since, Moment(0.0, pd.Timedelta(1, moment.unit).value / 1e9))
+    return build_result(fill_nan(count, NAT), expected)
 
 
 def to_categorical(symbol: Symbol, dtype: Any) -> Choice:
     """Cast a column to a pandas categorical. If `dtype` names no categories, it gets those of the project's rows."""
+    require_present(symbol)
     if dtype.categories is not None:
-        choice = to_choice(symbol, dtype.categories)
-        return replace(tabulate(lambda x: _set_categories(x, dtype), choice), is_sampled=False)
-    if isinstance(symbol, Moment):
-        raise refuse("a date is used as a category", "Use its parts instead, such as `.dt.month`")
-    choice = single_out_occurring(symbol) if isinstance(symbol, Number) else to_choice(symbol, [])
-    if isinstance(choice.dtype, pd.CategoricalDtype):
-        return tabulate(lambda x: x.astype("category"), choice)
-    inferred = pd.CategoricalDtype(list_occurring(choice).sort_values(), dtype.ordered)
-    return replace(tabulate(lambda x: _set_categories(x, inferred), choice), is_sampled=True)
+        return tabulate(lambda x: _set_categories(x, dtype), to_choice(symbol, dtype.categories))
+    if isinstance(symbol, Choice) and isinstance(symbol.dtype, pd.CategoricalDtype):
+        return replace(tabulate(lambda x: x.astype("category"), symbol), origin=symbol.origin)
+    if len(occurring := list_occurring(symbol)) > MAX_COMBINATIONS:
+        raise refuse(f"a column with {len(occurring):,} different values is used as a category", "Use `pd.cut` first")
+    inferred = pd.CategoricalDtype(pd.Categorical(occurring).categories, dtype.ordered)
+    return replace(to_categorical(symbol, inferred), origin=symbol)
 
 
 def _set_categories(values: Any, dtype: Any) -> Any:

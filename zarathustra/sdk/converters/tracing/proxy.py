@@ -1,22 +1,26 @@
 """`Proxy`: the stand-in for a DataFrame, Series or array in traced code, and the table of its members."""
 
-import math
 import operator
 import sys
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Hashable, Iterator
 from functools import partial
 from inspect import signature
-from threading import RLock
-from types import ModuleType
-from typing import Any, Final, NoReturn, TypeVar
+from typing import Any, Final, TypeVar
 
 import numpy as np
 import pandas as pd
 
-from zarathustra.sdk.converters.tracing.blocks import ROWS, Block, apply_elementwise
-from zarathustra.sdk.converters.tracing.errors import CONCRETE, is_user_code, refuse, refuse_call
-from zarathustra.sdk.converters.tracing.symbols import TRACE
+from zarathustra.sdk.converters.tracing.blocks import ROWS, Block
+from zarathustra.sdk.converters.tracing.choices import build_constant
+from zarathustra.sdk.converters.tracing.errors import (
+    describe_line,
+    is_user_code,
+    record_refusals,
+    refuse,
+    refuse_call,
+)
+from zarathustra.sdk.converters.tracing.paths import pin
+from zarathustra.sdk.converters.tracing.symbols import TRACE, Choice, Text
 
 Handler = Callable[..., Any]
 H = TypeVar("H", bound=Handler)
@@ -25,7 +29,6 @@ H = TypeVar("H", bound=Handler)
 CALLS: Final[dict[str, Handler]] = {}
 PROPERTIES: Final[dict[str, Handler]] = {}
 ACCESSORS: Final = ("dt", "str", "cat", "loc", "iloc")
-MODULES: Final = (np, pd, math)
 OPERATORS: Final = {
     "add": "add",
     "sub": "subtract",
@@ -48,7 +51,7 @@ OPERATORS: Final = {
     "abs": "absolute",
     "invert": "invert",
 }
-_INTERCEPTING: Final = RLock()
+CELL_METHODS: Final = ("weekday", "date", "time")  # properties of `.dt`, but methods of a Timestamp
 
 
 def traces(*names: str, table: dict[str, Handler] = CALLS) -> Callable[[H], H]:
@@ -64,11 +67,12 @@ def traces(*names: str, table: dict[str, Handler] = CALLS) -> Callable[[H], H]:
 traces_property: Final = partial(traces, table=PROPERTIES)
 
 
+@record_refusals()
 def call(name: str, /, *args: Any, **options: Any) -> Any:
     """Call a registered handler with the arguments of the user's code."""
-    if name not in CALLS:
-        raise refuse_call(name.rpartition(".")[2])
     given, named = unwrap(args), unwrap(options)
+    if name not in CALLS:
+        raise refuse_call(name.rpartition(".")[2], get_name(given[0]) if given else None)
     try:
         signature(CALLS[name]).bind(*given, **named)
     except TypeError as error:
@@ -76,11 +80,33 @@ def call(name: str, /, *args: Any, **options: Any) -> Any:
     return wrap(CALLS[name](*given, **named))
 
 
+def get_name(value: Any) -> Hashable:
+    return value.names[0] if isinstance(value, Block) and value.is_flat else None
+
+
+class Wrapper:
+    """Base class of the objects that traced code gets in place of a real function, class or lookup table."""
+
+    def __init__(self, real: Any) -> None:
+        self._real = real
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._real, name)
+
+
 def wrap(value: Any) -> Any:
-    return Proxy(value) if isinstance(value, Block) else _map_items(wrap, value)
+    """Return a handler's result as the user's code gets it, and note the line that computed each new column."""
+    if not isinstance(value, Block):
+        return _map_items(wrap, value)
+    lines = TRACE.get().lines
+    if new := [one for one in value.symbols if one not in lines]:
+        lines |= dict.fromkeys(new, describe_line())
+    return Proxy(value)
 
 
 def unwrap(value: Any) -> Any:
+    if isinstance(value, Wrapper):
+        return value._real
     return value._block if isinstance(value, Proxy) else _map_items(unwrap, value)
 
 
@@ -90,9 +116,9 @@ def _map_items(function: Handler, value: Any) -> Any:
     return type(value)(map(function, value)) if type(value) in (list, tuple) else value
 
 
-def _has_proxy(value: Any) -> bool:
+def has_proxy(value: Any) -> bool:
     items = value.values() if type(value) is dict else value if type(value) in (list, tuple) else ()
-    return isinstance(value, Proxy) or any(map(_has_proxy, items))
+    return isinstance(value, Proxy) or any(map(has_proxy, items))
 
 
 class Proxy:
@@ -111,19 +137,24 @@ class Proxy:
         is_column = not block.is_flat and name in block.names
         if is_column and not hasattr(pd.Series if block.is_single else pd.DataFrame, name):
             return self[name]
+        if block.is_cell and isinstance(block.symbol, Choice | Text):
+            return call("cell.member", self, name)
         if name in ACCESSORS:
             return _Accessor(self, name)
         # A cell, a DatetimeIndex and a Categorical have the members of the accessors themselves.
         candidates = [name, *(f"{accessor}.{name}" for accessor in ACCESSORS[:3] if block.is_flat)]
-        found = next((one for one in candidates if one in CALLS or one in PROPERTIES), name)
-        is_method_of_cell = block.is_single and name in ("weekday", "date")
-        return (lambda: self._get_member(found)) if is_method_of_cell else self._get_member(found)
+        found = next((one for one in [f"cell.{name}"] * block.is_cell + candidates if one in CALLS | PROPERTIES), None)
+        if found is None and not (is_user_code(sys._getframe(1)) and hasattr(block.get_example(), name)):
+            raise AttributeError(f"{type(block.get_example()).__name__!r} object has no attribute {name!r}")
+        get = partial(self._get_member, found or name)
+        return get if block.is_single and name in CELL_METHODS else get()
 
+    @record_refusals()
     def _get_member(self, name: str) -> Any:
         if name in PROPERTIES:
             return wrap(PROPERTIES[name](self._block))
         if name not in CALLS:
-            raise _UnsupportedError(name)
+            raise refuse_call(name.rpartition(".")[2], get_name(self._block))
         return partial(self._call_method, name)
 
     def _call_method(self, name: str, /, *args: Any, inplace: bool = False, **options: Any) -> Any:
@@ -142,7 +173,7 @@ class Proxy:
             self[name] = value
 
     def __getitem__(self, key: Any) -> Any:
-        return call("get", self, key)
+        return call("getitem", self, key)
 
     def __setitem__(self, key: Any, value: Any) -> None:
         self._call_method("set", key, value)
@@ -156,22 +187,28 @@ class Proxy:
         return column
 
     def __len__(self) -> int:
-        return ROWS
+        block = self._block
+        return len(self._pin()) if block.is_cell else len(block.symbols) if block.is_single else ROWS
 
     def __iter__(self) -> Iterator[Any]:
-        block = self._block
-        if block.is_flat or block.is_array:
-            self._refuse_concrete()
-        return iter(wrap(block.list_columns()) if block.is_single else block.names)
+        if not is_user_code(sys._getframe(1)) and (self._block.is_flat or self._block.is_array):
+            return iter(self._pin())
+        return iter(call("iterate", self))
 
     def __contains__(self, item: Any) -> bool:
-        return bool(self.str.contains(item, regex=False)) if self._block.is_flat else item in self._block.names
+        if self._block.is_cell:
+            return bool(call("cell.call", operator.contains, self, item))
+        return item in (self._pin() if self._block.is_flat or self._block.is_array else self._block.names)
 
     def __bool__(self) -> bool:
         return bool(call("bool", self))
 
-    def __round__(self, decimals: int = 0) -> Any:
-        return call("round", self, decimals)
+    def __round__(self, decimals: int | None = None) -> Any:
+        rounded = call("round", self, decimals or 0)
+        return call("builtins.int", rounded) if decimals is None and self._block.is_cell else rounded
+
+    def __divmod__(self, other: Any) -> Any:
+        return call("ufunc", np.divmod, "__call__", self, other)
 
     def __matmul__(self, weights: Any) -> Any:
         return call("dot", self, weights)
@@ -188,32 +225,50 @@ class Proxy:
     def __array_function__(self, function: Any, _: Any, args: tuple[Any, ...], options: dict[str, Any]) -> Any:
         return call(f"numpy.{function.__name__}", *args, **options)
 
-    def _refuse_concrete(self, *_: Any, **__: Any) -> NoReturn:
-        raise refuse("this needs the column's actual values, which are unknown while the code is traced", CONCRETE)
+    def _pin(self) -> Any:
+        """Return a cell's real value on the current path, where Python accepts no proxy. Refuses a whole column."""
+        with record_refusals():
+            value = pin(self._block)
+        self._block = self._block.holding(build_constant(value))
+        return value
 
-    __array__ = __float__ = __int__ = __index__ = __hash__ = __format__ = _refuse_concrete
+    def __array__(self, *args: Any, **_: Any) -> Any:
+        return np.array(self._pin(), *args)
+
+    def __float__(self) -> float:
+        return float(self._pin())
+
+    def __int__(self) -> int:
+        return int(self._pin())
+
+    def __index__(self) -> int:
+        return operator.index(self._pin())
+
+    def __hash__(self) -> int:
+        return hash(self._pin())
+
+    def __format__(self, spec: str) -> str:
+        return format(self._pin(), spec) if self._block.is_single else repr(self)
+
+    def __repr__(self) -> str:
+        return repr(self._pin()) if self._block.is_single else f"<traced columns {list(self._block.names)}>"
+
+    def __str__(self) -> str:
+        return format(self)
 
 
-class _UnsupportedError(AttributeError):
-    """A member that cannot be traced. It is an AttributeError, so that `hasattr` works."""
-
-    def __init__(self, member: str) -> None:
-        super().__init__(member)
-        self.refusal = refuse_call(member.rpartition(".")[2])
-
-
-def _apply_operator(proxy: Proxy, *others: Any, name: str, is_reflected: bool) -> Any:
-    operands = unwrap((*others, proxy) if is_reflected else (proxy, *others))
-    return wrap(apply_elementwise(OPERATORS[name], getattr(operator, f"__{name}__"), *operands))
-
-
-def _define_operator(name: str, *, is_reflected: bool) -> Handler:
-    return lambda proxy, *others: _apply_operator(proxy, *others, name=name, is_reflected=is_reflected)
+def _apply_in_place(proxy: Proxy, other: Any, name: str) -> Any:
+    result = call("operator", name, proxy, other)
+    if proxy._block.is_cell:  # Python's numbers are immutable
+        return result
+    proxy._block = result._block
+    return proxy
 
 
 for _name in OPERATORS:
-    setattr(Proxy, f"__{_name}__", _define_operator(_name, is_reflected=False))
-    setattr(Proxy, f"__r{_name}__", _define_operator(_name, is_reflected=True))
+    setattr(Proxy, f"__{_name}__", lambda proxy, *others, name=_name: call("operator", name, proxy, *others))
+    setattr(Proxy, f"__r{_name}__", lambda proxy, other, name=_name: call("operator", name, other, proxy))
+    setattr(Proxy, f"__i{_name}__", lambda proxy, other, name=_name: _apply_in_place(proxy, other, name))
 
 
 class _Accessor:
@@ -230,70 +285,3 @@ class _Accessor:
 
     def __setitem__(self, key: Any, value: Any) -> None:
         self._owner._call_method(f"{self._prefix}.set", key, value)
-
-
-class _StandIn:
-    """Stands for a function or class of pandas or numpy that would not hand a proxy over to `__array_function__`."""
-
-    def __init__(self, name: str, real: Any) -> None:
-        self._name, self._real = name, real
-
-    def __call__(self, *args: Any, **options: Any) -> Any:
-        is_table = self._name in ("pandas.DataFrame", "pandas.Series")
-        is_new_table = is_table and (np.size(options.get("index", 0)) == ROWS or not (args or options))
-        if TRACE.get(None) and (is_new_table or _has_proxy((args, options))):
-            return call(self._name, *args, **options)
-        return self._real(*args, **options)
-
-    def __getitem__(self, key: Any) -> Any:
-        return call(self._name, key) if _has_proxy(key) else self._real[key]
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._real, name)
-
-    def __or__(self, other: Any) -> tuple[Any, Any]:
-        return self, other
-
-    __ror__ = __or__
-
-    def __instancecheck__(self, value: Any) -> bool:
-        if not isinstance(value, Proxy):
-            return isinstance(value, self._real)
-        block = value._block
-        return self._real is (np.ndarray if block.is_array else pd.Series if block.is_flat else pd.DataFrame)
-
-
-class _InterceptingModule(ModuleType):
-    """Gives stand-ins to the user's code in the thread that traces it, and the real members to everyone else."""
-
-    def __getattribute__(self, name: str) -> Any:
-        member = super().__getattribute__(name)
-        full_name = f"{super().__getattribute__('__name__')}.{name}"
-        is_traced = full_name in CALLS and TRACE.get(None) is not None and is_user_code(sys._getframe(1))
-        return _StandIn(full_name, member) if is_traced else member
-
-
-def call_traced(function: Handler, block: Block, *args: Any, **options: Any) -> Any:
-    """Call the user's function with a proxy, and return its result with blocks in place of proxies."""
-    for module in MODULES:  # the function may itself be one of theirs
-        name = getattr(function, "__name__", "")
-        if f"{module.__name__}.{name}" in CALLS and vars(module).get(name) is function:
-            function = _StandIn(f"{module.__name__}.{name}", function)
-    try:
-        with _intercept_modules():
-            return unwrap(function(Proxy(block), *args, **options))
-    except _UnsupportedError as error:
-        raise error.refusal.with_traceback(error.__traceback__) from None
-
-
-@contextmanager
-def _intercept_modules() -> Iterator[None]:
-    with _INTERCEPTING:
-        classes = [type(module) for module in MODULES]
-        try:
-            for module in MODULES:
-                module.__class__ = _InterceptingModule
-            yield
-        finally:
-            for module, original in zip(MODULES, classes, strict=True):
-                module.__class__ = original

@@ -3,28 +3,20 @@
 import operator
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from functools import partial
-from typing import Any, Final
+from functools import partial, reduce
+from typing import Any
 
 import numpy as np
 import pandas as pd
 
-from zarathustra.sdk.converters.tracing import operations
+from zarathustra.core.errors import Invalid
+from zarathustra.sdk.converters.tracing import operations, texts
 from zarathustra.sdk.converters.tracing.blocks import Block, apply_elementwise, broadcast, to_block
 from zarathustra.sdk.converters.tracing.choices import tabulate
 from zarathustra.sdk.converters.tracing.errors import refuse, refuse_call
-from zarathustra.sdk.converters.tracing.proxy import CALLS, OPERATORS, call_traced, traces
-from zarathustra.sdk.converters.tracing.symbols import Choice, Symbol
-
-MATH_FUNCTIONS: Final = {
-    **{name: name for name in "log log2 log10 log1p exp expm1 sqrt floor ceil trunc fabs hypot isnan".split()},  # noqa: SIM905
-    **{name: name for name in "sin cos tan tanh radians degrees".split()},  # noqa: SIM905
-    "asin": "arcsin",
-    "acos": "arccos",
-    "atan": "arctan",
-    "atan2": "arctan2",
-    "pow": "power",
-}
+from zarathustra.sdk.converters.tracing.interception import call_traced
+from zarathustra.sdk.converters.tracing.proxy import CALLS, OPERATORS, traces
+from zarathustra.sdk.converters.tracing.symbols import Choice, Moment, Number, Symbol, Text, get_origin, is_numeric
 
 
 def apply_operator(name: str, *operands: Any) -> Block:
@@ -39,18 +31,24 @@ def apply_numpy(function: Any, *operands: Any) -> Block:
 
 
 @traces("ufunc")
-def apply_ufunc(
-    ufunc: Any, method: str, *operands: Any, out: Any = None, where: Any = None, dtype: Any = None
-) -> Block:
+def apply_ufunc(ufunc: Any, method: str, *operands: Any, out: Any = None, where: Any = None, dtype: Any = None) -> Any:
+    if ufunc is np.divmod:
+        return apply_operator("floordiv", *operands), apply_operator("mod", *operands)
+    if ufunc is np.modf:
+        return apply_operator("sub", *operands, whole := apply_numpy(np.trunc, *operands)), whole
     if method != "__call__" or ufunc.nout > 1:
         raise refuse_call("cumsum" if method == "accumulate" else f"{ufunc.__name__}.{method}")
     if ufunc is np.matmul:
-        return CALLS["dot"](*operands)  # type: ignore[no-any-return]
+        return CALLS["dot"](*operands)
     if out is not None and where is None:
-        raise refuse("the result is written into an existing array", "Write `a = a + b` in place of `a += b` or `out=`")
+        raise _refuse_overwriting()
     result = apply_numpy(ufunc, *operands)
     result = result if where is None else choose(where, result, np.nan if out is None else out[0])
     return result if dtype is None else astype(result, dtype)
+
+
+def _refuse_overwriting() -> Invalid:
+    return refuse("the result is written into an existing array", "Assign it instead, as in `a = np.clip(a, 0, 1)`")
 
 
 def _apply_method(
@@ -69,15 +67,21 @@ for _method, _name in ({name: name for name in OPERATORS} | {"div": "truediv", "
 traces("multiply")(CALLS["mul"])
 traces("subtract")(CALLS["sub"])
 traces("abs")(partial(apply_operator, "abs"))
-for _name, _ufunc in MATH_FUNCTIONS.items():
-    traces(f"math.{_name}")(partial(apply_numpy, getattr(np, _ufunc)))
 
 
 @traces("round", "numpy.round", "numpy.around")
 def round_numbers(x: Block, decimals: int = 0) -> Block:
     def round_column(symbol: Symbol) -> Symbol:
+        if (
+            not isinstance(symbol, Number | Choice)
+            or not is_numeric(symbol.dtype)
+            or (symbol.dtype.kind != "f" and decimals >= 0)
+        ):
+            return symbol
         if isinstance(symbol, Choice):
-            return tabulate(lambda values: values.round(decimals), symbol)
+            return tabulate(
+                lambda v: v.map(partial(round, ndigits=decimals)) if x.is_cell else v.round(decimals), symbol
+            )
         there, back = ("mul", "truediv") if decimals > 0 else ("truediv", "mul")
         scaled = apply_operator(there, x.holding(symbol), 10.0 ** abs(decimals))
         return apply_operator(back, apply_numpy(np.rint, scaled), 10.0 ** abs(decimals)).symbol
@@ -87,6 +91,8 @@ def round_numbers(x: Block, decimals: int = 0) -> Block:
 
 @traces("clip")
 def clip(x: Block, lower: Any = None, upper: Any = None, **options: Any) -> Block:
+    if options.get("out") is not None:
+        raise _refuse_overwriting()
     for name, bound in (("maximum", options.get("min", lower)), ("minimum", options.get("max", upper))):
         if bound is not None:
             x = broadcast(partial(_clip_column, name, is_array=x.is_array), x, bound)
@@ -136,6 +142,12 @@ def fill_missing(x: Block, value: Any) -> Block:
     def fill(symbol: Symbol, filling: Any) -> Symbol:
         if not isinstance(filling, Symbol) and pd.isna(filling):
             return symbol
+        if (
+            isinstance(symbol, Text)
+            and isinstance(filling, str)
+            and (filled := texts.rewrite_number(symbol, lambda x: x.fillna(filling)))
+        ):
+            return filled
         return operations.apply("fillna", lambda values, other: values.fillna(other), symbol, filling)
 
     return broadcast(fill, x, value)
@@ -162,6 +174,12 @@ def select(condlist: Sequence[Any], choicelist: Sequence[Any], default: Any = 0)
     return default
 
 
+@traces("case_when")
+def choose_first(x: Block, caselist: Sequence[tuple[Any, Any]]) -> Block:
+    cases = [[call_traced(one, x) if callable(one) else one for one in case] for case in caselist]
+    return reduce(lambda rest, case: mask(rest, *case), reversed(cases), x)
+
+
 @traces("where")
 def keep_where(x: Block, cond: Any, other: Any = np.nan, *, axis: Any = None) -> Block:
     cond, other = (call_traced(one, x) if callable(one) else one for one in (cond, other))
@@ -178,7 +196,7 @@ def mask(x: Block, cond: Any, other: Any = np.nan, *, axis: Any = None) -> Block
 
 
 @traces("astype", "numpy.astype")
-def astype(x: Block, dtype: Any, *, copy: Any = None) -> Block:
+def astype(x: Block, dtype: Any, *, copy: Any = None, errors: str = "raise") -> Block:
     dtypes = dtype if isinstance(dtype, Mapping | pd.Series) else dict.fromkeys(x.names, dtype)
     pairs = zip(x.symbols, x.names, strict=True)
     return replace(
@@ -187,10 +205,38 @@ def astype(x: Block, dtype: Any, *, copy: Any = None) -> Block:
 
 
 @traces("pandas.to_numeric")
-def to_numeric(arg: Block, errors: str = "raise") -> Block:
-    return arg.map(lambda one: tabulate(partial(pd.to_numeric, errors=errors), one) if isinstance(one, Choice) else one)
+def to_numeric(arg: Block, errors: str = "raise", downcast: Any = None) -> Block:
+    def convert(symbol: Symbol) -> Symbol:
+        if isinstance(symbol, Moment):
+            return operations.astype(symbol, np.int64)
+        if isinstance(symbol, Number):
+            return symbol
+        return tabulate(partial(pd.to_numeric, errors=errors), operations.list_values(symbol))
+
+    return arg.map(get_origin).map(convert)
 
 
 @traces("pandas.Categorical")
 def to_categorical(values: Block, categories: Any = None, ordered: bool = False, dtype: Any = None) -> Block:
     return astype(replace(values, is_array=False), dtype or pd.CategoricalDtype(categories, ordered))
+
+
+@traces("numpy.polyval")
+def evaluate_polynomial(p: Any, x: Block) -> Block:
+    terms = np.asarray(p, np.float64)
+    return reduce(lambda y, term: apply_operator("add", apply_operator("mul", y, x), term), terms[1:], terms[0])  # type: ignore[no-any-return]
+
+
+@traces("scipy.stats.boxcox")
+def transform_box_cox(x: Block, lmbda: float) -> Block:
+    from scipy.special import boxcox
+
+    return apply_numpy(boxcox, x.to_array(), lmbda)
+
+
+@traces("scipy.stats.yeojohnson")
+def transform_yeo_johnson(x: Block, lmbda: float) -> Block:
+    from scipy.special import boxcox1p
+
+    negative = apply_operator("neg", apply_numpy(boxcox1p, apply_operator("neg", x), 2 - lmbda))
+    return choose(apply_operator("lt", x, 0), negative, apply_numpy(boxcox1p, x, lmbda))

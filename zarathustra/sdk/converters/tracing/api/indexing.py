@@ -1,24 +1,31 @@
 """Reading and assigning columns, with `[]`, `.loc` and `.iloc`. pandas resolves the column labels."""
 
+import operator
 from collections.abc import Hashable
 from dataclasses import replace
+from functools import partial
 from typing import Any, Final
 
 import numpy as np
 import pandas as pd
 
-from zarathustra.sdk.converters.tracing.api.elementwise import mask
+from zarathustra.sdk.converters.tracing import texts
+from zarathustra.sdk.converters.tracing.api.elementwise import keep_where, mask
 from zarathustra.sdk.converters.tracing.blocks import Block, join_blocks, spread, to_block
 from zarathustra.sdk.converters.tracing.choices import build_constant
-from zarathustra.sdk.converters.tracing.errors import CONCRETE, HISTORY, SELECTING, refuse, refuse_other_rows
-from zarathustra.sdk.converters.tracing.proxy import CALLS, call_traced, traces
-from zarathustra.sdk.converters.tracing.symbols import Symbol
+from zarathustra.sdk.converters.tracing.errors import CONCRETE, HISTORY, refuse, refuse_other_rows
+from zarathustra.sdk.converters.tracing.interception import call_traced
+from zarathustra.sdk.converters.tracing.paths import PATH, call_on_cells, pin
+from zarathustra.sdk.converters.tracing.proxy import traces
+from zarathustra.sdk.converters.tracing.symbols import Symbol, Text
 
 ALL: Final = slice(None)
 
 
 def _split_key(key: Any) -> tuple[Any, Any]:
     """Return an index as a condition on the rows, or None for all rows, and the index of the columns."""
+    if isinstance(key, tuple) and len(key) > 2:
+        raise refuse("an array has more than two dimensions", "Loop over the third one, or use `cdist` for distances")
     rows, columns = key if isinstance(key, tuple) else (key, ALL)
     if isinstance(columns, Block):
         raise refuse("a column is chosen by the values of another", CONCRETE)
@@ -41,32 +48,38 @@ def _get_cells(x: Block, key: Any, indexer: str) -> Block:
     condition, columns = _split_key(key)
     if x.is_flat:
         found = x.to_array().select([0]) if columns is None else x
+    elif isinstance(columns, str) and x.names.count(columns) == 1:  # a shortcut, as each path reads its cells again
+        found = x.holding(x.symbols[x.names.index(columns)], columns)
     else:
         found = _select(x, getattr(x.to_positions(), indexer)[:, columns])
     if condition is None:
         return found
-    if not found.is_flat and isinstance(columns, slice):
-        raise refuse_other_rows("filtering", SELECTING)
-    return CALLS["where"](found, condition)  # type: ignore[no-any-return]
+    return keep_where(found, condition)
 
 
-@traces("get")
-def get_item(x: Block, key: Any) -> Block:
-    if x.is_flat and x.is_single:
-        return CALLS["str.__getitem__"](x, key)  # type: ignore[no-any-return]
+@traces("getitem")
+def get_item(x: Block, key: Any) -> Any:
+    if x.is_cell:
+        sliced = texts.slice_text(x.symbol, key) if isinstance(x.symbol, Text) else None
+        return x.holding(sliced) if sliced else call_on_cells(operator.getitem, x, key)
+    if x.is_single:
+        return _get_from("iloc" if x.is_array or isinstance(key, slice) else "loc", x, key)
     if x.is_array or x.is_flat or isinstance(key, Block | slice):
         return _get_cells(x, key, "iloc")
     return _select(x, x.to_positions()[key])
 
 
-@traces("loc.__getitem__")
-def get_by_label(x: Block, key: Any) -> Block:
-    return _get_cells(x, (ALL, key) if x.is_single else key, "loc")
+traces("get")(lambda x, key, default=None: get_item(x, key) if key in x.names else default)
 
 
-@traces("iloc.__getitem__")
-def get_by_position(x: Block, key: Any) -> Block:
-    return _get_cells(x, (ALL, key) if x.is_single else key, "iloc")
+def _get_from(indexer: str, x: Block, key: Any) -> Any:
+    found, path = _get_cells(x, (ALL, key) if x.is_single else key, indexer), PATH.get()
+    choice = path.pins(found.symbol) if path and found.is_cell else None
+    return found if choice is None else pin(found.holding(choice))
+
+
+for _name in ("loc", "iloc"):
+    traces(f"{_name}.__getitem__")(partial(_get_from, _name))
 
 
 def _put(x: Block, name: Hashable, value: Any) -> Block:
@@ -91,7 +104,7 @@ def _assign(x: Block, names: list[Hashable], value: Any, condition: Block | None
             if name in by_name:
                 result = mask(column, column.holding(where), filling if isinstance(new, Symbol) else new).symbol
             else:
-                result = CALLS["where"](filling, column.holding(where)).symbol
+                result = keep_where(filling, column.holding(where)).symbol
         x = _put(x, name, result)
     return x
 
@@ -105,6 +118,8 @@ def set_item(x: Block, key: Any, value: Any) -> Block:
 
 @traces("loc.set")
 def set_by_label(x: Block, key: Any, value: Any) -> Block:
+    if x.is_flat:
+        return set_by_position(x, key, value)
     condition, columns = _split_key(key)
     if not isinstance(columns, list) and not (isinstance(columns, Hashable) and not isinstance(columns, slice)):
         columns = list(x.to_positions().loc[:, columns])

@@ -1,31 +1,42 @@
 """Building, joining and renaming tables and arrays, none of which changes a value."""
 
 from collections.abc import Hashable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any
+from typing import Any, NoReturn
 
 import numpy as np
 import pandas as pd
 
 from zarathustra.sdk.converters.tracing.api.elementwise import astype, fill_missing
+from zarathustra.sdk.converters.tracing.api.indexing import get_item
 from zarathustra.sdk.converters.tracing.blocks import ROWS, Block, join_blocks, to_block
 from zarathustra.sdk.converters.tracing.choices import build_constant
-from zarathustra.sdk.converters.tracing.errors import HISTORY, SELECTING, refuse, refuse_call, refuse_other_rows
-from zarathustra.sdk.converters.tracing.proxy import traces, traces_property
+from zarathustra.sdk.converters.tracing.errors import (
+    HISTORY,
+    SELECTING,
+    record_refusals,
+    refuse,
+    refuse_call,
+    refuse_other_rows,
+)
+from zarathustra.sdk.converters.tracing.paths import PATH
+from zarathustra.sdk.converters.tracing.proxy import traces, traces_property, wrap
 
 traces_property("columns")(lambda x: x.to_positions().columns)
 traces_property("index")(lambda x: x.to_positions().columns if x.is_single else pd.RangeIndex(ROWS))
 traces_property("name")(lambda x: x.names[0])
-traces_property("shape")(lambda x: (ROWS,) if x.is_flat else (ROWS, len(x.symbols)))
+traces_property("shape")(
+    lambda x: (len(x.symbols),) if x.is_single else (ROWS,) if x.is_flat else (ROWS, len(x.symbols))
+)
 traces_property("ndim")(lambda x: 1 if x.is_flat else 2)
 traces_property("empty")(lambda x: not x.symbols)
-traces_property("dtypes")(Block.list_dtypes)
+traces_property("dtypes")(lambda x: x.list_dtypes().iloc[0] if x.is_flat else x.list_dtypes())
 traces_property("dtype")(lambda x: x.list_dtypes().iloc[0])
 traces_property("values")(Block.to_array)
 traces("keys")(lambda x: x.to_positions().columns)
 traces("items")(lambda x: list(zip(x.names, x.list_columns(), strict=True)))
-traces("copy", "numpy.copy", "infer_objects", "toarray", "todense")(lambda x, deep=True: x)
+traces("copy", "numpy.copy", "infer_objects", "toarray", "todense", "tolist", "to_list")(lambda x, deep=True: x)
 
 
 def _rearrange(method: str, x: Block, *args: Any, **options: Any) -> Block:
@@ -62,15 +73,33 @@ def reset_index(x: Block, *, drop: bool = False) -> Block:
     return x
 
 
+@traces("set_index")
+def set_index(x: Block, keys: Any) -> Any:
+    """Return the keys alone, for `x.set_index(keys).index.map(table)`."""
+    return _Indexed(wrap(get_item(x, keys)))
+
+
+@dataclass
+class _Indexed:
+    index: Any
+
+    @record_refusals()
+    def __getitem__(self, _: Any) -> NoReturn:
+        raise refuse("`set_index` is only supported in `x.set_index(keys).index.map(table)`", "Keep them as columns")
+
+    __getattr__ = __getitem__
+
+
 @traces("to_frame")
 def to_frame(x: Block, name: Hashable = None) -> Block:
     return x.select([0], [name or x.names[0] or 0])
 
 
 @traces("to_numpy", "numpy.asarray", "numpy.array", "numpy.asanyarray", "numpy.ascontiguousarray")
-def to_array(x: Any, dtype: Any = None, *, copy: Any = None, na_value: Any = np.nan) -> Block:
-    if not isinstance(x, Block):
-        raise refuse("columns are stacked as the rows of an array", "Use `np.column_stack([a, b])`")
+def to_array(x: Any, dtype: Any = None, *, copy: Any = None, na_value: Any = np.nan) -> Any:
+    if isinstance(x, list | tuple) and any(isinstance(one, Block) and not one.is_single for one in x):
+        return _Transposed(to_array(stack_columns(x), dtype))
+    x = stack_columns(x) if PATH.get() and not isinstance(x, Block) else to_block(x)
     x = fill_missing(x, na_value)
     return (x if dtype is None else astype(x, dtype)).to_array()
 
@@ -99,10 +128,19 @@ def stack_columns(tup: Any) -> Block:
 
 
 @traces("numpy.concatenate", "numpy.stack")
-def concatenate(arrays: Sequence[Any], axis: int = 0) -> Block:
-    if axis not in (1, -1):
-        raise refuse("columns are stacked as the rows of an array", "Use `np.column_stack([a, b])`")
-    return stack_columns(arrays)
+def concatenate(arrays: Sequence[Any], axis: int = 0) -> Any:
+    return stack_columns(arrays) if axis in (1, -1) else _Transposed(stack_columns(arrays))
+
+
+class _Transposed(list[Any]):
+    """An array whose rows are traced columns, as in `np.vstack([a, b]).T` and `a, b = x.values.T`."""
+
+    def __init__(self, block: Block) -> None:
+        super().__init__(wrap(block.list_columns()))
+        self.T = wrap(block)
+
+
+traces_property("T")(lambda x: x if x.is_flat else _Transposed(x))
 
 
 traces("numpy.append")(lambda arr, values, axis=0: concatenate([arr, values], axis))
@@ -126,6 +164,16 @@ traces("numpy.zeros_like", "numpy.empty_like")(lambda a, dtype=None: fill_like(a
 traces("numpy.ones_like")(lambda a, dtype=None: fill_like(a, 1, dtype))
 
 
+@traces("numpy.full")
+def fill_new(shape: Any, fill_value: Any, dtype: Any = None) -> Block:
+    column = to_block(np.full(1, fill_value, dtype)[0])
+    return column if np.size(shape) == 1 else column.select([0] * shape[1])
+
+
+traces("numpy.zeros", "numpy.empty")(lambda shape, dtype=float: fill_new(shape, 0, dtype))
+traces("numpy.ones")(lambda shape, dtype=float: fill_new(shape, 1, dtype))
+
+
 @traces("pandas.concat")
 def concat(objs: Sequence[Any], *, axis: Any = 0, keys: Any = None, copy: Any = None, sort: bool = False) -> Block:
     if axis not in (1, "columns"):
@@ -138,18 +186,28 @@ def concat(objs: Sequence[Any], *, axis: Any = 0, keys: Any = None, copy: Any = 
 def build_table(data: Any = None, index: Any = None, columns: Any = None, dtype: Any = None, copy: Any = None) -> Block:
     if isinstance(data, Mapping):
         table = Block(tuple(to_block(value).symbol for value in data.values()), tuple(data))
-    elif data is None or (not isinstance(data, Block) and np.ndim(data) == 0):
+    elif data is None or np.isscalar(data):
         names = tuple(() if columns is None else columns)
         table = Block(tuple(build_constant(np.nan if data is None else data) for _ in names), names)
     else:
         block = to_block(data)
         table = replace(block, is_flat=False, is_array=False)
-        table = set_columns(table, columns) if block.is_array and columns is not None else table
+        table = (
+            set_columns(table, columns) if (block.is_array or isinstance(data, list)) and columns is not None else table
+        )
     table = table if columns is None else _rearrange("reindex", table, columns=columns)
     return table if dtype is None else astype(table, dtype)
 
 
 @traces("pandas.Series")
 def build_series(data: Any = np.nan, index: Any = None, dtype: Any = None, name: Hashable = None) -> Block:
-    series = Block((to_block(data).symbol,), (name,), is_flat=True)
+    if PATH.get():  # several results of a function of one row
+        row = build_table(
+            data
+            if isinstance(data, Mapping)
+            else dict(zip(range(len(data)) if index is None else index, data, strict=True))
+        )
+        return replace(row, is_single=True)
+    block = to_block(data)
+    series = replace(block, is_array=False, names=(name,) if block.is_flat else block.names)
     return series if dtype is None else astype(series, dtype)

@@ -9,6 +9,7 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Input
+from zarathustra.formats.evaluators.holdout import MAX_ROWS
 from zarathustra.formats.open_architecture import MAX_SCALE, MIN_SCALE, Output
 from zarathustra.formats.preprocessing import (
     Array,
@@ -44,7 +45,7 @@ from zarathustra.sdk.datasets.features import (
     take_rows,
 )
 from zarathustra.sdk.datasets.sources import Table
-from zarathustra.sdk.datasets.splits import MAX_HIDDEN_ROWS, Split
+from zarathustra.sdk.datasets.splits import Split
 from zarathustra.sdk.datasets.tables.table import find_column, fold_name
 from zarathustra.sdk.datasets.tokens import read_tokenizer
 from zarathustra.sdk.templates.ceilings import (
@@ -88,7 +89,7 @@ def lay_out_within_limits(table: Table, keys: Array | None, options: Options) ->
         raise Invalid(Reason.BAD_SETTING, "several targets must all be numeric: to predict classes, name one --target")
     has_classes = not others and is_classification(table, forced=options.has_classes)
     classes = match_categories(list_categories(labels), labels) if has_classes else None
-    options, most = replace(options, other_targets=others, weight=weight, has_classes=has_classes), MAX_HIDDEN_ROWS
+    options, most = replace(options, other_targets=others, weight=weight, has_classes=has_classes), MAX_ROWS
     outputs = 1 + (len(others) if classes is None else int(classes.max()))
     tokenizer = read_tokenizer(options.tokenizer) if options.tokenizer else b""
     while True:

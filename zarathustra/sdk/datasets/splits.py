@@ -8,11 +8,11 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.evaluators.holdout import BLOCKS, MAX_ROWS, MIN_ROWS
+from zarathustra.formats.evaluators.holdout import BLOCKS, MIN_ROWS
 from zarathustra.formats.preprocessing import Array
 from zarathustra.sdk.datasets.features import Rows
 
-MAX_HIDDEN_ROWS: Final = MAX_ROWS  # the format's limit; the size and work of a row usually allow fewer
+MAX_HIDDEN_ROWS: Final = 15_000  # only the default for callers of release 0.3.0; ours pass what operators can score
 MIN_TRAINING_ROWS: Final = 200
 FOLDS: Final = 5
 TIME_FOLDS: Final = 2  # earlier folds would be trained on too little history to be representative

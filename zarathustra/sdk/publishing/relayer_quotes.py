@@ -87,7 +87,7 @@ class FreeEntryPlan:
     def describe(self) -> str:
         """Say whether entering will be free to the end, and what that costs."""
         if self.accepted:
-            size = f"{self.request.entrants:,}{' more' * self.is_top_up} entrants"
+            size = f"{self.request.entrants:,}{' more' * self.is_top_up} entrants at today's gas price"
             cost = f", for about {size}. You pay {format_ether(self.cost)}, which is not refunded" if self.cost else ""
             risk = " There is no second relayer to take over if this one fails." * (len(self.accepted) == 1)
             return f"Entry is free to the end{cost}.{risk}"

@@ -16,7 +16,7 @@ ROWS = np.arange(3_000)
 KEYS = np.random.default_rng(0).integers(400, size=len(ROWS))
 
 
-@pytest.mark.parametrize("rows, share, hidden", [(4_000, 0.3, 1_200), (1_000, 0.1, 500), (10**6, 0.3, 300_000)])
+@pytest.mark.parametrize("rows, share, hidden", [(4_000, 0.3, 1_200), (1_000, 0.1, 500), (10**6, 0.3, 15_000)])
 def test_hidden_row_count_stays_within_the_limits(rows: int, share: float, hidden: int) -> None:
     assert count_hidden_rows(rows, share) == hidden
 

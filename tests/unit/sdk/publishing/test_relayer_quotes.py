@@ -23,7 +23,7 @@ def test_first_two_relayers_within_the_limit_are_paid() -> None:
 
     assert [quote.url for quote in plan.accepted] == ["1", "2"]
     assert "asks 0.11 ETH; not paid: the limit is 0.1 ETH" in plan.quotes[0].describe()
-    assert "free to the end, for about 100 entrants. You pay 0.12 ETH" in plan.describe()
+    assert "free to the end, for about 100 entrants at today's gas price. You pay 0.12 ETH" in plan.describe()
 
 
 def test_limit_follows_a_small_prize_in_ether_or_the_owner() -> None:

@@ -62,9 +62,10 @@ async def host(anvil: Anvil, market: TestMarket, tmp_path: Path, monkeypatch) ->
         network = NetworkFile((anvil.url,), url, market.record, engines=PROCESSOR_ENGINES, formats=OPT_IN_FORMATS)
         async with (
             open_client(network.network, ACCOUNTS[OWNER]) as owner,
-            prepare_contest(replace(market, artefacts=owner.reader.artefacts), tmp_path) as contest,
+            prepare_contest(replace(market, artefacts=owner.writer), tmp_path) as contest,
             run_relayer(contest) as relayer,
         ):
+            owner.writer.fetch = owner.reader.artefacts.fetch  # the test market reads and writes through one object
             network = replace(network, upload_url=contest.upload_url, relayers=(relayer.url,))
             save_network(network, tmp_path / "network.json")
             yield Host(contest, relayer)
@@ -89,6 +90,13 @@ async def test_class_costs_fees_and_the_quote_and_its_join_codes_admit_students(
     joined, waiting = csv.DictReader((await host.run("invite", "1", "--names", "names.txt")).splitlines())
     assert (joined["code"], joined["account"].lower(), waiting) == (ada["code"], f"0x{student.address.hex()}", grace)
     assert "only the owner" in await host.run("invite", "1", "--count", "1", account="student", status=1)
+
+    contest = replace(host.contest, project_id=1)
+    await contest.warp((await contest.fetch()).release_from)
+    await host.run("release-test-set", "1")
+    await contest.end_check(Verdict())
+    assert "project leaderboard 1" in await host.run("release-test-set", "1")
+    assert "relayers rank the entries" in await host.run("show", "1")
 
 
 async def test_relayer_is_paid_once_despite_interruptions(host: Host, tmp_path: Path, monkeypatch) -> None:

@@ -6,7 +6,7 @@ from typing import Final
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.core.competition import Claim, Competition, Ending, Phase
-from zarathustra.core.formatting.competitions import OWNER_CAVEAT, describe_phase
+from zarathustra.core.formatting.competitions import OWNER_CAVEAT
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import SubmissionStatus
@@ -15,7 +15,7 @@ from zarathustra.sdk.competitions.closing import describe_cancel_period
 from zarathustra.sdk.competitions.margins import describe_entry_rules
 from zarathustra.sdk.competitions.prizes import add_baseline
 from zarathustra.sdk.projects.guarantees import build_prize
-from zarathustra.sdk.projects.listing import MAX_SHOWN, Entry, Listing
+from zarathustra.sdk.projects.listing import MAX_SHOWN, Entry, Listing, describe_progress
 
 NO_VALUE: Final = "-"
 GUARANTEE_CAVEAT: Final = "The owner knows the test rows, and could win with an entry of its own."
@@ -38,7 +38,7 @@ def describe_competition(found: Listing, competition: Competition, measure: Meas
     prize = build_prize(project.params, details.guaranteed, found.token, measure)
     prize = add_baseline(prize, found.metadata, found.baseline_test_score)
     described = {
-        "competition": describe_phase(competition),
+        "competition": describe_progress(project, competition),
         "deadline": "" if competition.phase is Phase.REGISTRATION else format_date(competition.deadline),
         "test data": f"{rows}, {'released' if competition.has_data else 'hidden until after the deadline'}",
         "baseline": _describe_baseline(found, measure),

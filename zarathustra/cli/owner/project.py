@@ -26,13 +26,12 @@ from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow
 from zarathustra.core.competition import Claim, Competition, Phase
 from zarathustra.core.formatting.amounts import format_score
-from zarathustra.core.formatting.competitions import describe_phase
 from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import Project, ProjectStatus, SubmissionStatus
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.projects.listing import Entry, Listing, fetch_listing, list_projects
+from zarathustra.sdk.projects.listing import Entry, Listing, describe_progress, fetch_listing, list_projects
 
 if TYPE_CHECKING:
     from zarathustra.formats.measures import Measure
@@ -177,7 +176,8 @@ async def _fetch_luck(reader: Reader, project_id: ProjectId) -> str:
 
 def _describe_change(found: Project, competition: Competition) -> str:
     if competition.deadline:
-        return f"{found.status.name}, {describe_phase(competition)}, {competition.claims} claims"
+        claims = f", {competition.claims} claims" if found.params.max_reward else ""
+        return f"{found.status.name}, {describe_progress(found, competition)}{claims}"
     champion = f"champion {found.champion_index} at {format_score(found.champion_score)}"
     return f"{found.status.name}, {champion}, {found.submission_count - 1} submissions"
 
@@ -236,7 +236,8 @@ async def _fetch_row(reader: Reader, found: Listing) -> tuple[Any, ...]:
         from zarathustra.cli.owner.competition_view import format_best_score
         from zarathustra.sdk.projects.scoring import fetch_measure  # loads numpy
 
-        status = found.competition.phase.name
+        is_ranked = found.competition.is_released and not project.params.max_reward
+        status = "RANKED" if is_ranked else found.competition.phase.name
         score = format_best_score(found, await fetch_measure(reader, found.project_id))
     return found.project_id, title, status, score, found.format_amount(project.params.max_reward), found.entries
 

@@ -8,7 +8,7 @@ import click
 
 from zarathustra.cli.context import FILE, ID, Account, echo_command_result, signing_options
 from zarathustra.cli.output import showing_progress, wrap
-from zarathustra.cli.running import act
+from zarathustra.cli.running import act, read
 from zarathustra.core.competition import Competition
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.limits import MAX_DATA_BYTES
@@ -43,15 +43,20 @@ def release(network: Network, account: Account, project_id: int, file: Path | No
         competition = act(
             network, key, lambda client: release_test_set(client, ProjectId(project_id), test_set, wait=wait)
         )
+    has_prize = read(network, lambda reader: reader.market.fetch_stored_project(ProjectId(project_id))).max_reward > 0
     rows = {
         "released": f"the test set of project {project_id}; it is public now",
-        **_describe_next_step(project_id, file, competition),
+        **_describe_next_step(project_id, file, competition, has_prize=has_prize),
     }
     document = {"project_id": project_id, "data": competition.data, "claims_until": competition.claims_until}
     echo_command_result({**document, "phase": competition.phase}, rows, as_json=as_json)
 
 
-def _describe_next_step(project_id: int, file: Path | None, competition: Competition) -> dict[str, str]:
+def _describe_next_step(
+    project_id: int, file: Path | None, competition: Competition, *, has_prize: bool
+) -> dict[str, str]:
+    if competition.is_released and not has_prize:
+        return {"then run": f"zarathustra project leaderboard {project_id}"}
     if competition.is_released:
         return {
             "claims until": format_date(competition.claims_until),

@@ -7,9 +7,11 @@ from typing import Final
 
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.gates import GateNamed
-from zarathustra.core.competition import Competition
+from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.amounts import ETH, Token
+from zarathustra.core.formatting.competitions import describe_phase
+from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.project import Project, Submission
 from zarathustra.core.types import Cid, Micro, ProjectId, SubmissionIndex, Wei
 from zarathustra.formats.metadata import MAX_BYTES, Metadata, merge_metadata, parse_metadata, restore_terms
@@ -57,6 +59,15 @@ class Listing:
     def format_amount(self, amount: Wei) -> str:
         """Format an amount in the currency that the project pays in: ETH or an ERC-20 token."""
         return self.token.format(amount)
+
+
+def describe_progress(project: Project, competition: Competition) -> str:
+    """Describe a competition's phase in one line. A class has no claims and no winner, but a ranking."""
+    if project.params.max_reward or not competition.is_released:
+        return describe_phase(competition)
+    if competition.phase is Phase.CLAIMS:
+        return f"the test set is released; relayers rank the entries until {format_date(competition.claims_until)}"
+    return "ended; `project leaderboard` shows the ranking"
 
 
 async def fetch_listing(reader: Reader, project_id: ProjectId) -> Listing:

@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import Final, NamedTuple
@@ -11,6 +10,7 @@ import msgspec
 from sqlalchemy import and_, delete, insert, select, tuple_
 
 from services.portal.projection.database import Database
+from services.portal.projection.metadata import build_about
 from services.portal.projection.tables import (
     ARCHITECTURE,
     BOUND,
@@ -45,7 +45,6 @@ from zarathustra.formats.strict_json import parse_object
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
 from zarathustra.starter_kit.problem import describe_problem
-from zarathustra.store.cid import parse_cid
 from zarathustra.store.port import ArtefactReader
 
 POLL_SECONDS: Final = 2.0
@@ -102,13 +101,7 @@ def build_finders(artefacts: ArtefactReader, tokens: TokenReader | None) -> Mapp
 
 
 def describe_metadata(raw: bytes) -> About:
-    found = parse_metadata(raw)
-    links = dict(found.links or {})
-    preprocessing_cid = None
-    with suppress(Invalid):
-        preprocessing_cid = parse_cid(found.preprocessing_cid or "").cid
-    about = About(found.title, found.description, found.licence, found.tags, links, found.drop_box, preprocessing_cid)
-    return replace(about, baseline_score=found.baseline_score, margin=found.margin)
+    return build_about(parse_metadata(raw))
 
 
 def find_target_scale(raw: bytes) -> float | None:

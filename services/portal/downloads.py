@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from typing import Final
 
 from aiohttp import web
@@ -32,6 +33,7 @@ from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.formats.architecture import CPU, EXACT, FLOAT32
 from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_REPORT_BYTES
+from zarathustra.formats.metadata import MAX_BYTES, Metadata, parse_metadata, restore_terms
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.receipt import Receipt, encode_receipt
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
@@ -53,6 +55,7 @@ FILES: Final[Mapping[str, Callable[[Project], str | None]]] = {
     "evaluator": lambda project: project.terms.evaluator_cid,
     "champion.safetensors": lambda project: project.champion_cid,
     "metadata.json": lambda project: project.metadata_cid,
+    "published-metadata.json": lambda project: project.published_metadata_cid,
     "preprocessing.json": lambda project: project.about.preprocessing_cid if project.about else None,
     "data.safetensors": lambda project: project.measure.data_cid if project.measure else None,
 }
@@ -161,6 +164,8 @@ class Downloads:
         """
         project, name = await self._find_project(request), request.match_info["name"]
         with self._places.hold(name_client(request, self._settings.client_address_header)):
+            if name == "metadata.json" and project.metadata_cid != project.published_metadata_cid:
+                return respond(request, await self._fetch_edited_metadata(project), BINARY)
             cid = await self._find_file(project, name)
             size = await self._artefacts.prepare(cid, max_bytes=MAX_FILE_BYTES)
             if is_known(request, cid):
@@ -184,6 +189,13 @@ class Downloads:
                 left += reversed(opened.children)
         except (ConnectionError, Invalid, Retry):
             response.force_close()  # the headers are sent, so only the short body can signal the error
+
+    async def _fetch_edited_metadata(self, project: Project) -> bytes:
+        """Return a project's latest metadata file, with the terms that it was published with."""
+        published = Metadata(title="")
+        with suppress(Invalid, Retry):
+            published = parse_metadata(await self._artefacts.fetch(project.published_metadata_cid, max_bytes=MAX_BYTES))
+        return restore_terms(published, await self._artefacts.fetch(project.metadata_cid, max_bytes=MAX_BYTES))
 
     async def _find_file(self, project: Project, name: str) -> str:
         """Return the CID of a project's file. Raises Invalid(NOT_FOUND)."""

@@ -111,6 +111,12 @@ class Relayers:
                 return one.public_url
         return ""
 
+    def takes_encrypted(self, project: Project) -> bool:
+        """Return whether a relayer takes a competition's entries encrypted, so that entrants need not come back."""
+        offers = filter(None, (one.offers.get(project.project_id) for one in self._relayers if one.is_up))
+        has_key = project.about is not None and project.about.release_key is not None
+        return has_key and any(offer.lends and offer.encrypted_per_account for offer in offers)
+
     def has_board(self, project_id: int) -> bool:
         """Return whether a relayer keeps a public leaderboard for a running competition."""
         return any(project_id in one.offers and one.offers[project_id].has_leaderboard for one in self._relayers)

@@ -49,7 +49,10 @@ class Terms:
 
 @dataclass(frozen=True)
 class About:
-    """A project's metadata, as written by its owner. Neither the text nor the links are verified."""
+    """A project's metadata, as written by its owner. Neither the text nor the links are verified.
+
+    The licence, the estimates and the release key are those that the project was published with.
+    """
 
     title: str
     description: str
@@ -60,6 +63,7 @@ class About:
     preprocessing_cid: Annotated[CidText | None, Meta(description="How raw rows become the model's inputs.")] = None
     baseline_score: Annotated[Score | None, Meta(description="An estimate of the baseline's test score.")] = None
     margin: Annotated[Score | None, Meta(description="An estimate of the margin for luck in a proven gain.")] = None
+    release_key: Annotated[bytes | None, Meta(description="The public key to which entries are encrypted.")] = None
 
 
 @dataclass(frozen=True)
@@ -151,7 +155,8 @@ class Claim:
     """A competition entrant's claim, backed by a bond, that its model beats the baseline on the hidden test set.
 
     Claims are ranked by the claimed score gain, then by when the model was registered. Operators verify only the best
-    claim that has not failed.
+    claim that has not failed. An entry can have one claim for each payer. Until claims close, a payer can move its
+    claim to a better entry, which changes `author`, `gain` and `registered_at`.
     """
 
     project_id: int
@@ -211,7 +216,7 @@ class Standing:
 
 @dataclass(frozen=True)
 class PublicStanding:
-    """An entrant's place on a competition's public leaderboard, as a relayer reports it. No money depends on it."""
+    """An entrant's place on a competition's public leaderboard, as a relayer reports it."""
 
     account: Account
     place: Annotated[int | None, Meta(description="Null for an entrant without a score.")]
@@ -253,6 +258,7 @@ class Ending(StrEnum):
     UNUSABLE: the baseline could not be scored on the test set. The owner forfeits the guaranteed prize.
     UNCHECKED: operators gave no verdict on the test set.
     ABANDONED: the network or the project could not run the competition any more.
+    RANKED: the competition has no prize, and ended with the relayers' ranking.
     """
 
     NO_ENTRIES = "NO_ENTRIES"
@@ -262,6 +268,7 @@ class Ending(StrEnum):
     UNUSABLE = "UNUSABLE"
     UNCHECKED = "UNCHECKED"
     ABANDONED = "ABANDONED"
+    RANKED = "RANKED"
 
 
 @dataclass(frozen=True)
@@ -287,7 +294,7 @@ class Competition:
         None
     )
     turn_seconds: Annotated[int, Meta(description="The length of one turn; 0 until claims open.")] = 0
-    registered_models: Annotated[int, Meta(description="Anyone can register any number, for any author.")] = 0
+    registered_models: Annotated[int, Meta(description="Without `slots`, anyone can register any number.")] = 0
     claim_count: int = 0
     test_set_digest: Annotated[
         Hash | None,
@@ -321,6 +328,7 @@ class Competition:
     closed_at: Annotated[datetime | None, Meta(description="When the owner closed the project.")] = None
     ending: Annotated[Ending | None, Meta(description="Set in phase NO_WINNER.")] = None
     forfeited: Annotated[Amount, Meta(description="The part of the prize that the owner lost to the treasury.")] = "0"
+    slots: Annotated[int, Meta(description="The entries that count for each invited account; 0 if open to all.")] = 0
 
 
 class DataSource(StrEnum):
@@ -386,6 +394,14 @@ class Project:
     competition: Annotated[Competition | None, Meta(description="Set if the project has a hidden test set.")] = None
     ceilings: Annotated[Ceilings | None, Meta(description="The model limits of an open-architecture project.")] = None
     data_files: Annotated[DataFiles | None, Meta(description="Null if the project has no further files.")] = None
+    published_metadata_cid: Annotated[
+        CidText, Meta(description="The first metadata, which fixes the licence, the baseline's score and the margin.")
+    ] = ""
+
+    @property
+    def is_class(self) -> bool:
+        """Whether this is a competition without a prize. Nobody claims, and relayers rank the entries."""
+        return self.competition is not None and not int(self.terms.max_reward)
 
     @property
     def is_predictions(self) -> bool:
@@ -505,6 +521,7 @@ class Participation:
     rank: Annotated[int | None, Meta(description="In the final ranking; null without a score.")] = None
     public_rank: Annotated[int | None, Meta(description="On the public leaderboard.")] = None
     prize: Annotated[Amount, Meta(description="What the account won.")] = "0"
+    payee: Annotated[Account | None, Meta(description="Who is credited with its prize, once that is on chain.")] = None
 
 
 @dataclass(frozen=True)

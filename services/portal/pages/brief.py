@@ -74,6 +74,8 @@ class Briefs:
             promise=describe_promise(project, self.deployment.get_release(brief.project_id)),
             has_check=competition.version >= CHECKED_VERSION,
             has_relayer=bool(self.find_free_entry and self.find_free_entry(project)),
+            has_release_key=bool(project.about and project.about.release_key),
+            slots=competition.slots,
             predictions=_describe_predictions(project),
             guide=find_guide(project.data_files.attachments if project.data_files else ()),
         )

@@ -87,6 +87,8 @@ def _write_competition_tagline(project: Project, competition: Competition) -> st
         return f"The winner improved the baseline's {metric.name} {scores}, and was paid {paid}."
     if competition.ending or competition.deadline is None:
         return f"{capitalize(project.obstacle)}."
+    if project.is_class and not prize:
+        return "There is no prize: entries are ranked on the hidden test set."
     rule = prize.rule if prize else f"The best model that beats the baseline wins {_show_reward(project)}."
     return f"{rule} {capitalize(project.obstacle)}." if project.obstacle else rule
 
@@ -100,6 +102,8 @@ def describe_promise(project: Project, release: Release) -> str:
         return describe_weaker_rules(can_always_cancel=not release.has_guarantees)
     if competition.claims_until:
         return "This competition cannot be called off any more."
+    if project.is_class:
+        return ""
     guaranteed = format_token_amount(competition.guaranteed, project.token, project.unit)
     return describe_guarantee(
         guaranteed if int(competition.guaranteed) else None, format_utc_time(competition.cancel_until)

@@ -22,31 +22,32 @@ class Date(NamedTuple):
     advice: str
 
 
-def list_dates(competition: Competition) -> list[Date]:
+def list_dates(competition: Competition, is_class: bool = False) -> list[Date]:
     """Return the dates of a competition that are known so far, in order."""
     is_awaited = competition.phase in (Phase.REGISTRATION.name, Phase.AWAITING_TEST_SET.name)
-    claim = f"Entrants: run `{RESUME}` and leave it running. Only an entry that is claimed in time can win."
+    claim = f"Entrants: unless a relayer holds your entry, run `{RESUME}` and leave it running."
+    claim += "" if is_class else " Only an entry that is claimed in time can win."
     release = "Owner: release the test set by now, or the competition ends without a winner."
     dates = (
         ("Registration closes", competition.deadline, Phase.REGISTRATION, "Register your entry by now."),
         ("Test set from", competition.release_from, Phase.AWAITING_TEST_SET, claim),
         ("Test set due", competition.release_until if is_awaited else None, Phase.AWAITING_TEST_SET, release),
-        ("Claims close", competition.claims_until, Phase.CLAIMS, claim),
+        ("Ranking ends" if is_class else "Claims close", competition.claims_until, Phase.CLAIMS, claim),
         ("Turn ends", competition.turn_until, Phase.TURN, "The best claimant must reveal its entry by now."),
     )
     return [Date(label, at, phase, advice) for label, at, phase, advice in dates if at is not None]
 
 
-def find_next_date(competition: Competition, now: datetime | None) -> Date | None:
+def find_next_date(competition: Competition, now: datetime | None, is_class: bool = False) -> Date | None:
     """Return the next date of a competition's current phase, if it has one."""
-    current = [date for date in list_dates(competition) if date.phase.name == competition.phase]
+    current = [date for date in list_dates(competition, is_class) if date.phase.name == competition.phase]
     return next((date for date in current if now is None or date.at > now), None)
 
 
 def write_calendar(project: Project, competition: Competition, url: str) -> bytes:
     """Return an iCalendar file with a competition's dates, each with a reminder a day before. `url` is its page."""
     lines = ["BEGIN:VCALENDAR", "VERSION:2.0", "PRODID:-//Zarathustra//Portal//EN"]
-    for date in list_dates(competition):
+    for date in list_dates(competition, project.is_class):
         summary = _escape(f"{date.label}: {get_title(project)}")
         lines += [
             "BEGIN:VEVENT",

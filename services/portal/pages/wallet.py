@@ -114,6 +114,7 @@ class WalletPages:
                 "holdout": holdout and format_address(holdout.address),
                 "revealsInTurn": release.reveals_in_turn,
                 "hasGuarantees": release.has_guarantees,
+                "hasPayerClaims": release.has_payer_claims,
             }
         return {
             "chainId": deployment.chain_id,

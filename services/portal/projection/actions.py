@@ -8,6 +8,8 @@ from typing import Annotated, Any, Final
 
 from msgspec import Meta
 
+from services.portal.projection.competitions import to_date
+from services.portal.projection.duties import build_state
 from services.portal.schemas import (
     Account,
     Amount,
@@ -21,12 +23,15 @@ from services.portal.schemas import (
     Token,
 )
 from zarathustra.chain.contract_releases import Release
-from zarathustra.core.competition import CHECKED_VERSION, ClaimStatus, Phase, is_claim_running_out
+from zarathustra.chain.deployments.addresses import parse_address
+from zarathustra.core.competition import CHECKED_VERSION, Phase, is_claim_running_out
+from zarathustra.core.duties import Duty, Role, Step, list_duties
 from zarathustra.core.events import TaskOpened
 from zarathustra.core.project import FREE_TASKS, ProjectStatus, SubmissionStatus
 from zarathustra.core.types import ZERO_ADDRESS
 
 RESUME: Final = "zarathustra submission resume --wait"
+IF_LEFT: Final = "If you left it with a relayer, that does this for you."
 UNBLOCK: Final = "Operators normally record that within minutes, but you can also do it yourself."
 
 
@@ -50,6 +55,14 @@ class ActionKind(StrEnum):
     CLOSE = "CLOSE"
     WITHDRAW_ESCROW = "WITHDRAW_ESCROW"
     WITHDRAW = "WITHDRAW"
+
+
+# A claim under verification has the to-do items of its submission.
+ENTRANT_ACTIONS: Final = {
+    Step.CLAIM: ActionKind.CLAIM,
+    Step.REVEAL: ActionKind.TAKE_TURN,
+    Step.REFUND: ActionKind.REFUND,
+}
 
 
 @dataclass(frozen=True)
@@ -160,10 +173,10 @@ def list_expiry_actions(project: Project, first: Submission, queue: QueueState, 
 def list_skip_actions(project: Project, competition: Competition, account: str, now: datetime) -> list[Action]:
     """Return a to-do item for skipping a competition's leading entrant, if it did not reveal its model in time.
 
-    The leading entrant itself does not get this item.
+    That claim's author and its payer do not get this item.
     """
-    best, until = competition.best_claim, competition.turn_until
-    if best is None or best.author == account or until is None or now < until:
+    best = competition.best_claim
+    if best is None or account in (best.author, best.payer) or not _is_due(project, Step.SKIP, now):
         return []
     text = f"The model of claim {best.number} was not revealed in time. {UNBLOCK}"
     return [_build_action(ActionKind.EXPIRE, project, text, "", claim_number=best.number)]
@@ -180,48 +193,43 @@ def build_reward_action(project: Project, submission: Submission, head: int) -> 
     return replace(action, submission_index=submission.index, claim_number=submission.claim_number)
 
 
-def list_entrant_actions(
-    project: Project, competition: Competition, claims: Sequence[Claim], account: str
-) -> list[Action]:
+def list_entrant_actions(project: Project, claims: Sequence[Claim], account: str) -> list[Action]:
     """Return the to-do items of an account that has registered a model in a competition.
 
     `claims` holds the claims that the account has made, or paid for, in that competition so far.
     """
-    if claims:
-        found = [(claim, _find_claim_action(project, competition, claim, account)) for claim in claims]
-        return [replace(action, claim_number=claim.number, amount=claim.locked) for claim, action in found if action]
-    match Phase[competition.phase]:
-        case Phase.REGISTRATION | Phase.AWAITING_TEST_SET:
-            text = "Once the owner has released the test set, score your entry on your machine and claim its gain."
-            return [_build_action(ActionKind.CLAIM, project, text, RESUME, is_due=False, date=competition.release_from)]
-        case Phase.CHECKING:
+    locked, found = {claim.number: claim.locked for claim in claims}, []
+    is_only_payer = claims and all(claim.author != account for claim in claims)
+    for duty in list_duties(build_state(project, claims), Role.ENTRANT, parse_address(account)):
+        if duty.step in ENTRANT_ACTIONS and not (is_only_payer and duty.step is Step.CLAIM):
+            action = _build_duty_action(ENTRANT_ACTIONS[duty.step], project, duty, _describe_duty(duty), RESUME)
+            found.append(replace(action, claim_number=duty.number or None, amount=locked.get(duty.number)))
+    return found
+
+
+def _describe_duty(duty: Duty) -> str:
+    match duty:
+        case Duty(Step.REFUND):
+            text = "Your claim has ended, so its bond is no longer needed."
+        case Duty(Step.REVEAL, is_sponsored=True):
+            text = "Another account paid your bond. If that is a relayer with your entry, it reveals the entry for you."
+        case Duty(Step.REVEAL, is_due=True):
+            text = "It is your turn: your claim is the highest. Reveal the entry in time, or you lose the bond."
+        case Duty(Step.REVEAL):
+            text = (
+                "Reveal the model if your claim gets its turn. Keep the command running: a missed turn loses the bond."
+            )
+        case Duty(is_sponsored=True):
+            text = (
+                "A claim was made for you. If you do not trust its payer, score your entry to check the claimed gain."
+            )
+        case Duty(is_due=True):
+            text = f"Claims are open. Score your entry on your machine; it is only claimed if it can win. {IF_LEFT}"
+        case Duty(start=0):
             text = "Operators are checking the released test set. Claims open with their verdict, for a limited time."
-            return [_build_action(ActionKind.CLAIM, project, text, RESUME, is_due=False)]
-        case Phase.CLAIMS:
-            text = "Claims are open. Score your entry on your machine; it is only claimed if it can win."
-            return [_build_action(ActionKind.CLAIM, project, text, RESUME, date=competition.claims_until)]
-    return []
-
-
-def _find_claim_action(project: Project, competition: Competition, claim: Claim, account: str) -> Action | None:
-    phase = Phase[competition.phase]
-    if claim.status != ClaimStatus.STANDING.name or phase.is_over:
-        text = "Your claim has ended, so its bond is no longer needed."
-        is_owed = int(claim.locked) and (claim.payer or claim.author) == account
-        return _build_action(ActionKind.REFUND, project, text, RESUME) if is_owed else None
-    if claim.submission_index is not None or claim.author != account:
-        return None  # its submission, or its author, has the actions
-    if claim.payer not in (None, account):
-        text = "Another account paid your bond. If that is a relayer with your entry, it reveals the entry for you."
-        is_due = phase is Phase.TURN and competition.best_claim == claim
-        date = competition.turn_until if is_due else None
-        return _build_action(ActionKind.TAKE_TURN, project, text, RESUME, is_due=is_due, date=date)
-    if phase is Phase.TURN and competition.best_claim == claim:
-        text = "It is your turn: your claim is the highest. Reveal the entry in time, or you lose the bond."
-        return _build_action(ActionKind.TAKE_TURN, project, text, RESUME, date=competition.turn_until)
-    text = "Reveal the model if your claim gets its turn. Keep the command running: a missed turn loses the bond."
-    date = competition.claims_until if phase is Phase.CLAIMS else None
-    return _build_action(ActionKind.TAKE_TURN, project, text, RESUME, is_due=False, date=date)
+        case _:
+            text = f"Once the test set is released, score your entry on your machine and claim its gain. {IF_LEFT}"
+    return text
 
 
 def build_settle_action(project: Project, submission: Submission) -> Action:
@@ -232,8 +240,7 @@ def build_settle_action(project: Project, submission: Submission) -> Action:
 
 def list_check_actions(project: Project) -> list[Action]:
     """Return a to-do item for recording the operators' verdict on a released test set, which opens the claims."""
-    competition = project.competition
-    if competition is None or competition.phase != Phase.CHECKING.name or competition.check_outcome is None:
+    if not _is_due(project, Step.SETTLE):
         return []
     return [_build_action(ActionKind.SETTLE, project, f"The check of the test set has ended. {UNBLOCK}", "")]
 
@@ -251,8 +258,8 @@ def list_owner_actions(project: Project, now: datetime, *, escrow: int, pending:
             ActionKind.WITHDRAW_ESCROW, project, text, command, is_due=not pending, amount=str(escrow)
         )
         return [action] if escrow else []
-    if competition and competition.is_sealed and competition.phase in ("REGISTRATION", "AWAITING_TEST_SET"):
-        return [_build_release_action(project, competition, now)]
+    if competition and competition.is_sealed and (duties := list_duties(build_state(project, now=now), Role.OWNER)):
+        return [_build_release_action(project, competition, duty) for duty in duties]
     if project.status in (ProjectStatus.OPEN.name, ProjectStatus.SUSPENDED.name) and _has_ended(project):
         text = "Nothing more can be won. Close the project to get the rest of your escrow back."
         is_due = project.status == ProjectStatus.OPEN.name or not pending
@@ -261,7 +268,7 @@ def list_owner_actions(project: Project, now: datetime, *, escrow: int, pending:
     return []
 
 
-def _build_release_action(project: Project, competition: Competition, now: datetime) -> Action:
+def _build_release_action(project: Project, competition: Competition, duty: Duty) -> Action:
     text = "Entrants cannot score their models until you release it."
     if competition.checks:
         text = "Operators could not download the test set. Release it again."
@@ -269,10 +276,7 @@ def _build_release_action(project: Project, competition: Competition, now: datet
     if guaranteed:
         text += " If you miss the deadline, you forfeit the guaranteed prize."
     command = f"zarathustra project release-test-set {project.project_id}"
-    action = _build_action(ActionKind.RELEASE_TEST_SET, project, text, command, amount=guaranteed)
-    if competition.release_from and now < competition.release_from:
-        return replace(action, is_due=False, date=competition.release_from)
-    return replace(action, date=competition.release_until)
+    return replace(_build_duty_action(ActionKind.RELEASE_TEST_SET, project, duty, text, command), amount=guaranteed)
 
 
 def may_close(project: Project, release: Release, now: datetime) -> bool:
@@ -297,6 +301,16 @@ def build_withdrawal(balance: Balance) -> Action:
         f"zarathustra account withdraw{option}",
     )
     return Action(ActionKind.WITHDRAW, text, command, balance.token, balance.unit, amount=balance.credit)
+
+
+def _is_due(project: Project, step: Step, now: datetime | None = None) -> bool:
+    """Return whether a competition needs a call that keepers normally send."""
+    return any(duty.step is step and duty.is_due for duty in list_duties(build_state(project, now=now), Role.KEEPER))
+
+
+def _build_duty_action(kind: ActionKind, project: Project, duty: Duty, text: str, command: str) -> Action:
+    seconds = duty.until if duty.is_due else duty.start
+    return _build_action(kind, project, text, command, is_due=duty.is_due, date=to_date(seconds) if seconds else None)
 
 
 def _build_action(kind: ActionKind, project: Project, text: str, command: str, **values: Any) -> Action:

@@ -36,7 +36,9 @@ ENDINGS: Final[Mapping[Ending, str]] = {
     Ending.UNUSABLE: "the competition ended without a winner, because the owner's test set could not be scored",
     Ending.UNCHECKED: "the competition ended without a winner, because operators did not check the test set in time",
     Ending.ABANDONED: "the competition ended without a winner, because it could not go on",
+    Ending.RANKED: "the competition is over, and its leaderboard has the final ranking",
 }
+RANKING: Final = "registration has closed, and relayers are ranking the entries"  # in place of a class's claims
 # These phases end only with an event.
 _LASTING: Final = (Phase.CHECKING, Phase.VERIFICATION, Phase.WON, Phase.NO_WINNER)
 
@@ -60,6 +62,8 @@ def _apply_owner_event(old: Competition, fact: events.Fact, time_s: int) -> Comp
             cancel_until, release_until = to_date(fact.cancel_until), to_date(fact.release_until)
             offered = replace(old, version=CHECKED_VERSION, guaranteed=str(fact.guaranteed))
             return replace(offered, cancel_until=cancel_until, release_until=release_until)
+        case events.InvitationsRequired():
+            return replace(old, slots=fact.slots)
         case events.CheckStarted():
             released = _release(old, fact.data, time_s)
             return replace(released, phase=Phase.CHECKING.name, checks=fact.index, check_outcome=None)
@@ -181,6 +185,7 @@ def fold_claim(made: events.ClaimMade, later: Iterable[events.Fact], *, bond: st
     """Rebuild the state of an entrant's claim to have won a competition, from its contract events.
 
     `made` is the event that created the claim, and `bond` is the deposit that the project requires for it.
+    `registered_s` is the registration time of the entry that it backs now.
     """
     claim = Claim(
         project_id=made.project_id,
@@ -198,6 +203,11 @@ def _change_claim(old: Claim, fact: events.Fact) -> Claim:
     match fact:
         case events.ClaimPaidFor():
             return replace(old, payer=format_address(fact.payer))
+        case events.ClaimMoved():
+            payer = None if fact.payer == fact.author else format_address(fact.payer)
+            return replace(old, author=format_address(fact.author), gain=fact.gain, payer=payer)
+        case events.BondAdded():
+            return replace(old, locked=str(int(old.locked) + fact.amount))
         case events.ClaimEntered():
             return replace(old, submission_index=fact.index)
         case events.ClaimRequeued():

@@ -5,7 +5,7 @@ record ─▶ a row of `facts` ─▶ the affected documents are rebuilt, once f
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Final, NamedTuple, get_args
 from uuid import UUID
 
@@ -13,6 +13,7 @@ import msgspec
 from sqlalchemy import RowMapping, Select, and_, delete, func, insert, select, tuple_, update
 from sqlalchemy.ext.asyncio import AsyncConnection
 
+from services.portal.projection.entrants import read_latest
 from services.portal.projection.fold_claims import read_best_claims, refresh_claims
 from services.portal.projection.history import group_events, read_events, read_rotated_keys
 from services.portal.projection.ranking import Touched, update_ranking
@@ -40,7 +41,7 @@ from services.portal.projection.views import (
     fold_project,
     fold_submission,
 )
-from services.portal.schemas import Submission
+from services.portal.schemas import Project, Submission
 from zarathustra.core import events
 from zarathustra.core.events import ChainEvent, Retracted, chain_record_id
 from zarathustra.core.messages import AttestationSigned, Message, task_of
@@ -257,7 +258,7 @@ def _find_account(fact: events.Fact) -> bytes | None:
     match fact:
         case events.Credited() | events.Withdrawn():
             return fact.account
-        case events.ModelRegistered():
+        case events.ModelRegistered() | events.EntriesChosen() | events.PayeeSet():
             return fact.author
         case _:
             return None
@@ -370,6 +371,7 @@ async def _refresh_projects(connection: AsyncConnection, changes: Mapping[int, S
             "project_id": one.project_id,
             "status": one.status,
             "metadata_cid": one.metadata_cid,
+            "published_metadata_cid": one.published_metadata_cid,
             "architecture_cid": one.terms.architecture_cid,
             "evaluator_cid": one.terms.evaluator_cid,
             "token": one.token,
@@ -378,13 +380,22 @@ async def _refresh_projects(connection: AsyncConnection, changes: Mapping[int, S
             "has_winner": one.competition.winner is not None if one.competition else bool(one.champion_index),
             "reward": f"{build_offer(one, None).reward:0{AMOUNT_DIGITS}}",
             "paid": f"{int(one.paid):0{AMOUNT_DIGITS}}",
-            "document": msgspec.json.encode(one),
+            "document": msgspec.json.encode(await _discount_replaced(connection, one)),
         }
         for one in answers
         if one is not None
     ]
     if rows:
         await connection.execute(insert(projects), rows)
+
+
+async def _discount_replaced(connection: AsyncConnection, project: Project) -> Project:
+    """Return a project whose number of registered models leaves out those that invited entrants have replaced."""
+    if project.competition is None or not project.competition.slots:
+        return project
+    choices = await read_latest(connection, events.EntriesChosen, facts.c.project_id == project.project_id)
+    count = sum(len(choice.commitments) for choice in choices)
+    return replace(project, competition=replace(project.competition, registered_models=count))
 
 
 async def _count_submissions(connection: AsyncConnection, project_ids: Iterable[int]) -> dict[int, int]:

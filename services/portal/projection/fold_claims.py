@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 
 import msgspec
-from sqlalchemy import and_, delete, insert, select, tuple_
+from sqlalchemy import and_, delete, func, insert, select, tuple_
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.competitions import fold_claim
@@ -27,8 +27,9 @@ async def refresh_claims(connection: AsyncConnection, rows: Iterable[Row], proje
         made = history[0].fact
         if project_id not in projects or not isinstance(made, events.ClaimMade):
             continue
-        registered_s = await _read_registration_time(connection, made)
         later = [dated.fact for dated in history[1:]]
+        moves = [fact for fact in later if isinstance(fact, events.ClaimMoved)]
+        registered_s = await _read_registration_time(connection, moves[-1] if moves else made)
         claim = fold_claim(made, later, bond=projects[project_id].terms.bond, registered_s=registered_s)
         row = {
             "project_id": project_id,
@@ -54,7 +55,8 @@ async def read_best_claims(connection: AsyncConnection, projects: Iterable[Proje
     return best
 
 
-async def _read_registration_time(connection: AsyncConnection, made: events.ClaimMade) -> int:
+async def _read_registration_time(connection: AsyncConnection, made: events.ClaimMade | events.ClaimMoved) -> int:
+    """Return when an entry was last registered. An invited entrant can replace it, and choose it again later."""
     is_its = and_(facts.c.account == made.author, facts.c.commitment == made.commitment, facts.c.is_live)
     is_registration = and_(facts.c.project_id == made.project_id, facts.c.type == events.ModelRegistered.__name__)
-    return (await connection.scalar(select(facts.c.time_ms).where(is_its, is_registration)) or 0) // 1_000
+    return (await connection.scalar(select(func.max(facts.c.time_ms)).where(is_its, is_registration)) or 0) // 1_000

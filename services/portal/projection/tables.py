@@ -22,11 +22,13 @@ from sqlalchemy import (
     Table,
     and_,
     select,
+    union,
 )
 
-VERSION: Final = 7
+VERSION: Final = 8
 PREFIX: Final = f"portal{VERSION}_"
-EARLIER_PREFIXES: Final = ("portal6_", "portal5_", "portal4_", "portal_")  # 0.3.0, a development build, 0.2.0, 0.1.0
+# Those of 0.4.0, 0.3.0, a development build, 0.2.0 and 0.1.0.
+EARLIER_PREFIXES: Final = ("portal7_", "portal6_", "portal5_", "portal4_", "portal_")
 
 Place = tuple[int, int]
 """A submission's project and index."""
@@ -108,6 +110,7 @@ projects = Table(
     Column("project_id", BigInteger, primary_key=True, autoincrement=False),
     Column("status", String(16), nullable=False),
     Column("metadata_cid", String(64), nullable=False),
+    Column("published_metadata_cid", String(64), nullable=False),
     Column("architecture_cid", String(64), nullable=False),
     Column("evaluator_cid", String(64), nullable=False),
     Column("token", String(42), nullable=False),
@@ -214,11 +217,12 @@ _open_models = (
     .where(files.c.document != b"null", submissions.c.score.is_not(None))
     .subquery()
 )
+_metadata = union(select(projects.c.metadata_cid), select(projects.c.published_metadata_cid)).subquery()
 _wins = select(submissions.c.report_cid).where(submissions.c.status == "IMPROVED").subquery()
 
 # For each kind, the column that lists the files to fetch.
 NAMES: Final[Mapping[str, ColumnElement[str]]] = {
-    METADATA: projects.c.metadata_cid,
+    METADATA: _metadata.c.metadata_cid,
     ARCHITECTURE: projects.c.architecture_cid,
     OPEN_TERMS: projects.c.architecture_cid,
     EVALUATOR: projects.c.evaluator_cid,

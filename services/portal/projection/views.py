@@ -299,6 +299,7 @@ def _create_project(fact: events.ProjectCreated, block: BlockNumber, at: datetim
         baseline_score=None,
         submission_count=0,
         metadata_cid=params.metadata_cid,
+        published_metadata_cid=params.metadata_cid,
         terms=Terms(**{**values, **amounts, "reward_rule": params.reward_rule.name}),
     )
 

@@ -65,8 +65,10 @@ const governanceAbi = parseAbi([
 
 const REVERTS = {
   Blocked: "The network or the token is paused, so no period can end now.",
+  BondNeeded: "The claim needs a further bond before it can be extended again.",
   CannotCancel: "This competition cannot be called off any more. You can close it once it is over.",
   EnforcedPause: "The token's issuer has paused all transfers. Try again later.",
+  InvitationNeeded: "This competition is by invitation. Enter it on the command line, with your join code.",
   NothingToWithdraw: "There is nothing left to withdraw.",
   NothingWithheld: "The reward has already been released.",
   NotOvertaken: "You can only forfeit if a new champion has appeared since you paid the bond.",

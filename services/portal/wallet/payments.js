@@ -1,5 +1,5 @@
 // Transactions that the user confirms after seeing their costs, and withdrawals.
-import { getAddress, zeroAddress } from "viem";
+import { getAddress, isAddress, zeroAddress } from "viem";
 
 import { ether } from "./chain.js";
 
@@ -16,8 +16,8 @@ export async function send({ wallet, dialog }, title, call, { prepare, rows, ...
   await wallet.send({ ...call, gas, ...prepared });
 }
 
-// Return the `value` of a call that pays `amount` to a project's market. For an ERC-20 token, approve it first.
-export async function prepareValue(session, { token, market, currency }, amount) {
+// Return the `value` of a call that pays `amount` to a project's market, or to `spender`. Approve an ERC-20 token first.
+export async function prepareValue(session, { token, market, currency }, amount, spender = market) {
   if (token === zeroAddress) return amount;
   const { account } = session.wallet;
   const contract = session.wallet.getToken(token);
@@ -25,12 +25,12 @@ export async function prepareValue(session, { token, market, currency }, amount)
   if (balance < amount) {
     throw new Error(`Your account has ${currency.format(balance)}, but needs ${currency.format(amount)}. Add funds first.`);
   }
-  const allowance = await contract.read("allowance", account, market.address);
+  const allowance = await contract.read("allowance", account, spender.address);
   if (allowance >= amount) return 0n;
   // Some tokens only change an allowance from zero or to zero.
   for (const approved of allowance ? [0n, amount] : [amount]) {
     const rows = { "The market may spend": currency.format(approved) };
-    await send(session, approved ? "Approve" : "Reset the approval", contract.call("approve", market.address, approved), { rows });
+    await send(session, approved ? "Approve" : "Reset the approval", contract.call("approve", spender.address, approved), { rows });
   }
   return 0n;
 }
@@ -52,6 +52,11 @@ export async function withdraw(session, { token }) {
 export async function fetchStakeCredit({ governance, account }) {
   const [token, amount] = await Promise.all([governance.read("stakeToken"), governance.read("creditOf", account)]);
   return { token, amount, call: governance.call("withdraw", account) };
+}
+
+export function parseRecipient(text) {
+  if (!isAddress(text) || text === zeroAddress) throw new Error("This is not an address, or it has a typing error.");
+  return getAddress(text);
 }
 
 async function listCredits(wallet, token) {

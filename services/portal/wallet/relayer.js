@@ -1,8 +1,9 @@
 // Actions that a relayer (services/relayer) pays for: the wallet only signs messages. The relayer is untrusted, so every
 // value that moves money comes from the chain, and the chain confirms the result.
-import { getAddress, isAddress, zeroAddress } from "viem";
+import { getAddress } from "viem";
 
 import { sleep } from "./chain.js";
+import { parseRecipient } from "./payments.js";
 import { fetchJson } from "./uploads.js";
 
 // EIP-712 types, as in zarathustra/relaying/messages.py and zarathustra/core/digests.py.
@@ -10,6 +11,7 @@ const TYPES = {
   Registration: "uint256 projectId,bytes32 commitment",
   DisplayName: "string name,uint40 time",
   Claim: "bytes32 commitment,uint32 minGain,address payer",
+  Payee: "uint256 projectId,address payee,uint64 sequence",
   Withdrawal: "address account,address token,address to,uint256 nonce,uint40 expiry",
 };
 const WITHDRAWAL_SECONDS = 365 * 86_400; // a withdrawal can be signed long before the prize is paid
@@ -22,8 +24,8 @@ class Relayer {
   static async connect(session, url) {
     session.dialog.say("Asking the relayer…");
     const relayer = Object.assign(new Relayer(), session, { url: `${url}/v1` });
-    relayer.address = getAddress((await relayer.request("relayer")).address);
-    return relayer;
+    const { address, protocol } = await relayer.request("relayer");
+    return Object.assign(relayer, { address: getAddress(address), takesPayees: protocol >= 2 });
   }
 
   request(path, options = {}) {
@@ -57,6 +59,14 @@ class Relayer {
     throw new Error("The relayer has not sent the transaction yet. Try again later, or pay the network fee yourself.");
   }
 
+  // Have a competition's prize paid to `payee`. Unlike a withdrawal, this signature shares no nonce with another.
+  async namePayee({ id, market }, payee) {
+    const [, known] = await market.holdout.read("payeeOf", id, this.wallet.account);
+    const sequence = Math.max(Number(known) + 1, Date.now());
+    const signature = await this.sign("Payee", { projectId: id, payee, sequence }, market.holdout.address);
+    await this.post(`projects/${id}/payees`, { payee: { address: payee, sequence }, signature });
+  }
+
   // Authorize one withdrawal of the account's credit in a project's token.
   async authorizeWithdrawal({ id, market, token }, to) {
     const { account } = this.wallet;
@@ -82,7 +92,8 @@ export async function leaveModel(session, url, project, { ticket, commitment }, 
   session.dialog.say("Uploading the model. Keep this page open.");
   const fields = { parameters_cid: ticket.parameters_cid, salt: ticket.salt, min_gain: Number(project.minGain), signature };
   await relayer.post(`projects/${project.id}/claims`, fields, content);
-  await relayer.authorizeWithdrawal(project, session.wallet.account);
+  if (project.market.hasPayerClaims && relayer.takesPayees) await relayer.namePayee(project, session.wallet.account);
+  else await relayer.authorizeWithdrawal(project, session.wallet.account);
 }
 
 export async function withdrawForFree(session, options) {
@@ -102,11 +113,6 @@ export async function withdrawForFree(session, options) {
     if (status.withdrawal === "failed") throw new Error(`The relayer could not send it: ${status.withdrawal_detail}`);
   });
   return { text: `${amount} was sent to ${to}.` };
-}
-
-function parseRecipient(text) {
-  if (!isAddress(text) || text === zeroAddress) throw new Error("This is not an address, or it has a typing error.");
-  return getAddress(text);
 }
 
 export async function setName(session, options) {

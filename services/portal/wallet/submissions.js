@@ -2,7 +2,7 @@
 import { sleep } from "./chain.js";
 import { hasCheck, sendInTime } from "./competitions.js";
 import { computeCid } from "./parameters.js";
-import { prepareValue, send } from "./payments.js";
+import { parseRecipient, prepareValue, send } from "./payments.js";
 import { requireTicket } from "./tickets.js";
 import { readBytes, UploadService } from "./uploads.js";
 
@@ -131,12 +131,24 @@ export async function extend(session, options) {
   const project = await session.wallet.fetchProject(options.project);
   const args = [project.id, Number(options.index)];
   if (await project.market.read("prepaidTasks", ...args)) return { text: "Another evaluation is already prepaid." };
+  if (options.claim && project.market.hasPayerClaims) await addBondIfNeeded(session, project);
   const value = await prepareValue(session, project, project.fee);
   await send(session, "Prepay an evaluation", { ...project.market.call("extend", ...args, 1), value }, {
     text: "The fee comes back unless that evaluation also ends without a verdict.",
     rows: { Fee: project.currency.format(project.fee) },
   });
   return { text: `Submission ${options.index} keeps its place for one more evaluation.` };
+}
+
+async function addBondIfNeeded(session, project) {
+  const { holdout } = project.market;
+  if (!(await holdout.read("needsBond", project.id))) return;
+  const value = await prepareValue(session, project, project.bond, holdout);
+  await send(session, "Add a bond", { ...holdout.call("addBond", project.id), value }, {
+    text: "This claim needs a further bond before you can prepay more evaluations.",
+    rows: { Bond: project.currency.format(project.bond) },
+    warning: "The bond is lost if the claim fails. Otherwise it goes back to whoever paid the claim's first bond.",
+  });
 }
 
 // Do a keeper's job: end an overdue evaluation, reveal or turn that blocks the queue.
@@ -207,8 +219,17 @@ export async function settle(session, options) {
 
 export async function refund(session, options) {
   const project = await session.wallet.fetchProject(options.project);
-  const amount = project.currency.format((await fetchClaim(project, options.claim)).bond);
-  const call = project.market.holdout.call("refund", project.id, Number(options.claim));
+  const { bond } = await fetchClaim(project, options.claim);
+  const amount = project.currency.format(bond);
+  const { holdout, hasPayerClaims } = project.market;
+  const args = [project.id, Number(options.claim)];
+  const call = holdout.call("refund", ...args);
+  if (hasPayerClaims && bond && !(await session.wallet.canSend(call))) {
+    const text = "The bond cannot be sent to your account now. If its token has blocked the account, name another address.";
+    const to = await session.dialog.askForText("Send to", { text, value: "", button: "Continue" }, parseRecipient);
+    await send(session, "Refund the bond", holdout.call("refundTo", ...args, to), { rows: { Amount: amount, To: to } });
+    return { text: `${amount} was sent to ${to}.` };
+  }
   await send(session, "Refund the bond", call, { rows: { "You receive": amount } });
   return { text: `${amount} is now in your wallet.` };
 }

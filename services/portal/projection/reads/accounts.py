@@ -9,6 +9,7 @@ from sqlalchemy import ColumnElement, RowMapping, Select, and_, func, or_, selec
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.actions import RESUME, get_title, list_entrant_actions
+from services.portal.projection.entrants import read_latest
 from services.portal.projection.money import find_lost_bond
 from services.portal.projection.reads.owners import read_owner_record
 from services.portal.projection.reads.queries import (
@@ -45,7 +46,7 @@ from services.portal.schemas import (
 )
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.port import Deployment
-from zarathustra.core.events import ModelRegistered
+from zarathustra.core.events import EntriesChosen, ModelRegistered, PayeeSet
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import Address, ProjectId
 
@@ -161,6 +162,10 @@ async def _read_competitions(connection: AsyncConnection, account: bytes, name: 
     is_own = and_(facts.c.account == account, facts.c.type == ModelRegistered.__name__, facts.c.is_live)
     counted = select(facts.c.project_id, func.count()).where(is_own).group_by(facts.c.project_id)
     registered = {row[0]: row[1] for row in await connection.execute(counted)}
+    choices = await read_latest(connection, EntriesChosen, facts.c.account == account)
+    registered |= {choice.project_id: len(choice.commitments) for choice in choices}
+    named_payees = await read_latest(connection, PayeeSet, facts.c.account == account)
+    payees: dict[int, str] = {one.project_id: format_address(one.payee) for one in named_payees}
     named = await read_projects(connection, {*own, *sorted(registered)[-MAX_COMPETITIONS:]})
     ranks = {number: await _read_ranks(connection, named[number], account) for number in sorted(named)[-MAX_RANKED:]}
     return tuple(
@@ -170,11 +175,10 @@ async def _read_competitions(connection: AsyncConnection, account: bytes, name: 
             phase=project.competition.phase,
             registered_models=registered.get(project_id, 0),
             claims=tuple(own.get(project_id, ())),
-            next_step=" ".join(
-                one.text for one in list_entrant_actions(project, project.competition, own.get(project_id, ()), name)
-            ),
+            next_step=" ".join(one.text for one in list_entrant_actions(project, own.get(project_id, ()), name)),
             token=project.token,
             unit=project.unit,
+            payee=payees.get(project_id),
             **ranks.get(project_id, {}),
             prize=project.paid if (winner := project.competition.winner) and winner.contributor == name else "0",
         )

@@ -51,7 +51,7 @@ async def list_actions(connection: AsyncConnection, summary: AccountSummary, dep
     for one in summary.competitions:
         if competition := (project := entered[one.project_id]).competition:
             found += actions.list_check_actions(project)
-            found += actions.list_entrant_actions(project, competition, one.claims, summary.account)
+            found += actions.list_entrant_actions(project, one.claims, summary.account)
             if clock.block_at and any(int(claim.locked) for claim in one.claims):
                 found += actions.list_skip_actions(project, competition, summary.account, clock.block_at)
     for project in await list_pending_projects(connection, summary.account):

@@ -7,10 +7,11 @@ import msgspec
 from sqlalchemy import ColumnElement, Select, and_, distinct, exists, func, select, tuple_
 from sqlalchemy.ext.asyncio import AsyncConnection
 
+from services.portal.projection.entrants import read_latest
 from services.portal.projection.tables import CLAIM_RANKING, USAGE, claims, facts, files, submissions
 from services.portal.schemas import Claim, ModelSummary, Project, Submission
 from zarathustra.chain.deployments.addresses import format_address
-from zarathustra.core.events import ModelRegistered
+from zarathustra.core.events import EntriesChosen, ModelRegistered
 
 
 async def count_entries(connection: AsyncConnection, project_id: int, contributors: Iterable[str]) -> dict[str, int]:
@@ -61,7 +62,9 @@ async def count_models(connection: AsyncConnection, project_id: int, limit: int)
     """Count the registered models of a competition's first `limit` entrants, in the order of their arrival."""
     counted = select(facts.c.account, func.count()).where(_is_entry(project_id)).group_by(facts.c.account)
     rows = await connection.execute(counted.order_by(func.min(facts.c.sequence)).limit(limit))
-    return {format_address(account): count for account, count in rows}
+    choices = await read_latest(connection, EntriesChosen, facts.c.project_id == project_id)
+    chosen = {choice.author: len(choice.commitments) for choice in choices}
+    return {format_address(account): chosen.get(account, count) for account, count in rows}
 
 
 def _is_entry(project_id: int) -> ColumnElement[bool]:

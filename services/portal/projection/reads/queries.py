@@ -26,8 +26,9 @@ from sqlalchemy import (
 )
 from sqlalchemy.ext.asyncio import AsyncConnection
 
-from services.portal.projection.competitions import ENDINGS, OBSTACLES, advance_phase
+from services.portal.projection.competitions import ENDINGS, OBSTACLES, RANKING, advance_phase
 from services.portal.projection.history import read_rotated_keys
+from services.portal.projection.metadata import merge_about
 from services.portal.projection.prizes import build_prize, describe_prize
 from services.portal.projection.tables import (
     ARCHITECTURE,
@@ -49,11 +50,11 @@ from services.portal.projection.tables import (
 )
 from services.portal.projection.views import build_offer, to_time
 from services.portal.schemas import (
-    About,
     Claim,
     Competition,
     DataFiles,
     DataSource,
+    Ending,
     LeaderboardRow,
     Operator,
     Page,
@@ -80,6 +81,7 @@ MAX_LIMIT: Final = 100  # items per page
 # Decoded projects in the cache; a search reads up to 500, and anyone may search ten times a second.
 MAX_KEPT: Final = 1_000
 MAX_ROWS: Final = 20_000  # rows in a CSV export, which each request holds in memory
+PUBLISHED: Final = "published"  # the alias of the metadata that a project was created with
 VERDICTS: Final = (events.TaskSubmitted.__name__, events.TaskRejected.__name__)
 
 T = TypeVar("T")
@@ -349,10 +351,13 @@ def select_projects() -> Any:
     query = select(projects.c.document, *(select(column).scalar_subquery().label(column.name) for column in tip))
     source: FromClause = projects
     joined = {kind: files.alias(kind) for kind in _Files._fields}
-    cids = {**NAMES, **dict.fromkeys((PREPROCESSING, DATA_FILES), joined[METADATA].c.preprocessing_cid)}
-    for kind, file in joined.items():
-        source = source.join(file, and_(file.c.kind == kind, file.c.cid == cids[kind]), isouter=True)
-        query = query.add_columns(file.c.document.label(kind))
+    preprocessing = func.coalesce(*(joined[name].c.preprocessing_cid for name in (PUBLISHED, METADATA)))
+    cids = {**NAMES, **dict.fromkeys((PREPROCESSING, DATA_FILES), preprocessing)}
+    cids |= {PUBLISHED: projects.c.published_metadata_cid, METADATA: projects.c.metadata_cid}
+    for name, file in joined.items():
+        kind = METADATA if name == PUBLISHED else name
+        source = source.join(file, and_(file.c.kind == kind, file.c.cid == cids[name]), isouter=True)
+        query = query.add_columns(file.c.document.label(name))
     return query.select_from(source)
 
 
@@ -367,6 +372,7 @@ class _Tip(NamedTuple):
 class _Files(NamedTuple):
     """A project's cached documents from the table `files`, by kind. Each is None until it is fetched."""
 
+    published: bytes | None
     metadata: bytes | None
     evaluator: bytes | None
     preprocessing: bytes | None
@@ -396,7 +402,7 @@ def _build_project(document: bytes, tip: _Tip, fetched: _Files) -> Project:
         stored,
         ceilings=ceilings,
         data_files=data_files,
-        about=msgspec.json.decode(fetched.metadata or b"null", type=About | None),
+        about=merge_about(fetched.published, fetched.metadata),
         unit=msgspec.json.decode(fetched.token or b"null", type=Token | None),
         measure=measure.in_target_unit(scale) if measure and scale else measure,
         target_scale=scale,
@@ -422,6 +428,8 @@ def _add_competition_state(project: Project, offer: Offer, tip: _Tip) -> Project
         competition = replace(competition, prize=describe_prize(prize))
     never_opened = project.competition is None and not is_open
     obstacle = offer.obstacle if never_opened else OBSTACLES.get(competition.phase, offer.obstacle)
+    if project.is_class and competition.claims_until:
+        obstacle, competition = RANKING, replace(competition, ending=Ending.RANKED if competition.ending else None)
     obstacle = ENDINGS[competition.ending] if competition.ending else obstacle
     project = replace(project, competition=competition, score_to_beat=None, obstacle=obstacle)
     return project if obstacle else replace(project, reward=str(offer.reward), winners=1)

@@ -13,7 +13,9 @@ from services.portal.projection.reads.queries import Part
 from services.portal.projection.standings import ChainResults, build_public_standings, build_standings
 from services.portal.projection.tables import relayed, submissions
 from services.portal.schemas import Page, Project, PublicStanding, Standing, Submission
-from zarathustra.relaying.responses import Board, Ranking
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.relaying.ranking import rank_board
+from zarathustra.relaying.responses import Board, Evidence, Ranking
 
 T = TypeVar("T")
 
@@ -33,7 +35,10 @@ async def list_public_standings(connection: AsyncConnection, project: Project) -
     """Return the public leaderboard of a competition, followed by its other entrants."""
     board = await read_board(connection, project.project_id)
     models = await count_models(connection, project.project_id, MAX_ENTRANTS)
-    return build_public_standings(board.rows if board else (), models)
+    rows = board.rows if board else ()
+    if project.competition and project.competition.slots:  # a relayer of 0.4.0 also scores uninvited accounts
+        rows = rank_board(row for row in rows if format_address(row.account) in models)
+    return build_public_standings(rows, models)
 
 
 async def list_standings(connection: AsyncConnection, project: Project) -> list[Standing]:
@@ -54,7 +59,10 @@ async def list_standings(connection: AsyncConnection, project: Project) -> list[
     )
     board = await read_board(connection, number)
     rankings = await _read_reports(connection, RANKING_PATH.format(number), Ranking)
-    return build_standings(chain, board.rows if board else (), (row for one in rankings for row in one.rows))
+    reports = [row for one in rankings for row in one.rows]
+    if project.is_class:  # the ranking is its only result
+        reports = [row for row in reports if row.evidence is not Evidence.SELF_REPORTED]
+    return build_standings(chain, board.rows if board else (), reports)
 
 
 def paginate(rows: Sequence[T], part: Part) -> Page[T]:

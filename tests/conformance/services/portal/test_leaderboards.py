@@ -127,7 +127,7 @@ def list_rows(page: str) -> list[str]:
 
 async def test_public_leaderboard_is_ranked_again_and_shows_only_signed_names(scene: Scene) -> None:
     async with scene.open() as site:
-        page = await read(site, PAGE, "Ada", "No money depends on this leaderboard", "RMSE", "files</small>")
+        page = await read(site, PAGE, "Ada", "This leaderboard does not decide the result", "RMSE", "files</small>")
         first, second = sorted((ADA, CY))
         names = {ADA: "Ada", CY: "Cy"}
         tied = [f"2 {names[one]} 0.4000 3 1" for one in (first, second)]

@@ -22,6 +22,7 @@ from services.portal.projection.reads import queries
 from services.portal.projection.reads.accounts import read_account
 from services.portal.projection.reads.conduct import read_conduct
 from services.portal.projection.reads.queries import Part
+from services.portal.projection.reads.standings import list_public_standings
 from services.portal.projection.reads.story import find_newest, find_verdict, list_changes, read_story
 from services.portal.projection.stages import KEPT_BLOCKS
 from services.portal.projection.tables import METADATA, PREFIX, facts, files, stages
@@ -395,7 +396,7 @@ async def test_hosted_database_url_leaves_no_named_prepared_statements(postgresq
             assert not (await connection.exec_driver_sql("SELECT name FROM pg_prepared_statements")).all()
 
 
-@pytest.mark.parametrize("prefixes", [["portal_"], ["portal5_"], ["portal6_"], ["portal_", "portal4_"]])
+@pytest.mark.parametrize("prefixes", [["portal_"], ["portal5_"], ["portal6_"], ["portal7_"], ["portal_", "portal4_"]])
 async def test_votes_stored_by_earlier_portal_versions_are_migrated_once(
     url: str, database: Database, chain: MarketChain, prefixes: list[str]
 ) -> None:
@@ -450,6 +451,49 @@ async def test_requeued_claims_rank_and_bond_follow_the_final_chain_after_a_reor
     assert await read() == ([2, 1], 2, 1, "60", "0")
     chain.reorganise(2)
     assert await read() == ([1], 1, None, "30", "0")
+
+
+async def test_moved_claim_changes_its_author_and_rank_and_keeps_its_payer(database: Database) -> None:
+    early, late, payer = (bytes([number]) * 20 for number in (1, 2, 3))
+    chain = MarketChain()
+    chain.mine(*publish(), [events.CompetitionOpened(1, ZERO32, 10, 20)])
+    chain.mine(*([events.ModelRegistered(1, author, ZERO32)] for author in (early, late, payer)))
+    chain.mine([events.HoldoutReleased(1, ZERO32, 30, 5), events.ClaimMade(1, 1, late, ZERO32, 7)])
+    chain.mine([events.ClaimMade(1, 2, payer, ZERO32, 5)], [events.ClaimMoved(1, 2, late, ZERO32, 7, payer)])
+    chain.mine([events.ClaimMoved(1, 2, early, ZERO32, 7, payer), events.BondAdded(1, 2, 30)])
+
+    async def read() -> tuple[object, ...]:
+        await take(database, chain.records)
+        chain.records.clear()
+        async with database.read() as connection:
+            best = (await queries.find_project(connection, 1)).competition.best_claim
+            accounts = [await read_account(connection, account) for account in (early, late, payer)]
+        numbers = [[claim.number for claim in one.competitions[0].claims] for one in accounts]
+        return best.number, numbers, accounts[2].balances[0].locked
+
+    assert await read() == (2, [[2], [1], [2]], "60")
+    chain.reorganise(1)
+    assert await read() == (1, [[], [1, 2], [2]], "30")
+
+
+async def test_only_the_latest_choice_and_payee_on_the_final_chain_count(database: Database) -> None:
+    first, second, third = (bytes([number]) * 32 for number in (1, 2, 3))
+    chain = MarketChain()
+    chain.mine(*publish(), [events.CompetitionOpened(1, ZERO32, 10, 20), events.InvitationsRequired(1, 2)])
+    for sequence, chosen in enumerate([(first, second), (third, ZERO32)], 1):
+        chain.mine([events.ModelRegistered(1, CONTRIBUTOR, one) for one in chosen if one != ZERO32])
+        payee = events.PayeeSet(1, CONTRIBUTOR, chosen[0][:20], sequence)
+        chain.mine([events.EntriesChosen(1, CONTRIBUTOR, *chosen, sequence), payee])
+    for count, payee in ((1, third[:20]), (2, first[:20])):
+        await take(database, chain.records)
+        chain.records.clear()
+        async with database.read() as connection:
+            project = await queries.find_project(connection, 1)
+            (entry,) = (await read_account(connection, CONTRIBUTOR)).competitions
+            (row,) = await list_public_standings(connection, project)
+        assert project.competition.registered_models == entry.registered_models == row.models == count
+        assert entry.payee == f"0x{payee.hex()}"
+        chain.reorganise(2)
 
 
 async def test_two_portals_on_one_postgresql_store_each_event_once(postgresql: str, chain: MarketChain) -> None:

@@ -1,0 +1,79 @@
+"""HTTP tests for the terms under which people enter: the licence, the margin, `--pay-to`, invitations and classes."""
+
+import json
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+from tests.kit.portal.competition import PLAIN_EVALUATOR
+from tests.kit.portal.market import CONTRIBUTOR, MarketChain, publish
+from tests.kit.portal.relayer import serve_relayer
+from tests.kit.portal.site import Site, open_site
+from tests.kit.scoring.open_models import open_architecture
+from zarathustra.core import events
+from zarathustra.core.types import ZERO32
+from zarathustra.relaying.responses import Offer
+from zarathustra.store.memory import MemoryStore
+
+DEADLINE = 1_800_000_000
+FIRST = {"format": "metadata/1", "title": "First", "licence": "Apache-2.0", "baselineScore": -500_000}
+FIRST |= {"releaseKey": "0x" + "ab" * 32}
+EDITED = {"format": "metadata/1", "title": "Second", "licence": "All rights to the host", "baselineScore": -900_000}
+
+
+@asynccontextmanager
+async def open_edited(
+    folder: Path, *facts: events.Fact, prize: int = 10**18, first: object = FIRST
+) -> AsyncIterator[Site]:
+    """Serve a competition with a margin, whose owner has replaced the metadata after somebody entered."""
+    chain, store = MarketChain(), MemoryStore()
+    files = {
+        "metadata": json.dumps(first).encode(),
+        "evaluator": PLAIN_EVALUATOR,
+        "architecture": open_architecture(scale=1),
+    }
+    cids = {f"{name}_cid": await store.add(content) for name, content in files.items()}
+    chain.mine(*publish(**cids, min_gain=2_000, tolerance=0, max_reward=prize, pool=prize))
+    chain.mine([events.CompetitionOpened(1, bytes([1]) * 32, DEADLINE, DEADLINE)])
+    chain.mine(
+        [events.GuaranteeOffered(1, prize // 2, DEADLINE, DEADLINE), events.ModelRegistered(1, CONTRIBUTOR, ZERO32)]
+    )
+    chain.mine([*facts, events.MetadataChanged(1, await store.add(json.dumps(EDITED).encode()))])
+    async with serve_relayer(1) as relayer:
+        relayer.responses["projects/1"] = Offer(True, True, False, encrypted_per_account=3)
+        async with open_site(folder, chain, store=store, public_relayer_urls=(relayer.url,)) as site:
+            await site.wait_for("/projects/1", "Second")
+            yield site
+
+
+async def test_licence_score_to_beat_and_release_key_stay_as_published(tmp_path: Path) -> None:
+    async with open_edited(tmp_path) as site:
+        page = (await site.wait_for("/projects/1", "model.safetensors --pay-to WALLET")).decode()
+        assert all(text in page for text in ("Apache-2.0", "0.4980", "margin included", "Edited by the owner"))
+        for path in ("/projects/1/rules", "/projects/1/enter", "/projects/1/brief", "/projects/1/files/metadata.json"):
+            assert b"All rights to" not in await site.wait_for(path, "Apache-2.0")
+        await site.wait_for("/projects/1/files/published-metadata.json", "First")
+
+
+async def test_unreadable_first_metadata_does_not_let_the_owner_set_terms_later(tmp_path: Path) -> None:
+    async with open_edited(tmp_path, first=[]) as site:
+        about = json.loads((await site.ask("/v1/projects/1"))[2])["about"]
+        assert (about["licence"], about["baseline_score"]) == ("", None)
+
+
+async def test_class_asks_for_a_join_code_and_mentions_no_money(tmp_path: Path) -> None:
+    async with open_edited(tmp_path, events.InvitationsRequired(1, 1), prize=0) as site:
+        await site.wait_for("/projects/1", "model.safetensors --join CODE")
+        for tab in ("", "/rules", "/enter", "/leaderboard"):
+            page = (await site.wait_for(f"/projects/1{tab}", "There is no prize")).decode()
+            assert not [text for text in ("--pay-to", "your bond", "account withdraw", "Model file") if text in page]
+        for path in ("/", "/projects/1/manage", "/projects/1/brief", f"/accounts/0x{CONTRIBUTOR.hex()}"):
+            assert b"Score your entry and claim" not in await site.wait_for(path, "Second")
+
+
+async def test_class_ends_as_ranked(tmp_path: Path) -> None:
+    async with open_edited(
+        tmp_path, events.InvitationsRequired(1, 1), events.HoldoutReleased(1, ZERO32, 0, 1), prize=0
+    ) as site:
+        await site.wait_for("/v1/projects/1", "RANKED")
+        await site.wait_for("/projects/1/leaderboard", "This ranking is final")

@@ -25,6 +25,7 @@ from tests.kit.free_entry.site import Site
 from tests.kit.simulated_time import simulate
 from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
 from zarathustra.relaying.messages import QuoteRequest
 from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.telemetry.log import get_logger
@@ -120,8 +121,8 @@ class _History:
         request = QuoteRequest(HOST, params.token, params.max_reward, params.bond, is_invited=self._scenario.slots > 0)
         try:
             quote = await site.client.fetch_quote(request)
-        except Invalid:
-            if self._scenario.is_affordable:
+        except Invalid as error:
+            if self._scenario.is_affordable or error.reason is not Reason.RELAYER_DECLINED:
                 raise
             return  # the owner is told, and publishes anyway
         owner = await site.client.sign_in(HOST, partial(sign_digest, HOST_KEY))

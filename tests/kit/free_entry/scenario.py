@@ -124,6 +124,6 @@ def _generate_fault(random: Random, kind: Kind, relayers: int) -> Fault:
     phase = random.choices(list(LENGTHS), [2, 4, 3, 2, 2])[0] if kind is not Kind.STALL else Phase.CLAIMS
     longest = {Kind.OUTAGE: LONGEST_OUTAGE, Kind.STALL: LONGEST_OUTAGE, Kind.PAUSE: 4 * DAY}.get(kind, 0)
     seconds = random.choice([longest, longest, random.randint(longest // 50, longest)])
-    delay = random.choice([0, 0, 0, max(0, LENGTHS[phase] - seconds), random.randrange(LENGTHS[phase])])
+    delay = random.choice([0, 0, MINUTE, max(0, LENGTHS[phase] - seconds), random.randrange(LENGTHS[phase])])
     gwei = random.choice([*GAS_PRICES, 100, 100]) if kind is Kind.GAS else 0
     return Fault(kind, phase, delay, seconds, 0 if kind is Kind.LOST_DISK else random.randrange(relayers), gwei)

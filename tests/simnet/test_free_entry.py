@@ -1,0 +1,40 @@
+"""Runs a few histories of free entry with real relayers, and tests that the invariants notice a broken one."""
+
+from collections.abc import Iterator
+
+import pytest
+
+from tests.kit.free_entry.chain import Network, open_network
+from tests.kit.free_entry.history import run_scenario
+from tests.kit.free_entry.scenario import HOUR, Kind, Scenario, Submission, generate_scenario
+
+SEEDS = (5, 21, 34, 47)
+
+
+@pytest.fixture(scope="module")
+def network(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Network]:
+    with open_network(tmp_path_factory.mktemp("free-entry")) as opened:
+        yield opened
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_prize_arrives_in_the_best_entrants_wallet(network: Network, seed: int) -> None:
+    result = run_scenario(network, generate_scenario(seed))
+    assert (result.breaches, result.outcome) == ((), "free entry won"), str(result)
+
+
+def test_seeds_cover_every_kind_of_fault() -> None:
+    assert {fault.kind for seed in SEEDS for fault in generate_scenario(seed).faults} == set(Kind)
+
+
+@pytest.mark.parametrize(
+    ("step", "breaches"),
+    [
+        ("scoring", ["is ranked with None"]),
+        ("duties", ["the winner's is None", "an honest relayer is FAILED"]),
+        ("withdrawals", ["the winner's wallet has 0"]),
+    ],
+)
+def test_relayer_that_leaves_out_a_step_is_detected(network: Network, step: str, breaches: list[str]) -> None:
+    result = run_scenario(network, Scenario(0, (Submission(HOUR, 0, 1_000),)), lambda relayer: relayer.steps.pop(step))
+    assert all(text in str(result) for text in breaches), str(result)

@@ -75,8 +75,9 @@ def writes_through_a_view(x: Any) -> Any:
         (lambda x: x.sold.apply(lambda date: date is pd.NaT), "sold=NaT"),
         (lambda x: x.price * any(value > 1e9 for value in x.units), "ends early"),
         (lambda x: x.price.astype("float16"), "float16 is not supported"),
+        (lambda x: x.units.astype(float) * 10_000 + x.sold.dt.day == 29_000_025, "seven digits"),
     ],
-    ids=range(9),
+    ids=range(10),
 )
 def test_code_that_is_right_on_the_training_rows_only_is_refused_with_its_line(code: Code, message: str) -> None:
     with pytest.raises(Invalid, match=rf"line \d+ of test_silent_differences.py .*{message}"):

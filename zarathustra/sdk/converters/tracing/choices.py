@@ -12,9 +12,9 @@ import numpy as np
 import pandas as pd
 
 from zarathustra.formats.ops.open_ops import MAX_FLOAT32
-from zarathustra.sdk.converters.arithmetic import FLUSH_LIMIT, add, affine, clip, sum_trees, to_value
+from zarathustra.sdk.converters.arithmetic import FLUSH_LIMIT, add, affine, clip, greater, sum_trees, to_value, where
 from zarathustra.sdk.converters.builder import Array, Value
-from zarathustra.sdk.converters.features import Feature, map_values
+from zarathustra.sdk.converters.features import FILL, WIDEN, Feature, map_values
 from zarathustra.sdk.converters.precision import find_last
 from zarathustra.sdk.converters.shaping import lookup, take
 from zarathustra.sdk.converters.splits import make_stump
@@ -160,9 +160,10 @@ def find_rows(operands: Sequence[Choice], table: Sequence[Series]) -> Choice:
 
 
 def require_precision(number: Number, constants: Array) -> None:
-    """Raise Invalid if a computed whole number is compared with one that float32 confuses with its neighbors."""
+    """Raise Invalid if a computed number is compared with one that float32 confuses with its neighbors."""
     is_large = np.isfinite(constants) & (np.abs(constants) > MAX_WHOLE)
-    if number.dtype.kind in "iu" and is_large.any() and not compute(number)[1]:
+    is_raw = TRACE.get().columns.is_input(number.feature)
+    if is_wide(number.dtype) and is_large.any() and not (is_raw and compute(number)[1]):
         raise refuse(
             f"a number such as {constants[is_large][0]:.0f} needs more than float32's seven digits", LARGE_NUMBERS
         )
@@ -175,14 +176,26 @@ def single_out(number: Number, wanted: Iterable[Any], *, other: float | None = N
     given = given[given == np.round(given)] if number.dtype.kind in "iu" else given
     given = given if len(given) else np.zeros(1)
     require_precision(number, given)
-    if is_wide(number.dtype) and compute(number)[1]:  # it holds float32 numbers, of which none equals float64's 0.1
+    is_rounded = number.dtype == np.float64 and any(one not in (WIDEN, FILL) for one, _ in number.feature.steps)
+    if is_wide(number.dtype) and not is_rounded and compute(number)[1]:  # no float32 number equals float64's 0.1
         given = given.astype(np.float32).astype(np.float64)
     keys, first = np.unique(given.clip(-MAX_FLOAT32, MAX_FLOAT32).astype(np.float32) + 0, return_index=True)
     other = 2 * np.abs(given[np.abs(given) < 1e37]).max(initial=0) + 1 if other is None else other
     key = number.feature if not number.feature.steps else to_number(number).feature
     if np.isinf(given).any():
         key = Feature(clip(compute(number)[0]), 0)
+    elif is_rounded and has_exact_source(number.feature):
+        key = Feature(_drop_near_misses(key.value, number.feature, given[first]), 0)
     return Choice(Feature(key.source, key.index, keys=keys), pd.Series([*given[first], other, np.nan]), number.dtype)
+
+
+def _drop_near_misses(rounded: Value, feature: Feature, keys: Array) -> Value:
+    """Move a float64 feature away from the keys that it only equals in float32, as 100 · 0.33 equals 33."""
+    first = np.nextafter(find_last(lambda x: feature.transform(x) >= keys, len(keys)), np.float32(MAX_FLOAT32))
+    last = find_last(lambda x: feature.transform(x) > keys, len(keys))
+    source = clip(feature.value, -MAX_FLOAT32 / 2, MAX_FLOAT32 / 2)
+    low, high = lookup(rounded, keys, first, default=-MAX_FLOAT32), lookup(rounded, keys, last, default=MAX_FLOAT32)
+    return where(add(greater(low, source), greater(source, high)), MAX_FLOAT32, rounded)
 
 
 def list_ranges(columns: Sequence[Number | Choice], combinations: int = MAX_COMBINATIONS) -> list[Choice]:
@@ -218,7 +231,7 @@ def split(number: Number, edges: Array) -> Choice:
     The edges are moved onto the number's source, as the thresholds of trees are, so that no row changes sides.
     """
     feature, edges = number.feature, np.unique(edges[~np.isnan(edges)]) if not np.isnan(edges).all() else np.zeros(1)
-    if not has_exact_source(feature):
+    if number.dtype.kind in "iu" and not has_exact_source(feature):
         require_precision(number, edges)
     bounds = edges if has_exact_source(feature) else edges.astype(np.float32).astype(np.float64)
     limits, is_strict = np.repeat(bounds, 2), np.tile([False, True], len(edges))

@@ -20,6 +20,7 @@ from zarathustra.sdk.converters.tracing.choices import (
     build_constant,
     count_combinations,
     list_ranges,
+    require_precision,
     single_out,
     split,
     tabulate,
@@ -133,6 +134,10 @@ def _fit_a_table(choices: Sequence[Choice]) -> bool:
 
 
 def _apply_to_numbers(name: str, real: Real, operands: Sequence[Any], expected: Any) -> Symbol:
+    if name in ("equal", "not_equal"):
+        constants = np.array([one for one in operands if pd.api.types.is_number(one)], np.float64)
+        for number in (one for one in operands if isinstance(one, Number)):
+            require_precision(number, constants)
     if name in COMPARISONS or name == "sign":
         return _compare(real, *operands)
     if name not in GENERAL and name not in INCREASING and name not in ("sin", "cos"):

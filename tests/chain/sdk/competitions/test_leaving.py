@@ -17,6 +17,8 @@ from tests.kit.entrants import Entrants
 from tests.kit.relayer import RunningRelayer, add_release_key, release_with_real_check, run_relayer
 from tests.kit.scoring.artefacts import square_parameters
 from zarathustra.chain.contract_releases import FOURTH, NEWEST
+from zarathustra.cli.context import Steps
+from zarathustra.cli.contributor.competition import register_model
 from zarathustra.core.competition import Payee, Phase
 from zarathustra.core.entrant import Stage
 from zarathustra.core.errors import Invalid
@@ -26,6 +28,7 @@ from zarathustra.sdk.competitions import registrar
 from zarathustra.sdk.competitions.leaderboards import fetch_leaderboards
 from zarathustra.sdk.competitions.leaving import fetch_relayed_position
 from zarathustra.sdk.competitions.refunds import refund_bonds
+from zarathustra.sdk.competitions.registration import EntryOptions
 from zarathustra.signing.keys import EcdsaSecretKey
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
@@ -259,3 +262,11 @@ async def test_prize_and_bond_reach_other_addresses_without_a_relayer(world):
     assert await refund_bonds(loser, 1, other) == await contest.reader.market.fetch_balance(other) == PRIZE_TERMS.bond
     assert f"account withdraw --to 0x{WALLET.hex()}" in (await contest.resume(0)).status
     assert await withdraw_to(winner, ZERO_ADDRESS, WALLET) == await contest.reader.market.fetch_balance(WALLET) > ETHER
+
+
+async def test_submit_does_not_promise_a_bond_that_the_relayer_refuses(world, capsys):
+    relayer = await world.start_relayer(max_bonds=("ETH=0.001",), in_background=True)
+    place = world.list_on_network(relayer).open(0), world.contest.tickets(0), 1
+    await register_model(*place, BEST, Steps(as_json=False), EntryOptions(is_free=True))
+    printed = " ".join("".join(capsys.readouterr()).split())
+    assert ("will not lend" in printed, "lends you the bond" in printed) == (True, False)

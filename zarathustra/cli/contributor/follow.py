@@ -36,7 +36,6 @@ from zarathustra.cli.watching import follow
 from zarathustra.core.competition import TaskKind
 from zarathustra.core.errors import Retry
 from zarathustra.core.formatting.amounts import Token, format_ether
-from zarathustra.core.formatting.competitions import describe_phase
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.project import Project, SubmissionStatus
@@ -50,7 +49,7 @@ from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.competitions.registration import describe_entry_cost
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.projects.listing import Entry
+from zarathustra.sdk.projects.listing import Entry, describe_progress
 from zarathustra.sdk.projects.quotes import EntryQuote, quote_submission
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure, is_in_competition
 from zarathustra.sdk.submissions.contributor import is_unfinished
@@ -110,7 +109,7 @@ async def _echo_competition_quote(reader: Reader, project_id: ProjectId, *, as_j
     terms, weak_rules = await fetch_prize_terms(reader, project_id), await fetch_weak_rules(reader, project_id)
     project, competition = terms.project, terms.competition
     rows = {
-        "competition": describe_phase(competition),
+        "competition": describe_progress(await reader.market.fetch_project(project_id), competition),
         "registering": await describe_entry_cost(reader, project_id),
         "bond": f"{terms.token.format(project.bond)} per claim; lost if it is false or you miss your turn",
         "reward": terms.describe(),

@@ -180,6 +180,8 @@ async def fetch_entries(reader: Reader, project_id: ProjectId, author: Address, 
     claims = await reader.holdout.fetch_claims(project_id) if competition.claims else []
     if len(claims) < competition.claims:  # a missing claim would look like a missed one, and its model would be deleted
         raise Retry(Reason.STALE_HEAD, "the node does not know all claims yet")
+    if not competition.phase.is_over and any(claim.status is ClaimStatus.WON for claim in claims):
+        competition = await reader.holdout.fetch_competition(project_id)  # it was settled between the two reads
     by_commitment = {commitment: ticket for ticket in tickets for commitment in list_openings(reader, ticket)}
     payee = (await reader.holdout.fetch_payee(project_id, author)).address if competition.phase is Phase.WON else author
     claimed = [

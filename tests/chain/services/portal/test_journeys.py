@@ -39,6 +39,7 @@ from zarathustra.chain.tokens import fetch_token_balance
 from zarathustra.core.entrant import Stage
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.sdk.accounts.payments import prepare_payment
 from zarathustra.sdk.competitions.entering import Entrant
 from zarathustra.sdk.evaluation.holdout import score_test_set
 from zarathustra.sdk.network.client import open_client
@@ -198,6 +199,38 @@ async def test_claimant_prolongs_its_turn_while_the_token_is_paused_and_extends_
     await entrant.press("Extend")
     await entrant.finish("Approve", "Prepay an evaluation", result="keeps its place")
     await entrant.sees("Nothing is due")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("cast", [(1440, "USDC")], ids=str, indirect=True)
+async def test_claimant_adds_a_bond_on_day_twelve_and_has_both_refunded_elsewhere(cast: Cast) -> None:
+    contest, entrant, market, elsewhere = cast.contest, cast.winner, cast.contest.market, b"\x42" * 20
+    await contest.register(0, BEST)
+    await contest.release()
+    await contest.resume(0)
+    await contest.end_claims()
+    index, client = (await contest.resume(0)).competition.index, contest.entrant(0)
+    await prepare_payment(client, cast.usdc.address, 6 * cast.terms.fee, to=market.deployment.model_submission)
+    await client.market.extend(1, index, 6, cast.usdc.address, cast.terms.fee)
+    for _ in range(11):
+        task = await market.open_task()
+        await mine(market.rpc, task.deadline + 1 - (await fetch_head(market.rpc)).number)
+        await market.task_sender().expire_task(task.task_id)
+        await market.owner_market.advance_if_due(1)
+    await entrant.open_todo("no verdict for days")
+    await entrant.press("Extend")
+    await entrant.finish("Approve", "Add a bond", "Approve", "Prepay an evaluation", result="keeps its place")
+
+    await contest.verify()
+    await mine(market.rpc, cast.terms.dispute_blocks)
+    await contest.keep("settle")
+    await cast.usdc.set_paused(True)
+    await entrant.open_todo("Get your bond back")
+    await entrant.press("Refund")
+    await entrant.tab.get_by_label("Send to").fill(f"0x{elsewhere.hex()}")
+    await cast.usdc.set_paused(False)
+    await entrant.finish("Continue", "Refund the bond", result="was sent to 0x4242")
+    assert await fetch_token_balance(market.rpc, cast.usdc.address, elsewhere) == 2 * cast.terms.bond
 
 
 async def choose_files(entrant: Visitor, contest: Contest, number: int, model: bytes) -> None:

@@ -103,6 +103,10 @@ class Database:
         """Have the background jobs follow a competition."""
         self.write("INSERT OR IGNORE INTO competitions (project) VALUES (?)", project_id)
 
+    def postpone_closing(self, project_id: ProjectId, block: int) -> None:
+        """Restart a finished competition's wait for reorgs, which could undo a late refund or transfer."""
+        self.write("UPDATE competitions SET over_at_block = ? WHERE project = ? AND NOT is_closed", block, project_id)
+
     def list_open(self) -> list[ProjectId]:
         return [row[0] for row in self.read("SELECT project FROM competitions WHERE NOT is_closed")]
 

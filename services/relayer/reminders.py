@@ -131,16 +131,18 @@ class Reminders:
         )
 
     async def _close(self, snapshot: Snapshot) -> None:
-        """Delete a competition's models once its end is beyond a reorg and all bonds are back, and expire old files."""
+        """Delete a competition's models once its end and its refunds are beyond a reorg, and expire old files."""
         project_id, database = snapshot.project_id, self._database
+        if database.read_row("SELECT 1 FROM loans WHERE project = ? AND ended_at IS NULL", project_id):
+            database.postpone_closing(project_id, snapshot.block)
+            return
         database.write(
             "UPDATE competitions SET over_at_block = ? WHERE project = ? AND over_at_block IS NULL",
             snapshot.block,
             project_id,
         )
         over_at = database.read_value("SELECT over_at_block FROM competitions WHERE project = ?", project_id)
-        is_lent = database.read_row("SELECT 1 FROM loans WHERE project = ? AND ended_at IS NULL", project_id)
-        if is_lent or snapshot.block < over_at + REORG_BLOCKS:
+        if snapshot.block < over_at + REORG_BLOCKS:
             return
         await self._models.discard_all(self._models.select(project_id, "file != ''"))
         with database.transaction():

@@ -155,13 +155,16 @@ class Withdrawals:
                 with suppress(Invalid):
                     await self.set_payee(snapshot, account)
             return
-        if is_closed := project_id not in self._database.list_open():  # until then, a reorg can undo anything
+        if project_id not in self._database.list_open():  # until then, a reorg can undo anything
             statement = "DELETE FROM withdrawals WHERE project = ? AND account IS NOT ?"
             self._database.write(statement, project_id, snapshot.winner)
         row = self._find(snapshot, snapshot.winner)
         if row is None or row["retry_at"] is None or row["retry_at"] > snapshot.now:
             return
         result = await self._pay(snapshot, row)
+        if result.was_sent:
+            self._database.postpone_closing(project_id, snapshot.block)
+        is_closed = project_id not in self._database.list_open()  # another job may have closed it meanwhile
         transactions = row["transactions"] + result.was_sent
         retry_at = schedule_transfer(result, transactions, snapshot.now, is_closed=is_closed)
         values = transactions, result.state, result.detail, retry_at

@@ -8,7 +8,7 @@ from tests.kit.free_entry.chain import Network, open_network
 from tests.kit.free_entry.history import run_scenario
 from tests.kit.free_entry.scenario import HOUR, Kind, Scenario, Submission, generate_scenario
 
-SEEDS = (5, 21, 34, 47)
+SEEDS = (5, 21, 34, 47, 57)  # in 57, a reorg undoes a refund and a transfer long after the end
 
 
 @pytest.fixture(scope="module")

@@ -254,6 +254,7 @@ IDIOMS: dict[str, Code] = {
     ],
     "ranks and gaps in a row": lambda x: np.c_[x[NUMBERS].rank(axis=1), x[NUMBERS].ffill(axis=1)],
     "lookup in float64": lambda x: (x.price.astype(float) * 100).isin(range(1, 2500, 2)),
+    "rounded curves": lambda x: np.c_[np.tanh(x.units).astype(int), np.floor(np.log1p(x.margin).fillna(5))],
     "cents": lambda x: (x.price - x.price.astype(int)) * 1000 // 1,
     "some rows": lambda x: x.margin.fillna(x[x.margin.isna()].shop.map(RATES).astype(float)),
     "overflow": lambda x: np.c_[x.units.astype("int8") * 10, x.units.astype("uint8") - 3],

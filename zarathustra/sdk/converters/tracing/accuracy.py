@@ -1,24 +1,23 @@
 """Rounding and sines for numbers that pandas holds in float64, where plain float32 would give other results."""
 
 from dataclasses import replace
-from functools import cache, partial
 from math import pi
 from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.formats.nodes import Input
+from zarathustra.formats.ops.open_ops import MAX_FLOAT32
 from zarathustra.sdk.converters.arithmetic import (
-    FLUSH_LIMIT,
     add,
     affine,
     clip,
     elementwise,
+    greater,
     linear,
     multiply,
     subtract,
 )
-from zarathustra.sdk.converters.builder import Array, Value, declare_input
+from zarathustra.sdk.converters.builder import Array, Value
 from zarathustra.sdk.converters.elementary import sine_of_turns
 from zarathustra.sdk.converters.features import (
     ADD,
@@ -32,14 +31,10 @@ from zarathustra.sdk.converters.features import (
     compute_features,
 )
 from zarathustra.sdk.converters.precision import find_last
-from zarathustra.sdk.converters.running import Runner
 from zarathustra.sdk.converters.shaping import concatenate, lookup
 from zarathustra.sdk.converters.tracing.symbols import Number, run
 
 MAX_JUMPS: Final = 2048  # that are corrected on each side of the typical value
-NEIGHBORS: Final = np.arange(
-    -16, 17, dtype=np.int32
-)  # the float32 numbers around a jump that may land on its other side
 
 
 def round_exactly(number: Number, rounding: Function) -> Number:
@@ -51,7 +46,7 @@ def round_exactly(number: Number, rounding: Function) -> Number:
 
 
 def correct_jumps(number: Number, rounding: Function) -> Number:
-    """Add a step that gives whole numbers, with a table of the inputs for which the engine would be off by one.
+    """Add a step that gives whole numbers, with a table of its jumps, because the engine may be off by one near them.
 
     For example, `int(10 * v)` is 6 for float32's 0.7, but the engine rounds the product to 7.
     """
@@ -59,26 +54,24 @@ def correct_jumps(number: Number, rounding: Function) -> Number:
     values = feature.transform(run(feature.value))
     values = np.sort(np.append(values[np.isfinite(values)], 0)).astype(np.float64)
     reach = min(2 * np.ptp(values) + 100, MAX_JUMPS)
-    list_corrections = cache(partial(_list_corrections, feature, values[len(values) // 2] + np.arange(-reach, reach)))
+    levels = values[len(values) // 2] + np.arange(-reach, reach)
 
     def convert(x: Value, _: Any) -> Value:
-        inputs, corrections = list_corrections()
         rough = compute_features([replace(feature, source=x, index=index) for index in range(x.size)])
-        return add(rough, lookup(x, inputs, corrections)) if len(inputs) else rough
+        return add(rough, find_side(feature, x, rough, levels))
 
     step = Function(rounding.name, lambda x, _: feature.transform(x.astype(np.float32)), convert)
     bare = replace(feature, steps=())
     return replace(number, feature=(bare.then(WIDEN) if feature.is_wide else bare).then(step))
 
 
-def _list_corrections(feature: Feature, levels: Array) -> tuple[Array, Array]:
-    jumps = np.unique(find_last(lambda x: feature.transform(x) > levels, len(levels)))
-    x = (jumps.view(np.int32)[:, None] + NEIGHBORS).view(np.float32).ravel()
-    x = x[np.isfinite(x) & (np.abs(x) >= FLUSH_LIMIT)]
-    rough = compute_features([replace(feature, source=declare_input(Input("x", (1,), False)), index=0)])
-    x = np.append(x, np.float32(0))
-    errors = feature.transform(x) - Runner({"x": x}).run(rough)[:, 0]
-    return x[np.abs(errors) == 1], errors[np.abs(errors) == 1]
+def find_side(feature: Feature, x: Value, rough: Value, levels: Array) -> Value:
+    """Return the sign of numpy's value of a feature of `x` minus the engine's `rough` one, where that is a level."""
+    first = np.nextafter(find_last(lambda x: feature.transform(x) >= levels, len(levels)), np.float32(MAX_FLOAT32))
+    last = find_last(lambda x: feature.transform(x) > levels, len(levels))
+    low, high = lookup(rough, levels, first, default=-MAX_FLOAT32), lookup(rough, levels, last, default=MAX_FLOAT32)
+    finite = clip(x, -MAX_FLOAT32 / 2, MAX_FLOAT32 / 2)
+    return subtract(greater(finite, high), greater(low, finite))
 
 
 def compute_wave(angle: Number, *, is_cosine: bool) -> Value:

@@ -12,12 +12,13 @@ import numpy as np
 import pandas as pd
 
 from zarathustra.formats.ops.open_ops import MAX_FLOAT32
-from zarathustra.sdk.converters.arithmetic import FLUSH_LIMIT, add, affine, clip, greater, sum_trees, to_value, where
+from zarathustra.sdk.converters.arithmetic import FLUSH_LIMIT, add, affine, clip, sum_trees, to_value, where
 from zarathustra.sdk.converters.builder import Array, Value
 from zarathustra.sdk.converters.features import FILL, WIDEN, Feature, map_values
 from zarathustra.sdk.converters.precision import find_last
 from zarathustra.sdk.converters.shaping import lookup, take
 from zarathustra.sdk.converters.splits import make_stump
+from zarathustra.sdk.converters.tracing.accuracy import find_side
 from zarathustra.sdk.converters.tracing.errors import describe_line, refuse
 from zarathustra.sdk.converters.tracing.symbols import (
     TRACE,
@@ -185,17 +186,9 @@ def single_out(number: Number, wanted: Iterable[Any], *, other: float | None = N
     if np.isinf(given).any():
         key = Feature(clip(compute(number)[0]), 0)
     elif is_rounded and has_exact_source(number.feature):
-        key = Feature(_drop_near_misses(key.value, number.feature, given[first]), 0)
+        misses = find_side(number.feature, number.feature.value, key.value, given[first])  # as 100 · 0.33 misses 33
+        key = Feature(where(misses, MAX_FLOAT32, key.value), 0)
     return Choice(Feature(key.source, key.index, keys=keys), pd.Series([*given[first], other, np.nan]), number.dtype)
-
-
-def _drop_near_misses(rounded: Value, feature: Feature, keys: Array) -> Value:
-    """Move a float64 feature away from the keys that it only equals in float32, as 100 · 0.33 equals 33."""
-    first = np.nextafter(find_last(lambda x: feature.transform(x) >= keys, len(keys)), np.float32(MAX_FLOAT32))
-    last = find_last(lambda x: feature.transform(x) > keys, len(keys))
-    source = clip(feature.value, -MAX_FLOAT32 / 2, MAX_FLOAT32 / 2)
-    low, high = lookup(rounded, keys, first, default=-MAX_FLOAT32), lookup(rounded, keys, last, default=MAX_FLOAT32)
-    return where(add(greater(low, source), greater(source, high)), MAX_FLOAT32, rounded)
 
 
 def list_ranges(columns: Sequence[Number | Choice], combinations: int = MAX_COMBINATIONS) -> list[Choice]:

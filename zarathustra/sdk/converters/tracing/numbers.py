@@ -102,7 +102,8 @@ INCREASING: Final[Mapping[str, Function]] = {
     for one in (
         features.LOG,
         features.SQRT,
-        _increasing(np.log1p, log1p),
+        # Its source is NaN below -1. The bound keeps the search for thresholds monotonic after `fillna`.
+        Function("log1p", lambda x, _: np.log1p(np.maximum(x, -1)), lambda x, _: log1p(x)),
         _increasing(np.log2, lambda x: affine(elementwise("Log", x), 1 / log(2))),
         _increasing(np.log10, lambda x: affine(elementwise("Log", x), 1 / log(10))),
         _increasing(np.exp, lambda x: elementwise("Exp", x)),

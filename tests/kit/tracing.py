@@ -12,8 +12,8 @@ from zarathustra.formats.preprocessing import RawPreprocessing, Target
 from zarathustra.sdk.converters.builder import declare_input
 from zarathustra.sdk.converters.columns import Columns
 from zarathustra.sdk.converters.features import Feature, compute_features
+from zarathustra.sdk.converters.libraries.sklearn_code import trace
 from zarathustra.sdk.converters.running import Runner
-from zarathustra.sdk.converters.tracing import trace_function
 from zarathustra.sdk.converters.tracing.symbols import locate
 from zarathustra.starter_kit.table import build_frame
 
@@ -35,7 +35,7 @@ def compute(code: Code, x: np.ndarray = X, names: Sequence[str] = tuple(TABLE)) 
     """Trace code on these columns of the public rows. Return its columns for `x`, and the converter's notes."""
     with np.errstate(all="ignore"):
         columns = Columns(declare_input(Input("x", X.shape[1:], False)), COLUMNS, names, rows=X[:PUBLIC])
-        features, runner = trace_function(code, "code", columns.frame, columns).features, Runner({"x": x})
+        features, runner = trace(code, "code", columns.frame, columns).features, Runner({"x": x})
 
         def run(feature: Feature) -> np.ndarray:
             if feature.values.dtype == object:

@@ -12,6 +12,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.converters.columns import Columns, format_first_values, require_numbers
 from zarathustra.sdk.converters.features import LOG, LOG1P, SQRT, Frame, Function
+from zarathustra.sdk.converters.libraries import find_converter
 from zarathustra.sdk.converters.names import are_default_names, normalize_name
 
 FUNCTIONS: Final[Mapping[object, Function]] = {np.log: LOG, np.log1p: LOG1P, np.sqrt: SQRT}  # these need no pandas
@@ -37,7 +38,7 @@ def trace(function: Callable[[Any], Any], name: str, frame: Frame, columns: Colu
         raise Invalid(Reason.BAD_SETTING, f"converting {name} needs pandas: pip install pandas")
     from zarathustra.sdk.converters.tracing import trace_function
 
-    return trace_function(function, name, frame, columns)
+    return trace_function(function, name, frame, columns, find_converter)
 
 
 def convert_function(step: Any, frame: Frame, columns: Columns) -> Frame:

@@ -1,4 +1,7 @@
-"""Converter for scikit-learn's estimators. Pipelines and ensembles may contain models of the other libraries."""
+"""Converter for scikit-learn's estimators. Pipelines and ensembles may contain models of the other libraries.
+
+The tracer also calls `transform` through this module, for transformers that a pipeline's own code uses.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace

@@ -104,6 +104,7 @@ class Trace:
 
     columns: Columns
     runner: Runner
+    find_converter: Callable[[Any], Any]  # for the fitted objects that the code calls
     read: set[int] = field(default_factory=set)
     constants: set[float | str] = field(default_factory=set)
     lines: dict[Symbol, str] = field(default_factory=dict)
@@ -117,11 +118,11 @@ class Trace:
 TRACE: Final[ContextVar[Trace]] = ContextVar("trace")
 
 
-def start_trace(columns: Columns) -> Trace:
+def start_trace(columns: Columns, find_converter: Callable[[Any], Any]) -> Trace:
     """Choose the sample. It has a missing value in each column that has any, because that decides dtypes."""
     rows = columns.rows if len(columns.rows) else np.zeros((1, columns.x.size), np.float32)
     chosen = np.union1d(np.linspace(0, len(rows) - 1, SAMPLE_ROWS).astype(np.int64), np.isnan(rows).argmax(axis=0))
-    return Trace(columns, Runner({columns.x.node.input_id: rows[chosen]}))
+    return Trace(columns, Runner({columns.x.node.input_id: rows[chosen]}), find_converter)
 
 
 @contextmanager

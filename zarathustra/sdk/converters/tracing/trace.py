@@ -26,7 +26,9 @@ from zarathustra.sdk.converters.tracing.symbols import (
 )
 
 
-def trace_function(function: Callable[[Any], Any], name: str, frame: Frame, columns: Columns) -> Frame:
+def trace_function(
+    function: Callable[[Any], Any], name: str, frame: Frame, columns: Columns, find_converter: Callable[[Any], Any]
+) -> Frame:
     """Return the columns that a row-wise function of a DataFrame or an array computes.
 
     Raises Invalid with the line of code that cannot be converted, or with the column that comes out differently.
@@ -35,7 +37,7 @@ def trace_function(function: Callable[[Any], Any], name: str, frame: Frame, colu
     has_text = any(is_text(feature, columns) for feature in frame.features)
     has_days = any(is_fractional_days(feature, columns) for feature in frame.features)
     for text, parses_days in product(("category", "object")[: 1 + has_text], (False, True)[: 1 + has_days]):
-        token, columns.is_exact = TRACE.set(start_trace(columns)), was_exact
+        token, columns.is_exact = TRACE.set(start_trace(columns, find_converter)), was_exact
         try:
             return _trace_in_form(function, frame, Form(text, parses_days))
         except Exception as error:  # noqa: BLE001  the user's function may raise anything

@@ -167,6 +167,7 @@ class Scorer:
         if scores.champion_score != baseline_score:
             found = {"project_id": model.project, "ours": scores.champion_score, "operators": baseline_score}
             self._context.runtime.log.error("The evaluator disagrees with the operators", **found)
+            del self._loaded[model.project]  # a lagging node may have returned the check without its score
             raise Retry(Reason.SCORE_MISMATCH, "the relayer's evaluator disagrees with the operators on the baseline")
 
     async def _load(self, snapshot: Snapshot) -> tuple[EvaluateRequest, Micro]:

@@ -153,3 +153,21 @@ async def test_competition_in_a_database_of_version_1_goes_on_to_its_payout(cont
         await finish(running, contest)
     assert [claim.bond for claim in await contest.reader.holdout.fetch_claims(1)] == [0, 0]
     assert await fetch_balance(contest, WALLET) > 0
+
+
+async def test_stale_baseline_score_from_a_lagging_node_is_read_again(contest):
+    async with run_relayer(contest) as running:
+        [entrant] = await register_all(running, contest, [BEST])
+        await entrant.leave_model()
+        await release_with_real_check(contest)
+        chain = running.relayer.context.chain
+
+        async def lag_once(_snapshot):
+            del chain.fetch_baseline_score
+            return 0
+
+        chain.fetch_baseline_score = lag_once
+        await running.work()
+        await contest.warp((await chain.fetch(1)).now + 10)
+        await running.work()
+        assert (await entrant.fetch_entry()).state is EntryState.CLAIMED

@@ -60,7 +60,11 @@ class Choices:
             raise Invalid(Reason.BAD_ARGUMENT, NOT_INVITED)
         project_id, domain = snapshot.project_id, self._context.digests.holdout_domain(snapshot.project_id)
         validate_admission(domain, project_id, snapshot.project.owner, request.account, admission)
-        if await self._holdout.fetch_code_account(project_id, admission.code) not in (None, request.account):
+        users = {await self._holdout.fetch_code_account(project_id, admission.code)}
+        # Otherwise any number of accounts could store models with one code, until its first use is mined.
+        queued = self._list_watched(snapshot, EntryState.QUEUED)
+        users |= {one.account for one, _ in queued if one.admission and one.admission.code == admission.code}
+        if users - {None, request.account}:
             raise Invalid(Reason.BAD_ARGUMENT, "another account has used this join code")
 
     def enqueue(self, project_id: ProjectId, request: ChoiceRequest) -> None:

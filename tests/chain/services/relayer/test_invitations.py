@@ -61,6 +61,15 @@ async def test_only_invited_accounts_enter_and_only_the_chosen_entry_is_claimed(
         assert [row.score for row in (await running.client.fetch_ranking(1)).rows] == [chosen.score]
 
 
+async def test_join_code_is_taken_as_soon_as_its_first_use_is_queued(prepared):
+    async with run_relayer(await prepared.publish(INVITED)) as running:
+        first, second = [FreeEntrant(await running.sign_in(key), 1, BEST) for key in ENTRANTS[:2]]
+        await choose(first, 1, code=1)
+        await choose(first, 2, code=1)
+        with pytest.raises(Invalid, match="another account has used"):
+            await choose(second, 1, code=1)
+
+
 async def test_class_gets_a_checked_ranking_without_a_claim_despite_a_reorg_and_an_outage(prepared):
     contest, rpc = await add_release_key(prepared).publish(CLASS), prepared.market.rpc
     async with run_relayer(contest, max_bonds=(), entries_per_client=1) as running:

@@ -1,5 +1,6 @@
 """Tests of owners and contributors without an IPFS node, against complete gateways that each have their own store."""
 
+import json
 from collections.abc import AsyncIterator
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass, field, replace
@@ -226,7 +227,8 @@ async def test_continuous_project_runs_on_the_gateways_that_have_room(
     async with connect(network, OWNER) as owner, connect(network, CONTRIBUTOR) as client:
         project_id = await publish_project(owner, files, TERMS)
         await change_metadata(owner, project_id, metadata)
-        assert (await fetch_files(client.reader, project_id))[METADATA] == metadata
+        pulled = (await fetch_files(client.reader, project_id))[METADATA]
+        assert json.loads(pulled) == json.loads(metadata) | {"licence": "Apache-2.0"}  # the licence stays as published
         await market.certify(Verdict())
 
         ticket = await create_ticket(client, project_id, await prepare_parameters(client, project_id, model))

@@ -137,9 +137,11 @@ class FoldLoop:
 
     async def run_timer(self, clock: BlockClock, stop: asyncio.Event) -> None:
         """Run `tick` at each new block, until stopped."""
+        head = clock.head
         async with watch(stop) as stopping:
-            while await finishes_before(stopping, clock.wait_for_next()):
-                await self.tick(clock.head)
+            while not stop.is_set() and await finishes_before(stopping, clock.wait_for_next(after=head)):
+                head = clock.head
+                await self.tick(head)
 
     async def tick(self, head: BlockNumber) -> None:
         """Do the work for a new block: retry deferred records, and reread the tasks that are due from the chain.

@@ -262,8 +262,9 @@ class FaustFold:
         return await self._wrapped_intake(delivery)
 
     async def _run_timer(self, clock: BlockClock) -> None:
+        head = clock.head
         while True:
-            head = await clock.wait_for_next()
+            head = await clock.wait_for_next(after=head)
             if self.is_recovered:
                 await self._loop.tick(head)
 

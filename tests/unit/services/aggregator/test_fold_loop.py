@@ -212,6 +212,26 @@ async def test_new_block_triggers_a_tick() -> None:
         await within(running)
 
 
+async def test_block_that_arrives_during_a_tick_gets_its_own_tick(world: World) -> None:
+    stop, answered = asyncio.Event(), asyncio.Event()
+
+    async def read_slowly(task_id: TaskId) -> TaskRead:
+        await answered.wait()
+        return await world.read_task(task_id)
+
+    loop = FoldLoop(replace(world.ports, read_task=read_slowly), world.table, RULES, Metrics("fold"))
+    async with running_clock(FakeChain(OPERATORS, head=FIRST_BLOCK)) as driver:
+        running = asyncio.create_task(loop.run_timer(driver.clock, stop))
+        await let_others_run()
+        await driver.mine(2)
+        answered.set()
+        await let_others_run()
+        stop.set()
+        await within(running)
+
+    assert len(world.reads) == 2
+
+
 async def test_unanswered_node_request_is_retried_on_the_next_tick() -> None:
     world = World(ALL[:2])
     await world.loop.handle(DELIVERY)

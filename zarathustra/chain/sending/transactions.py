@@ -18,6 +18,7 @@ from zarathustra.chain.calls import LATEST, build_request, explain_revert, expla
 from zarathustra.chain.nodes.answers import Refused, validate_results
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import CallReverted, Rpc
+from zarathustra.chain.port import Receipt
 from zarathustra.chain.sending.fees import Fees
 from zarathustra.chain.sending.flights import (
     NO_VALUE,
@@ -114,6 +115,7 @@ class Sender:
         self._lock = asyncio.Lock()
         self._next_nonce: int | None = None  # None: read it from the chain
         self._in_flight: set[int] = set()
+        self._last_receipt: Receipt | None = None
         self._pause: asyncio.Task[None] | None = None  # shared sleep until the next poll
 
     @property
@@ -250,6 +252,8 @@ class Sender:
             return flight
 
     async def _find_nonce(self) -> int:
+        if self._next_nonce is not None and not self._in_flight:
+            self._next_nonce = await self._rewind_after_reorg(self._next_nonce)
         if self._next_nonce is None:
             # Use the mined count, so that a pending transaction of an earlier process is replaced instead of awaited. A
             # lagging node can make a mined transaction look pending, so check once more in that case.
@@ -261,6 +265,16 @@ class Sender:
         while self._next_nonce in self._in_flight:
             self._next_nonce += 1
         return self._next_nonce
+
+    async def _rewind_after_reorg(self, nonce: int) -> int:
+        """Return `nonce`, or the first earlier one whose transaction a reorg has dropped from chain and mempool."""
+        if (last := self._last_receipt) is None:
+            return nonce
+        progress = await self._view.fetch_progress([last.transaction_hash])
+        is_lagging = progress.block < last.block_number
+        if progress.found or progress.mined_count >= nonce or is_lagging:
+            return nonce
+        return min(nonce, max(progress.mined_count, await self._view.count_pending()))
 
     # ---- sending
 
@@ -390,7 +404,7 @@ class Sender:
             if await self._view.is_any_known(flight.hashes) is not False:
                 return
             raise NonceTaken
-        await self._fill_gap(mined_count, flight.fees)
+        await self._fill_gap(mined_count, flight)
         flight.odd_since = None
 
     def _has_mismatch_timed_out(self, flight: Flight) -> bool:
@@ -398,12 +412,14 @@ class Sender:
         flight.odd_since = now if flight.odd_since is None else flight.odd_since
         return now - flight.odd_since >= self._patience_s
 
-    async def _fill_gap(self, nonce: int, fees: Fees) -> None:
-        """Fill a nonce gap with an empty transaction to our own address."""
-        filler = Flight(Transaction(self.address, b""), nonce, TRANSFER_GAS, fees)
+    async def _fill_gap(self, nonce: int, flight: Flight) -> None:
+        """Use up `nonce`, and the unused ones between it and `flight`, with empty transactions to our own address."""
+        fees = flight.fees.raised_to(await self._view.fetch_fees()).capped(self._max_fee)
         async with self._lock:
             with suppress(NonceTaken):  # the gap is already closed
-                await self._broadcast(filler)
+                while nonce < flight.nonce and nonce not in self._in_flight:
+                    await self._broadcast(Flight(Transaction(self.address, b""), nonce, TRANSFER_GAS, fees))
+                    nonce = max(nonce + 1, await self._view.count_pending())
 
     async def _send_again(self, flight: Flight) -> None:
         """Rebroadcast with higher fees. At the fee cap, resend it unchanged in case the mempool dropped it."""
@@ -415,6 +431,7 @@ class Sender:
     async def _handle_receipt(self, found: FoundReceipt, flight: Flight) -> Mined:
         if not found.has_succeeded:
             raise await self._explain_failure(flight, found.receipt.block_number)
+        self._last_receipt = found.receipt
         self._rpc.require_block(found.receipt.block_number)
         return Mined(found.receipt, found.logs)
 

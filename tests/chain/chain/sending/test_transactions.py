@@ -100,14 +100,14 @@ async def _is_outbid(rpc: Rpc, intents: list[Intent]) -> bool:
     return len(intents) > 1 and hashes == [format_data(intents[-1].transaction_hash)]
 
 
-async def test_nonce_gap_left_by_a_reorg_is_filled(sender: Sender, rpc: HttpRpc, intents: list[Intent]) -> None:
+async def test_nonce_freed_by_a_reorg_is_used_again(sender: Sender, rpc: HttpRpc, intents: list[Intent]) -> None:
     await mine(rpc, 3)
     await sender.send(COIN)
     await reorganise(rpc, 1)
     assert await fetch_balance(rpc) == 0
     await sender.send(Transaction(RECEIVER, b"", Wei(7)))
     assert await fetch_balance(rpc) == 7
-    assert [(intent.nonce, intent.to) for intent in intents] == [(0, RECEIVER), (1, RECEIVER), (0, sender.address)]
+    assert [(intent.nonce, intent.to) for intent in intents] == [(0, RECEIVER), (0, RECEIVER)]
 
 
 async def test_nothing_is_sent_when_the_simulation_reverts(sender: Sender, rpc: HttpRpc, intents: list[Intent]) -> None:

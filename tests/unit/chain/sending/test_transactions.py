@@ -427,6 +427,48 @@ async def test_nonce_gap_caused_by_a_reorg_is_filled(is_late: bool) -> None:
     assert (filler["to"], filler["value"]) == (sender.address, 0)
 
 
+async def send_three(pool: FakePool, sender: Sender) -> None:
+    for _ in range(3):
+        await sender.send(TRANSFER)
+    pool.offered.clear()
+
+
+@pytest.mark.parametrize("requeued", [0, 1, 3])
+def test_send_after_a_reorg_takes_the_first_nonce_that_is_not_back_in_the_mempool(requeued: int) -> None:
+    pool = FakePool(GETH)
+
+    async def play() -> None:
+        await send_three(pool, sender := make_sender(pool))
+        pool.waiting = {nonce: Waiting(pool.mined[nonce], MARKET_FEE, GWEI) for nonce in range(requeued)}
+        pool.mined.clear()
+        await sender.send(TRANSFER, may_restart=False)
+
+    simulate(play())
+    assert pool.offered == [(requeued, MARKET_FEE)]
+
+
+async def test_node_that_lacks_the_latest_receipts_block_is_not_taken_for_a_reorg() -> None:
+    pool = FakePool(GETH)
+    await send_three(pool, sender := make_sender(pool))
+    pool.block, pool.mined = 100, []
+    assert await sender.fetch_next_nonce() == 3
+
+
+def test_gap_of_several_nonces_is_filled_in_one_go_at_current_fees() -> None:
+    pool = FakePool(GETH)
+
+    async def play() -> None:
+        await send_three(pool, sender := make_sender(pool, poll_s=1, patience_s=30))
+        pool.is_mining = False
+        sending = asyncio.create_task(sender.send(TRANSFER))
+        await until(lambda: 3 in pool.waiting)
+        pool.mined, pool.base_fee, pool.is_mining = [], 100 * GWEI, True
+        await asyncio.wait_for(sending, 45)  # simulated seconds
+
+    simulate(play())
+    assert pool.offered[1:] == [(nonce, 201 * GWEI) for nonce in range(4)]
+
+
 async def test_briefly_lagging_node_does_not_trigger_gap_filling() -> None:
     pool = FakePool(GETH)
     sender = make_sender(pool, patience_s=600)

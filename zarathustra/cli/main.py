@@ -89,9 +89,12 @@ class Program(click.Group):
 @click.pass_context
 def cli(context: click.Context, profile: str | None, log_level: str) -> None:
     if context.invoked_subcommand not in SILENT:
+        from zarathustra.cli.progress_bar import ProgressBar
         from zarathustra.telemetry.log import configure_logging
+        from zarathustra.telemetry.progress import watch_transfers
 
         configure_logging("cli", level=log_level)
+        context.with_resource(watch_transfers(ProgressBar()))
 
 
 def main(arguments: Sequence[str] | None = None) -> None:

@@ -8,15 +8,16 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Any
 
+from yarl import URL
+
 from tests.kit.chain.deployment import DOMAIN
-from zarathustra.core.errors import Retry
-from zarathustra.core.reasons import Reason
 from zarathustra.core.types import OperatorId, Wei
-from zarathustra.gateways.client import GatewayClient
+from zarathustra.gateways.client import STALL_SECONDS, GatewayClient
 from zarathustra.gateways.directory import Directory, Peer
 from zarathustra.gateways.handshake import HANDSHAKE_PATH, Handshake
 from zarathustra.gateways.pool import GatewayPool
 from zarathustra.store.unixfs import build_file, compute_cid
+from zarathustra.system.http_client import HttpClient, HttpError
 
 
 @dataclass
@@ -67,10 +68,7 @@ class _Response:
     status: int
     body: bytes
     seconds: float
-
-    @property
-    def ok(self) -> bool:
-        return self.status < 400
+    headers: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def content(self) -> "_Response":
@@ -80,15 +78,22 @@ class _Response:
         await asyncio.sleep(self.seconds)
         yield self.body
 
+    async def readany(self) -> bytes:
+        await asyncio.sleep(self.seconds)
+        body, self.body = self.body, b""
+        return body
 
-class _FakeTransport(GatewayClient):
+
+class _FakeHttp(HttpClient):
     def __init__(self, gateways: Sequence[FakeGateway]) -> None:
-        super().__init__(DOMAIN)
         self._gateways = {gateway.peer.url: gateway for gateway in gateways}
 
     @asynccontextmanager
-    async def _send(self, peer: Peer, _method: str, path: str, *, seconds: float, **request: Any) -> AsyncIterator[Any]:  # type: ignore[override]
-        gateway, is_handshake = self._gateways[peer.url], path == HANDSHAKE_PATH
+    async def stream(
+        self, _method: str, url: str, *, seconds: float = STALL_SECONDS, **request: Any
+    ) -> AsyncIterator[Any]:  # type: ignore[override]
+        path = URL(url).path
+        gateway, is_handshake = self._gateways[url.removesuffix(path)], path == HANDSHAKE_PATH
         try:
             async with asyncio.timeout(0 if gateway.fault == "dead" else seconds):
                 await asyncio.sleep(1e6 if gateway.fault == "stalling" and not is_handshake else 0.05)
@@ -96,7 +101,7 @@ class _FakeTransport(GatewayClient):
                 content = body if isinstance(body, bytes) else json.dumps(body).encode()
                 yield _Response(status, content, 1e6 if gateway.fault == "dripping" and not is_handshake else 0)
         except TimeoutError as error:
-            raise Retry(Reason.GATEWAY_FAILED, "the gateway did not respond in time") from error
+            raise HttpError(error) from error
 
 
 def build_pool(gateways: Sequence[FakeGateway], *, seed: int = 0, other_stake: int = 0) -> GatewayPool:
@@ -106,7 +111,9 @@ def build_pool(gateways: Sequence[FakeGateway], *, seed: int = 0, other_stake: i
         total = other_stake + sum(gateway.stake for gateway in gateways)
         return Directory(tuple(gateway.peer for gateway in gateways), Wei(total))
 
-    return GatewayPool(_FakeTransport(gateways), read_directory, Random(seed))
+    client = GatewayClient(DOMAIN)
+    client._http = _FakeHttp(gateways)
+    return GatewayPool(client, read_directory, Random(seed))
 
 
 def build_gateways(*faults: str) -> list[FakeGateway]:

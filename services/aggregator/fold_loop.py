@@ -26,6 +26,7 @@ from zarathustra.core.aggregation.effects import Effect
 from zarathustra.core.aggregation.fold import fold
 from zarathustra.core.aggregation.rules import Rules, next_read
 from zarathustra.core.aggregation.state import TaskState
+from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Invalid, Retry, TooEarly, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import TaskStatus
@@ -112,7 +113,7 @@ class FoldLoop:
         Temporary failures are retried forever, because dropping a record would lose a vote. A record that our RPC node
         cannot verify yet is deferred, and is processed after this call has returned.
         """
-        delay_s = FIRST_DELAY_S
+        delays = Backoff(FIRST_DELAY_S, MAX_DELAY_S).delays()
         while True:
             try:
                 await self._handle_once(delivery)
@@ -121,8 +122,7 @@ class FoldLoop:
                 if isinstance(error, TooEarly) and len(self._early) < MAX_EARLY:
                     self._early[object()] = delivery, on_folded
                     return
-                await asyncio.sleep(delay_s)
-                delay_s = min(2 * delay_s, MAX_DELAY_S)
+                await asyncio.sleep(next(delays))
             else:
                 on_folded()
                 return

@@ -7,17 +7,17 @@ requeues those that do not come back.
 
 import asyncio
 import hashlib
+import json
 import math
 import socket
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 
-import aiohttp
-
 from services.evaluator.evaluation_queue import Received
 from services.evaluator.handlers import run_while
 from services.evaluator.lending import SECONDS_HEADER, Replica
+from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import MACHINE_REASONS, Reason
 from zarathustra.operator.evaluator_client import post
@@ -27,10 +27,12 @@ from zarathustra.runtime.stopping import pause
 from zarathustra.scoring.jobs import max_slice_bytes
 from zarathustra.scoring.pool import ScoreRemotely, Scoring
 from zarathustra.scoring.scorer import ScoredSlice
+from zarathustra.system.http_client import HttpClient, HttpError
 from zarathustra.wire.evaluator import PRIORITY_HEADER, EvaluateRequest, Priority, encode_request_pieces
 
 POLL_SECONDS = 1.0
-SILENCE = aiohttp.ClientTimeout(total=10)  # a replica that takes longer to respond to a poll counts as lost
+MAX_POLL_BYTES = 1 << 16
+SILENCE_SECONDS = 10.0  # a replica that takes longer to respond to a poll counts as lost
 MIN_SPREAD_SECONDS = 1.0  # minimum remaining work that makes sending the files worthwhile
 CHECK_SECONDS = 0.25
 
@@ -41,10 +43,10 @@ class Peers:
     A host name stands for all its IP addresses.
     """
 
-    def __init__(self, me: Replica, addresses: Sequence[str], session: aiohttp.ClientSession, runtime: Runtime) -> None:
+    def __init__(self, me: Replica, addresses: Sequence[str], http: HttpClient, runtime: Runtime) -> None:
         self._me = me
         self._addresses = [parse_listen(address) for address in addresses]
-        self._session = session
+        self._http = http
         self._runtime = runtime
         self._peers: dict[str, tuple[str, Replica]] = {}  # by id: the URL and the last poll response
         self._borrowed = runtime.metrics.counter("borrowed_rounds", "Rounds that other replicas scored for this one.")
@@ -70,9 +72,12 @@ class Peers:
             await pause(self._runtime.stop, POLL_SECONDS)
 
     async def _poll(self, url: str) -> Replica | None:
-        with suppress(aiohttp.ClientError, OSError, ValueError, TypeError):  # earlier releases answer 404
-            async with self._session.get(f"{url}/replica", timeout=SILENCE, raise_for_status=True) as response:
-                return Replica(**await response.json())
+        with suppress(HttpError, ValueError, TypeError):
+            response = await self._http.request(
+                "GET", f"{url}/replica", max_bytes=MAX_POLL_BYTES, seconds=SILENCE_SECONDS
+            )
+            if response.is_success:  # earlier releases answer 404
+                return Replica(**json.loads(response.body))
         return None
 
     async def forward(self, received: Received, priority: Priority) -> bytes | None:
@@ -86,7 +91,7 @@ class Peers:
         for peer in ranked[: ranked.index(self._me.id)]:
             body, headers = encode_request_pieces(received.request), {PRIORITY_HEADER: str(priority.value)}
             try:
-                sending = post(self._session, self._get_url(peer, "evaluate"), body, headers=headers)
+                sending = post(self._http, self._get_url(peer, "evaluate"), body, headers=headers)
                 return (await run_while(partial(self._is_up, peer), sending)).require_body()
             except (Retry, Invalid) as error:
                 if error.reason in MACHINE_REASONS:  # another replica would fail too
@@ -118,7 +123,7 @@ class Peers:
 
         Retries use exponential backoff, because each attempt uploads the evaluation's files again.
         """
-        backoff = POLL_SECONDS
+        delays = Backoff(POLL_SECONDS).delays()
         while True:
             _, replica = self._peers.get(peer, ("", None))
             if replica is not None and replica.idle and _is_worth_spreading(scoring):
@@ -126,17 +131,16 @@ class Peers:
                     await run_while(partial(self._is_up, peer), self._borrow(replica, request, scoring))
                 except* (Retry, Invalid) as errors:
                     self._runtime.log.info("Peer stopped helping", peer=peer, error=str(errors.exceptions[0]))
-                await asyncio.sleep(backoff)
-                backoff *= 2
+                await asyncio.sleep(next(delays))
             await asyncio.sleep(CHECK_SECONDS)
 
     async def _borrow(self, peer: Replica, request: EvaluateRequest, scoring: Scoring) -> None:
         url = self._get_url(peer.id, "requests")
-        key = (await post(self._session, url, encode_request_pieces(request))).require_body().decode()
+        key = (await post(self._http, url, encode_request_pieces(request))).require_body().decode()
 
         async def score(job: int, rounds: range) -> ScoredSlice:
             limit = max_slice_bytes(len(rounds), request.rounds)
-            reply = await post(self._session, f"{url}/{key}/{job}/{rounds.start}/{rounds.stop}", max_bytes=limit)
+            reply = await post(self._http, f"{url}/{key}/{job}/{rounds.start}/{rounds.stop}", max_bytes=limit)
             body = reply.require_body()
             self._borrowed.inc(len(rounds))
             return ScoredSlice(body, float(reply.headers[SECONDS_HEADER]))

@@ -10,7 +10,6 @@ from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
 
-import aiohttp
 from aiohttp import web
 
 from services.evaluator.evaluation_queue import Evaluate, EvaluationQueue
@@ -41,6 +40,7 @@ from zarathustra.scoring.float32.native import load_kernels
 from zarathustra.scoring.pool import GetPriority, ScorerPool
 from zarathustra.scoring.provenance import describe_platform
 from zarathustra.scoring.scorer import CUDA_WORKER, PINNED_WORKER, Scorer
+from zarathustra.system.http_client import HttpClient, Timeouts
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
 START_RETRY_SECONDS = 10.0
@@ -58,9 +58,9 @@ async def start(settings: Settings, runtime: Runtime) -> None:
     me = Replica(secrets.token_hex(8), f"{VERSION}; {' '.join(engines)}; {describe_platform()}", settings.workers)
     async with (
         ScorerPool(settings.workers, scorer) as scorers,
-        aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0), timeout=aiohttp.ClientTimeout()) as session,
+        HttpClient(Timeouts(), guard=None) as http,
     ):
-        peers = Peers(me, settings.peers, session, runtime)
+        peers = Peers(me, settings.peers, http, runtime)
         evaluate = build_evaluate(scorers, peers, runtime)
         queue = EvaluationQueue(evaluate, max_waiting=settings.max_waiting, workers=settings.workers)
         pending = runtime.metrics.gauge("pending_requests", "Running and waiting requests.")

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from services.notifier.handlers import Notification
+from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.system.sqlite_errors import translate_sqlite_full_errors
@@ -138,7 +139,7 @@ class Outbox:
     def put_back(self, messages: Sequence[Message], now_ms: int) -> None:
         """Reschedule messages with exponential backoff, capped at one hour."""
         tries = max(one.tries for one in messages)
-        self._set_due(messages, now_ms + min(FIRST_DELAY_MS << min(tries, 20), HOUR_MS))
+        self._set_due(messages, now_ms + int(Backoff(FIRST_DELAY_MS, HOUR_MS).compute_delay(tries + 1)))
 
     def delete_expired(self, now_ms: int) -> None:
         """Delete finished messages that are older than the deduplication window."""

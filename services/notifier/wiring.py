@@ -6,8 +6,6 @@ from contextlib import asynccontextmanager, closing
 from functools import partial
 from uuid import uuid4
 
-import aiohttp
-
 from services.notifier.apprise_channel import AppriseChannel
 from services.notifier.dispatch import NotificationDispatcher, OutboxSender, Send, run_reminder_loop
 from services.notifier.handlers import TOLD_FACTS, Deliver, Hear, Notification, Notifier
@@ -30,10 +28,10 @@ from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings
 from zarathustra.runtime.consumer_loop.routes import Route, Routes, lane_by_key
 from zarathustra.runtime.consumer_loop.service import Bus, build_consumer_loop, open_kafka
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
-from zarathustra.runtime.notifications.webhook import Webhook
+from zarathustra.runtime.notifications.webhook import Webhook, build_webhook_client
 from zarathustra.runtime.probes import Probe, probe_bus, run_probe_loop
 from zarathustra.runtime.settings import Secret
-from zarathustra.runtime.web.connector import build_guarded_connector
+from zarathustra.system.http_client import AddressGuard, HttpClient
 
 TOPICS = (Topic.CHAIN_EVENTS, Topic.CERTIFICATES)
 KNOWN_NAMES = NAMES | REMINDER_NAMES
@@ -130,7 +128,7 @@ def probe_file(file: File) -> Probe:
     return Probe(check_disk_space, Reason.STORE_FULL)
 
 
-async def open_channel(settings: Settings, session: aiohttp.ClientSession, channel: Channel) -> Send:
+async def open_channel(settings: Settings, session: HttpClient, channel: Channel) -> Send:
     """Return the send function of a channel. Raises Invalid(BAD_SETTING) if its URL is invalid."""
     if channel.secret is None:
         people = AppriseChannel(channel, may_be_private=settings.allow_private_receivers)
@@ -145,17 +143,12 @@ async def open_channel(settings: Settings, session: aiohttp.ClientSession, chann
     return send
 
 
-@asynccontextmanager
-async def open_session(settings: Settings) -> AsyncIterator[aiohttp.ClientSession]:
+def open_session(settings: Settings) -> HttpClient:
     """Open a session for webhooks, which reaches public addresses only, unless the settings allow all."""
-    connector = None if settings.allow_private_receivers else build_guarded_connector(may_be_local=False)
-    async with aiohttp.ClientSession(
-        connector=connector, trust_env=False, cookie_jar=aiohttp.DummyCookieJar()
-    ) as session:
-        yield session
+    return build_webhook_client(None if settings.allow_private_receivers else AddressGuard())
 
 
-def build_webhook(session: aiohttp.ClientSession, url: Secret, secret: Secret) -> Webhook:
+def build_webhook(session: HttpClient, url: Secret, secret: Secret) -> Webhook:
     """Build a sender of signed webhooks. Raises Invalid(BAD_SETTING) if the URL or the secret is malformed."""
     return Webhook(session, url.reveal(), secret, get_time_s=lambda: int(time.time()))
 

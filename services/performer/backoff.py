@@ -3,6 +3,7 @@
 from collections.abc import Hashable
 from typing import Final
 
+from zarathustra.core.backoff import Backoff
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.types import BlockNumber
 
@@ -10,20 +11,20 @@ FIRST_DELAY_BLOCKS: Final = 64
 MAX_REMEMBERED: Final = 10_000  # each entry costs an attacker a project and a submission; the oldest is evicted
 
 
-class Backoff:
+class FailedCalls:
     """Doubles a call's delay after each consecutive failure, so n blocks cost about log₂(n) transactions."""
 
     def __init__(self) -> None:
-        # For each call: the block of its last failure, and the current delay.
+        # For each call: the block of its last failure, and the number of failures in a row.
         self._failures = BoundedDict[Hashable, tuple[BlockNumber, int]](MAX_REMEMBERED)
 
     def is_waiting(self, call: Hashable, head: BlockNumber) -> bool:
-        failed_at, delay = self._failures.get(call, (head, 0))
-        return head < failed_at + delay
+        failed_at, failures = self._failures.get(call, (head, 0))
+        return head < failed_at + Backoff(FIRST_DELAY_BLOCKS).compute_delay(failures)
 
     def note_failure(self, call: Hashable, head: BlockNumber) -> None:
-        _, delay = self._failures.pop(call, (head, 0))
-        self._failures[call] = head, 2 * delay or FIRST_DELAY_BLOCKS
+        _, failures = self._failures.pop(call, (head, 0))
+        self._failures[call] = head, failures + 1
 
     def reset(self, call: Hashable) -> None:
         self._failures.pop(call, None)

@@ -28,6 +28,7 @@ from services.portal.projection.tables import (
 from services.portal.schemas import About, DataFiles, ParametersForm
 from services.portal.tokens import fetch_token
 from zarathustra.chain.token_reader import TokenReader
+from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_REPORT_BYTES
 from zarathustra.formats.measures import Ceilings, describe_evaluator
@@ -49,7 +50,7 @@ from zarathustra.store.port import ArtefactReader
 
 POLL_SECONDS: Final = 2.0
 PATIENCE_SECONDS: Final = 2.0  # backoff before an unavailable file is requested again; doubles each time
-MAX_DOUBLINGS: Final = 15  # up to 18 hours; the first tries come soon, because a new file takes seconds to replicate
+MAX_DELAY_SECONDS: Final = 18 * 3_600.0  # the first tries come soon, because a new file takes seconds to replicate
 MAX_TOGETHER: Final = 32  # concurrent fetches; an unavailable file takes ten seconds
 FILE_SECONDS: Final = 30.0  # per file; otherwise a slow source could delay the next batch for minutes
 MAX_PREPROCESSING_BYTES: Final = (
@@ -227,6 +228,6 @@ class FileFetcher:
             return b"null"
         except (Retry, TimeoutError):
             tries = self._failures[wanted].tries
-            delay = PATIENCE_SECONDS * 2 ** min(tries, MAX_DOUBLINGS)
+            delay = Backoff(PATIENCE_SECONDS, MAX_DELAY_SECONDS).compute_delay(tries + 1)
             self._failures[wanted] = Failures(tries + 1, asyncio.get_running_loop().time() + delay)
             return None

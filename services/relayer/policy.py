@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final, NamedTuple
 
+from zarathustra.core.backoff import Backoff
 from zarathustra.core.competition import Competition
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import Token
@@ -20,7 +21,7 @@ ENCRYPTED_PER_ACCOUNT: Final = 3
 QUOTED_REGISTRATIONS: Final = 5
 QUOTED_REGISTRATION_GAS: Final = 55_000  # in a transaction of its own
 QUOTED_CHOICE_GAS: Final = 110_000  # on average; an account's first costs about twice as much as a later one
-MAX_RETRY_SECONDS: Final = 3_600
+RETRY_BACKOFF: Final = Backoff(1, 3_600, factor=8)
 
 
 def decline(why: str) -> Invalid:
@@ -121,7 +122,7 @@ def compute_gas_reserve(competitions: int, *, price: int, max_price: int) -> int
 
 def compute_retry_delay(failures: int) -> int:
     """Return the seconds to wait after this many failures in a row: 1, 8, 64, and so on up to an hour."""
-    return min(MAX_RETRY_SECONDS, 1 << 3 * (failures - 1))
+    return int(RETRY_BACKOFF.compute_delay(failures))
 
 
 class Usage(NamedTuple):

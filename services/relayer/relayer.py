@@ -5,8 +5,6 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-import aiohttp
-
 from services.relayer.bonds import Bonds
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
@@ -32,6 +30,7 @@ from zarathustra.operator.assessment import Evaluate
 from zarathustra.relaying.responses import Entry, EntryState, Offer
 from zarathustra.runtime.lifecycle import Job
 from zarathustra.runtime.stopping import pause
+from zarathustra.system.http_client import HttpClient
 
 Step = Callable[[], Awaitable[None]]
 
@@ -47,7 +46,7 @@ class Relayer:
         *,
         evaluate: Evaluate,
         upload: Upload,
-        webhooks: aiohttp.ClientSession,
+        webhooks: HttpClient,
         send_mail: SendMail | None,
     ) -> None:
         self.context = context

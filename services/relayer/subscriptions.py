@@ -14,11 +14,10 @@ from sqlite3 import Row
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-import aiohttp
-
 from services.relayer.context import Context, DailyQuota
 from services.relayer.names import validate_time
 from services.relayer.policy import decline
+from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
@@ -28,6 +27,7 @@ from zarathustra.relaying.messages import SubscriptionRequest, require_signer
 from zarathustra.relaying.responses import Subscribed
 from zarathustra.runtime.notifications.webhook import SECRET_PREFIX, Notification, Webhook
 from zarathustra.runtime.settings import Secret
+from zarathustra.system.http_client import HttpClient
 
 # One plain address. Commas, spaces and brackets could add recipients or headers.
 EMAIL: Final = re.compile(r"([A-Za-z0-9][A-Za-z0-9._+-]{0,63})@((?:[A-Za-z0-9-]{1,63}\.){1,8}[A-Za-z]{2,24})")
@@ -38,7 +38,7 @@ NO_PROJECT: Final = ProjectId(0)
 CONFIRMATIONS_PER_MAILBOX: Final = 3  # a day
 CONFIRMATIONS_PER_DAY: Final = 2_000
 MAX_ATTEMPTS: Final = 12
-FIRST_DELAY_SECONDS: Final = 60  # doubles with each attempt, which makes 34 hours in all
+BACKOFF: Final = Backoff(60)  # seconds; the attempts take 34 hours in all
 MAX_SENDING: Final = 8
 
 SendMail = Callable[[str, str, str], Awaitable[None]]
@@ -48,7 +48,7 @@ SendMail = Callable[[str, str, str], Awaitable[None]]
 class Subscriptions:
     """The subscriptions of all accounts. `session` must guard against SSRF."""
 
-    def __init__(self, context: Context, session: aiohttp.ClientSession, send_mail: SendMail | None) -> None:
+    def __init__(self, context: Context, session: HttpClient, send_mail: SendMail | None) -> None:
         self.has_email = send_mail is not None
         self._context = context
         self._database = context.database
@@ -124,7 +124,7 @@ class Subscriptions:
             await self._deliver(message)
         except (ZarathustraError, ValueError):  # the latter from a URL; not logged, because that is personal data
             result = "failed"
-            due = self._context.now + FIRST_DELAY_SECONDS * 2 ** (attempts - 1) if attempts < MAX_ATTEMPTS else None
+            due = self._context.now + int(BACKOFF.compute_delay(attempts)) if attempts < MAX_ATTEMPTS else None
         self._sent.labels(result=result).inc()
         self._database.write(
             "UPDATE outbox SET attempts = ?, due = ? WHERE (account, project, kind) = (?, ?, ?)",

@@ -8,8 +8,6 @@ from ipaddress import ip_network
 from typing import Final
 from urllib.parse import quote
 
-import aiohttp
-
 from services.relayer.competitions import Competitions
 from services.relayer.context import Context
 from services.relayer.database import Database
@@ -37,16 +35,17 @@ from zarathustra.operator.assessment import Evaluate
 from zarathustra.operator.evaluator_client import EvaluatorClient
 from zarathustra.runtime.lifecycle import Runtime, serve
 from zarathustra.runtime.notifications.apprise_process import run_apprise
+from zarathustra.runtime.notifications.webhook import build_webhook_client
 from zarathustra.runtime.probes import Probe, run_probe_loop
 from zarathustra.runtime.rpc_nodes import open_nodes
 from zarathustra.runtime.settings import Secret
-from zarathustra.runtime.web.connector import IsolatedResolver, build_guarded_connector
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import load_ecdsa_keystore
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
 from zarathustra.store.port import ArtefactReader
+from zarathustra.system.http_client import AddressGuard, HttpClient
 
 MAX_SENDER_POLL_SECONDS: Final = 1.0
 
@@ -168,16 +167,9 @@ async def upload_model(
     await (uploads.restore_model if is_repeat else uploads.put_model)(model, salt=salt)
 
 
-@asynccontextmanager
-async def open_webhook_session(networks: Sequence[str]) -> AsyncIterator[aiohttp.ClientSession]:
+def open_webhook_session(networks: Sequence[str]) -> HttpClient:
     """Open a session that reaches only public addresses and `networks`, whatever a host name resolves to."""
-    resolver = IsolatedResolver()  # entrants choose the name servers
-    connector = build_guarded_connector(may_be_local=False, networks=[*map(ip_network, networks)], resolver=resolver)
-    try:
-        async with aiohttp.ClientSession(connector=connector, cookie_jar=aiohttp.DummyCookieJar()) as session:
-            yield session
-    finally:
-        await resolver.close()
+    return build_webhook_client(AddressGuard(networks=[*map(ip_network, networks)]))
 
 
 async def open_mail(server: Secret) -> SendMail:

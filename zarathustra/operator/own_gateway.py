@@ -5,10 +5,9 @@ stalling peers would make an existing file absent. The gateway asks them all at 
 """
 
 import asyncio
+import json
 from contextlib import suppress
 from typing import Final, Self
-
-import aiohttp
 
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
@@ -19,7 +18,9 @@ from zarathustra.store.node import BlockStore, read_blocks
 from zarathustra.store.port import ArtefactSource
 from zarathustra.store.pulls import PULLS_PATH, PullState
 from zarathustra.store.unixfs import FileReader
+from zarathustra.system.http_client import HttpClient, HttpError, Timeouts
 
+MAX_ANSWER_BYTES: Final = 4_096
 ANSWER_SECONDS: Final = 30.0
 TOTAL_SECONDS: Final = 120.0  # per call; the gateway's transfer goes on if the caller asks again
 
@@ -35,16 +36,14 @@ class OwnGateway:
         self._url = url.rstrip("/")
         self._store = store
         self._fallback = fallback
+        self._http = HttpClient(Timeouts(total=ANSWER_SECONDS), guard=None)
 
     async def __aenter__(self) -> Self:
-        self._session = aiohttp.ClientSession(
-            connector=aiohttp.TCPConnector(limit=0, use_dns_cache=False),  # a replaced gateway has a new IP
-            timeout=aiohttp.ClientTimeout(total=ANSWER_SECONDS),
-        )
+        await self._http.__aenter__()
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        await self._session.close()
+        await self._http.__aexit__()
 
     async def fetch(self, cid: Cid | str, *, max_bytes: int) -> bytes:
         """Return a file. Raises Invalid if it is invalid or too large, and Retry(UNAVAILABLE) if it does not arrive."""
@@ -63,10 +62,9 @@ class OwnGateway:
 
     async def probe(self) -> None:
         """Raise Retry(GATEWAY_FAILED) unless the gateway's private port responds."""
-        with suppress(TimeoutError, aiohttp.ClientError):
-            async with self._session.get(f"{self._url}/livez", allow_redirects=False) as response:
-                if response.ok:
-                    return
+        with suppress(HttpError):
+            if (await self._http.request("GET", f"{self._url}/livez", max_bytes=MAX_ANSWER_BYTES)).is_success:
+                return
         raise Retry(Reason.GATEWAY_FAILED, "our gateway does not respond: GATEWAY_URL must be its private port")
 
     async def _read(self, root: BlockId, max_bytes: int, *, keeps_content: bool) -> FileReader:
@@ -92,13 +90,15 @@ class OwnGateway:
 
     async def _pull(self, root: BlockId, max_bytes: int) -> PullState | None:
         """Wait for the gateway's transfer of a file. Return None if the gateway does not respond."""
-        url, loop = f"{self._url}{PULLS_PATH}/{root.cid}", asyncio.get_running_loop()
+        url, loop = f"{self._url}{PULLS_PATH}/{root.cid}?max_bytes={max_bytes}", asyncio.get_running_loop()
         state, until = PullState.PENDING, loop.time() + TOTAL_SECONDS
         try:
             while state is PullState.PENDING and loop.time() < until:
-                async with self._session.post(url, params={"max_bytes": max_bytes}, raise_for_status=True) as response:
-                    state = PullState((await response.json())["state"])
-        except (TimeoutError, aiohttp.ClientError, ValueError, KeyError, TypeError):
+                response = await self._http.request("POST", url, max_bytes=MAX_ANSWER_BYTES)
+                if not response.is_success:
+                    return None
+                state = PullState(json.loads(response.body)["state"])
+        except (HttpError, ValueError, KeyError, TypeError):
             return None
         return state
 

@@ -8,13 +8,11 @@ Error responses give a reason code in the X-Reason header, and 503 means that a 
 chain id, contract and operator, so that a signer never serves another operator's validator.
 """
 
-import asyncio
 import ssl
 from collections.abc import Sequence
 from http import HTTPStatus
 from typing import Final
 
-import aiohttp
 from yarl import URL
 
 from zarathustra.core.digests import Domain
@@ -24,10 +22,12 @@ from zarathustra.core.types import Attempt, BlsPublicKey, BlsSignature, EcdsaSig
 from zarathustra.core.vote import Vote
 from zarathustra.signing.address import Certificates, SignerAddress, parse_address
 from zarathustra.signing.signer import EcdsaSigner
+from zarathustra.system.http_client import HttpClient, HttpError, Response, Timeouts
 from zarathustra.wire.votes import decode_vote, encode_choice, encode_key
 
 REASON_HEADER: Final = "X-Reason"
 SIGN_SECONDS: Final = 15.0  # the signer writes to Kafka first; a retry picks up a late vote
+MAX_RESPONSE_BYTES: Final = 1 << 16
 FIND_SECONDS: Final = 2.0  # also the connect timeout, so that a hung signer does not delay failover
 
 
@@ -105,28 +105,26 @@ class RemoteSigner:
         self, address: SignerAddress, method: str, route: str, body: bytes, seconds: float
     ) -> bytes:
         try:
-            async with (
-                self._connect(address, seconds) as session,
-                session.request(method, self._path + route, data=body) as response,
-            ):
-                if response.status == HTTPStatus.OK:
-                    return await response.read()
-                raise _to_error(response)
-        except (aiohttp.ClientError, asyncio.TimeoutError, OSError) as error:  # noqa: UP041  (aiohttp raises its own)
-            raise Retry(Reason.SIGNER_UNREACHABLE, "cannot reach the signer", error=type(error).__name__) from error
+            response = await self._send(address, method, route, body, seconds)
+        except (HttpError, OSError) as error:  # the latter from the certificate's files
+            kind = type(error.__cause__ or error).__name__
+            raise Retry(Reason.SIGNER_UNREACHABLE, "cannot reach the signer", error=kind) from error
+        if response.status != HTTPStatus.OK:
+            raise _to_error(response)
+        return response.body
 
-    def _connect(self, address: SignerAddress, seconds: float) -> aiohttp.ClientSession:
-        timeout = aiohttp.ClientTimeout(total=seconds, connect=FIND_SECONDS)
+    async def _send(self, address: SignerAddress, method: str, route: str, body: bytes, seconds: float) -> Response:
+        tls = None if self._tls is None or address.socket_path else self._tls()
         if address.socket_path:
-            return aiohttp.ClientSession(
-                "http://signer", connector=aiohttp.UnixConnector(address.socket_path), timeout=timeout
-            )
-        tls = None if self._tls is None else self._tls()
-        base = URL.build(scheme="https" if tls else "http", host=address.host, port=address.port)
-        return aiohttp.ClientSession(base, connector=aiohttp.TCPConnector(ssl=tls or True), timeout=timeout)
+            base = URL("http://signer")
+        else:
+            base = URL.build(scheme="https" if tls else "http", host=address.host, port=address.port)
+        timeouts = Timeouts(total=seconds, connect=FIND_SECONDS)
+        async with HttpClient(timeouts, guard=None, socket_path=address.socket_path, tls=tls) as http:
+            return await http.request(method, f"{base}{self._path}{route}", body=body, max_bytes=MAX_RESPONSE_BYTES)
 
 
-def _to_error(response: aiohttp.ClientResponse) -> Retry | Invalid:
+def _to_error(response: Response) -> Retry | Invalid:
     try:
         reason = Reason.from_code(response.headers.get(REASON_HEADER, ""))
     except KeyError:  # for example, a 404 from another operator's or network's signer

@@ -18,8 +18,11 @@ from zarathustra.core.reasons import Reason
 from zarathustra.store.cid import BlockId, parse_cid, validate_block
 from zarathustra.store.endpoints import rpc_endpoint
 from zarathustra.store.unixfs import FileReader
+from zarathustra.system.http_client import HttpClient, HttpError, Timeouts
 
 ANSWER_SECONDS: Final = 60.0  # long enough for the node to verify 288 MiB when it pins a file
+MAX_ANSWER_BYTES: Final = 1 << 30  # the list of all pins
+MAX_CONNECTIONS: Final = 100
 PARALLEL_BLOCKS: Final = 4
 _MISSING_PHRASES: Final = (b"could not find", b"not found", b"not pinned", Reason.CID_MISMATCH.code.encode())
 
@@ -53,16 +56,14 @@ class Node:
 
     def __init__(self, api_url: str) -> None:
         self._endpoint = rpc_endpoint(api_url)
+        self._http = HttpClient(Timeouts(total=ANSWER_SECONDS), guard=None, connections=MAX_CONNECTIONS)
 
     async def __aenter__(self) -> Self:
-        self._session = aiohttp.ClientSession(
-            connector=aiohttp.TCPConnector(use_dns_cache=False),  # a replaced node has a new IP
-            timeout=aiohttp.ClientTimeout(total=ANSWER_SECONDS),
-        )
+        await self._http.__aenter__()
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        await self._session.close()
+        await self._http.__aexit__()
 
     async def find_block(self, block_id: BlockId) -> bytes | None:
         return _keep_if_intact(block_id, await self._call("block/get", {"arg": block_id.cid, "offline": "true"}))
@@ -106,10 +107,10 @@ class Node:
         """Return the response to a command, or None if its block or pin does not exist."""
         url, node = f"{self._endpoint.base}/api/v0/{command}", self._endpoint.label
         try:
-            async with self._session.post(url, params=query, data=form, allow_redirects=False) as response:
-                body = await response.read()
-        except (TimeoutError, aiohttp.ClientError) as error:
-            raise Retry(Reason.UNAVAILABLE, "IPFS request failed", node=node, error=type(error).__name__) from error
+            response = await self._http.request("POST", url, query=query, body=form, max_bytes=MAX_ANSWER_BYTES)
+        except HttpError as error:
+            raise Retry(Reason.UNAVAILABLE, "IPFS request failed", node=node, error=str(error)) from error
+        body = response.body
         if response.status == HTTPStatus.OK:
             return body
         if response.status == HTTPStatus.INSUFFICIENT_STORAGE:

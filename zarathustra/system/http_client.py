@@ -27,6 +27,7 @@ from zarathustra.core.ssrf import IpNetwork, is_allowed_host
 RETRY_BACKOFF: Final = Backoff(0.5, 30.0)
 TRANSIENT_STATUSES: Final = frozenset({408, 429, 502, 503, 504})
 MAX_ERROR_BYTES: Final = 16_384  # the rest of an error page is not read
+JSON_HEADERS: Final = {"Content-Type": "application/json"}
 MAX_CAUSE: Final = 200
 MAX_LOOKUPS: Final = 512  # more than there can be gateways; threads start only when needed
 # A connection is idle during an evaluation or a long poll. TCP keepalive detects a dead host within 25 s.
@@ -98,6 +99,7 @@ class HttpError(Exception):
         self.is_too_large = isinstance(error, ResponseTooLargeError)
         is_broken = isinstance(error, aiohttp.ServerDisconnectedError | aiohttp.ClientOSError | ConnectionResetError)
         self.is_dropped = is_broken and not isinstance(error, aiohttp.ClientConnectorError)  # after it was established
+        self.is_cut_off = isinstance(error, aiohttp.ClientPayloadError | aiohttp.ServerDisconnectedError)
         is_forbidden = isinstance(error, OSError) and error.errno == errno.EACCES
         self.is_transient = not (is_forbidden or isinstance(error, ValueError | aiohttp.ClientSSLError))
 
@@ -134,7 +136,13 @@ class HttpClient:
             auto_decompress=self._decompresses,
             cookie_jar=aiohttp.DummyCookieJar(),
             headers={} if self._decompresses else {"Accept-Encoding": "identity"},
-            timeout=aiohttp.ClientTimeout(sock_connect=self._timeouts.connect, sock_read=self._timeouts.stall),
+            timeout=aiohttp.ClientTimeout(
+                connect=None
+                if self._connections
+                else self._timeouts.connect,  # covers DNS, but also the wait for a slot
+                sock_connect=self._timeouts.connect,
+                sock_read=self._timeouts.stall,
+            ),
         )
         return self
 

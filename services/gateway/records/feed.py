@@ -15,6 +15,7 @@ from services.gateway.records.pages import (
     parse_page,
 )
 from services.gateway.records.site import ACCEPTED, DUPLICATE, Site
+from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import OperatorId, TaskId
@@ -22,7 +23,7 @@ from zarathustra.gateways.client import GatewayClient
 from zarathustra.gateways.directory import Peer
 
 RESPONSE_SECONDS: Final = 10.0  # in addition to the time that the peer may wait
-FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS = 0.5, 10.0
+BACKOFF: Final = Backoff(0.5, 10.0)
 IDLE_SECONDS: Final = 0.25  # the minimum time between polls that bring nothing new
 # Bytes per second that a peer may send on average, after a burst for a replay: about 50 and 400 votes.
 RATES: Final = {Scope.LOCAL: 32 << 10, Scope.ALL: 256 << 10}
@@ -48,7 +49,7 @@ class Feed:
 
     async def run(self) -> None:
         """Poll until cancelled, with exponential backoff while the peer fails."""
-        loop, delay = asyncio.get_running_loop(), FIRST_RETRY_SECONDS
+        loop, failures = asyncio.get_running_loop(), 0
         while True:
             await self._importer.wait_for_room()
             await asyncio.sleep(self._paid_until - loop.time())
@@ -57,10 +58,10 @@ class Feed:
                 is_useful = await self._poll()
             except (Retry, Invalid) as error:
                 self._note_failure(error)
-                await asyncio.sleep(delay * self._site.runtime.random.uniform(0.75, 1))
-                delay = min(2 * delay, MAX_RETRY_SECONDS)
+                failures += 1
+                await asyncio.sleep(BACKOFF.compute_delay(failures, self._site.runtime.random))
             else:
-                delay = FIRST_RETRY_SECONDS
+                failures = 0
                 await asyncio.sleep(0 if is_useful else started + IDLE_SECONDS - loop.time())
 
     def needs_replay(self) -> bool:

@@ -14,6 +14,7 @@ from services.gateway.records.site import ACCEPTED, DUPLICATE, Site
 from zarathustra.bus.partitions import choose_partition
 from zarathustra.bus.port import Consumer
 from zarathustra.bus.records import Delivery, Header, Partition
+from zarathustra.core.backoff import Backoff
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
@@ -29,7 +30,7 @@ MAX_RECORD_BYTES: Final = 2 * MAX_VALUE_BYTES  # with its headers
 EARLY_MS: Final = 3_600_000
 MAX_EARLY: Final = 256
 MAX_REPORT_FETCHES: Final = 4  # per performer, so that one that withholds its reports delays nobody else
-FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS = 0.5, 30.0
+BACKOFF: Final = Backoff(0.5, 30.0)
 NAME: Final = "broker"  # in /readyz
 
 _Early = tuple[SignedRecord, bool]  # with whether it is local
@@ -142,7 +143,7 @@ class BrokerTail:
 
     async def _offer_with_report(self, entry: Entry, signed: SignedRecord, cid: Cid) -> None:
         """Offer a proposal once our store has its report. Give up if its task ends, or a peer delivers the report."""
-        log, delay = self._site.log, FIRST_RETRY_SECONDS
+        log, delays = self._site.log, BACKOFF.delays()
         report = b""
         while log.find(signed) is entry and not entry.was_offered:
             if report:
@@ -154,8 +155,7 @@ class BrokerTail:
                 verify_report(report, cid)
             except Retry as error:
                 self._site.runtime.log.warning("Proposal waits for its report", cid=cid, reason=error.reason.code)
-                await asyncio.sleep(delay)
-                delay = min(2 * delay, MAX_RETRY_SECONDS)
+                await asyncio.sleep(next(delays))
             except Invalid:
                 self._count(Reason.REPORT_MISMATCH.code)
                 return

@@ -112,7 +112,7 @@ async def test_endless_response_is_aborted() -> None:
 async def test_probe_reports_an_unready_or_stopped_service_as_unreachable() -> None:
     async with connect(answer_with()) as client:
         await client.probe()
-    with pytest.raises(RuntimeError, match="closed"):
+    with pytest.raises(RuntimeError, match="not open"):
         await client.probe()
     async with connect(answer_with(status=503)) as client:
         with pytest.raises(Retry) as caught:

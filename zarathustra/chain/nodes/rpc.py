@@ -11,13 +11,13 @@ tracks backoff.
 
 import asyncio
 import contextlib
+import json
 import time
 from collections.abc import Callable, Sequence
 from functools import cached_property
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final, Protocol, Self
 
-import aiohttp
 from yarl import URL
 
 from zarathustra.chain.nodes.answers import (
@@ -36,6 +36,7 @@ from zarathustra.chain.nodes.quantities import parse_quantity
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber
+from zarathustra.system.http_client import JSON_HEADERS, HttpClient, HttpError, Timeouts
 from zarathustra.system.loop_clock import get_time
 
 if TYPE_CHECKING:
@@ -45,6 +46,7 @@ __all__ = ["MAX_BATCH", "Call", "CallReverted", "HttpRpc", "Rpc", "keep", "valid
 
 DEFAULT_TIMEOUT_S: Final = 10.0
 MAX_ANSWER_BYTES: Final = 64 * 1024 * 1024  # so that a malicious or broken endpoint cannot exhaust memory
+MAX_CONNECTIONS: Final = 100
 MAX_HOPS: Final = 4  # requests for one call, counting redirects
 REDIRECTING_STATUSES: Final = frozenset({301, 302, 307, 308})
 LAGS_S: Final = (0.2, 0.4, 0.8, 1.6)  # retry delays for a block that only some nodes have yet
@@ -122,14 +124,14 @@ class HttpRpc(Rpc):
         self._timeout_s = timeout_s
         self._heads_every_s = heads_every_s
         self._on_request = on_request
-        self._session: aiohttp.ClientSession | None = None
+        self._http = HttpClient(Timeouts(total=timeout_s), guard=None, connections=MAX_CONNECTIONS, decompresses=True)
         self._watch: asyncio.Task[None] | None = None
         self._has_heads = asyncio.Event()
         self._required, self._required_until = BlockNumber(0), 0.0
 
     async def __aenter__(self) -> Self:
         _ = self.w3  # the import blocks the event loop, so do it before a request can time out
-        self._session = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=self._timeout_s))
+        await self._http.__aenter__()
         if len(self._endpoints.all) > 1:
             self._watch = asyncio.create_task(self._watch_heads())
         return self
@@ -140,9 +142,7 @@ class HttpRpc(Rpc):
         if self._watch is not None:
             self._watch.cancel()
             await asyncio.wait({self._watch})
-        if self._session is not None:
-            await self._session.close()
-            self._session = None
+        await self._http.__aexit__()
 
     async def call_many(self, calls: Sequence[Call]) -> list[Any]:
         """Make several calls with failover. Calls for a block that no node has yet are retried for a few seconds."""
@@ -304,15 +304,17 @@ class HttpRpc(Rpc):
             self._on_request(method, endpoint.host, time.perf_counter() - started, is_success)
 
     async def _post(self, endpoint: Endpoint, body: Any) -> Any:
-        if self._session is None:
-            raise RuntimeError("HttpRpc is used outside of its context")
         try:
-            return await _exchange(self._session, endpoint.url, body)
-        except (aiohttp.ClientPayloadError, aiohttp.ServerDisconnectedError) as error:
-            raise Retry(Reason.RPC_ERROR, "the response was cut off", error=type(error).__name__) from error
-        except TimeoutError as error:
-            raise Retry(Reason.RPC_TIMEOUT, "the RPC request timed out", seconds=self._timeout_s) from error
-        except (aiohttp.ClientError, OSError, ValueError) as error:  # ValueError: a redirect to an invalid URL
+            return await _exchange(self._http, endpoint.url, json.dumps(body).encode())
+        except HttpError as error:
+            if error.is_cut_off:
+                raise Retry(Reason.RPC_ERROR, "the response was cut off", error=str(error)) from error
+            if error.is_too_large:
+                raise Retry(Reason.RPC_ERROR, "the response is too long", limit=MAX_ANSWER_BYTES) from error
+            if error.is_timeout:
+                raise Retry(Reason.RPC_TIMEOUT, "the RPC request timed out", seconds=self._timeout_s) from error
+            raise Retry(Reason.RPC_UNREACHABLE, "cannot reach the RPC endpoint", error=str(error)) from error
+        except ValueError as error:  # a redirect to an invalid URL
             raise Retry(Reason.RPC_UNREACHABLE, "cannot reach the RPC endpoint", error=type(error).__name__) from error
 
 
@@ -352,32 +354,24 @@ def _parse_number(answer: Any) -> BlockNumber:
     return BlockNumber(parse_quantity(answer))
 
 
-async def _exchange(session: aiohttp.ClientSession, address: str, body: Any) -> Any:
+async def _exchange(http: HttpClient, address: str, body: bytes) -> Any:
     """POST a JSON-RPC request and return the parsed JSON response.
 
     The request is repeated once if the server closes the connection, because a keep-alive connection may just have
-    expired. Redirects are followed by hand, because aiohttp would turn the POST into a GET.
+    expired. Redirects are followed with the same POST.
     """
     url = URL(address)
     for hop in range(MAX_HOPS):
         try:
-            async with session.post(url, json=body, allow_redirects=False) as response:
-                if response.status not in REDIRECTING_STATUSES or "Location" not in response.headers:
-                    return parse_response(response.status, response.headers, await _read_bounded(response))
-                url = url.join(URL(response.headers["Location"]))
-        except (aiohttp.ServerDisconnectedError, aiohttp.ClientOSError) as error:
-            if hop or isinstance(error, aiohttp.ClientConnectorError):
+            response = await http.request("POST", url, body=body, headers=JSON_HEADERS, max_bytes=MAX_ANSWER_BYTES)
+        except HttpError as error:
+            if hop or not error.is_dropped:
                 raise
+            continue
+        if response.status not in REDIRECTING_STATUSES or "Location" not in response.headers:
+            return parse_response(response.status, response.headers, response.body)
+        url = url.join(URL(response.headers["Location"]))
     raise Retry(Reason.RPC_ERROR, "the RPC endpoint redirects too many times")
-
-
-async def _read_bounded(response: aiohttp.ClientResponse) -> bytes:
-    content = bytearray()
-    async for chunk in response.content.iter_any():
-        content += chunk
-        if len(content) > MAX_ANSWER_BYTES:
-            raise Retry(Reason.RPC_ERROR, "the response is too long", limit=MAX_ANSWER_BYTES)
-    return bytes(content)
 
 
 def _pick_failure(failures: Sequence[Retry]) -> Retry:

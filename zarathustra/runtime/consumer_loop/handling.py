@@ -12,6 +12,7 @@ from zarathustra.bus.dead_letters import build_dead_letter, build_retry, parse_r
 from zarathustra.bus.port import Producer
 from zarathustra.bus.records import Delivery, Record
 from zarathustra.bus.topics import group_topics
+from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Invalid, Retry, TooEarly, Unknown
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings
@@ -200,8 +201,8 @@ class Handling:
 
     def _compute_delay_ms(self, attempt: int) -> int:
         """Return an exponential backoff delay, with jitter so that replicas do not retry at the same time."""
-        longest = min(self._settings.first_delay_ms << min(attempt - 1, 30), self._settings.max_delay_ms)
-        return self._random.randint(longest // 2, longest)
+        backoff = Backoff(self._settings.first_delay_ms, self._settings.max_delay_ms)
+        return round(backoff.compute_delay(attempt, self._random))
 
     def _track_invalid_share(self, route: Route, *, is_invalid: bool) -> None:
         """Track the share of invalid records, and raise MostlyInvalidError if it is too high.

@@ -12,15 +12,15 @@ from collections.abc import Callable
 from typing import Any
 from urllib.parse import urlsplit
 
-import aiohttp
-
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.settings import Secret
+from zarathustra.system.http_client import AddressGuard, HttpClient, HttpError, Timeouts
 
 SECRET_PREFIX = "whsec_"  # noqa: S105  the specification's prefix, not a secret
 MIN_SECRET_BYTES = 24
 TIMEOUT_SECONDS = 10.0
+MAX_CONNECTIONS = 100
 
 
 @dataclasses.dataclass(frozen=True)
@@ -42,7 +42,7 @@ class Webhook:
 
     def __init__(
         self,
-        session: aiohttp.ClientSession,
+        http: HttpClient,
         url: str,
         secret: Secret,
         *,
@@ -50,9 +50,9 @@ class Webhook:
         timeout_seconds: float = TIMEOUT_SECONDS,
     ) -> None:
         """Create a webhook sender. Raises Invalid(BAD_SETTING) if the URL or the secret is malformed."""
-        self._session = session
+        self._http = http
         self._url = parse_url(url)
-        self._timeout = aiohttp.ClientTimeout(total=timeout_seconds)
+        self._seconds = timeout_seconds
         self._key = parse_secret(secret)
         self._get_time_s = get_time_s
 
@@ -67,18 +67,18 @@ class Webhook:
             "webhook-signature": sign(self._key, notification.id, timestamp, body),
         }
         try:
-            # No redirects: a receiver must not be able to send our requests to another host.
-            async with self._session.post(
-                self._url,
-                data=body,
-                headers=headers,
-                allow_redirects=False,
-                timeout=self._timeout,
+            async with self._http.stream(
+                "POST", self._url, body=body, headers=headers, seconds=self._seconds
             ) as response:
                 if not 200 <= response.status < 300:
                     raise Retry(Reason.WEBHOOK_FAILED, "receiver refused", status=response.status)
-        except (aiohttp.ClientError, TimeoutError) as error:
+        except HttpError as error:
             raise Retry(Reason.WEBHOOK_FAILED, "receiver did not answer") from error
+
+
+def build_webhook_client(guard: AddressGuard | None) -> HttpClient:
+    """Build the HTTP client that all of a service's webhooks share."""
+    return HttpClient(Timeouts(total=TIMEOUT_SECONDS), guard=guard, connections=MAX_CONNECTIONS)
 
 
 def sign(key: bytes, message_id: str, timestamp: int, body: bytes) -> str:

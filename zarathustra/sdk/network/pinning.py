@@ -5,13 +5,15 @@ it is called only after the commit.
 """
 
 import asyncio
+import json
 import os
+from contextlib import suppress
 from dataclasses import dataclass
+from http.client import responses
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, Unpack
 
-import aiohttp
-
+from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
@@ -19,7 +21,14 @@ from zarathustra.formats.strict_json import parse_object
 from zarathustra.runtime.settings import Secret
 from zarathustra.sdk.files.user_files import read_text
 from zarathustra.sdk.network.pinning_hints import connect_to, fetch_origins
-from zarathustra.store.fetch import read_bounded
+from zarathustra.system.http_client import (
+    JSON_HEADERS,
+    HttpClient,
+    HttpError,
+    Options,
+    Response,
+    Timeouts,
+)
 
 URL_VARIABLE: Final = "ZARATHUSTRA_PINNING_URL"
 TOKEN_VARIABLE: Final = "ZARATHUSTRA_PINNING_TOKEN_FILE"  # noqa: S105  (a variable's name)
@@ -49,28 +58,23 @@ class PinningService:
 
     async def pin(self, cid: Cid) -> None:
         """Pin a file, and wait until the service has copied all of it. Idempotent. Raises Retry(PINNING_FAILED)."""
-        headers = {"Authorization": f"Bearer {self.token.reveal()}"}
         try:
-            async with asyncio.timeout(self.copy_seconds), aiohttp.ClientSession(headers=headers) as session:
-                state = await self._find_or_request_pin(session, cid)
+            async with (
+                asyncio.timeout(self.copy_seconds),
+                HttpClient(Timeouts(), guard=None, decompresses=True) as http,
+            ):
+                state = await self._find_or_request_pin(http, cid)
                 if self.ipfs_api_url:
                     await connect_to(self.ipfs_api_url, state.get("delegates"))
-                pause = self.poll_seconds
+                delays = Backoff(self.poll_seconds, MAX_POLL_SECONDS).delays()
                 while state["status"] in ("queued", "pinning"):
-                    await asyncio.sleep(pause)
-                    pause = min(2 * pause, MAX_POLL_SECONDS)
-                    try:
-                        state = await self._request(session, "GET", f"pins/{state['requestid']}")
-                    except aiohttp.ClientError as error:
-                        if isinstance(error, aiohttp.ClientResponseError) and error.status not in PASSING:
-                            raise
-        except aiohttp.ClientResponseError as error:
-            details = {"url": self.url, "status": error.status, "cause": error.message}
-            raise Retry(Reason.PINNING_FAILED, "the service refused to pin the model", **details) from error
-        except (aiohttp.ClientError, TimeoutError, LookupError, TypeError, ValueError, Invalid) as error:
-            raise Retry(
-                Reason.PINNING_FAILED, "cannot pin the model", url=self.url, cause=type(error).__name__
-            ) from error
+                    await asyncio.sleep(next(delays))
+                    with suppress(HttpError):
+                        response = await self._request(http, "GET", f"pins/{state['requestid']}")
+                        state = state if response.status in PASSING else self._parse(response)
+        except (HttpError, TimeoutError, LookupError, TypeError, ValueError, Invalid) as error:
+            cause = str(error) if isinstance(error, HttpError) else type(error).__name__
+            raise Retry(Reason.PINNING_FAILED, "cannot pin the model", url=self.url, cause=cause) from error
         if state["status"] != "pinned":
             details = {
                 "url": self.url,
@@ -79,24 +83,29 @@ class PinningService:
             }
             raise Retry(Reason.PINNING_FAILED, "the service could not copy the model", **details)
 
-    async def _find_or_request_pin(self, session: aiohttp.ClientSession, cid: Cid) -> dict[str, Any]:
+    async def _find_or_request_pin(self, http: HttpClient, cid: Cid) -> dict[str, Any]:
         query = {"cid": cid, "status": "queued,pinning,pinned"}
-        known = (await self._request(session, "GET", "pins", params=query))["results"]
+        known = self._parse(await self._request(http, "GET", "pins", query=query))["results"]
         if known:
             found: dict[str, Any] = known[0]
             return found
         origins = await fetch_origins(self.ipfs_api_url) if self.ipfs_api_url else []
         pin = {"cid": cid, "origins": origins} if origins else {"cid": cid}
-        return await self._request(session, "POST", "pins", json=pin)
+        return self._parse(await self._request(http, "POST", "pins", body=json.dumps(pin).encode()))
 
-    async def _request(self, session: aiohttp.ClientSession, method: str, path: str, **options: Any) -> dict[str, Any]:
-        url = f"{self.url.rstrip('/')}/{path}"
-        async with session.request(method, url, allow_redirects=False, **options) as response:
-            body = await read_bounded(response, MAX_ANSWER_BYTES)
-        if response.status >= 300:
-            message = self._sanitize_error_text(_parse_error_body(body) or response.reason)
-            raise aiohttp.ClientResponseError(response.request_info, (), status=response.status, message=message)
-        return parse_object(body, max_bytes=MAX_ANSWER_BYTES)
+    async def _request(self, http: HttpClient, method: str, path: str, **options: Unpack[Options]) -> Response:
+        options["headers"] = {
+            "Authorization": f"Bearer {self.token.reveal()}",
+            **(JSON_HEADERS if "body" in options else {}),
+        }
+        return await http.request(method, f"{self.url.rstrip('/')}/{path}", max_bytes=MAX_ANSWER_BYTES, **options)
+
+    def _parse(self, response: Response) -> dict[str, Any]:
+        if not response.is_success:
+            cause = self._sanitize_error_text(_parse_error_body(response.body) or responses.get(response.status, ""))
+            details = {"url": self.url, "status": response.status, "cause": cause}
+            raise Retry(Reason.PINNING_FAILED, "the service refused to pin the model", **details)
+        return parse_object(response.body, max_bytes=MAX_ANSWER_BYTES)
 
     def _sanitize_error_text(self, reason: object) -> str:
         """Shorten a pinning service's error text for display, and redact the API token, which some services echo."""

@@ -7,13 +7,11 @@ optional, so failures are ignored.
 import asyncio
 from typing import Any, Final
 
-import aiohttp
-
 from zarathustra.core.errors import Invalid
 from zarathustra.core.ssrf import is_allowed_host
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.store.endpoints import rpc_endpoint
-from zarathustra.store.fetch import read_bounded
+from zarathustra.system.http_client import HttpClient, HttpError, Timeouts
 from zarathustra.telemetry.log import get_logger
 
 MAX_HINTS: Final = 20  # the API allows no more addresses in either direction
@@ -39,15 +37,11 @@ async def _call_ipfs_api(ipfs_api_url: str, command: str, **arguments: str) -> d
     """Call the IPFS node's RPC API, and return an empty dict on failure."""
     url = f"{rpc_endpoint(ipfs_api_url).base}/api/v0/{command}"
     try:
-        # Use a separate session, because the pinning service's session sends its access token.
-        async with (
-            asyncio.timeout(HINT_SECONDS),
-            aiohttp.ClientSession() as session,
-            session.post(url, params=arguments, allow_redirects=False, raise_for_status=True) as response,
-        ):
-            return parse_object(await read_bounded(response, MAX_ANSWER_BYTES), max_bytes=MAX_ANSWER_BYTES)
-    except (aiohttp.ClientError, TimeoutError, OSError, Invalid) as error:
-        get_logger(component="pinning").debug("Hint left out", command=command, error=type(error).__name__, **arguments)
+        async with HttpClient(Timeouts(total=HINT_SECONDS), guard=None) as http:
+            response = await http.request("POST", url, query=arguments, max_bytes=MAX_ANSWER_BYTES)
+        return parse_object(response.body, max_bytes=MAX_ANSWER_BYTES) if response.is_success else {}
+    except (HttpError, Invalid) as error:
+        get_logger(component="pinning").debug("Hint left out", command=command, error=str(error), **arguments)
         return {}
 
 

@@ -266,5 +266,5 @@ async def test_closed_rpc_client_leaves_no_tasks_and_rejects_calls() -> None:
     async with HttpRpc([unreachable_url(), unreachable_url()]) as rpc:
         pass
     assert asyncio.all_tasks() == {asyncio.current_task()}
-    with pytest.raises(RuntimeError, match="outside of its context"):
+    with pytest.raises(RuntimeError, match="not open"):
         await rpc.call("a")

@@ -26,6 +26,7 @@ from zarathustra.operator.evaluator_client import EvaluatorClient, post
 from zarathustra.operator.priority import use_priority
 from zarathustra.runtime.http import serve_http
 from zarathustra.scoring.pool import GetPriority
+from zarathustra.system.http_client import HttpClient, Timeouts
 from zarathustra.wire.evaluator import (
     MAX_REQUEST_BYTES,
     EvaluateRequest,
@@ -74,9 +75,10 @@ async def test_service_process_evaluates_over_tcp_and_a_unix_socket(tmp_path: Pa
                 await client.evaluate(square_request(architecture=SQUARE_ON_GPU))
         async with aiohttp.ClientSession() as session, session.get(f"http://{address}/metrics") as response:
             metrics = await response.text()
+        async with HttpClient(Timeouts(), guard=None) as http:
             # Requests from earlier releases carry no formats and no priority.
             earlier = [holdout_request(), square_request(architecture=SQUARE.replace(b'"exact"', b'"float32"'))]
-            replies = [await post(session, f"http://{address}/evaluate", encode_request_pieces(one)) for one in earlier]
+            replies = [await post(http, f"http://{address}/evaluate", encode_request_pieces(one)) for one in earlier]
 
     assert (good.code, len(good.champion_rounds), good.engine != "") == (Code.VALID, 16, True)
     assert again == good

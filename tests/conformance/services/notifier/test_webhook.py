@@ -13,7 +13,6 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 
-import aiohttp
 import pytest
 from aiohttp import web
 
@@ -31,7 +30,7 @@ from tests.kit.waiting import within
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.http import serve_http
-from zarathustra.runtime.notifications.webhook import Webhook
+from zarathustra.runtime.notifications.webhook import Webhook, build_webhook_client
 from zarathustra.runtime.settings import Secret
 
 KEY = bytes(range(32))
@@ -69,7 +68,7 @@ async def receiving(receiver: Receiver) -> AsyncIterator[str]:
 
 
 async def send(url: str, notification: Notification = NOTIFICATION, *, timeout_seconds: float = 10.0) -> None:
-    async with aiohttp.ClientSession() as session:
+    async with build_webhook_client(None) as session:
         webhook = Webhook(session, url, SECRET, get_time_s=lambda: NOW, timeout_seconds=timeout_seconds)
         await webhook.send(notification)
 

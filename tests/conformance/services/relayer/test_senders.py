@@ -3,13 +3,13 @@
 import asyncio
 from email import message_from_bytes
 
-import aiohttp
 import pytest
 from aiohttp import web
 
 from services.relayer.wiring import open_mail, open_webhook_session
 from zarathustra.runtime.http import serve_http
 from zarathustra.runtime.settings import Secret
+from zarathustra.system.http_client import HttpError
 
 
 async def test_mail_goes_to_the_one_address():
@@ -37,11 +37,9 @@ async def test_mail_goes_to_the_one_address():
 
 async def test_webhook_whose_name_resolves_to_loopback_is_not_called():
     async with serve_http(web.Application(), "127.0.0.1:0") as port:
-        async with (
-            open_webhook_session(["127.0.0.1/32"]) as session,
-            session.post(f"http://localhost:{port}") as answer,
-        ):
-            assert answer.status == 404
-        async with open_webhook_session([]) as session:
-            with pytest.raises(aiohttp.ClientConnectorError, match="not a public address"):
-                await session.post(f"http://localhost:{port}")
+        async with open_webhook_session(["127.0.0.1/32"]) as http:
+            assert (await http.request("POST", f"http://localhost:{port}", max_bytes=0)).status == 404
+        async with open_webhook_session([]) as http:
+            with pytest.raises(HttpError) as caught:
+                await http.request("POST", f"http://localhost:{port}", max_bytes=0)
+        assert "not a public address" in caught.value.cause

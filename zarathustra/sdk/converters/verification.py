@@ -14,7 +14,7 @@ from zarathustra.formats.nodes import Input
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.float32.graph import Graph
 from zarathustra.sdk.converters.builder import Array
-from zarathustra.sdk.converters.columns import Columns
+from zarathustra.sdk.converters.columns import BATCH_ROWS, Columns
 from zarathustra.sdk.converters.loading import summarize
 from zarathustra.sdk.converters.new_rows import generate_rows, is_covered, repair_dates
 from zarathustra.sdk.converters.outputs import Adapted, compute_probabilities
@@ -25,6 +25,7 @@ MIN_ROWS: Final = 8  # several rows reveal a model that mixes samples
 BATCH_FLOPS: Final = 10**9  # an expensive model gets fewer rows
 TOLERANCE: Final = 1e-3  # of a probability, or of the standard deviation of other outputs
 ROUNDING: Final = 1e-5  # of an output's own size
+LAST_BITS: Final = 2.0**-22  # of an output's own size
 NEAR_THRESHOLDS: Final = 0.03  # share of rows that may reach another leaf, where a tree splits on a computed number
 MISSING_SHARE: Final = 0.15
 PROBE_RANGE: Final = (1e-11, 1e30)  # the engine flushes smaller magnitudes, and larger ones only separate NaN
@@ -79,19 +80,72 @@ def verify(graph: Architecture, tensors: Tensors, original: Original, outputs: S
             if find_near_ties([output.value for output in outputs], rows, precision=original.precision).all():
                 continue
         if wrong:
-            _report_differences(differences, name, original)
+            _require_rounding(differences, name, original)
+    _warn_of_rounding(engine, graph, original, outputs)
 
 
-def _report_differences(differences: Array, name: str, original: Original) -> None:
-    """Raise Invalid, unless rounding can explain the differences. For a pipeline's own code, warn of them."""
-    wrong, columns = int((differences > 1).sum()), original.columns
-    why = f"the converted model differs from the original on {wrong} of {len(differences)} {name}"
-    lines = ", ".join(list(dict.fromkeys(columns.rounded))[:5]) if columns else ""
-    cause = f". It may depend on the last digits of {lines}. Keep at most six digits, as with `round`" if lines else ""
+def _warn_of_rounding(engine: Graph, graph: Architecture, original: Original, outputs: Sequence[Adapted]) -> None:
+    """Warn if rounding in a pipeline's own code shows in its predictions, as when a scaler magnifies it."""
+    if (columns := original.columns) and len(columns.rows) and (columns.is_traced or columns.rounded):
+        for name, batch in _list_likely_batches(graph, columns):
+            (found,) = _run_engine(engine, graph, batch, outputs)
+            errors = _measure_errors(found, original, batch, outputs[0])
+            if wrong := int((errors > TOLERANCE).sum()):
+                unit = "in a probability" if outputs[0].has_classes else "times the spread of its predictions"
+                why = f"{_describe_difference(wrong, len(errors), name)}, by up to {errors.max():.2g} {unit}"
+                columns.warnings.append(f"{why}, because it computes in float32{_describe_cause(columns)}")
+
+
+def _list_likely_batches(graph: Architecture, columns: Columns) -> Iterator[tuple[str, Batch]]:
+    """Yield rows like those of a test set. There are many real ones, because rounding may hit only a rare kind."""
+    (item,), count = graph.inputs, int(np.clip(10 * BATCH_FLOPS // max(graph.flops, 1), MIN_ROWS, BATCH_ROWS))
+    real = columns.rows[np.random.default_rng(0).permutation(len(columns.rows))[:count]]
+    batches = {REAL_ROWS: real.astype(np.int64 if item.is_integer else np.float32)}
+    if columns.is_traced and not item.is_integer:
+        batches[NEW_ROWS] = generate_rows(columns)[0][: min(count, MAX_ROWS)]
+    for name, rows in batches.items():
+        if len((batch := _make_acceptable([rows.reshape(-1, *item.shape)], columns))[0]):
+            yield name, batch
+
+
+def _measure_errors(found: Array, original: Original, batch: Batch, output: Adapted) -> Array:
+    """Return each row's difference as a share of the predictions' spread, which no offset or outlier inflates."""
+    errors = []
+    for run in original.runs:
+        try:
+            (expected,) = _run_original(run, batch, [output], is_real=False)
+        except Exception:  # noqa: BLE001, S112  the original may fail on generated rows
+            continue
+        finite = expected[is_finite := np.isfinite(expected).all(axis=1)]
+        (low, middle, high), deviation = np.quantile(finite, [0.2, 0.5, 0.8], axis=0), finite.std(axis=0)
+        spread = np.where(high > low, np.minimum(high - low, deviation), deviation)
+        spread = 1 if output.has_classes else np.where(spread > 0, spread, np.inf)
+        excess = np.abs(found - expected) - ROUNDING * np.abs(expected - middle) - LAST_BITS * np.abs(expected)
+        errors.append(np.where(is_finite, np.where(np.isnan(found), np.inf, excess / spread).max(axis=1), 0))
+        if errors[-1].max() <= TOLERANCE:
+            break
+    return np.asarray(np.min(errors or [np.zeros(1)], axis=0))
+
+
+def _require_rounding(differences: Array, name: str, original: Original) -> None:
+    """Raise Invalid, unless rounding can explain the differences."""
+    wrong = int((differences > 1).sum())
     if original.is_exact or wrong > NEAR_THRESHOLDS * len(differences):
-        raise Invalid(Reason.BAD_SHAPE, f"{why}, by up to {differences.max():.3g} times the tolerance{cause}")
-    if columns and columns.is_traced and name in (REAL_ROWS, NEW_ROWS):  # the other rows lie on thresholds by design
-        columns.warnings.append(f"{why}, because it computes in float32{cause}")
+        why = f"{_describe_difference(wrong, len(differences), name)}, by up to {differences.max():.3g} times"
+        raise Invalid(Reason.BAD_SHAPE, f"{why} the tolerance{_describe_cause(original.columns)}")
+
+
+def _describe_difference(wrong: int, count: int, name: str) -> str:
+    return f"the converted model differs from the original on {wrong} of {count} {name}"
+
+
+def _describe_cause(columns: Columns | None) -> str:
+    if not columns or not columns.rounded:
+        return ""
+    return (
+        f". It may depend on the last digits of {', '.join(list(dict.fromkeys(columns.rounded))[:5])}. Keep at most "
+        "six digits, as with `round`. If a column varies little for its size, subtract a typical value from it first"
+    )
 
 
 def _run_original(run: Run, batch: Batch, outputs: Sequence[Adapted], *, is_real: bool) -> list[Array]:

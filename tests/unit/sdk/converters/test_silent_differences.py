@@ -1,6 +1,7 @@
 """Tests that feature code which the converted model would get wrong, even on a few rows, is refused or reported."""
 
 import re
+import warnings
 from dataclasses import replace
 from fractions import Fraction
 from typing import Any
@@ -14,7 +15,7 @@ from sklearn.cluster import KMeans
 from sklearn.impute import SimpleImputer
 from sklearn.linear_model import Ridge
 from sklearn.pipeline import make_pipeline
-from sklearn.preprocessing import FunctionTransformer, LabelEncoder, OneHotEncoder
+from sklearn.preprocessing import FunctionTransformer, LabelEncoder, OneHotEncoder, StandardScaler
 
 from tests.kit.shops import COLUMNS, LIGHTGBM, PUBLIC, TABLE, X, enter, fit
 from tests.kit.tracing import Code, compute
@@ -100,6 +101,24 @@ def test_trees_that_split_on_rounding_noise_are_refused_with_advice_that_works()
         enter(train(wave))
     rounded = train(lambda x: wave(x).round(4))
     np.testing.assert_allclose(enter(rounded), rounded.predict(TABLE), rtol=1e-5)
+
+
+def enter_latitudes(code: Code, offset: float) -> None:
+    """Enter a linear model of latitudes within a few streets, whose logarithms differ only in their last digits."""
+    north = np.random.default_rng(0).normal(size=PUBLIC)
+    table = pd.DataFrame({"price": 40.7 + north / 2000}, dtype=np.float32)
+    model = fit(make_pipeline(FunctionTransformer(code), StandardScaler(), Ridge()), table, north + offset)
+    enter(model, columns=COLUMNS[:1], x=table.to_numpy())
+
+
+def test_rounding_that_a_scaler_magnifies_is_reported_with_advice_that_works() -> None:
+    cause = r"last digits of line \d+ .*np.log1p.*subtract a typical value"
+    with pytest.raises(Invalid, match=cause):
+        enter_latitudes(lambda x: np.log1p(x.astype(float)), 0)
+    with pytest.warns(UserWarning, match=rf"of 600 rows of the project, by up to 0\.0\d+ times the spread.*{cause}"):
+        enter_latitudes(lambda x: np.log1p(x.astype(float)), 10_000)
+    with warnings.catch_warnings(action="error"):
+        enter_latitudes(lambda x: np.log1p(x - 40.7), 10_000)
 
 
 def enter_cabins(code: Code) -> None:

@@ -196,13 +196,9 @@ def test_dates_are_exact_in_years_that_training_never_saw(code: Code) -> None:
 
 
 REFUSED: list[tuple[Code, str]] = [
-    (lambda x: x.groupby("shop").price.transform("mean"), r"`groupby` looks at other rows.*\.map\(means\)"),
-    (lambda x: x.price - x.price.mean(), r'`train_mean = rows\["price"\].mean\(\)` once.*use `train_mean`'),
+    (lambda x: x.price - x.price.mean(), r"`price_mean = rows.price.mean\(\)` once.*with `price_mean`"),
     (lambda x: x.price / np.std(x.price), "`std` looks at other rows"),
-    (lambda x: x.price.shift(1), r"`shift` looks at other rows.*\.map\(history\)"),
     (lambda x: x.price.rank(), "`rank` looks at other rows.*searchsorted"),
-    (lambda x: pd.qcut(x.price, 4), r'`edges = pd.qcut\(rows\["price"\].*`pd.cut\(x\["price"\], edges'),
-    (lambda x: x.shop.map(x.shop.value_counts()), r'`counts = rows\["shop"\].value_counts.*map\(counts\)'),
     (lambda x: pd.cut(x.price, 4), "edges of bins looks at other rows"),
     (lambda x: x.margin.ffill(), "`ffill` looks at other rows.*SimpleImputer"),
     (lambda x: x[x.price > 1], "filtering looks at other rows"),

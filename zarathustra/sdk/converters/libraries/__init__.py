@@ -29,6 +29,16 @@ class Converter(Protocol):
         """Return the library's own prediction: probabilities, if a classifier has them."""
 
 
+class StepConverter(Protocol):
+    def transform(self, step: Any, frame: Frame, columns: Columns) -> Frame:
+        """Return a fitted transformer's output columns. Raises Invalid(UNKNOWN_OP) if it is not supported."""
+
+
+def find_step_converter() -> StepConverter:
+    """Return the converter for scikit-learn's transformers, which may both contain traced code and be called by it."""
+    return cast(StepConverter, import_module(f"{__name__}.sklearn_steps"))
+
+
 def find_converter(model: object) -> Converter:
     """Return the converter for a model's library. Raises Invalid(UNKNOWN_OP) if there is none."""
     packages = {base.__module__.partition(".")[0] for base in type(model).__mro__}

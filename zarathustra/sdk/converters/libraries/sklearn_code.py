@@ -12,8 +12,9 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.converters.columns import Columns, format_first_values, require_numbers
 from zarathustra.sdk.converters.features import LOG, LOG1P, SQRT, Frame, Function
-from zarathustra.sdk.converters.libraries import find_converter
+from zarathustra.sdk.converters.libraries import find_converter, find_step_converter
 from zarathustra.sdk.converters.names import are_default_names, normalize_name
+from zarathustra.sdk.converters.outputs import Prediction
 
 FUNCTIONS: Final[Mapping[object, Function]] = {np.log: LOG, np.log1p: LOG1P, np.sqrt: SQRT}  # these need no pandas
 UNNAMED: Final = ""  # a column of a DataFrame whose name only the next step knows
@@ -38,13 +39,22 @@ def trace(function: Callable[[Any], Any], name: str, frame: Frame, columns: Colu
         raise Invalid(Reason.BAD_SETTING, f"converting {name} needs pandas: pip install pandas")
     from zarathustra.sdk.converters.tracing import trace_function
 
-    return trace_function(function, name, frame, columns, find_converter)
+    return trace_function(function, name, frame, columns, _Estimators())
+
+
+class _Estimators:
+    def transform(self, step: Any, frame: Frame, columns: Columns) -> Frame:
+        return find_step_converter().transform(step, frame, columns)
+
+    def convert(self, model: Any, frame: Frame, columns: Columns) -> Prediction:
+        return find_converter(model).convert(model, frame, columns)
 
 
 def convert_function(step: Any, frame: Frame, columns: Columns) -> Frame:
     """Convert a FunctionTransformer."""
     frame = require_numbers(frame).widen().rename(None) if step.validate else frame
     if step.func in FUNCTIONS:
+        columns.rounded.append(f"`np.{step.func.__name__}`")
         return require_numbers(frame).then(FUNCTIONS[step.func])
     if step.func is None:
         return frame

@@ -1,7 +1,4 @@
-"""Converter for scikit-learn's estimators. Pipelines and ensembles may contain models of the other libraries.
-
-The tracer also calls `transform` through this module, for transformers that a pipeline's own code uses.
-"""
+"""Converter for scikit-learn's estimators. Pipelines and ensembles may contain models of the other libraries."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace

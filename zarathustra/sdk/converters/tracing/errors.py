@@ -2,7 +2,7 @@
 
 import linecache
 import sys
-from collections.abc import Hashable, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from pathlib import Path
@@ -26,25 +26,15 @@ LIBRARIES: Final = sys.stdlib_module_names | {
     "zarathustra",
 }
 
-
-def _show_rewrite(once: str, then: str) -> str:
-    return f"Run `{once}` once on the training rows, outside the function or in `fit`. In the function, use `{then}`"
-
-
-# `refuse_other_rows` puts the column's name in place of COLUMN, and `refuse_call` the method's in place of METHOD.
-STATISTICS: Final = _show_rewrite('means = rows.groupby("shop")[COLUMN].mean()', 'x["shop"].map(means).astype(float)')
-CONSTANT: Final = _show_rewrite("train_METHOD = rows[COLUMN].METHOD()", "train_METHOD")
-QUANTILE: Final = _show_rewrite("limit = rows[COLUMN].quantile(0.99)", "limit")
-COUNTS: Final = _show_rewrite("counts = rows[COLUMN].value_counts()", "x[COLUMN].map(counts).astype(float)")
-HISTORY: Final = _show_rewrite(
-    'history = rows.groupby("date")[COLUMN].mean()', '(x["date"] - pd.Timedelta(days=364)).map(history)'
-)
-BINS: Final = _show_rewrite(
-    "edges = pd.qcut(rows[COLUMN], 4, retbins=True)[1]", "pd.cut(x[COLUMN], edges, include_lowest=True)"
-)
-RANKS: Final = _show_rewrite("edges = np.nanpercentile(rows[COLUMN], range(100))", "np.searchsorted(edges, x[COLUMN])")
-CODES: Final = _show_rewrite("known = list(rows[COLUMN].dropna().unique())", "pd.Categorical(x[COLUMN], known).codes")
-FITTING: Final = _show_rewrite("step.fit(rows[names])", "step.transform(x[names])")
+# `rewrites` replaces this general advice with code, where it can.
+ONCE: Final = "once on the training rows, outside the function or in `fit`"
+STATISTICS: Final = f"Compute a table of the statistic {ONCE}, and look each row up in it with `map` or `merge`"
+CONSTANT: Final = f"Compute it {ONCE}, and use the result as a constant"
+HISTORY: Final = f"A test row's neighbors are hidden too. Compute averages by group or date {ONCE}, and look those up"
+BINS: Final = f"Get the edges with `retbins=True` {ONCE}, and pass them to `pd.cut`"
+RANKS: Final = f"Compute percentiles {ONCE}, and find each value among them with `np.searchsorted`"
+CODES: Final = f"List the values {ONCE}, and pass them to `pd.Categorical` as its categories"
+FITTING: Final = f"Fit it {ONCE}, and call only `transform` or `predict` here"
 FILLING: Final = "Call `fillna` with a constant or another column instead, or add a SimpleImputer to the pipeline"
 SELECTING: Final = "Every row needs a prediction, so filter and sort the training rows before `fit`"
 BRANCHING: Final = "Use `np.where(condition, a, b)`, and combine conditions with `&`, `|` and `~`"
@@ -52,11 +42,10 @@ CONCRETE: Final = "Use pandas' methods and numpy's functions on whole columns, s
 SUPPORTED: Final = "docs/guides/model-formats.md lists what a pipeline's own code may use"
 
 _USES_OTHER_ROWS: Final = {
-    STATISTICS: "groupby agg aggregate average corr cov ptp crosstab pivot pivot_table",
+    STATISTICS: "groupby",
     CONSTANT: "mean median std var sem skew kurt kurtosis sum prod min max count mode unique nunique describe any all "
-    "idxmin idxmax argmin argmax",
-    QUANTILE: "quantile percentile",
-    COUNTS: "value_counts",
+    "idxmin idxmax argmin argmax quantile percentile value_counts size agg aggregate average corr cov ptp crosstab "
+    "pivot pivot_table nanmean nanmedian nanstd nanmin nanmax nanquantile nanpercentile",
     BINS: "qcut",
     FITTING: "fit fit_transform fit_predict",
     HISTORY: "shift diff pct_change rolling expanding ewm resample cumsum cumprod cummin cummax roll gradient convolve",
@@ -73,15 +62,22 @@ def refuse(problem: str, advice: str = SUPPORTED) -> Invalid:
     return Invalid(Reason.UNKNOWN_OP, f"{problem}. {advice}")
 
 
-def refuse_other_rows(what: str, advice: str, column: Hashable = None) -> Invalid:
-    advice = advice.replace("COLUMN", f'"{column}"' if isinstance(column, str) else "name")
-    return refuse(f"{what} looks at other rows, but a model gets one row at a time", advice)
+class ReadsOtherRows(Invalid):
+    """The user's code needs more than one row. `problem` is the message without its advice."""
+
+    def __init__(self, problem: str, advice: str) -> None:
+        super().__init__(Reason.UNKNOWN_OP, f"{problem}. {advice}")
+        self.problem = problem
 
 
-def refuse_call(name: str, column: Hashable = None) -> Invalid:
+def refuse_other_rows(what: str, advice: str) -> Invalid:
+    return ReadsOtherRows(f"{what} looks at other rows, but a model gets one row at a time", advice)
+
+
+def refuse_call(name: str) -> Invalid:
     """Return the error for a method or function that is not supported."""
     if name in ADVICE:
-        return refuse_other_rows(f"`{name}`", ADVICE[name].replace("METHOD", name), column)
+        return refuse_other_rows(f"`{name}`", ADVICE[name])
     return refuse(f"`{name}` is not supported here")
 
 

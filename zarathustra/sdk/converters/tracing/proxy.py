@@ -2,7 +2,7 @@
 
 import operator
 import sys
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from inspect import signature
 from typing import Any, Final, TypeVar
@@ -72,16 +72,12 @@ def call(name: str, /, *args: Any, **options: Any) -> Any:
     """Call a registered handler with the arguments of the user's code."""
     given, named = unwrap(args), unwrap(options)
     if name not in CALLS:
-        raise refuse_call(name.rpartition(".")[2], get_name(given[0]) if given else None)
+        raise refuse_call(name.rpartition(".")[2])
     try:
         signature(CALLS[name]).bind(*given, **named)
     except TypeError as error:
         raise refuse(f"`{name.rpartition('.')[2]}` is not supported with these arguments: {error}") from None
     return wrap(CALLS[name](*given, **named))
-
-
-def get_name(value: Any) -> Hashable:
-    return value.names[0] if isinstance(value, Block) and value.is_flat else None
 
 
 class Wrapper:
@@ -154,7 +150,7 @@ class Proxy:
         if name in PROPERTIES:
             return wrap(PROPERTIES[name](self._block))
         if name not in CALLS:
-            raise refuse_call(name.rpartition(".")[2], get_name(self._block))
+            raise refuse_call(name.rpartition(".")[2])
         return partial(self._call_method, name)
 
     def _call_method(self, name: str, /, *args: Any, inplace: bool = False, **options: Any) -> Any:

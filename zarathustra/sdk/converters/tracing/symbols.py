@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from functools import reduce
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, Protocol, TypeAlias
 
 import numpy as np
 import pandas as pd
@@ -18,7 +18,8 @@ import pandas as pd
 from zarathustra.formats.preprocessing import DATE_ORIGIN, join_dates
 from zarathustra.sdk.converters.builder import Array, Value
 from zarathustra.sdk.converters.columns import BATCH_ROWS, Columns
-from zarathustra.sdk.converters.features import WIDEN, Feature, compute_features
+from zarathustra.sdk.converters.features import WIDEN, Feature, Frame, compute_features
+from zarathustra.sdk.converters.outputs import Prediction
 from zarathustra.sdk.converters.running import Runner
 
 SAMPLE_ROWS: Final = 1024
@@ -93,6 +94,16 @@ class Absent:
 Symbol: TypeAlias = Number | Choice | Moment | Text | Absent
 
 
+class Estimators(Protocol):
+    """Converts the fitted objects that traced code calls. Their converters import the tracer, so it is given them."""
+
+    def transform(self, step: Any, frame: Frame, columns: Columns) -> Frame:
+        """Return a transformer's output columns."""
+
+    def convert(self, model: Any, frame: Frame, columns: Columns) -> Prediction:
+        """Return a model's prediction."""
+
+
 @dataclass
 class Trace:
     """The state of one attempt to trace a function.
@@ -104,7 +115,7 @@ class Trace:
 
     columns: Columns
     runner: Runner
-    find_converter: Callable[[Any], Any]  # for the fitted objects that the code calls
+    estimators: Estimators
     read: set[int] = field(default_factory=set)
     constants: set[float | str] = field(default_factory=set)
     lines: dict[Symbol, str] = field(default_factory=dict)
@@ -118,11 +129,11 @@ class Trace:
 TRACE: Final[ContextVar[Trace]] = ContextVar("trace")
 
 
-def start_trace(columns: Columns, find_converter: Callable[[Any], Any]) -> Trace:
+def start_trace(columns: Columns, estimators: Estimators) -> Trace:
     """Choose the sample. It has a missing value in each column that has any, because that decides dtypes."""
     rows = columns.rows if len(columns.rows) else np.zeros((1, columns.x.size), np.float32)
     chosen = np.union1d(np.linspace(0, len(rows) - 1, SAMPLE_ROWS).astype(np.int64), np.isnan(rows).argmax(axis=0))
-    return Trace(columns, Runner({columns.x.node.input_id: rows[chosen]}), find_converter)
+    return Trace(columns, Runner({columns.x.node.input_id: rows[chosen]}), estimators)
 
 
 @contextmanager

@@ -7,19 +7,23 @@ from typing import Any
 
 from zarathustra.core.errors import Invalid
 from zarathustra.sdk.converters.columns import Columns
-from zarathustra.sdk.converters.features import Frame
+from zarathustra.sdk.converters.features import CLIP, FILL, WIDEN, Frame
 from zarathustra.sdk.converters.tracing import api  # noqa: F401  (registers the handlers)
 from zarathustra.sdk.converters.tracing.blocks import Block, to_block
 from zarathustra.sdk.converters.tracing.comparison import Comparison
 from zarathustra.sdk.converters.tracing.errors import (
+    ReadsOtherRows,
     describe_function,
     locate_error,
+    refuse,
 )
 from zarathustra.sdk.converters.tracing.frames import Form, is_fractional_days, is_text, to_feature, to_symbol
 from zarathustra.sdk.converters.tracing.interception import call_traced, intercept_libraries
 from zarathustra.sdk.converters.tracing.new_texts import warn_of_new_texts
+from zarathustra.sdk.converters.tracing.rewrites import suggest_rewrite
 from zarathustra.sdk.converters.tracing.symbols import (
     TRACE,
+    Estimators,
     Number,
     has_exact_source,
     start_trace,
@@ -27,7 +31,7 @@ from zarathustra.sdk.converters.tracing.symbols import (
 
 
 def trace_function(
-    function: Callable[[Any], Any], name: str, frame: Frame, columns: Columns, find_converter: Callable[[Any], Any]
+    function: Callable[[Any], Any], name: str, frame: Frame, columns: Columns, estimators: Estimators
 ) -> Frame:
     """Return the columns that a row-wise function of a DataFrame or an array computes.
 
@@ -37,7 +41,7 @@ def trace_function(
     has_text = any(is_text(feature, columns) for feature in frame.features)
     has_days = any(is_fractional_days(feature, columns) for feature in frame.features)
     for text, parses_days in product(("category", "object")[: 1 + has_text], (False, True)[: 1 + has_days]):
-        token, columns.is_exact = TRACE.set(start_trace(columns, find_converter)), was_exact
+        token, columns.is_exact = TRACE.set(start_trace(columns, estimators)), was_exact
         try:
             return _trace_in_form(function, frame, Form(text, parses_days))
         except Exception as error:  # noqa: BLE001  the user's function may raise anything
@@ -54,9 +58,7 @@ def _trace_in_form(function: Callable[[Any], Any], frame: Frame, form: Form) -> 
     symbols = tuple(to_symbol(feature, form) for feature in features)
     given = Block(symbols, tuple(names or range(len(symbols))), is_flat=frame.is_flat, is_array=not names)
     trace.lines |= dict.fromkeys(symbols, describe_function(function))
-    with intercept_libraries():
-        result = to_block(call_traced(function, given))
-    is_sparse = False
+    result, is_sparse = _call(function, given), False
     if len(columns.rows):
         real = _check((lambda rows: function(_to_sparse(rows))) if frame.is_sparse else function, given, result)
         result, is_sparse = (
@@ -69,11 +71,27 @@ def _trace_in_form(function: Callable[[Any], Any], frame: Frame, form: Form) -> 
     # An untouched column is left to the following steps, which know best how they saw it in training.
     untouched = {id(symbol): one for symbol, one in zip(symbols, features, strict=True) if one not in parsed}
     found = Frame(tuple(untouched.get(id(one)) or to_feature(one) for one in result.symbols), is_sparse)
-    rounded = (one for one in result.symbols if isinstance(one, Number) and not has_exact_source(one.feature))
-    columns.rounded += filter(None, map(trace.lines.get, rounded))
+    columns.rounded += filter(None, map(trace.lines.get, _list_rounded(result)))
     columns.warnings += trace.warnings
     columns.uncovered += trace.uncovered
     return found.widen().rename(None) if result.is_array else found.rename([one or 0 for one in result.names])
+
+
+def _call(function: Callable[[Any], Any], given: Block) -> Block:
+    try:
+        with intercept_libraries():
+            return to_block(call_traced(function, given))
+    except ReadsOtherRows as error:
+        if advice := suggest_rewrite(error, given):
+            raise refuse(error.problem, advice).with_traceback(error.__traceback__) from None
+        raise
+
+
+def _list_rounded(result: Block) -> list[Number]:
+    """Return the columns whose last bits may differ. Those that also matter to trees come first."""
+    numbers = [one for one in result.symbols if isinstance(one, Number)]
+    stepped = [one for one in numbers if any(step not in (WIDEN, FILL, CLIP) for step, _ in one.feature.steps)]
+    return [one for one in numbers if not has_exact_source(one.feature)] + stepped
 
 
 def _check(function: Callable[[Any], Any], given: Block, result: Block) -> Any:

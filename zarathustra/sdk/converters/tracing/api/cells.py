@@ -16,7 +16,7 @@ from zarathustra.sdk.converters.tracing.choices import limit_to, list_ranges, ta
 from zarathustra.sdk.converters.tracing.errors import refuse, refuse_call
 from zarathustra.sdk.converters.tracing.interception import call_traced
 from zarathustra.sdk.converters.tracing.paths import PATH, decide, drop_errors, join_paths, map_cells, walk_paths
-from zarathustra.sdk.converters.tracing.proxy import CALLS, Proxy, call, get_name, traces, unwrap
+from zarathustra.sdk.converters.tracing.proxy import CALLS, Proxy, call, traces, unwrap
 from zarathustra.sdk.converters.tracing.symbols import TRACE, Choice, Number, Symbol, get_origin, list_occurring, sample
 
 MAX_CALLS: Final = 2**16  # of a function of a row, to list all of its results
@@ -52,7 +52,7 @@ def apply(
 @traces("agg", "aggregate")
 def aggregate(x: Block, func: Any, axis: Any = 0) -> Any:
     if axis in (0, "index"):
-        raise refuse_call("agg", get_name(x))
+        raise refuse_call("agg")
     if not isinstance(func, list):
         return apply(x, func, axis)
     return replace(join_blocks([unwrap(apply(x, one, axis)) for one in func]), names=tuple(func))

@@ -33,7 +33,7 @@ def transform(step: Any, given: Any) -> Block:
         texts = operations.list_values(x.symbol)
         table = step.transform(texts.values.astype(object).fillna("")).toarray()
         return _to_array([Choice(texts.key, pd.Series(column), table.dtype) for column in table.T])
-    found = TRACE.get().find_converter(step).transform(step, _to_frame(x), TRACE.get().columns)
+    found = TRACE.get().estimators.transform(step, _to_frame(x), TRACE.get().columns)
     symbols = tuple(to_symbol(feature, Form()) for feature in found.features)
     return Block(symbols, tuple(found.names)) if found.names else _to_array(symbols)
 
@@ -43,7 +43,7 @@ def predict(model: Any, x: Block) -> Block:
     frame = require_numbers(_to_frame(x))
     if hasattr(model, "cluster_centers_"):
         return x.holding(_find_cluster(model.cluster_centers_, compute_features(frame.features))).to_array()
-    prediction = TRACE.get().find_converter(model).convert(model, frame, TRACE.get().columns)
+    prediction = TRACE.get().estimators.convert(model, frame, TRACE.get().columns)
     if prediction.is_classifier or prediction.value.size > 1:
         raise refuse("a classifier is called in the code", "Use a StackingClassifier")
     return x.holding(build_number(prediction.value, np.dtype(np.float64), is_exact=False)).to_array()

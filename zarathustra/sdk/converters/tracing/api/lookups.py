@@ -24,7 +24,7 @@ from zarathustra.sdk.converters.tracing.errors import (
 )
 from zarathustra.sdk.converters.tracing.operations import to_choice
 from zarathustra.sdk.converters.tracing.paths import drop_errors, map_cells, raise_where
-from zarathustra.sdk.converters.tracing.proxy import get_name, traces
+from zarathustra.sdk.converters.tracing.proxy import traces
 from zarathustra.sdk.converters.tracing.symbols import (
     Choice,
     Moment,
@@ -166,7 +166,7 @@ def join(left: Block, other: Any, on: Any = None, how: str = "left", lsuffix: st
 
 def _bin(x: Block, edges: Any, real: Callable[[Series], Any]) -> Block:
     if isinstance(edges, Block) or np.ndim(edges) == 0:
-        raise refuse_other_rows("choosing the edges of bins", BINS, get_name(x))
+        raise refuse_other_rows("choosing the edges of bins", BINS)
     limits = np.append(edges.left, edges.right) if isinstance(edges, pd.IntervalIndex) else edges
 
     def bin_column(symbol: Symbol) -> Choice:
@@ -227,5 +227,5 @@ def get_dummies(data: Block, prefix: Any = None, *, columns: Sequence[Any] | Non
 
 
 @traces("pandas.qcut")
-def refuse_quantiles(x: Any, *_: Any, **__: Any) -> None:
-    raise refuse_call("qcut", get_name(x))
+def refuse_quantiles(*_: Any, **__: Any) -> None:
+    raise refuse_call("qcut")

@@ -28,7 +28,7 @@ from zarathustra.sdk.converters.tracing.choices import build_constant, tabulate
 from zarathustra.sdk.converters.tracing.errors import refuse, refuse_call
 from zarathustra.sdk.converters.tracing.frames import to_feature
 from zarathustra.sdk.converters.tracing.operations import build_result, require_present
-from zarathustra.sdk.converters.tracing.proxy import CALLS, get_name, traces, unwrap, wrap
+from zarathustra.sdk.converters.tracing.proxy import CALLS, traces, unwrap, wrap
 from zarathustra.sdk.converters.tracing.symbols import (
     Choice,
     Number,
@@ -184,7 +184,7 @@ def _get_columns(name: str, x: Any, axis: Any) -> Block:
     if isinstance(x, list | tuple):  # as in np.mean([a, b], axis=0)
         x, axis = join_blocks(list(map(to_block, x))).to_array(), 1 if axis == 0 else 0
     if not isinstance(x, Block) or x.is_flat or (axis not in (1, -1, "columns") and not x.is_single):
-        raise refuse_call(name, get_name(x))
+        raise refuse_call(name)
     return x.map(get_origin)
 
 

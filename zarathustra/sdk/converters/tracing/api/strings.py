@@ -14,7 +14,7 @@ from zarathustra.sdk.converters.tracing.blocks import Block, join_blocks
 from zarathustra.sdk.converters.tracing.choices import tabulate
 from zarathustra.sdk.converters.tracing.errors import CODES, refuse, refuse_call, refuse_other_rows
 from zarathustra.sdk.converters.tracing.operations import require_present
-from zarathustra.sdk.converters.tracing.proxy import get_name, traces, traces_property
+from zarathustra.sdk.converters.tracing.proxy import traces, traces_property
 from zarathustra.sdk.converters.tracing.symbols import Choice, Series, Symbol, Text, get_origin, list_occurring, sample
 
 TEXT_METHODS: Final = (
@@ -83,7 +83,7 @@ def _get_categorical(x: Block, *, is_fixed: bool = True) -> Choice:
     if not isinstance(x.symbol, Choice):
         raise refuse("a number or a date is used as a category")
     if is_fixed and x.symbol.origin:
-        raise refuse_other_rows("numbering the values that occur", CODES, x.names[0])
+        raise refuse_other_rows("numbering the values that occur", CODES)
     return x.symbol
 
 
@@ -104,5 +104,5 @@ def list_categories(x: Block) -> Any:
 
 
 @traces("pandas.factorize")
-def refuse_factorize(values: Any, *_: Any, **__: Any) -> None:
-    raise refuse_call("factorize", get_name(values))
+def refuse_factorize(*_: Any, **__: Any) -> None:
+    raise refuse_call("factorize")

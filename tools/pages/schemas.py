@@ -31,7 +31,7 @@ from zarathustra.formats.ops.operations import (
     Operation,
     PerAxis,
 )
-from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4
+from zarathustra.formats.versions import EVALUATOR_3, EVALUATOR_4, EVALUATOR_5
 from zarathustra.sdk.network import config as network
 from zarathustra.sdk.submissions import tickets
 
@@ -202,7 +202,7 @@ def build_evaluator() -> Schema:
 
 
 def build_holdout_evaluator() -> Schema:
-    """Build the JSON Schema of `evaluator/2`, and of `evaluator/4` with a hidden test set."""
+    """Build the JSON Schema of `evaluator/2`, and of later formats with a hidden test set."""
     hidden = {"rows": _whole(holdout.MIN_ROWS, holdout.MAX_ROWS), "codec": {"enum": list(holdout.CODECS)}}
     added: dict[str, dict[str, Any]] = {
         "gain": {
@@ -219,7 +219,7 @@ def build_holdout_evaluator() -> Schema:
         holdout.FORMAT,
         "The evaluator of a competition, which scores models on a hidden test set.",
         {
-            "format": {"enum": [holdout.FORMAT, EVALUATOR_4]},
+            "format": {"enum": [holdout.FORMAT, EVALUATOR_4, EVALUATOR_5]},
             "data": _build_data() | {"description": "the public training file"},
             "holdout": _object(hidden) | {"description": "the hidden file's `rows`, and the `codec` of its CID"},
             "inputs": {
@@ -234,7 +234,9 @@ def build_holdout_evaluator() -> Schema:
             },
             "metric": {"enum": list(METRICS), "description": "computed over the whole test set"},
             "bytes_per_token": BYTES_PER_TOKEN,
-            **{key: one | {"description": f"`{EVALUATOR_4}`: {one['description']}"} for key, one in added.items()},
+            **{
+                key: one | {"description": f"since `{EVALUATOR_4}`: {one['description']}"} for key, one in added.items()
+            },
         },
         required=("format", "data", "holdout", "inputs", "target", "metric"),
     )

@@ -126,7 +126,7 @@ def describe_evaluator(raw: bytes, preprocessing: bytes = b"", architecture: byt
     name, words = (metric.label, metric.description) if goal.unit == 1 else IN_BITS
     if evaluator.weight is not None:
         name, words = f"weighted {name}", f"{words}, with a weight for each row"
-    if goal.target_count > 1:
+    if goal.target_count > 1 and not metric.joins_targets:
         name, words = f"mean {name}", f"{words}, averaged over {goal.target_count} targets"
     parsed = find_preprocessing(preprocessing)
     target = Target("") if parsed is None or isinstance(parsed, TextPreprocessing) else parsed.target

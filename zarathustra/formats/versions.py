@@ -10,6 +10,8 @@ constant and compute a different confidence bound.
 
 `evaluator/4` requires a language model to be causal (see `causality`). With the key `holdout`, it extends `evaluator/2`
 (see `evaluators.holdout`). Without it, it is a JSON `evaluator/3` in all other respects.
+
+`evaluator/5` is for competitions only, and adds the metric `subset_accuracy` to `evaluator/4`.
 """
 
 import re
@@ -29,9 +31,10 @@ EVALUATOR_1: Final = "evaluator/1"
 EVALUATOR_2: Final = "evaluator/2"
 EVALUATOR_3: Final = "evaluator/3"
 EVALUATOR_4: Final = "evaluator/4"
+EVALUATOR_5: Final = "evaluator/5"
 # Attesters of release 0.2.0 and before reject a score in these formats, and a rejected performer is slashed. So
 # operators enable them only after the whole network has upgraded.
-OPT_IN_EVALUATORS: Final = (EVALUATOR_2, EVALUATOR_3, EVALUATOR_4)
+OPT_IN_EVALUATORS: Final = (EVALUATOR_2, EVALUATOR_3, EVALUATOR_4, EVALUATOR_5)
 OPT_IN_FORMATS: Final = (*OPT_IN_EVALUATORS, FLOAT32, *OPEN_FORMATS)  # `float32` also enables `float32-large`
 JSON_FORMATS: Final = (EVALUATOR_1, *OPT_IN_EVALUATORS)
 
@@ -60,7 +63,8 @@ def find_opt_in_format(evaluator: bytes) -> str:
 
 def is_competition(document: Mapping[str, object]) -> bool:
     """Return whether a JSON evaluator's format is one for a hidden test set."""
-    return document.get("format") == EVALUATOR_2 or (document.get("format") == EVALUATOR_4 and "holdout" in document)
+    name = document.get("format")
+    return name in (EVALUATOR_2, EVALUATOR_5) or (name == EVALUATOR_4 and "holdout" in document)
 
 
 def find_level(evaluator: bytes) -> Decimal | None:

@@ -28,7 +28,7 @@ class RowScorer:
     """A metric with its options. Its methods raise Invalid if the shapes do not fit or the metric is undefined.
 
     With a `target_count` above 1, each column of the outputs belongs to one column of the targets, as its value or as
-    the logit of its second class. The score is then the mean of the columns' scores.
+    the logit of its second class. The score is then the mean of the columns' scores, unless the metric joins them.
     """
 
     metric: Metric
@@ -66,6 +66,8 @@ class RowScorer:
         if weights is not None:
             _validate_weights(weights, blocks)
         measured, by_target = measured.reshape(len(measured), -1), []
+        if self.metric.joins_targets:
+            return self._score_losses(_Rows(measured.max(axis=1, keepdims=True), targets, weights, blocks))
         for column in range(self.target_count):
             columns = slice(None) if self.target_count == 1 else slice(column, column + 1)
             rows = _Rows(measured[:, columns], targets[:, columns], weights, blocks)

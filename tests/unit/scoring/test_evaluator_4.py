@@ -90,6 +90,7 @@ def test_format_is_opt_in_and_only_it_has_a_plain_gain() -> None:
     [
         ({"format": "evaluator/2", "gain": "plain"}, "gain"),
         ({"format": "evaluator/2", "metric": "mape"}, "metric is not one of"),
+        ({"metric": "subset_accuracy"}, "metric is not one of"),
         ({"gain": "sure"}, "gain must be"),
         ({"gain": ["plain"]}, "gain must be"),
         ({"weight": "x"}, "weight must name a label"),

@@ -33,6 +33,7 @@ ORACLES: dict[str, Callable[..., float]] = {
     "mape": sklearn.mean_absolute_percentage_error,
     "smape": compute_smape,
     "accuracy": sklearn.accuracy_score,
+    "subset_accuracy": sklearn.accuracy_score,
     "balanced_accuracy": sklearn.balanced_accuracy_score,
     "f1": partial(sklearn.f1_score, average="macro"),
     "binary_f1": sklearn.f1_score,
@@ -50,6 +51,8 @@ def compute_expected(rows: MetricRows, kept: Any = slice(None)) -> float:
     outputs, targets = rows.outputs[kept], rows.targets[kept]
     if metric.is_regression:
         return sign * oracle(targets, outputs)
+    if metric.joins_targets and targets.shape[1] > 1:
+        return oracle(targets, outputs > 0)
     if metric.needs_positive_class:
         oracle = partial(oracle, pos_label=rows.positive_class)
     values = []

@@ -28,7 +28,7 @@ from zarathustra.formats.architecture import CPU, EXACT, EXACT_ENGINES, Input
 from zarathustra.formats.evaluators.data_set import DataSet, Drawn, parse_data_set
 from zarathustra.formats.evaluators.elementwise import TARGET_FUNCTIONS
 from zarathustra.formats.evaluators.expression import Expression
-from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS, Goal, Vocabulary, parse_goals
+from zarathustra.formats.evaluators.goals import Goal, Vocabulary, parse_goals
 from zarathustra.formats.evaluators.holdout import BLOCKS, PROVEN, Holdout, parse_holdout, split_blocks
 from zarathustra.formats.evaluators.legacy_arithmetic import PINNED_FUNCTIONS, open_generator
 from zarathustra.formats.evaluators.numbers import MAX_BOUND, parse_integer, parse_number, parse_positive
@@ -198,8 +198,8 @@ def _parse_holdout_evaluator(document: dict[str, object], engine: str) -> Evalua
     the machine are therefore rejected.
     """
     required = ("format", "data", "holdout", "inputs", "target", "metric")
-    is_fourth = document["format"] == EVALUATOR_4
-    optional = ("bytes_per_token", *(COMPETITION_OPTIONS if is_fourth else ()))
+    version = int(str(document["format"]).removeprefix("evaluator/"))
+    optional = ("bytes_per_token", *(COMPETITION_OPTIONS if version >= 4 else ()))
     validate_keys(document, "evaluator", required=required, optional=optional)
     if engine not in EXACT_ENGINES:
         raise Invalid(Reason.BAD_EVALUATOR, f"a hidden test set needs the engine {EXACT}", engine=engine)
@@ -211,7 +211,7 @@ def _parse_holdout_evaluator(document: dict[str, object], engine: str) -> Evalua
     hidden = parse_holdout(document["holdout"], document.get("gain", PROVEN))
     if data.rows < BLOCKS:
         raise Invalid(Reason.BAD_EVALUATOR, "the training file has too few rows", rows=data.rows, needed=BLOCKS)
-    metrics = list_metrics(4) if is_fourth else HOLDOUT_METRICS
+    metrics = list_metrics(version)
     return Evaluator(
         generators={},
         data=data,
@@ -221,7 +221,7 @@ def _parse_holdout_evaluator(document: dict[str, object], engine: str) -> Evalua
         engine=engine,
         holdout=hidden,
         weight=_parse_weight(document["weight"], data) if "weight" in document else None,
-        requires_causality=is_fourth,
+        requires_causality=version >= 4,
     )
 
 

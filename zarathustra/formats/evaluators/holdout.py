@@ -1,4 +1,4 @@
-"""`evaluator/2` and `evaluator/4`: the evaluator of a competition, which scores models on a hidden test set.
+"""`evaluator/2`, `/4` and `/5`: the evaluator of a competition, which scores models on a hidden test set.
 
 {"format": "evaluator/2",
  "data": {"cid": "bafk…", "rows": 7000, "labels": {"target": 1}},      the public training file, see `data_set`
@@ -13,6 +13,8 @@
  "weight": "weight"                the label that holds each row's weight
  "targets": 3                      the target has 3 columns, which are scored separately and averaged
  "positive_class": 1               for the metrics that need one
+
+`evaluator/5` adds the metric `subset_accuracy`, for which a row is right only if all of its `targets` are.
 
 The digest in the hidden file's CID comes from the chain, where the project's gate contract supplies it. The codec
 depends on the file's size, so it can differ from the training file's. `evaluator` parses the whole document. This

@@ -62,6 +62,7 @@ class Metric:
     needs_positive_class: bool = False
     uses_top_class: bool = False  # only the largest logit counts, so a decision threshold matters
     is_ordinal: bool = False  # the order of the classes matters
+    joins_targets: bool = False  # of several targets, the one with the largest loss decides each row
     needs_nonnegative_target: bool = False
     needs_nonzero_target: bool = False
 
@@ -293,9 +294,24 @@ _TABLE: Final = (
         uses_top_class=True,
         is_ordinal=True,
     ),
+    Metric(
+        name="subset_accuracy",
+        option="subset-accuracy",
+        label="subset accuracy",
+        description="subset accuracy, the fraction of samples whose tags are all correct",
+        task=Task.CLASSIFICATION,
+        objective=Objective.LOG_LOSS,
+        since=5,
+        is_higher_better=True,
+        loss=losses.compute_zero_one_losses,
+        uses_top_class=True,
+        joins_targets=True,
+    ),
 )
 METRICS: Final[Mapping[str, Metric]] = MappingProxyType({metric.name: metric for metric in _TABLE})
-_SPELLINGS: Final = {**METRICS, **{metric.option: metric for metric in _TABLE}}
+# Options for the mean of several tags' scores, where scikit-learn means something else by the plain name.
+TAG_MEANS: Final = {"mean-accuracy": METRICS["accuracy"], "mean-log-loss": METRICS["cross_entropy"]}
+_SPELLINGS: Final = {**METRICS, **TAG_MEANS, **{metric.option: metric for metric in _TABLE}}
 
 
 def get_metric(name: str) -> Metric:

@@ -24,7 +24,7 @@ from zarathustra.formats.measures import Measure, describe_evaluator
 from zarathustra.formats.metadata import MAX_TITLE, RELEASE_KEY, link_preprocessing, set_leaderboard
 from zarathustra.formats.preprocessing import DataLink, Preprocessing, encode_preprocessing
 from zarathustra.formats.release_key import embed_private_key
-from zarathustra.formats.versions import EVALUATOR_4
+from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_5
 from zarathustra.formats.work import count_max_rows
 from zarathustra.relaying.public_split import choose_step, round_score
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound
@@ -61,7 +61,9 @@ from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
 
 # The values of --metric, and their names in an evaluator.
-METRICS: Final = {one.option: one.name for one in metrics.METRICS.values() if not one.is_language_model}
+METRICS: Final = {one.option: one.name for one in metrics.METRICS.values() if not one.is_language_model} | {
+    option: one.name for option, one in metrics.TAG_MEANS.items()
+}
 BASELINES: Final = ("best", "linear")
 IMAGE_SIDES: Final = range(8, 209)  # at the largest, a data set still holds the smallest test set
 FEW_ROWS: Final = 5_000  # with fewer hidden rows, many real improvements cannot be proven
@@ -397,7 +399,7 @@ def _set_gain_rule(evaluator: Mapping[str, Any], options: Options) -> dict[str, 
     """Return the evaluator with the plain or the proven gain. A follow-up round does not inherit the rule."""
     if not options.is_plain_gain:
         return {name: value for name, value in evaluator.items() if name != "gain"}
-    return {**evaluator, "format": EVALUATOR_4, "gain": "plain"}
+    return {**evaluator, "format": EVALUATOR_5 if evaluator["format"] == EVALUATOR_5 else EVALUATOR_4, "gain": "plain"}
 
 
 def _complete_metadata(metadata: bytes, options: Options, secrets: Secrets, *, baseline: Micro, margin: Micro) -> bytes:

@@ -9,9 +9,9 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS, MAX_TARGETS
-from zarathustra.formats.metrics import METRICS, Metric, Task, get_metric
+from zarathustra.formats.metrics import METRICS, TAG_MEANS, Metric, Task, get_metric
 from zarathustra.formats.preprocessing import Array, Target, match_categories
-from zarathustra.formats.versions import EVALUATOR_4
+from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_5
 from zarathustra.sdk.datasets.tables.cells import BOOLEANS
 
 # Ratio of the largest class to the smallest; above it, accuracy rewards ignoring the small class.
@@ -23,7 +23,7 @@ USUAL_POSITIVES: Final = {("0", "1"), ("-1", "1"), ("false", "true"), ("no", "ye
 def choose_scoring(
     target: Target, targets: Array, *, metric: str | None, positive_class: str | None, weight: str | None, is_raw: bool
 ) -> dict[str, Any]:
-    """Return the evaluator's keys for the metric, and its `format` if they need `evaluator/4`.
+    """Return the evaluator's keys for the metric, and its `format` if they need `evaluator/4` or later.
 
     `targets` holds the encoded targets, with a column for each if there are several. `weight` is the label that holds
     the rows' weights. `is_raw` means that the model predicts in the target's own unit. Raises Invalid(BAD_SETTING) if
@@ -33,6 +33,8 @@ def choose_scoring(
     if why := _find_task_problem(chosen, target) or _find_value_problem(chosen, target, targets, is_raw=is_raw):
         raise Invalid(Reason.BAD_SETTING, f"--metric {chosen.option} {why}")
     count = targets[0].size
+    if count == 1 and (chosen.joins_targets or metric in TAG_MEANS):
+        raise Invalid(Reason.BAD_SETTING, f"--metric {metric} is for a --solution with several columns of 0 and 1")
     if count > MAX_TARGETS:
         raise Invalid(Reason.BAD_SETTING, f"a competition can have at most {MAX_TARGETS} targets")
     options = {
@@ -41,8 +43,9 @@ def choose_scoring(
         "weight": weight,
     }
     added = {key: value for key, value in options.items() if value is not None}
+    version = EVALUATOR_5 if chosen.since == 5 else EVALUATOR_4
     is_new = added or chosen.name not in HOLDOUT_METRICS
-    return {**({"format": EVALUATOR_4} if is_new else {}), "metric": chosen.name, **added}
+    return {**({"format": version} if is_new else {}), "metric": chosen.name, **added}
 
 
 def _choose_default(target: Target, targets: Array) -> str:
@@ -71,7 +74,8 @@ def _find_task_problem(metric: Metric, target: Target) -> str:
 
 def _list_options(classes: int) -> str:
     task = Task.CLASSIFICATION if classes else Task.REGRESSION
-    *others, last = (one.option for one in METRICS.values() if one.task is task and not (one.is_binary and classes > 2))
+    fitting = (one for one in METRICS.values() if one.task is task and not one.joins_targets)
+    *others, last = (one.option for one in fitting if not (one.is_binary and classes > 2))
     return f"{', '.join(others)} or {last}"
 
 

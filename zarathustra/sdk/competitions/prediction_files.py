@@ -52,7 +52,7 @@ from zarathustra.sdk.predictions.lookup import (
 )
 from zarathustra.sdk.predictions.public_tables import PublicTestTable, find_test_table, find_training_table
 from zarathustra.sdk.predictions.solution import PUBLIC, Solution, read_solution
-from zarathustra.sdk.predictions.targets import allow_other_class, encode_labels, warn_about_tag_metric
+from zarathustra.sdk.predictions.targets import allow_other_class, encode_labels
 from zarathustra.sdk.projects.documents import encode_document
 from zarathustra.starter_kit.predictions import PROMISE, Form, describe_columns
 from zarathustra.starter_kit.table import GROUP, INPUT, TARGET, WEIGHT
@@ -171,7 +171,7 @@ def _lay_out(files: Mapping[str, Path], options: Options) -> _Layout:
             "sample": f"in the order of {test.name}" if test else "sorted by id, because no table has all test ids",
             **solution.notes,
         },
-        warnings=warnings + _check_precision(setup, solution, scored) + warn_about_tag_metric(setup, chosen),
+        warnings=warnings + _check_precision(setup, solution, scored),
     )
 
 
@@ -278,6 +278,9 @@ def _fit_constant(template: Template, rows: Encoded) -> Array:
     if template.form is Form.NUMBER:
         values = [fit_constant_value(template.metric, column, rows.weights) for column in columns]
         return np.round(values, 1 - floor(log10(template.scale)))
+    if template.metric.joins_targets:
+        combinations, numbers = np.unique(rows.targets, axis=0, return_inverse=True)
+        return np.asarray(combinations[np.bincount(numbers.ravel(), rows.weights).argmax()])
     counts = np.array([np.bincount(column, rows.weights, classes) for column in columns], np.float64)
     if template.form is Form.CLASS:  # never predicting the positive class would score an F1 of zero
         return np.ones(len(columns)) if template.metric.needs_positive_class else counts.argmax(axis=1)

@@ -7,7 +7,8 @@ from typing import Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
-from zarathustra.formats.metrics import Metric, get_metric
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.metrics import TAG_MEANS, Metric, get_metric
 from zarathustra.formats.preprocessing import Array, PredictionFiles, Target, is_present, match_categories
 from zarathustra.sdk.datasets.categories import list_categories
 from zarathustra.sdk.datasets.tables.table import RawTable, refuse
@@ -18,7 +19,8 @@ from zarathustra.sdk.predictions.solution import Solution
 from zarathustra.starter_kit.predictions import OTHER_CLASS
 
 ONE_HOT_TARGET: Final = "class"
-TAG_METRICS: Final = {"f1": "binary-f1"}  # scikit-learn's macro F1 of tags is the mean of each tag's binary F1
+# What scikit-learn computes for tags under these names. Its macro F1 is the mean of each tag's binary F1.
+TAG_METRICS: Final = {"f1": "binary-f1", "accuracy": "subset-accuracy"}
 
 
 def encode_labels(
@@ -26,7 +28,7 @@ def encode_labels(
 ) -> tuple[PredictionFiles, Array, str | None]:
     """Return what is predicted, the labels as rows × targets, and the metric under the name that fits them.
 
-    A class is its number, and a gap is NaN. Raises Invalid(BAD_DATA).
+    A class is its number, and a gap is NaN. Raises Invalid.
     """
     (name, *others), columns = solution.labels, list(solution.labels.values())
     values = np.column_stack(list(map(_convert_booleans, columns)) if others else columns)
@@ -39,7 +41,7 @@ def encode_labels(
         raise refuse(
             f"several targets must all be numbers, or all 0 or 1, but the solution has {names}: name one with --target"
         )
-    if _is_one_hot(values[solution.used_rows]) and not (metric and get_metric(metric).is_binary):
+    if _is_one_hot(values[solution.used_rows]) and not (metric and _is_for_tags(metric)):
         target, metric, others = Target(ONE_HOT_TARGET, tuple(solution.labels)), metric or "log-loss", []
         codes = np.where(values.sum(axis=1) == 1, values.argmax(axis=1), -1)[:, None]
     else:
@@ -47,7 +49,7 @@ def encode_labels(
         codes = np.column_stack([match_categories(target.classes, column) for column in values.T])
     if not 2 <= (count := len(target.classes)) <= MAX_CLASSES:
         raise refuse(f"{name!r} has {count:,} different labels, but a competition needs 2 to {MAX_CLASSES:,} classes")
-    metric = TAG_METRICS.get(metric, metric) if others and metric else metric
+    metric = _choose_tag_metric(metric) if others and metric else metric
     return PredictionFiles(solution.id_column, target, "", tuple(others)), np.where(codes < 0, np.nan, codes), metric
 
 
@@ -60,15 +62,17 @@ def allow_other_class(setup: PredictionFiles, metric: Metric) -> PredictionFiles
     return replace(setup, target=replace(setup.target, classes=(*classes, OTHER_CLASS)))
 
 
-def warn_about_tag_metric(setup: PredictionFiles, metric: Metric) -> list[str]:
-    """Return a warning if scikit-learn's function of the same name would score several tags differently."""
-    if not setup.other_targets or not metric.is_classification or metric.is_binary:
-        return []
-    return [
-        f"Each of the {len(setup.target_names)} columns gets its own {metric.label}, and the score is their mean. "
-        "scikit-learn computes something else if you pass it all columns at once. With --metric f1, auc or "
-        "average-precision, the score is its macro average."
-    ]
+def _is_for_tags(option: str) -> bool:
+    return option in TAG_MEANS or get_metric(option).is_binary or get_metric(option).joins_targets
+
+
+def _choose_tag_metric(option: str) -> str:
+    """Return the metric that scikit-learn means by this name for tags. Raises Invalid(BAD_SETTING) if there is none."""
+    if not _is_for_tags(chosen := TAG_METRICS.get(option, option)):
+        why = f"--metric {option} needs one class in each row, but the solution has rows with several tags or none"
+        advice = f"use {' or '.join(TAG_MEANS)} for the mean of the columns' scores, or f1, auc or accuracy"
+        raise Invalid(Reason.BAD_SETTING, f"{why}: {advice}")
+    return chosen
 
 
 def _convert_booleans(values: Array) -> Array:
@@ -79,8 +83,7 @@ def _convert_booleans(values: Array) -> Array:
 
 
 def _is_one_hot(values: Array) -> bool:
-    """Return whether the columns are classes. Two such columns have the same score as two tags."""
-    return values.shape[1] > 2 and bool(np.isin(values, (0, 1)).all() and (values.sum(axis=1) == 1).all())
+    return values.shape[1] > 1 and bool(np.isin(values, (0, 1)).all() and (values.sum(axis=1) == 1).all())
 
 
 def _list_classes(known: Array, training: RawTable | None, name: str) -> tuple[str, ...]:

@@ -48,6 +48,7 @@ def test_positive_class_is_named_or_obvious(classes: tuple[str, ...], name: str 
         ("mape", {"targets": PRICES - 1}, "0 in some rows: use smape"),
         ("smape", {"is_raw": False}, "open architecture"),
         ("smape", {"classes": ("a", "b")}, "is for a numeric target"),
+        ("subset-accuracy", {"classes": ("a", "b")}, "several columns of 0 and 1"),
         ("balanced-accuracy", {}, "is for classes"),
         ("average-precision", {"classes": ("a", "b", "c")}, "is for two classes"),
         ("quadratic-kappa", {"classes": ("high", "low", "medium")}, "order of the classes.*and add --classes"),

@@ -164,16 +164,20 @@ def _describe_command(path: str, command: click.Command) -> Iterator[str]:
 def _read_relayer_and_gateway_routes() -> Iterator[str]:
     from services.gateway.files.private import OwnFiles
     from services.gateway.files.public import PublicFiles
+    from services.gateway.files.uploads import FileUploads
     from services.gateway.handlers import UploadService
     from services.gateway.records.routes import RecordRoutes, build_handshake_route
     from services.relayer.handlers import Api
+    from zarathustra.runtime.uploads.receiver import Receiver
 
     stub = Mock()  # takes the place of `self`, because listing routes calls no handler
+    stub.receiver.build_routes.return_value = Receiver.build_routes(stub)
     services = {
         "relayer": Api.build_routes(stub),
         "gateway": [
             *UploadService.build_routes(stub),
             *PublicFiles.build_routes(stub),
+            *FileUploads.build_routes(stub),
             *OwnFiles.build_routes(stub),
             RecordRoutes.build_route(stub),
             build_handshake_route(stub),

@@ -56,6 +56,7 @@ from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 from zarathustra.store.memory import MemoryStore
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.store.writer import Writer
+from zarathustra.system.http_client import HttpClient
 from zarathustra.telemetry.log import configure_logging
 
 T = TypeVar("T")
@@ -253,8 +254,11 @@ def build_forest() -> tuple[dict[str, int], dict[str, Any]]:
     return encode_forest([trees], 1)
 
 
-def connect_from_source(**_options: object) -> aiohttp.TCPConnector:
-    return aiohttp.TCPConnector(local_addr=(SOURCE.get(), 0))
+class SourceClient(HttpClient):
+    """Connects from the loopback address of the current entrant."""
+
+    def _build_connector(self) -> aiohttp.TCPConnector:
+        return aiohttp.TCPConnector(local_addr=(SOURCE.get(), 0))
 
 
 def measure_disk(contest: Contest) -> int:
@@ -305,6 +309,6 @@ if __name__ == "__main__":
     configure_logging("benchmark", level="WARNING")
     with (
         TemporaryDirectory() as scratch,
-        patch("zarathustra.relaying.client.build_guarded_connector", connect_from_source),
+        patch("zarathustra.relaying.client.HttpClient", SourceClient),
     ):
         asyncio.run(run(int(sys.argv[1]) if sys.argv[1:] else ENTRANTS, Path(scratch)))

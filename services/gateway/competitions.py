@@ -4,6 +4,7 @@ from collections.abc import Mapping
 
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.holdout import HoldoutReader
+from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.core.competition import Competition, Phase
@@ -14,7 +15,7 @@ from zarathustra.core.keccak import keccak
 from zarathustra.core.project import Project, ProjectStatus
 from zarathustra.core.project_history import KEPT_BLOCKS
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ZERO32, Cid, ProjectId
+from zarathustra.core.types import ZERO32, Address, Cid, ProjectId
 from zarathustra.formats.evaluators.holdout import find_test_set_cid
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.store.cid import canonical_cid, parse_cid
@@ -28,6 +29,7 @@ class Competitions:
     def __init__(self, rpc: Rpc, deployment: Deployment, artefacts: ArtefactReader) -> None:
         self._rpc = rpc
         self._holdout = HoldoutReader(rpc, deployment)
+        self._market = MarketReader(rpc, deployment)
         self._deployment = deployment
         self._artefacts = artefacts
 
@@ -67,19 +69,32 @@ class Competitions:
         return format_pin_name(self._deployment.chain_id, project.open_until + KEPT_BLOCKS)
 
     async def find_model_in_turn(self, project_id: ProjectId, query: Mapping[str, str]) -> Cid | None:
-        """Return the CID of the competition model that operators verify next, if the request comes from its author.
+        """Return the CID of the model that operators evaluate next, if the request comes from its author.
 
-        The query parameters `cid` and `salt` prove authorship: they must match the hash that the leading entrant
-        registered, and only that entrant knows both before the model is revealed. Returns None for any other request.
+        The query parameters `cid` and `salt` prove authorship: they must open the commitment of the best claim, or of
+        the first submission in a continuous project's queue. Returns None for any other request.
         """
         try:
             cid, salt = Cid(query["cid"]), bytes.fromhex(query["salt"].removeprefix("0x"))
             model = canonical_cid(cid)
         except (KeyError, ValueError, Invalid):
             return None
-        competition = await self._holdout.fetch_competition(project_id)
-        if len(salt) != 32 or competition.phase not in (Phase.TURN, Phase.VERIFICATION):
+        if len(salt) != 32 or (turn := await self._find_turn(project_id)) is None:
             return None
-        claim = await self._holdout.fetch_claim(project_id, competition.best)
+        author, committed = turn
         place = self._deployment.chain_id, self._deployment.get_market(project_id).address, project_id
-        return model if commitment(*place, claim.author, cid, salt) == claim.commitment else None
+        # The reveal replaces a submission's commitment with the hash of its CID.
+        return model if committed in (commitment(*place, author, cid, salt), keccak(model.encode())) else None
+
+    async def _find_turn(self, project_id: ProjectId) -> tuple[Address, bytes] | None:
+        """Return the author and the commitment whose turn it is."""
+        competition = await self._holdout.fetch_competition(project_id)
+        if competition.phase in (Phase.TURN, Phase.VERIFICATION):
+            claim = await self._holdout.fetch_claim(project_id, competition.best)
+            return claim.author, claim.commitment
+        if competition.phase is Phase.NONE:
+            project = await self._market.fetch_stored_project(project_id)
+            if project.head < project.submission_count:
+                first = await self._market.fetch_stored_submission(project_id, project.head)
+                return first.contributor, first.content
+        return None

@@ -5,26 +5,22 @@
     POST /v1/projects/{project}/test-set      201 {"cid": "…"}; the body is a competition's test set
     POST /v1/projects/{project}/metadata      201 {"cid": "…"}; the body is a new metadata file
 
-In a competition, the claimant whose turn it is may add `?cid=…&salt=0x…` to any of them. If the two open its
-commitment, it is exempt from the limits that other people can exhaust.
+Each POST route also takes its file block by block (see `zarathustra.runtime.uploads`). The contributor whose turn it is
+may add `?cid=…&salt=0x…`. If the two open its commitment, it is exempt from the limits that other people can exhaust.
 
-Bodies are buffered in temporary files, so slow clients hold no memory. Files are then validated one at a time, in the
-same way as operators do. Rejected files are not kept.
+Complete files are validated in the same way as operators do. Rejected files are not kept.
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection
-from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager, suppress
+from collections.abc import Awaitable, Callable, Collection
+from contextlib import suppress
 from dataclasses import asdict, dataclass
-from functools import partial
-from tempfile import TemporaryFile
-from typing import IO, Final
+from typing import Final
 
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
 from services.gateway.competitions import Competitions
-from services.gateway.slots import Slots
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.project import MAX_PROJECT, Project
@@ -36,8 +32,16 @@ from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.model_file import validate_submission
 from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
 from zarathustra.formats.parameters import compute_max_parameters_bytes
-from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
-from zarathustra.runtime.web.body import find_status, iter_body
+from zarathustra.runtime.rate_limits.per_client import RateLimiter, name_client
+from zarathustra.runtime.uploads.receiver import (
+    FindBlock,
+    IncomingFile,
+    Receiver,
+    build_upload_routes,
+    read_announcement,
+)
+from zarathustra.runtime.uploads.spool import Priority, Spool
+from zarathustra.runtime.web.body import find_status
 from zarathustra.runtime.web.problems import (
     PROBLEM_TYPE,
     Problem,
@@ -45,19 +49,14 @@ from zarathustra.runtime.web.problems import (
     describe_routing_error,
     list_allowed,
 )
-from zarathustra.store.blocks import translate_disk_full_errors
 from zarathustra.store.cid import BlockId, parse_cid
 from zarathustra.store.pin_names import PinEnd
 from zarathustra.store.port import ArtefactReader, ArtefactWriter
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.telemetry.metrics import Metrics
 
-MAX_ARRIVING: Final = 32  # concurrent uploads; stops slow clients from filling the disk with temporary files
-MAX_OF_CLIENT: Final = 8  # concurrent uploads per client; stops one slow client from blocking the others
-MAX_RESERVED: Final = 16  # extra slots for claimants, so that slow clients cannot cost them their bonds
-BYTES_PER_SECOND: Final = 1 << 18  # 2 Mbit/s, to allow for home connections
-PIECE_BYTES: Final = 1 << 18
 API: Final = "/v1/"
+PARAMETERS: Final = "the architecture's parameters"
 MAX_DIGITS: Final = 13  # parsing a very long integer is slow
 
 FetchProject = Callable[[ProjectId], Awaitable[Project]]
@@ -78,7 +77,7 @@ class Quotas:
 class Caller:
     """The client and project of an upload request.
 
-    `model_in_turn` is the CID of the competition model that operators verify next. It is set only if the client has
+    `model_in_turn` is the CID of the model that operators evaluate next. It is set only if the client has
     proved that it is that model's author.
     """
 
@@ -87,36 +86,17 @@ class Caller:
     project: Project
     model_in_turn: Cid | None
 
+    @property
+    def priority(self) -> Priority:
+        return Priority.ANONYMOUS if self.model_in_turn is None else Priority.ENTRANT
 
-class Receiver:
-    """Receives the bodies of all uploads, within shared limits on connections, temporary files and memory."""
 
-    def __init__(self, quotas: Quotas) -> None:
-        self.quotas = quotas
-        # An address's only upload is never displaced, because it may have taken minutes.
-        self._arriving, self._reserved = Slots(MAX_ARRIVING, min_lead=2), Slots(MAX_RESERVED, min_lead=2)
-        self._client_slots = ConcurrencyLimiter(MAX_OF_CLIENT)
-        self._checking = asyncio.Lock()  # a file can be 288 MiB, so only one is in memory at a time
+@dataclass(frozen=True)
+class OwnStore:
+    """An operator's store: a reader of its blocks, and a callback for each file that an upload adds to it."""
 
-    @asynccontextmanager
-    async def receive(
-        self, request: web.Request, client: str, length: int, *, is_claimant: bool = False
-    ) -> AsyncIterator[bytes]:
-        """Buffer a request body on disk, then yield its bytes. Only one body is in memory at a time."""
-        slots = self._reserved if is_claimant and not self._arriving.has_room(client) else self._arriving
-        with self._client_slots.hold(client), translate_disk_full_errors(), TemporaryFile() as file:
-            self.quotas.address_bytes.validate(client, length)
-            if not slots.has_room(client):
-                raise Retry(Reason.TOO_MANY_REQUESTS, "too many uploads are in progress")
-            async with AsyncExitStack() as checking:
-                try:
-                    async with slots.hold(client):
-                        await receive(request, file, length, partial(self.quotas.address_bytes.take, client))
-                        await checking.enter_async_context(self._checking)
-                except TimeoutError as error:
-                    raise Retry(Reason.TOO_MANY_REQUESTS, "this address has too many uploads in progress") from error
-                file.seek(0)
-                yield await asyncio.to_thread(file.read)
+    find_block: FindBlock
+    on_stored: Callable[[BlockId], Awaitable[None]]
 
 
 class UploadService:
@@ -131,26 +111,29 @@ class UploadService:
         *,
         owners: Collection[Address] = (),
         competitions: Competitions | None = None,
-        on_stored: Callable[[BlockId], Awaitable[None]] | None = None,
+        store: OwnStore | None = None,
     ) -> None:
-        """An operator's gateway passes `on_stored`, and then takes a competition's model only in its turn."""
+        """An operator's gateway passes its `store`, and then takes a competition's model only in its turn."""
         self._fetch_project = fetch_project
         self._artefacts = artefacts
         self._writer = writer
         self._quotas = quotas
         self._competitions = competitions
         self._owners = owners
-        self._on_stored = on_stored
-        self.receiver = Receiver(quotas)
+        self._store = store
+        self.receiver = Receiver(
+            Spool(), quotas.address_bytes, quotas.address_header, store.find_block if store else None
+        )
 
     def build_routes(self) -> list[web.RouteDef]:
         """Return the aiohttp routes of the upload API."""
         project = "/v1/projects/{project}"
         return [
             web.get(project, self.on_project),
-            web.post(f"{project}/submissions", self.on_submission),
-            web.post(f"{project}/test-set", self.on_test_set),
-            web.post(f"{project}/metadata", self.on_metadata),
+            *build_upload_routes(f"{project}/submissions", self.on_submission),
+            *build_upload_routes(f"{project}/test-set", self.on_test_set),
+            *build_upload_routes(f"{project}/metadata", self.on_metadata),
+            *self.receiver.build_routes(),
         ]
 
     async def on_project(self, request: web.Request) -> web.Response:
@@ -158,8 +141,8 @@ class UploadService:
         caller = await self._admit(request)
         max_bytes = compute_max_parameters_bytes(await self._fetch_architecture(caller.project))
         length = validate_length(parse_length(request), max_bytes)
-        self._quotas.address_bytes.validate(caller.client, length)
         if caller.model_in_turn is None:
+            self._quotas.address_bytes.validate(caller.client, length)
             self._quotas.project_bytes.validate(str(caller.project_id), length)
         await self._writer.validate_room(length)
         return web.json_response({"max_bytes": max_bytes})
@@ -171,22 +154,15 @@ class UploadService:
         competition's best claim is pinned at once, because its author's bond depends on it.
         """
         caller = await self._admit(request)
-        is_secret = await self._is_secret_until_its_turn(caller)
-        if is_secret and caller.model_in_turn is None:
+        competitions, claimed = self._competitions, caller.model_in_turn
+        is_competition = competitions is not None and await competitions.fetch_is_competition(caller.project_id)
+        is_secret = is_competition and self._store is not None  # an operator may be a rival
+        if is_secret and claimed is None:
             raise Invalid(Reason.WRONG_PHASE, "a competition's model is accepted only in its turn, with cid and salt")
-        architecture = await self._fetch_architecture(caller.project)
-        length = validate_length(request.content_length, compute_max_parameters_bytes(architecture))
-        async with self._receive(request, caller, length) as content:
-            await asyncio.to_thread(validate_submission, architecture, content)
-            claimed = caller.model_in_turn
-            if claimed is None or claimed != await asyncio.to_thread(compute_cid, content):
-                if is_secret:
-                    raise Invalid(Reason.CID_MISMATCH, "the body is not the model whose turn it is")
-                self._quotas.project_bytes.take(str(caller.project_id), len(content))
-            cid = await self._writer.add(content, is_pinned=False)
-        if cid == claimed and self._competitions is not None:
+        cid = await self._store_model(request, caller, is_secret=is_secret)
+        if cid == claimed and competitions is not None and is_competition:
             with suppress(Retry):  # the file is stored, and `pinning` tries again after the reveal
-                await self._writer.pin(cid, end=self._competitions.fetch_pin_expiry(caller.project))
+                await self._writer.pin(cid, end=competitions.fetch_pin_expiry(caller.project))
         return await self._respond(cid)
 
     async def on_test_set(self, request: web.Request) -> web.Response:
@@ -198,18 +174,20 @@ class UploadService:
         if self._competitions is None:
             raise Invalid(Reason.NOT_FOUND, "this service does not accept test sets")
         competition = await self._competitions.fetch_releasable(caller.project_id, caller.project)
-        length = validate_length(request.content_length, MAX_DATA_BYTES, name="test sets")
-        async with self._receive(request, caller, length) as content:
-            cid = await asyncio.to_thread(compute_cid, content)
+        file = await read_file(request, MAX_DATA_BYTES, name="test sets")
+        if file.manifest:
+            await self._competitions.validate_test_set(caller.project, competition, file.manifest.root.cid)
+        async with self.receiver.receive(file, Priority.COMMITTED if file.manifest else caller.priority) as content:
+            cid = await identify(file, content)
             await self._competitions.validate_test_set(caller.project, competition, cid)
             await self._pin_test_set(cid, content, self._competitions.fetch_pin_expiry(caller.project))
         return await self._respond(cid)
 
     async def on_metadata(self, request: web.Request) -> web.Response:
         """Validate and store a project's new metadata file. It is pinned once its CID is set on chain."""
-        caller = await self._admit(request)
-        length = validate_length(request.content_length, MAX_METADATA_BYTES, name="metadata files")
-        async with self._receive(request, caller, length) as content:
+        await self._admit(request)
+        file = await read_file(request, MAX_METADATA_BYTES, name="metadata files")
+        async with self.receiver.receive(file) as content:
             parse_metadata(content)
             cid = await self._writer.add(content, is_pinned=False)
         return await self._respond(cid)
@@ -232,18 +210,28 @@ class UploadService:
         raw = await self._artefacts.fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
         return parse_any_architecture(raw)
 
-    def _receive(self, request: web.Request, caller: Caller, length: int) -> AbstractAsyncContextManager[bytes]:
-        return self.receiver.receive(request, caller.client, length, is_claimant=caller.model_in_turn is not None)
+    async def _store_model(self, request: web.Request, caller: Caller, *, is_secret: bool) -> Cid:
+        architecture = await self._fetch_architecture(caller.project)
+        file = await read_file(request, compute_max_parameters_bytes(architecture), name=PARAMETERS)
 
-    async def _is_secret_until_its_turn(self, caller: Caller) -> bool:
-        """Return whether the project is a competition, and this is the gateway of an operator, who may be a rival."""
-        if self._on_stored is None or self._competitions is None:
-            return False
-        return caller.model_in_turn is not None or await self._competitions.fetch_is_competition(caller.project_id)
+        def admit(cid: Cid, charge: Callable[[str, int], None]) -> Priority:
+            if cid == caller.model_in_turn:
+                return Priority.COMMITTED
+            if is_secret:
+                raise Invalid(Reason.CID_MISMATCH, "the file is not the model whose turn it is")
+            charge(str(caller.project_id), file.size)
+            return Priority.ANONYMOUS
+
+        quota = self._quotas.project_bytes
+        priority = admit(file.manifest.root.cid, quota.validate) if file.manifest else caller.priority
+        async with self.receiver.receive(file, priority) as content:
+            await asyncio.to_thread(validate_submission, architecture, content)
+            admit(await identify(file, content), quota.take)
+            return await self._writer.add(content, is_pinned=False)
 
     async def _respond(self, cid: Cid) -> web.Response:
-        if self._on_stored is not None:
-            await self._on_stored(parse_cid(cid))
+        if self._store is not None:
+            await self._store.on_stored(parse_cid(cid))
         return web.json_response({"cid": cid}, status=201)
 
     async def _pin_test_set(self, cid: Cid, content: bytes, end: PinEnd) -> None:
@@ -276,28 +264,23 @@ def parse_length(request: web.Request) -> int:
     return int(text)
 
 
-def validate_length(length: int | None, limit: int, *, name: str = "the architecture's parameters") -> int:
-    """Check and return a body's declared length. Raises Invalid if it is missing or exceeds `limit`."""
-    if length is None:
-        raise Invalid(Reason.INCOMPLETE_REQUEST, "the request has no Content-Length")
+def validate_length(length: int, limit: int, *, name: str = PARAMETERS) -> int:
+    """Check and return a file's declared length. Raises Invalid(OVERSIZE) if it exceeds `limit`."""
     if length > limit:
         raise Invalid(Reason.OVERSIZE, f"{name} have at most {limit} bytes", length=length)
     return length
 
 
-async def receive(request: web.Request, file: IO[bytes], length: int, take: Callable[[int], None]) -> None:
-    """Stream a request body to `file`, charging the client's quota with `take` only for the bytes that arrive.
+async def read_file(request: web.Request, limit: int, *, name: str) -> IncomingFile:
+    """Return the file that a request announces. Raises Invalid unless it has at most `limit` bytes."""
+    file = await read_announcement(request)
+    validate_length(file.size, limit, name=name)
+    return file
 
-    Raises Invalid(OVERSIZE) if the body decompresses to more than `length`, Invalid(INCOMPLETE_REQUEST) if the client
-    is too slow or disconnects, and any error from `take`.
-    """
-    received = 0
-    async for piece in iter_body(lambda: request.content.read(PIECE_BYTES), bytes_per_second=BYTES_PER_SECOND):
-        take(len(piece))
-        received += len(piece)
-        if received > length:
-            raise Invalid(Reason.OVERSIZE, "the body is longer than its Content-Length", length=length)
-        await asyncio.to_thread(file.write, piece)
+
+async def identify(file: IncomingFile, content: bytes) -> Cid:
+    """Return a received file's CID, without hashing its blocks a second time."""
+    return file.manifest.root.cid if file.manifest else await asyncio.to_thread(compute_cid, content)
 
 
 def build_middleware(metrics: Metrics) -> Middleware:
@@ -323,4 +306,5 @@ def build_middleware(metrics: Metrics) -> Middleware:
 
 
 def _problem_response(problem: Problem) -> web.Response:
-    return web.json_response(asdict(problem), status=problem.status, content_type=PROBLEM_TYPE)
+    headers = {"Cache-Control": "no-store"} | ({"Retry-After": "1"} if problem.status in (429, 503) else {})
+    return web.json_response(asdict(problem), status=problem.status, content_type=PROBLEM_TYPE, headers=headers)

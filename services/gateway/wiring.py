@@ -11,8 +11,9 @@ from services.gateway.competitions import Competitions
 from services.gateway.files.catalog import ChainCatalog
 from services.gateway.files.private import OwnFiles
 from services.gateway.files.public import PublicFiles
+from services.gateway.files.uploads import FileUploads
 from services.gateway.files.wiring import open_replicator
-from services.gateway.handlers import Quotas, UploadService, build_middleware
+from services.gateway.handlers import OwnStore, Quotas, UploadService, build_middleware
 from services.gateway.pinning import NoSource, Pinner
 from services.gateway.records.wiring import open_exchange
 from services.gateway.settings import Settings
@@ -75,21 +76,22 @@ async def run_gateway(settings: Settings, runtime: Runtime, clients: Clients, jo
             settings, runtime, ChainCatalog(rpc, deployment), exchange.peers, writer, chain_id=deployment.chain_id
         ) as replicator,
     ):
-        own = OwnFiles(replicator)
+        own, quotas = OwnFiles(replicator), build_quotas(settings)
         uploads = UploadService(
             MarketReader(rpc, deployment).fetch_project,
             own,
             writer,
-            build_quotas(settings),
+            quotas,
             competitions=Competitions(rpc, deployment, own),
             owners=settings.owners,
-            on_stored=replicator.note_stored,
+            store=OwnStore(replicator.site.inventory.store.find_block, replicator.note_stored),
         )
+        projects = FileUploads(replicator, uploads.receiver, writer, quotas)
         limits = {"download_bytes": settings.download_bytes, "traffic_bytes": settings.traffic_bytes}
-        files = PublicFiles(replicator, uploads.receiver, writer, **limits)
+        files = PublicFiles(replicator, header, **limits)
         middlewares = [build_middleware(runtime.metrics)]
         public = web.Application(middlewares=middlewares, client_max_size=MAX_BODY_BYTES)
-        public.add_routes([*uploads.build_routes(), *files.build_routes(), *exchange.routes])
+        public.add_routes([*uploads.build_routes(), *projects.build_routes(), *files.build_routes(), *exchange.routes])
         replicate = partial(cancel_on_stop, partial(replicator.run, settings.poll_seconds), runtime.stop)
         jobs = {**jobs, **exchange.jobs, "files": replicate}
         async with serve_http(public, settings.public_listen) as port:

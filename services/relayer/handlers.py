@@ -5,7 +5,6 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from dataclasses import asdict
 from functools import partial
-from tempfile import SpooledTemporaryFile
 from typing import Final, TypeVar
 
 from aiohttp import web
@@ -23,18 +22,18 @@ from zarathustra.relaying import messages
 from zarathustra.relaying.codec import decode, encode, parse_hex
 from zarathustra.relaying.responses import PROTOCOL, AccountStatus, RelayerInfo
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
-from zarathustra.runtime.web.body import find_status, iter_body, read_within
+from zarathustra.runtime.uploads.manifest import UPLOADS_PATH
+from zarathustra.runtime.uploads.receiver import Receiver, build_upload_routes, read_announcement
+from zarathustra.runtime.uploads.spool import Priority, Spool
+from zarathustra.runtime.web.body import find_status, read_within
 from zarathustra.runtime.web.problems import PROBLEM_TYPE, describe_problem, describe_routing_error, list_allowed
-from zarathustra.store.blocks import translate_disk_full_errors
 
 T = TypeVar("T")
 
 API: Final = "/v1/"
 BODY_SECONDS: Final = 10.0
 BYTES_PER_SECOND: Final = 1 << 17  # 1 Mbit/s, to allow for home connections
-PIECE_BYTES: Final = 1 << 18
-SMALL_BYTES: Final = 2 << 20  # larger bodies wait on disk, and only one of them is in memory at a time
-# These stop slow clients from filling the memory and the disk.
+# These stop slow downloads from filling the memory.
 MAX_TRANSFERS: Final = 64
 MAX_TRANSFERS_OF_CLIENT: Final = 4
 BYTES_PER_CLIENT: Final = 4 << 30  # an hour
@@ -62,7 +61,8 @@ class Api:
         self._client_transfers = ConcurrencyLimiter(MAX_TRANSFERS_OF_CLIENT)
         quota_bytes = self._context.settings.entries_per_client * QUOTA_BYTES
         self._client_bytes = RateLimiter(max(BYTES_PER_CLIENT, quota_bytes), window_seconds=3_600)
-        self._small, self._large = asyncio.Semaphore(4), asyncio.Semaphore(1)
+        settings = self._context.settings
+        self.receiver = Receiver(Spool(settings.data_dir), self._client_bytes, settings.client_address_header)
         self._cache = BoundedDict[tuple[str, int], tuple[object, str]](MAX_CACHED)
 
     def build_routes(self) -> list[web.RouteDef]:
@@ -80,18 +80,19 @@ class Api:
             web.post(f"{project}/choices", self.on_choice),
             web.post(f"{project}/entries", self.on_registration),
             web.get(f"{project}/accounts/{{account}}", self.on_status),
-            web.put(f"{project}/labels", self.on_labels),
+            *build_upload_routes(f"{project}/labels", self.on_labels, method="PUT"),
             web.get(f"{project}/labels", self.on_download),
-            web.post(f"{project}/predictions", self.on_predictions),
+            *build_upload_routes(f"{project}/predictions", self.on_predictions),
             web.get(f"{project}/predictions/{{account}}", self.on_download),
             web.get(f"{project}/leaderboard", self.on_board),
-            web.post(f"{project}/claims", self.on_claim),
-            web.post(f"{project}/encrypted", self.on_encrypted),
+            *build_upload_routes(f"{project}/claims", self.on_claim),
+            *build_upload_routes(f"{project}/encrypted", self.on_encrypted),
             web.post(f"{project}/payees", self.on_payee),
             web.post(f"{project}/scores", self.on_score),
             web.post(f"{project}/code", self.on_code),
             web.get(f"{project}/ranking", self.on_ranking),
             web.post(f"{project}/withdrawals", self.on_withdrawal),
+            *self.receiver.build_routes(),
         ]
 
     async def on_info(self, _request: web.Request) -> web.Response:
@@ -169,13 +170,15 @@ class Api:
         return await self._respond_cached("ranking", await self._fetch(request), self._relayer.rankings.fetch_ranking)
 
     async def on_claim(self, request: web.Request) -> web.Response:
-        message, receive = _read_header(messages.ClaimRequest, request), partial(self._receive, request)
+        message = _read_header(messages.ClaimRequest, request)
+        receive = partial(self._receive, request, priority=Priority.ENTRANT)
         return _respond(
             await self._relayer.intake.accept(await self._fetch(request), message, receive, self._name(request))
         )
 
     async def on_encrypted(self, request: web.Request) -> web.Response:
-        message, receive = _read_header(messages.EncryptedRequest, request), partial(self._receive, request)
+        message = _read_header(messages.EncryptedRequest, request)
+        receive = partial(self._receive, request, priority=Priority.ENTRANT)
         snapshot = await self._fetch(request)
         return _respond(await self._relayer.intake.accept_encrypted(snapshot, message, receive, self._name(request)))
 
@@ -249,25 +252,15 @@ class Api:
                 yield
 
     @asynccontextmanager
-    async def _receive(self, request: web.Request, max_bytes: int) -> AsyncIterator[bytes]:
-        """Read a body of at most `max_bytes`. The limit applies after any decompression."""
-        too_large = Invalid(Reason.OVERSIZE, f"the file is larger than this competition allows: {max_bytes:,} bytes")
-        if (request.content_length or 0) > max_bytes:
-            raise too_large
-        async with self._hold_transfer(request):
-            with (
-                translate_disk_full_errors(),
-                SpooledTemporaryFile(SMALL_BYTES, dir=str(self._context.settings.data_dir)) as file,
-            ):
-                async for piece in iter_body(
-                    lambda: request.content.read(PIECE_BYTES), bytes_per_second=BYTES_PER_SECOND
-                ):
-                    self._client_bytes.take(self._name(request), len(piece))
-                    if file.write(piece) and file.tell() > max_bytes:
-                        raise too_large
-                async with self._small if file.tell() <= SMALL_BYTES else self._large:
-                    file.seek(0)
-                    yield file.read()
+    async def _receive(
+        self, request: web.Request, max_bytes: int, priority: Priority = Priority.ANONYMOUS
+    ) -> AsyncIterator[bytes]:
+        """Receive a file of at most `max_bytes`, whole or block by block."""
+        file = await read_announcement(request, default_size=max_bytes)
+        if file.size > max_bytes:
+            raise Invalid(Reason.OVERSIZE, f"the file is larger than this competition allows: {max_bytes:,} bytes")
+        async with self.receiver.receive(file, priority) as content:
+            yield content
 
 
 def build_middleware(relayer: Relayer) -> Middleware:
@@ -281,7 +274,8 @@ def build_middleware(relayer: Relayer) -> Middleware:
         if not request.path.startswith(API):
             return await handler(request)
         try:
-            requests.take(name_client(request, settings.client_address_header))
+            if not request.path.startswith(UPLOADS_PATH):  # blocks are limited by their bytes
+                requests.take(name_client(request, settings.client_address_header))
             response = web.Response(status=204) if request.method == "OPTIONS" else await handler(request)
         except (Invalid, Retry) as error:
             refusals.labels(reason=error.reason.code).inc()

@@ -75,6 +75,8 @@ class Intake:
             return self._describe(snapshot, model)
         architecture = await self._admit(snapshot, model)
         await self._save_public_key(snapshot)
+        if self._models.renew(model):
+            return self._describe(snapshot, model)
         async with receive(compute_max_parameters_bytes(architecture) + OVERHEAD_BYTES) as content:
             if (await asyncio.to_thread(sha256, content)).digest() != file_hash:
                 raise Invalid(Reason.BAD_SIGNATURE, "the file's SHA-256 is not the signed file_hash")

@@ -47,7 +47,11 @@ class FakeGateway:
             return (200, b"forged") if self.fault == "forging" else self._find_block(name)
         if path.startswith("/v1/files/"):
             found = self.files.get(name)
-            return (404, {}) if found is None else (200, {"bytes": len(found), "public": self.is_public})
+            return (
+                (404, {"reason": "not_found"})
+                if found is None
+                else (200, {"bytes": len(found), "public": self.is_public})
+            )
         if self.fault in {"store_full", "wrong_phase", "too_many_requests"}:
             return 503, {"reason": self.fault}
         if body is None:
@@ -60,7 +64,7 @@ class FakeGateway:
         blocks: dict[str, bytes] = {}
         for content in self.files.values():
             build_file(content, lambda block_id, block: blocks.update({block_id.cid: block}))
-        return (200, blocks[cid]) if cid in blocks else (404, {})
+        return (200, blocks[cid]) if cid in blocks else (404, {"reason": "not_found"})
 
 
 @dataclass

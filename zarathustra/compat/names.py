@@ -275,14 +275,16 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.sdk.projects.significance.add_level": "zarathustra.sdk.projects.significance.add_significance_level",
     "zarathustra.sdk.projects.upload_service.ANSWER_SECONDS": "zarathustra.gateways.upload_service.ANSWER_SECONDS",
     "zarathustra.sdk.projects.upload_service.CONTENT_TOO_LARGE": (
-        "zarathustra.gateways.upload_service.CONTENT_TOO_LARGE"
+        "zarathustra.runtime.uploads.sender.CONTENT_TOO_LARGE"
     ),
     "zarathustra.sdk.projects.upload_service.FREE_BYTES": "zarathustra.gateways.upload_service.FREE_BYTES",
-    "zarathustra.sdk.projects.upload_service.KNOCK_SECONDS": "zarathustra.gateways.upload_service.KNOCK_SECONDS",
+    "zarathustra.sdk.projects.upload_service.KNOCK_SECONDS": "zarathustra.runtime.uploads.sender.KNOCK_SECONDS",
     "zarathustra.sdk.projects.upload_service.LAG_ATTEMPTS": "zarathustra.gateways.upload_service.LAG_ATTEMPTS",
     "zarathustra.sdk.projects.upload_service.LAG_SECONDS": "zarathustra.gateways.upload_service.LAG_SECONDS",
-    "zarathustra.sdk.projects.upload_service.MAX_ANSWER_BYTES": "zarathustra.gateways.upload_service.MAX_ANSWER_BYTES",
-    "zarathustra.sdk.projects.upload_service.MAX_CAUSE": "zarathustra.gateways.upload_service.MAX_CAUSE",
+    "zarathustra.sdk.projects.upload_service.MAX_ANSWER_BYTES": (
+        "zarathustra.runtime.uploads.sender.MAX_RESPONSE_BYTES"
+    ),
+    "zarathustra.sdk.projects.upload_service.MAX_CAUSE": "zarathustra.system.http_client.MAX_CAUSE",
     "zarathustra.sdk.projects.upload_service.DropBox": "zarathustra.sdk.projects.upload_service.UploadService",
     "zarathustra.sdk.projects.upload_service.find_drop_box": (
         "zarathustra.sdk.projects.upload_service.find_project_upload_service"

@@ -6,9 +6,10 @@ also salts the seal. An encrypted entry is a libsodium sealed box of the commitm
 
 import re
 from dataclasses import dataclass, field
+from hashlib import blake2b
 from typing import Final
 
-from nacl.bindings import crypto_box_SEALBYTES
+from nacl.bindings import crypto_box, crypto_box_NONCEBYTES, crypto_box_SEALBYTES
 from nacl.exceptions import CryptoError
 from nacl.public import PrivateKey, PublicKey, SealedBox
 
@@ -60,10 +61,20 @@ def find_key_pair(test_set: bytes) -> KeyPair | None:
 
 
 def encrypt_entry(public_key: bytes, model: bytes, salt: bytes) -> bytes:
-    """Encrypt a model and its commitment's salt. Raises Invalid(BAD_KEY) if the public key is unusable."""
+    """Encrypt a model and its commitment's salt. Raises Invalid(BAD_KEY) if the public key is unusable.
+
+    The result is always the same, so that an interrupted upload can resume in a later run. For that, the sealed box's
+    ephemeral key is derived from the secret salt, the model and the public key.
+    """
     validate_length("salt", salt, SALT_BYTES)
     try:
-        return SealedBox(PublicKey(public_key)).encrypt(salt + model)
+        recipient = PublicKey(public_key)
+        ephemeral = PrivateKey(
+            blake2b(model, key=salt + public_key, digest_size=32, person=b"entry-ephemeral").digest()
+        )
+        sender = bytes(ephemeral.public_key)
+        nonce = blake2b(sender + public_key, digest_size=crypto_box_NONCEBYTES).digest()
+        return sender + crypto_box(salt + model, nonce, bytes(recipient), bytes(ephemeral))
     except CryptoError as error:
         raise Invalid(Reason.BAD_KEY, "the competition's release key is not a valid public key") from error
 

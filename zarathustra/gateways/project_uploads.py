@@ -1,8 +1,10 @@
 """Uploads a project's models and test set to the operators: to their gateways, or to a shared upload service."""
 
 import asyncio
+import math
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from typing import Final
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
@@ -11,7 +13,9 @@ from zarathustra.gateways.pool import GatewayPool
 from zarathustra.gateways.replication import Replicas
 from zarathustra.gateways.upload_service import UploadService
 from zarathustra.gateways.uploads import GatewayUploader, Upload
-from zarathustra.store.unixfs import compute_cid
+from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
+
+SLOWEST_BYTES_PER_SECOND: Final = 4_096  # if this is fast enough, the link is not measured
 
 
 class ProjectUploads:
@@ -28,14 +32,26 @@ class ProjectUploads:
         self._path = f"/v1/projects/{project_id}"
         self._service = service
 
-    async def probe(self, length: int) -> None:
-        """Check that a model of `length` bytes would be accepted now."""
-        await self._deliver(
-            "a model of this size", lambda gateways: gateways.probe(self._path, length), lambda one: one.probe(length)
-        )
+    async def probe(self, length: int, *, is_metered: bool = True, seconds: float = math.inf) -> None:
+        """Check that a model of `length` bytes would be accepted now, and that this link can send it in `seconds`.
+
+        Without `is_metered`, hourly quotas are ignored. An attacker can use them up, but they do not apply to a claim.
+        """
+
+        async def ask(gateways: GatewayUploader) -> Replicas:
+            replicas = await gateways.probe(self._path, length, is_metered=is_metered)
+            is_doubtful = length > max(CHUNK_BYTES, seconds * SLOWEST_BYTES_PER_SECOND)
+            if is_doubtful and (needed := await gateways.estimate_seconds(replicas.holders, length)) > seconds:
+                why = (
+                    f"your connection needs about {needed:.0f} s for the upload, and the project gives {seconds:.0f} s"
+                )
+                raise Retry(Reason.DROP_BOX_FAILED, why)
+            return replicas
+
+        await self._deliver("a model of this size", ask, lambda one: one.probe(length, is_metered=is_metered))
 
     async def put_model(self, content: bytes, *, salt: bytes = b"") -> None:
-        """Upload a model in its turn. A competition's model needs the `salt`, which proves that it is the next one."""
+        """Upload a model in its turn. The `salt` proves that it is the next one, which a competition requires."""
         upload = await self._build_model_upload(content, salt)
         await self._deliver(
             "the model", lambda gateways: gateways.put(upload), lambda one: one.put(content, upload.cid, salt=salt)

@@ -18,6 +18,7 @@ from zarathustra.gateways.directory import Peer, count_hosts
 from zarathustra.gateways.tasks import cancel_all
 
 MAX_HOLDERS: Final = 5
+UNREACHABLE: Final = Reason.GATEWAY_FAILED.code
 PATIENCE_SECONDS: Final = 5.0  # on top of the transfer; then another gateway is tried, while the slow one may finish
 
 Send = Callable[[Peer], Awaitable[object]]
@@ -60,8 +61,10 @@ async def replicate(
 ) -> Replicas:
     """Call `send` for the gateways in order, until enough hold the files or none is left.
 
-    Uploads start `transfer_seconds` apart, unless one ends earlier. Large files thus go one at a time, because
-    parallel ones would share a home connection until the gateways abort them all as too slow.
+    Uploads start `transfer_seconds` apart, unless one ends earlier, so large files go one at a time. That interval
+    doubles whenever it passes: our own link may be the slow part, and every further upload takes a share of it.
+
+    Gateways that were unreachable during a long upload are tried again after it, as our own link may have been down.
     """
 
     async def verify_and_send(peer: Peer) -> Peer:
@@ -72,6 +75,8 @@ async def replicate(
     replicas, waiting = Replicas(total_stake), deque(peers)
     running: dict[asyncio.Task[Peer], Peer] = {}
     overdue: set[asyncio.Task[Peer]] = set()
+    unreachable: list[Peer] = []
+    is_long = transfer_seconds > PATIENCE_SECONDS
 
     def is_on_course() -> bool:
         expected = [peer for task, peer in running.items() if task not in overdue]
@@ -85,18 +90,29 @@ async def replicate(
             is_waiting = is_on_course()
             seconds = transfer_seconds + PATIENCE_SECONDS * is_waiting
             done, _pending = await asyncio.wait(running, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
-            if is_waiting and not done:
-                overdue.update(running)
+            if not done:
+                transfer_seconds *= 2
+                late = [task for task in running if is_waiting and task not in overdue]
+                overdue.update(late[:1] if is_long else late)
             for task in done:
-                del running[task]
-                _record(replicas, task)
+                peer, cause = running.pop(task), _record(replicas, task)
+                if cause is None:
+                    waiting += unreachable
+                    replicas.failures -= Counter({UNREACHABLE: len(unreachable)})
+                    unreachable.clear()
+                elif cause == UNREACHABLE and is_long:
+                    unreachable.append(peer)
     finally:
         await cancel_all(running)
     return replicas
 
 
-def _record(replicas: Replicas, task: asyncio.Task[Peer]) -> None:
+def _record(replicas: Replicas, task: asyncio.Task[Peer]) -> str | None:
+    """Add an upload's result, and return the cause if it has failed."""
     try:
         replicas.holders.append(task.result())
     except Retry as error:
-        replicas.failures[str(error.details.get("answer", error.reason.code))] += 1
+        cause = str(error.details.get("answer", error.reason.code))
+        replicas.failures[cause] += 1
+        return cause
+    return None

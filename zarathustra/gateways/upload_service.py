@@ -6,30 +6,32 @@ resolution, redirects are not followed, and every request has a deadline.
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, Final
-
-import aiohttp
-from yarl import URL
+from functools import partial
+from typing import Any, Final, Unpack
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.ssrf import IpNetwork
 from zarathustra.core.types import Cid, ProjectId
 from zarathustra.formats.strict_json import parse_object
-from zarathustra.runtime.web.connector import build_guarded_connector
-from zarathustra.store.fetch import read_bounded
+from zarathustra.runtime.uploads.sender import (
+    MAX_RESPONSE_BYTES,
+    PROXY_LIMIT,
+    STALL_SECONDS,
+    compute_body_seconds,
+    is_blocked_by_proxy,
+    is_proxy_limit,
+    upload_blocks,
+)
 from zarathustra.store.unixfs import compute_cid
+from zarathustra.system.http_client import AddressGuard, HttpClient, HttpError, Options, Response, Timeouts
 
 ANSWER_SECONDS: Final = 60.0  # timeout, in addition to the time for sending the body
-BYTES_PER_SECOND: Final = 1 << 18  # the service aborts slower uploads
-KNOCK_SECONDS: Final = 10.0
-FREE_BYTES: Final = 1_000_000  # proxies accept bodies of this size; it is about nginx's default limit
-CONTENT_TOO_LARGE: Final = 413
-MAX_ANSWER_BYTES: Final = 4_096
-MAX_CAUSE: Final = 200
+BYTES_PER_SECOND: Final = 1 << 18  # the speed that estimates assume; servers of 0.4.0 abort slower uploads
+FREE_BYTES: Final = 16_384  # no proxy refuses a body of this size
 LAG_ATTEMPTS: Final = 10
 LAG_SECONDS: Final = 3.0
 
@@ -44,46 +46,21 @@ class UploadService:
     answer_seconds: float = ANSWER_SECONDS
     networks: Sequence[IpNetwork] = ()  # private address ranges that are allowed too
 
-    async def probe(self, length: int) -> None:
+    async def probe(self, length: int, *, is_metered: bool = True) -> None:
         """Check that the service, and any proxy in front of it, would accept a file of `length` bytes now."""
-        if length > FREE_BYTES:
-            await self._probe_proxy(length)
-        await self._request("GET", query=f"bytes={length}")
-
-    async def _probe_proxy(self, length: int) -> None:
-        """Detect a proxy's body size limit: send the headers with `Expect: 100-continue`, and abort before the body."""
-
-        async def abort_upload() -> AsyncIterator[bytes]:
-            raise ConnectionError
-            yield b""
-
-        headers = {"Content-Length": str(length)}
-        with suppress(aiohttp.ClientError, TimeoutError, ValueError):
-            async with (
-                aiohttp.ClientSession(
-                    connector=build_guarded_connector(may_be_local=self.may_be_local, networks=self.networks),
-                    timeout=aiohttp.ClientTimeout(total=min(KNOCK_SECONDS, self.answer_seconds)),
-                ) as session,
-                session.post(
-                    self._build_url("submissions"),
-                    data=abort_upload(),
-                    headers=headers,
-                    expect100=True,
-                    allow_redirects=False,
-                ) as response,
-            ):
-                if response.status == CONTENT_TOO_LARGE:
-                    reason = "a proxy in front of the upload service rejects files this large: tell the project's owner"
-                    raise Retry(Reason.DROP_BOX_FAILED, reason, address=self.address, length=length)
+        async with self._connect() as http:
+            if length > FREE_BYTES and await is_blocked_by_proxy(partial(self._send, http, "POST"), length):
+                raise self._build_proxy_error()
+            query = {"bytes": str(length if is_metered else 0)}
+            self._parse(await self._send(http, "GET", f"/v1/projects/{self.project_id}", query=query))
 
     async def put(self, parameters: bytes, cid: Cid, *, salt: bytes = b"") -> None:
         """Upload a model, and check that the service computes the same CID. Idempotent.
 
-        In a competition, the `salt` proves that the uploader is the contributor whose claim is next, which exempts the
-        upload from shared quotas.
+        The `salt` proves that it is the uploader's turn, which exempts the upload from shared quotas.
         """
-        proof = f"cid={cid}&salt=0x{salt.hex()}" if salt else ""
-        _validate_cid(await self._request("POST", "submissions", body=parameters, query=proof), cid)
+        proof = {"cid": cid, "salt": f"0x{salt.hex()}"} if salt else {}
+        _validate_cid(await self._upload("submissions", parameters, proof), cid)
 
     async def put_test_set(self, test_set: bytes) -> None:
         """Upload a competition's test set, which the service then pins, and check its CID. Idempotent.
@@ -92,7 +69,7 @@ class UploadService:
         """
         for attempts_left in reversed(range(LAG_ATTEMPTS)):
             try:
-                answer = await self._request("POST", "test-set", body=test_set)
+                answer = await self._upload("test-set", test_set, {})
             except Retry as error:
                 if error.details.get("answer") != Reason.WRONG_PHASE.code or not attempts_left:
                     raise
@@ -101,30 +78,42 @@ class UploadService:
                 _validate_cid(answer, compute_cid(test_set))
                 return
 
-    def _build_url(self, *path: str) -> URL:
-        return URL(self.address).joinpath("v1", "projects", str(self.project_id), *path).with_query("")
+    def _connect(self) -> HttpClient:
+        timeouts = Timeouts(total=self.answer_seconds, stall=STALL_SECONDS)
+        return HttpClient(timeouts, guard=AddressGuard(self.may_be_local, self.networks))
 
-    async def _request(self, method: str, *path: str, body: bytes = b"", query: str = "") -> dict[str, Any]:
-        timeout = aiohttp.ClientTimeout(total=self.answer_seconds + len(body) / BYTES_PER_SECOND)
-        connector = build_guarded_connector(may_be_local=self.may_be_local, networks=self.networks)
+    async def _upload(self, route: str, content: bytes, query: dict[str, str]) -> dict[str, Any]:
+        path, seconds = (
+            f"/v1/projects/{self.project_id}/{route}",
+            self.answer_seconds + compute_body_seconds(len(content)),
+        )
+        async with self._connect() as http:
+            post = partial(self._send, http, "POST")
+            try:
+                response = await upload_blocks(post, path, content, query=query)
+            except Retry as error:
+                raise Retry(Reason.DROP_BOX_FAILED, error.message, **error.details) from error
+            return self._parse(response or await post(path, body=content, query=query, seconds=seconds))
+
+    async def _send(self, http: HttpClient, method: str, path: str, **options: Unpack[Options]) -> Response:
+        url = self.address.partition("?")[0].rstrip("/") + path
         try:
-            url = self._build_url(*path).with_query(query)
-            async with (
-                aiohttp.ClientSession(connector=connector, timeout=timeout, auto_decompress=False) as session,
-                session.request(method, url, data=body, allow_redirects=False) as response,
-            ):
-                content = await read_bounded(response, MAX_ANSWER_BYTES)
-            is_error_page = not response.ok and "json" not in response.content_type  # a proxy's error page
-            answer = {} if is_error_page else parse_object(content, max_bytes=MAX_ANSWER_BYTES)
-        except (aiohttp.ClientError, TimeoutError, ValueError, Invalid) as error:
-            cause = ascii(str(error))[:MAX_CAUSE]  # an untrusted server may have written it, and a terminal shows it
-            raise Retry(
-                Reason.DROP_BOX_FAILED, "the upload service failed", address=self.address, cause=cause
-            ) from error
-        if response.status not in (200, 201):
-            facts = {"address": self.address, "status": response.status, "answer": _find_known_reason(answer)}
+            return await http.request(method, url, max_bytes=MAX_RESPONSE_BYTES, **options)
+        except HttpError as error:
+            facts = {"address": self.address, "cause": error.cause}
+            raise Retry(Reason.DROP_BOX_FAILED, "the upload service failed", **facts) from error
+
+    def _parse(self, response: Response) -> dict[str, Any]:
+        if is_proxy_limit(response):
+            raise self._build_proxy_error()
+        if (answer := parse_answer(response)) is None:
+            facts = {"address": self.address, "status": response.status, "answer": name_refusal(response)}
             raise Retry(Reason.DROP_BOX_FAILED, "the upload service rejected the request", **facts)
         return answer
+
+    def _build_proxy_error(self) -> Retry:
+        why = "a proxy in front of the upload service rejects files this large: tell the project's owner"
+        return Retry(Reason.DROP_BOX_FAILED, why, address=self.address, answer=PROXY_LIMIT)
 
 
 def _validate_cid(answer: dict[str, Any], cid: Cid) -> None:
@@ -132,9 +121,15 @@ def _validate_cid(answer: dict[str, Any], cid: Cid) -> None:
         raise Retry(Reason.DROP_BOX_FAILED, "the upload service computed a different CID", expected=cid)
 
 
-def _find_known_reason(answer: dict[str, Any]) -> str:
+def parse_answer(response: Response) -> dict[str, Any] | None:
+    """Return the JSON object in a successful response, or else None."""
+    with suppress(Invalid):
+        return parse_object(response.body, max_bytes=MAX_RESPONSE_BYTES) if response.is_success else None
+    return None
+
+
+def name_refusal(response: Response) -> str:
     """Return the known reason code in an error response. Other text from an untrusted server is never displayed."""
-    try:
-        return Reason.from_code(str(answer.get("reason"))).code
-    except KeyError:
-        return "unknown"
+    with suppress(Invalid, KeyError):
+        return Reason.from_code(str(parse_object(response.body, max_bytes=MAX_RESPONSE_BYTES).get("reason"))).code
+    return PROXY_LIMIT if is_proxy_limit(response) else f"status_{response.status}"

@@ -9,29 +9,43 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import Enum, auto
+from functools import partial
 from http import HTTPStatus
+from random import Random
 from typing import Any, Final
 
-from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
-from zarathustra.formats.strict_json import parse_object
-from zarathustra.gateways.client import Response
+from zarathustra.gateways.client import GatewayClient
 from zarathustra.gateways.directory import Peer
 from zarathustra.gateways.pool import GatewayPool
 from zarathustra.gateways.replication import Replicas, Send, replicate
 from zarathustra.gateways.upload_service import (
     ANSWER_SECONDS,
     BYTES_PER_SECOND,
+    FREE_BYTES,
     LAG_ATTEMPTS,
     LAG_SECONDS,
-    MAX_ANSWER_BYTES,
+    name_refusal,
+    parse_answer,
 )
-from zarathustra.store.unixfs import compute_cid
+from zarathustra.runtime.uploads.sender import (
+    MAX_RESPONSE_BYTES,
+    PROXY_LIMIT,
+    Post,
+    compute_body_seconds,
+    is_blocked_by_proxy,
+    send_probe,
+    upload_blocks,
+)
+from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
+from zarathustra.system.http_client import Response
 
 FILES_PATH: Final = "/v1/files"
 PUBLIC_SECONDS: Final = 30.0  # for a gateway's node to see the transaction that names a file
 PUBLIC_POLL_SECONDS: Final = 0.25
+TIMED_PROBES: Final = 2  # the first one warms up the connection
 
 
 class Holding(Enum):
@@ -58,29 +72,53 @@ class GatewayUploader:
     def __init__(self, pool: GatewayPool) -> None:
         self._pool = pool
 
-    async def put_project(self, files: Sequence[bytes], *, is_competition: bool) -> Replicas:
-        """Upload a project before its payment, to gateways that have room for all of it. They keep it for six hours."""
+    async def put_project(self, files: Sequence[bytes], *, is_competition: bool, later_bytes: int = 0) -> Replicas:
+        """Upload a project before its payment, to gateways that have room for all of it. They keep it for six hours.
+
+        They must also be able to receive a file of `later_bytes`, such as the test set.
+        """
         query = {"competition": "1"} if is_competition else {}
         uploads = [Upload(file, compute_cid(file), query=query) for file in files]
 
         async def send(peer: Peer) -> None:
-            await self._ask(peer, "GET", FILES_PATH, {"bytes": str(sum(map(len, files))), **query})
+            await self._ask(peer, FILES_PATH, {"bytes": str(sum(map(len, files))), **query})
+            await self._probe_proxy(peer, later_bytes)
             for upload in uploads:
                 await self._send(peer, upload)
 
-        return await self._replicate(send, uploads)
+        return await self._replicate(send, uploads, random=_seed_sample(uploads))
 
     async def put(self, upload: Upload) -> Replicas:
-        """Upload one file to a fresh sample of gateways."""
-        return await self._replicate(lambda peer: self._send(peer, upload), [upload])
-
-    async def probe(self, path: str, length: int) -> Replicas:
-        """Return the gateways that would accept a file of `length` bytes at this route now."""
+        """Upload one file to a sample of gateways."""
 
         async def send(peer: Peer) -> None:
-            await self._ask(peer, "GET", path, {"bytes": str(length)})
+            if len(upload.content) <= CHUNK_BYTES or await self._fetch_holding(peer, upload) is not Holding.PUBLIC:
+                await self._send(peer, upload)
+
+        return await self._replicate(send, [upload], random=_seed_sample([upload]))
+
+    async def probe(self, path: str, length: int, *, is_metered: bool = True) -> Replicas:
+        """Return the gateways that would accept a file of `length` bytes at this route now, through their proxies."""
+
+        async def send(peer: Peer) -> None:
+            await self._ask(peer, path, {"bytes": str(length if is_metered else 0)})
+            await self._probe_proxy(peer, length)
 
         return await self._replicate(send, ())
+
+    async def estimate_seconds(self, holders: Sequence[Peer], length: int) -> float:
+        """Time a few blocks, and return how long the fastest of them suggests for one copy of a file."""
+
+        async def measure(peer: Peer, size: int) -> float:
+            started = asyncio.get_running_loop().time()
+            await send_probe(build_post(self._pool.client, peer), size)
+            return asyncio.get_running_loop().time() - started
+
+        times = []
+        for peer in [*holders] * TIMED_PROBES:
+            with suppress(Retry):
+                times.append(await measure(peer, CHUNK_BYTES) - await measure(peer, 0))
+        return min(times, default=0.0) * length / CHUNK_BYTES
 
     async def restore(self, uploads: Sequence[Upload], *, first: Sequence[Peer] = ()) -> Replicas:
         """Check that enough gateways serve files that the chain names, and upload them where they are missing.
@@ -95,11 +133,19 @@ class GatewayUploader:
 
         return await self._replicate(send, uploads, first)
 
-    async def _replicate(self, send: Send, uploads: Sequence[Upload], first: Sequence[Peer] = ()) -> Replicas:
+    async def _replicate(
+        self, send: Send, uploads: Sequence[Upload], first: Sequence[Peer] = (), random: Random | None = None
+    ) -> Replicas:
         directory, preferred = await self._pool.fetch_directory(), {peer.url for peer in first}
-        peers = sorted(directory.shuffle_by_stake(self._pool.random), key=lambda peer: peer.url not in preferred)
+        peers = sorted(
+            directory.shuffle_by_stake(random or self._pool.random), key=lambda peer: peer.url not in preferred
+        )
         seconds = sum(len(upload.content) for upload in uploads) / BYTES_PER_SECOND
         return await replicate(self._pool.client, peers, directory.total_stake, send, transfer_seconds=seconds)
+
+    async def _probe_proxy(self, peer: Peer, length: int) -> None:
+        if length > FREE_BYTES and await is_blocked_by_proxy(build_post(self._pool.client, peer), length):
+            raise _refusal(peer, PROXY_LIMIT)
 
     async def _restore(self, peer: Peer, upload: Upload) -> None:
         holding = await self._fetch_holding(peer, upload)
@@ -131,12 +177,17 @@ class GatewayUploader:
     async def _post(self, peer: Peer, upload: Upload) -> dict[str, Any]:
         for _ in range(LAG_ATTEMPTS - 1):
             try:
-                return await self._ask(peer, "POST", upload.path, upload.query, upload.content)
+                return await self._post_once(peer, upload)
             except Retry as error:
                 if error.details.get("answer") != Reason.WRONG_PHASE.code:
                     raise
             await asyncio.sleep(LAG_SECONDS)  # the gateway's node is behind ours
-        return await self._ask(peer, "POST", upload.path, upload.query, upload.content)
+        return await self._post_once(peer, upload)
+
+    async def _post_once(self, peer: Peer, upload: Upload) -> dict[str, Any]:
+        path, query, content = upload.path, upload.query, upload.content
+        response = await upload_blocks(build_post(self._pool.client, peer), path, content, query=query)
+        return _parse_answer(peer, response or await self._request(peer, "POST", path, query, content))
 
     async def _fetch_holding(self, peer: Peer, upload: Upload) -> Holding:
         response = await self._request(peer, "GET", f"{FILES_PATH}/{upload.cid}", {})
@@ -147,17 +198,15 @@ class GatewayUploader:
             return Holding.MISSING
         return Holding.PUBLIC if answer.get("public") is True else Holding.PRIVATE
 
-    async def _ask(
-        self, peer: Peer, method: str, path: str, query: Mapping[str, str], body: bytes | None = None
-    ) -> dict[str, Any]:
-        return _parse_answer(peer, await self._request(peer, method, path, query, body))
+    async def _ask(self, peer: Peer, path: str, query: Mapping[str, str]) -> None:
+        _parse_answer(peer, await self._request(peer, "GET", path, query))
 
     async def _request(
         self, peer: Peer, method: str, path: str, query: Mapping[str, str], body: bytes | None = None
     ) -> Response:
-        seconds = ANSWER_SECONDS + len(body or b"") / BYTES_PER_SECOND
+        seconds = ANSWER_SECONDS + compute_body_seconds(len(body or b""))
         return await self._pool.client.request(
-            peer, method, path, query=query, body=body, max_bytes=MAX_ANSWER_BYTES, seconds=seconds
+            peer, method, path, query=query, body=body, max_bytes=MAX_RESPONSE_BYTES, seconds=seconds
         )
 
 
@@ -167,11 +216,23 @@ def build_named_upload(content: bytes) -> Upload:
     return Upload(content, cid, query={"cid": cid})
 
 
+def build_post(client: GatewayClient, peer: Peer) -> Post:
+    return partial(client.request, peer, "POST", max_bytes=MAX_RESPONSE_BYTES)
+
+
+def _seed_sample(uploads: Sequence[Upload]) -> Random | None:
+    """Choose the same gateways for large files in every run, so that an interrupted upload resumes.
+
+    Operators still cannot predict the choice, because they learn the CIDs only from the upload.
+    """
+    seed = " ".join(one.cid + one.query.get("salt", "") for one in uploads if len(one.content) > CHUNK_BYTES)
+    return Random(seed) if seed else None
+
+
 def _parse_answer(peer: Peer, response: Response) -> dict[str, Any]:
-    if response.is_success:
-        with suppress(Invalid):
-            return parse_object(response.body, max_bytes=MAX_ANSWER_BYTES)
-    raise _refusal(peer, response.reason.code if response.reason else f"status_{response.status}")
+    if (answer := parse_answer(response)) is None:
+        raise _refusal(peer, name_refusal(response))
+    return answer
 
 
 def _refusal(peer: Peer, answer: str) -> Retry:

@@ -8,11 +8,9 @@ import asyncio
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, replace
+from functools import partial
 from hashlib import sha256
-from typing import Final, TypeVar
-
-import aiohttp
-from yarl import URL
+from typing import Final, TypeVar, Unpack
 
 from zarathustra.chain.port import Deployment
 from zarathustra.core.competition import Admission, Choice, Payee
@@ -41,13 +39,13 @@ from zarathustra.relaying.responses import (
     RelayerInfo,
     Subscribed,
 )
-from zarathustra.runtime.web.connector import build_guarded_connector
-from zarathustra.store.fetch import read_bounded
+from zarathustra.runtime.uploads.sender import STALL_SECONDS, compute_body_seconds, is_proxy_limit, upload_blocks
+from zarathustra.system.http_client import AddressGuard, HttpClient, HttpError, Options, Response, Timeouts
 
 T = TypeVar("T")
 
 TIMEOUT_SECONDS: Final = 30.0  # in addition to the time for transferring a file
-BYTES_PER_SECOND: Final = 1 << 18
+BYTES_PER_SECOND: Final = 1 << 17  # the relayer aborts slower downloads
 MAX_DETAIL: Final = 400  # characters of the relayer's text
 WITHDRAWAL_SECONDS: Final = 365 * 86_400  # a withdrawal may be signed long before the prize is paid
 DOWNLOAD_ATTEMPTS: Final = 4
@@ -158,25 +156,33 @@ class RelayerClient:
     async def request(
         self, method: str, path: str, *, body: bytes = b"", header: str = "", max_bytes: int = MAX_JSON_BYTES
     ) -> bytes:
-        """Send one request, and return the body of a successful response."""
+        """Send a request, and return the body of a successful response. A large `body` goes block by block."""
         downloaded = 0 if max_bytes == MAX_JSON_BYTES else max_bytes
-        timeout = aiohttp.ClientTimeout(total=self.timeout_seconds + (len(body) + downloaded) / BYTES_PER_SECOND)
-        connector = build_guarded_connector(may_be_local=self.may_be_local)
-        headers = {MESSAGE_HEADER: header} if header else {}
+        seconds = self.timeout_seconds + compute_body_seconds(len(body)) + downloaded / BYTES_PER_SECOND
+        path, headers = f"/v1/{path}", {MESSAGE_HEADER: header} if header else {}
+        timeouts = Timeouts(stall=max(STALL_SECONDS, self.timeout_seconds))
+        async with HttpClient(timeouts, guard=AddressGuard(self.may_be_local)) as http:
+            send = partial(self._send, http, max_bytes)
+            try:
+                response = await upload_blocks(partial(send, "POST"), path, body, headers=headers)
+            except Retry as error:
+                raise Retry(Reason.RELAYER_FAILED, error.message, **{**error.details, "relayer": self.url}) from error
+            response = response or await send(method, path, body=body, headers=headers, seconds=seconds)
+        if is_proxy_limit(response):
+            why = "a proxy in front of the relayer rejects requests this large: tell its operator"
+            raise Retry(Reason.RELAYER_FAILED, why, relayer=self.url, status=response.status)
+        if response.status != 200:
+            raise self._parse_error(response.status, response.body)
+        return response.body
+
+    async def _send(
+        self, http: HttpClient, max_bytes: int, method: str, path: str, **options: Unpack[Options]
+    ) -> Response:
         try:
-            async with (
-                aiohttp.ClientSession(connector=connector, timeout=timeout) as session,
-                session.request(
-                    method, URL(self.url) / "v1" / path, data=body, headers=headers, allow_redirects=False
-                ) as response,
-            ):
-                content = await read_bounded(response, max_bytes)
-        except (aiohttp.ClientError, TimeoutError, ValueError) as error:
-            cause = _clean(str(error)) or type(error).__name__
-            raise Retry(Reason.RELAYER_FAILED, "the relayer did not respond", relayer=self.url, cause=cause) from error
-        if response.status != 200 or len(content) > max_bytes:
-            raise self._parse_error(response.status, content)
-        return content
+            return await http.request(method, self.url.rstrip("/") + path, max_bytes=max_bytes, **options)
+        except HttpError as error:
+            facts = {"relayer": self.url, "cause": error.cause}
+            raise Retry(Reason.RELAYER_FAILED, "the relayer did not respond", **facts) from error
 
     def _parse_error(self, status: int, content: bytes) -> Invalid | Retry:
         try:

@@ -72,7 +72,10 @@ class FileBuilder:
         """Emit the last leaf and the inner nodes, and return the root. Call only once."""
         if self._buffer or not self._leaves:
             self._emit_leaf(bytes(self._buffer))
-        level = self._leaves
+        return self.link(self._leaves)
+
+    def link(self, level: list[BuiltFile]) -> BuiltFile:
+        """Emit the inner nodes above these leaves, and return the root."""
         while len(level) > 1:
             level = [self._build_branch(level[i : i + LINKS_PER_NODE]) for i in range(0, len(level), LINKS_PER_NODE)]
         return level[0]
@@ -104,6 +107,11 @@ def build_file(data: bytes, put: BlockSink, *, layout: Layout = LAYOUT_V1) -> Bu
 def compute_cid(data: bytes, *, layout: Layout = LAYOUT_V1) -> Cid:
     """Compute the CID that the content store or Kubo would assign to `data`."""
     return build_file(data, _discard, layout=layout).block_id.cid
+
+
+def compute_root(leaves: list[BuiltFile]) -> BlockId:
+    """Compute a file's root from its leaves' ids and sizes alone."""
+    return FileBuilder(_discard).link(leaves).block_id
 
 
 def _discard(_block_id: BlockId, _block: bytes) -> None:

@@ -1,13 +1,10 @@
 """The routes for files on the gateway's public port.
 
-GET  /v1/files?bytes={n}[&competition=1]   200 if a project of that size would be accepted now
-POST /v1/files[?competition=1|?cid=…]      201 {"cid": …}; the body is one file of a project
 GET  /v1/files/{cid}                       200 {"bytes": …, "public": …} if the gateway holds the whole file,
                                            206 {} if it holds only some blocks of a file that an open task needs
 GET  /ipfs/{cid}?format=raw                one block of a file that the chain names
 """
 
-import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from http import HTTPStatus
@@ -15,20 +12,13 @@ from typing import Final
 
 from aiohttp import web
 
-from services.gateway.files.manifests import MAX_OWNER_BYTES
 from services.gateway.files.replication import Replicator
-from services.gateway.files.unpaid import KEEP_SECONDS
-from services.gateway.handlers import Receiver, parse_length, validate_length
 from services.gateway.slots import Slots
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
 from zarathustra.store.cid import BlockId, parse_cid
 from zarathustra.store.fetch import PROBE_CID, RAW_BLOCK
-from zarathustra.store.node import find_block_id
-from zarathustra.store.port import ArtefactWriter
-from zarathustra.store.unixfs import compute_cid
 
 HOUR: Final = 3_600.0
 REQUESTS_PER_MINUTE: Final = 6_000  # per address; a peer that refills its store asks for many files
@@ -36,7 +26,6 @@ MAX_SENDING: Final = 128  # blocks of at most 2 MiB; stops slow readers from fil
 MAX_SENDING_TO_CLIENT: Final = 32
 MIN_CHARGE_BYTES: Final = 16 << 10  # so that the byte limits also limit the number of tiny responses
 SEND_SECONDS: Final = 20.0
-UPLOAD_COST: Final = 20  # in requests; an upload makes the store measure its free space
 BYTES_PER_REQUEST: Final = 64 << 10  # a lookup reads the file's first block, and costs more if that is large
 EVERYBODY: Final = "all"
 BLOCK_HEADERS: Final = {
@@ -83,50 +72,21 @@ class PublicFiles:
     def __init__(
         self,
         replicator: Replicator,
-        receiver: Receiver,
-        writer: ArtefactWriter,
+        address_header: str | None,
         *,
         download_bytes: int,
         traffic_bytes: int,
     ) -> None:
         self._replicator = replicator
         self._inventory = replicator.site.inventory
-        self._receiver = receiver
-        self._writer = writer
+        self._address_header = address_header
         self._urgent, self._ordinary = Lane(download_bytes, None), Lane(download_bytes, traffic_bytes)
 
     def build_routes(self) -> list[web.RouteDef]:
         return [
-            web.get("/v1/files", self.on_room),
-            web.post("/v1/files", self.on_upload),
             web.get("/v1/files/{cid}", self.on_lookup),
             web.get("/ipfs/{cid}", self.on_block, allow_head=False),
         ]
-
-    async def on_room(self, request: web.Request) -> web.Response:
-        """Tell an owner, before it uploads and pays, whether the gateway has room for its project."""
-        client = self._admit(request, self._ordinary, UPLOAD_COST)
-        length = validate_length(parse_length(request), MAX_OWNER_BYTES, name="a project's files")
-        self._receiver.quotas.address_bytes.validate(client, length)
-        await self._validate_room(request, client, length)
-        return web.json_response({"max_bytes": MAX_ARTEFACT_BYTES, "keep_seconds": KEEP_SECONDS})
-
-    async def on_upload(self, request: web.Request) -> web.Response:
-        """Store a file of a project that is not paid yet or, with `?cid=`, a file that the chain names."""
-        client = self._admit(request, self._ordinary, UPLOAD_COST)
-        length = validate_length(request.content_length, MAX_ARTEFACT_BYTES, name="files")
-        announced = find_block_id(request.query.get("cid", ""))
-        is_named = announced is not None and self._inventory.is_public(announced)
-        if not is_named:
-            await self._validate_room(request, client, length)
-        async with self._receiver.receive(request, client, length) as content:
-            if is_named and parse_cid(await asyncio.to_thread(compute_cid, content)) != announced:
-                raise Invalid(Reason.CID_MISMATCH, "the body is not the file that `cid` names")
-            root = parse_cid(await self._writer.add(content, is_pinned=False))
-        if not is_named:
-            await self._replicator.site.unpaid.add(root, client, length, is_for_competition=_is_competition(request))
-        await self._replicator.note_stored(root)
-        return web.json_response({"cid": root.cid}, status=201)
 
     async def on_lookup(self, request: web.Request) -> web.Response:
         """Say whether the gateway holds a file. Peers count a 404 and a 206 towards the file's absence."""
@@ -157,7 +117,7 @@ class PublicFiles:
             raise Invalid(Reason.NOT_FOUND, "the gateway does not serve this block")
         is_urgent = is_shared or any(root in self._replicator.layout.urgent for root in roots)
         lane = self._urgent if is_urgent else self._ordinary
-        client = name_client(request, self._receiver.quotas.address_header) if roots else self._admit(request, lane)
+        client = name_client(request, self._address_header) if roots else self._admit(request, lane)
         response = web.StreamResponse(headers=BLOCK_HEADERS)
         try:
             async with lane.admit(client):
@@ -180,23 +140,10 @@ class PublicFiles:
             raise Invalid(Reason.NOT_FOUND, "the gateway's store lacks this block")
         return block
 
-    def _admit(self, request: web.Request, lane: Lane, cost: int = 1) -> str:
+    def _admit(self, request: web.Request, lane: Lane) -> str:
         """Rate-limit a request, and return its client. Raises Retry while the gateway does not know what it holds."""
-        client = name_client(request, self._receiver.quotas.address_header)
-        lane.requests.take(client, cost)
+        client = name_client(request, self._address_header)
+        lane.requests.take(client)
         if not self._replicator.is_ready:
             raise Retry(Reason.UNAVAILABLE, "the gateway is starting")
         return client
-
-    async def _validate_room(self, request: web.Request, client: str, length: int) -> None:
-        if _is_competition(request):
-            self._replicator.validate_competition(length)
-        self._replicator.site.unpaid.validate_room(client, length)
-        await self._replicator.site.validate_room(length)
-
-
-def _is_competition(request: web.Request) -> bool:
-    flag = request.query.get("competition", "0")
-    if flag not in ("0", "1"):
-        raise Invalid(Reason.BAD_ARGUMENT, "competition must be 0 or 1")
-    return flag == "1"

@@ -27,7 +27,7 @@ from zarathustra.gateways.directory import Peer
 from zarathustra.operator.evaluator_client import EvaluatorClient
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import NetworkFile
-from zarathustra.sdk.operators.gateway import fetch_gateway_url, probe_gateway
+from zarathustra.sdk.operators.gateway import RAISE_LIMIT, fetch_gateway_url, probe_gateway
 from zarathustra.sdk.operators.key_folder import KeyFolder
 from zarathustra.sdk.operators.restaking import fetch_restaking
 from zarathustra.sdk.operators.transactions import fetch_operator_set_entry
@@ -178,8 +178,9 @@ async def check_gateway(setup: Setup) -> str:
     if url := await fetch_gateway_url(setup.reader, setup.keys.operator_id):
         if setup.has_private_peers:
             return f"{url}, {PRIVATE}"
-        await probe_gateway(setup.reader, setup.keys.operator_id, url)
-        return url
+        if await probe_gateway(setup.reader, setup.keys.operator_id, url):
+            return url
+        return f"{url}, but its proxy refuses large uploads from clients of 0.4.0: {RAISE_LIMIT}"
     if setup.has_gateway:
         raise Invalid(Reason.BAD_SETTING, "you have published no gateway, so other operators cannot read your votes")
     return "not used"

@@ -15,6 +15,7 @@ from zarathustra.core.formatting.competitions import describe_last_tasks
 from zarathustra.core.turn import Action, choose_action
 from zarathustra.core.types import BlockNumber, Micro, ProjectId, SubmissionIndex
 from zarathustra.gateways.project_uploads import ProjectUploads
+from zarathustra.runtime.uploads.sender import PROXY_LIMIT
 from zarathustra.sdk.accounts.payments import prepare_payment
 from zarathustra.sdk.competitions.local_models import LocalModels
 from zarathustra.sdk.competitions.payer_tickets import list_openings
@@ -28,6 +29,7 @@ from zarathustra.sdk.submissions.tickets import Ticket
 from zarathustra.sdk.submissions.turns import fetch_turn
 
 LAST_TASKS: Final = 2  # with no more than these left, which is on the fifth day, the entrant is offered an extension
+LAST_CHANCE_SECONDS: Final = 6 * 3_600
 MIN_UPLOAD_SECONDS: Final = 10
 CHECK_BLOCKS: Final = 5  # between checks that the gateways serve a revealed model
 
@@ -49,17 +51,22 @@ class Claimant:
         self._next_check = BlockNumber(0)
 
     async def prepare_claim(self, position: Position) -> None:
-        """Give the test set to the operators, unless they have already proved that they hold it.
+        """Check that the model can be uploaded, and give operators the test set unless they have proved to hold it.
 
-        If that fails, the claim goes ahead as long as the model can be uploaded, since operators may well find the test
-        set on the owner's node.
+        The claim goes ahead without the latter, since operators may well find the test set on the owner's node.
         """
+        try:
+            await self._probe_uploads(position)
+        except Retry as error:
+            if error.details.get("answer") == PROXY_LIMIT or not await self._is_last_chance(position):
+                error.add_note("No bond is paid, because the model could not be uploaded now.")
+                raise
+            self._notify(build_warning(f"Claims close soon, so yours goes ahead although uploads fail now: {error}"))
         if position.competition.has_check:
             return
         try:
             await self._upload_test_set(position)
         except Retry:
-            await self._probe_uploads(position)
             text = "The upload service did not take the test set, so operators must find it elsewhere on IPFS."
             self._notify(build_warning(text))
 
@@ -130,6 +137,11 @@ class Claimant:
             if not is_late:
                 raise
 
+    async def _is_last_chance(self, position: Position) -> bool:
+        """Return whether to claim despite an outage, which would cost the prize now and may be over before the turn."""
+        seconds_left = position.competition.claims_until - (await fetch_head(self._reader.rpc)).timestamp_s
+        return position.competition.has_check and seconds_left <= LAST_CHANCE_SECONDS
+
     async def _prepare_reveal(self, position: Position) -> None:
         await self._probe_uploads(position)
         with suppress(Retry):  # a precaution only: the service pinned the file before the claim
@@ -137,8 +149,8 @@ class Claimant:
 
     async def _probe_uploads(self, position: Position) -> None:
         """Raise if the model is missing, or the operators would not accept its upload."""
-        self._models.read_model(require_ticket(position))
-        await (await self._find_uploads()).probe(0)
+        length = len(self._models.read_model(require_ticket(position)))
+        await (await self._find_uploads()).probe(length, is_metered=False)
 
     async def _upload_model_if_due(self, position: Position) -> bool:
         """Upload the model once for each of the operators' attempts, in case it was lost. Return whether it was due."""

@@ -8,6 +8,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.gateways.replication import Replicas
 from zarathustra.gateways.uploads import GatewayUploader, build_named_upload
+from zarathustra.runtime.uploads.sender import PROXY_LIMIT
 from zarathustra.sdk.network.client import Client
 from zarathustra.telemetry.log import get_logger
 
@@ -15,10 +16,13 @@ NO_ROOM: Final = frozenset({Reason.STORE_FULL.code, Reason.OVERSIZE.code})
 
 
 @asynccontextmanager
-async def storing_files(client: Client, files: Sequence[bytes], *, is_competition: bool = False) -> AsyncIterator[None]:
+async def storing_files(
+    client: Client, files: Sequence[bytes], *, is_competition: bool = False, later_bytes: int = 0
+) -> AsyncIterator[None]:
     """Context manager that stores files before its block sends the transaction that names them.
 
     Afterwards it waits until the gateways serve the files, and uploads those that they have dropped meanwhile.
+    The gateways must also be able to receive a file of `later_bytes`, such as the test set.
 
     Raises Retry(DROP_BOX_FAILED) before the block if too few gateways accept the files, and Invalid(BAD_SETTING) if
     there is neither a gateway nor an own node. An own node makes up for unreachable gateways, but not for full ones,
@@ -28,7 +32,9 @@ async def storing_files(client: Client, files: Sequence[bytes], *, is_competitio
     if gateways is None:
         yield
         return
-    replicas = await gateways.put_project(files, is_competition=is_competition)
+    replicas = await gateways.put_project(files, is_competition=is_competition, later_bytes=later_bytes)
+    if later_bytes and replicas.failures[PROXY_LIMIT] and not client.reader.network.upload_url:
+        replicas.require_enough("a file as large as the test set")  # an own node is no way around that upload
     _require_enough(client, replicas)
     yield
     if replicas.is_enough:

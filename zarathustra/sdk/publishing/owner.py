@@ -207,7 +207,7 @@ async def _publish_competition(
         await validate_competition(client.reader, artefacts, terms)
         terms = replace(terms, open_blocks=await count_open_blocks(client.reader, terms.deadline))
     await validate_baseline_on_test_set(artefacts, test_set)
-    async with _storing_project(client, artefacts, payment, is_competition=True):
+    async with _storing_project(client, artefacts, payment, test_set_bytes=len(test_set)):
         project_id = await _create_project(client, artefacts, terms, payment, gate=get_newest_holdout(client.reader))
         guaranteed = terms.guaranteed if rules else None
         await open_competition(
@@ -218,7 +218,7 @@ async def _publish_competition(
 
 @asynccontextmanager
 async def _storing_project(
-    client: Client, artefacts: Artefacts, payment: Payment | None, *, is_competition: bool = False
+    client: Client, artefacts: Artefacts, payment: Payment | None, *, test_set_bytes: int = 0
 ) -> AsyncIterator[None]:
     """Store a project's files around its payment. A project that is paid for is first set up, whoever has room."""
     files = _list_files(artefacts)
@@ -226,7 +226,7 @@ async def _storing_project(
         yield
         await store_named_files(client, files)
     else:
-        async with storing_files(client, files, is_competition=is_competition):
+        async with storing_files(client, files, is_competition=test_set_bytes > 0, later_bytes=test_set_bytes):
             yield
 
 

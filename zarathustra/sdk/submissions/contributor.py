@@ -64,12 +64,14 @@ async def check_parameters(client: Client, project_id: ProjectId, parameters: by
     if await is_in_competition(client.reader, project_id):
         message = "this project has a hidden test set: register the model with `submission submit` or `project.submit`"
         raise Invalid(Reason.WRONG_PHASE, message, project_id=project_id)
-    if (await client.reader.market.fetch_stored_project(project_id)).status is ProjectStatus.BASELINE:
+    project = await client.reader.market.fetch_stored_project(project_id)
+    if project.status is ProjectStatus.BASELINE:
         why = "the project is not open yet: operators are scoring its initial model"
         raise Invalid(Reason.WRONG_PHASE, f"{why}. Wait with `zarathustra project watch {project_id} --until-open`")
     parameters = await fit_to_project(client.reader, project_id, parameters)
     if client.writer is None:
-        await (await find_project_uploads(client.reader, project_id)).probe(len(parameters))
+        seconds = project.reveal_blocks * await fetch_block_seconds(client.reader.rpc)
+        await (await find_project_uploads(client.reader, project_id)).probe(len(parameters), seconds=seconds)
     return parameters
 
 
@@ -353,10 +355,10 @@ async def _store_model(client: Client, ticket: Ticket, content: bytes) -> None:
     if await is_in_competition(reader, project_id):
         await (await find_competition_uploads(reader, project_id)).put_model(content, salt=ticket.salt)
     elif client.writer is None:
-        await (await find_project_uploads(reader, project_id)).put_model(content)
+        await (await find_project_uploads(reader, project_id)).put_model(content, salt=ticket.salt)
     elif gateways := await reader.find_gateways():
         try:
-            await ProjectUploads(gateways, project_id).put_model(content)
+            await ProjectUploads(gateways, project_id).put_model(content, salt=ticket.salt)
         except Retry as error:
             get_logger(component="upload").warning("Keep your IPFS node online for the operators", error=str(error))
 

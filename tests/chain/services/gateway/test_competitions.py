@@ -1,10 +1,8 @@
 """Tests of the upload service during a competition, with the real contracts and the embedded store."""
 
-import asyncio
-import itertools
 import json
 from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -12,14 +10,13 @@ from typing import Any
 import aiohttp
 import pytest
 
-from services.gateway.handlers import MAX_ARRIVING, Quotas
+from services.gateway.handlers import Quotas
 from services.gateway.pinning import KEPT_BLOCKS, NoSource
 from tests.kit.chain.holdout import GUARANTEED, BareCompetition, make_prize_params, open_competition
 from tests.kit.chain.market import SALT, TestMarket, Verdict, make_params
 from tests.kit.drop_box import FREE, serve_drop_box
 from tests.kit.scoring.artefacts import SQUARE, square_parameters
 from tests.kit.store.stores import serve_store
-from tests.kit.waiting import until
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.formats.evaluators.holdout import FORMAT, MIN_ROWS
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
@@ -57,18 +54,6 @@ class Site:
     async def ask_store(self, command: str) -> Any:
         async with self.session.post(f"{self.store_url}/api/v0/{command}") as response:
             return json.loads(await response.text())
-
-    @asynccontextmanager
-    async def stall(self, client: int) -> AsyncIterator[None]:
-        """Start an upload that never sends its body."""
-        host, port = self.url.removeprefix("http://").split(":")
-        _, writer = await asyncio.open_connection(host, int(port))
-        head = f"Host: box\r\nX-Real-IP: 192.0.2.{client}\r\nContent-Length: {len(MODEL)}"
-        writer.write(f"POST /v1/projects/1/submissions HTTP/1.1\r\n{head}\r\n\r\n".encode())
-        try:
-            yield
-        finally:
-            writer.close()
 
 
 @asynccontextmanager
@@ -145,23 +130,9 @@ async def test_early_wrong_or_non_competition_test_set_is_rejected_and_not_store
         assert await site.ask_store("repo/stat") == before
 
 
-async def test_only_the_current_claimant_can_upload_once_quota_and_slots_run_out(
-    market: TestMarket, tmp_path: Path
-) -> None:
-    clients = itertools.count()
-
-    async def stall_another() -> None:
-        await stalled.enter_async_context(site.stall(next(clients)))
-
-    async def has_no_slot() -> bool:
-        """Probe for a free slot. The probe may displace a stalled upload that is just arriving, so replace that one."""
-        if (await site.post("test-set", TEST_SET))[0] == 503:
-            return True
-        await stall_another()
-        return False
-
+async def test_only_the_current_claimant_can_upload_once_the_quota_runs_out(market: TestMarket, tmp_path: Path) -> None:
     quotas = replace(FREE, project_bytes=RateLimiter(len(MODEL)))
-    async with open_site(market, tmp_path, quotas=quotas) as site, AsyncExitStack() as stalled:
+    async with open_site(market, tmp_path, quotas=quotas) as site:
         assert (await site.post("submissions", OTHER_MODEL))[0] == 201
         await site.competition.release()
         await site.competition.claim(market.contributor, compute_cid(MODEL), 50_000)
@@ -173,9 +144,6 @@ async def test_only_the_current_claimant_can_upload_once_quota_and_slots_run_out
         assert (await site.post(f"submissions{PROOF}", OTHER_MODEL))[0] == 429
         assert [await site.probe(query) for query in ("", "?bytes=1", f"{PROOF}&bytes=1")] == [200, 429, 200]
 
-        for _ in range(MAX_ARRIVING):
-            await stall_another()
-        await until(has_no_slot)
         assert (await site.post(f"test-set{PROOF}", TEST_SET))[0] == 201
         assert await site.post(f"submissions{PROOF}", MODEL) == (201, {"cid": compute_cid(MODEL)})
         assert compute_cid(MODEL) in (await site.ask_store("pin/ls?type=recursive"))["Keys"]

@@ -78,7 +78,6 @@ async def test_probe_detects_a_proxy_size_limit_before_the_bond_is_paid() -> Non
     async with hostile_server(answering("413 Content Too Large", b"<html>")) as proxy:
         with pytest.raises(Retry, match="a proxy in front of the upload service"):
             await UploadService(proxy.url, PROJECT, may_be_local=True).probe(FREE_BYTES + 1)
-    assert "Expect: 100-continue" in proxy.requests[0]
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "localhost", "127.1", "2130706433", "0x7f000001", "[::ffff:127.0.0.1]"])

@@ -13,7 +13,7 @@ import aiohttp
 import numpy as np
 import pytest
 
-from services.gateway.handlers import MAX_ARRIVING, MAX_OF_CLIENT, Quotas
+from services.gateway.handlers import Quotas
 from services.gateway.pinning import NoSource
 from tests.kit.chain.contract_node import ContractNode
 from tests.kit.chain.deployment import DEPLOYMENT
@@ -204,22 +204,11 @@ async def test_unsent_bytes_of_an_aborted_upload_do_not_count_against_the_quota(
         assert (await site.put(PARAMETERS))[0] == 201
 
 
-async def test_many_slow_uploads_from_one_client_do_not_block_others(site: Site) -> None:
+async def test_slow_uploads_from_many_addresses_do_not_block_another(site: Site) -> None:
     async with AsyncExitStack() as slow:
-        for _ in range(MAX_OF_CLIENT + 1):
-            await slow.enter_async_context(
-                site.send_raw(f"X-Real-IP: 192.0.2.1\r\nContent-Length: {len(PARAMETERS) + 1}")
-            )
-        await until(lambda: count(site.metrics, "refused_requests_total", reason="too_many_requests") == 1)
-        assert (await site.put(PARAMETERS, **{"X-Real-IP": "192.0.2.2"}))[0] == 201
-
-
-async def test_few_addresses_that_hold_every_upload_slot_give_way_to_another(site: Site) -> None:
-    async with AsyncExitStack() as slow:
-        for number in range(MAX_ARRIVING + 1):
-            head = f"X-Real-IP: 192.0.2.{number % (MAX_ARRIVING // MAX_OF_CLIENT)}"
-            await slow.enter_async_context(site.send_raw(f"{head}\r\nContent-Length: {len(PARAMETERS) + 1}"))
-        await until(lambda: count(site.metrics, "refused_requests_total", reason="too_many_requests") == 1)
+        for number in range(64):
+            head = f"X-Real-IP: 192.0.2.{number}\r\nContent-Length: {len(PARAMETERS) + 1}"
+            await slow.enter_async_context(site.send_raw(head))
         assert (await site.put(PARAMETERS, **{"X-Real-IP": "192.0.2.200"}))[0] == 201
 
 

@@ -9,13 +9,16 @@ from aiohttp import web
 from aiohttp.test_utils import TestClient, TestServer
 
 from services.gateway.files.public import MAX_SENDING, MAX_SENDING_TO_CLIENT, Lane, PublicFiles
-from services.gateway.handlers import Receiver, build_middleware
+from services.gateway.files.uploads import FileUploads
+from services.gateway.handlers import build_middleware
 from tests.kit.drop_box import FREE
 from tests.kit.gateway_files import MIB, FakeCatalog, FakePeers, MemoryBlocks, make_file, run_replicator
 from tests.kit.simulated_time import simulate
 from tests.kit.waiting import until
 from zarathustra.core.errors import Invalid
 from zarathustra.core.retention import Tier
+from zarathustra.runtime.uploads.receiver import Receiver
+from zarathustra.runtime.uploads.spool import Spool
 from zarathustra.store.cid import Codec, compute_block_id
 from zarathustra.store.dag_pb import Link, encode_branch
 from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
@@ -44,10 +47,11 @@ class Port:
             await until(lambda: running.is_ready and len(self.store.pins) == 2)
             self.replicator = running
             files = PublicFiles(
-                running, Receiver(FREE), self, download_bytes=download_bytes, traffic_bytes=traffic_bytes
+                running, FREE.address_header, download_bytes=download_bytes, traffic_bytes=traffic_bytes
             )
             app = web.Application(middlewares=[build_middleware(Metrics("gateway"))])
-            app.add_routes(files.build_routes())
+            uploads = FileUploads(running, Receiver(Spool(), FREE.address_bytes, FREE.address_header), self, FREE)
+            app.add_routes([*files.build_routes(), *uploads.build_routes()])
             async with TestClient(TestServer(app)) as self._client:
                 yield self
 

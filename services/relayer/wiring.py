@@ -26,7 +26,7 @@ from zarathustra.chain.token_reader import TokenReader
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.formatting.amounts import Token, parse_amount
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Cid, ProjectId, Wei
+from zarathustra.core.types import ProjectId, Wei
 from zarathustra.gateways.downloads import GatewayFetcher
 from zarathustra.gateways.pool import GatewayPool, open_pool
 from zarathustra.gateways.project_uploads import ProjectUploads
@@ -70,9 +70,8 @@ async def start(settings: Settings, runtime: Runtime) -> None:
         rpc = await enter(open_nodes(settings.eth_rpc_urls, record, runtime.metrics))
         pool = await enter(open_pool(rpc, record.deployment, may_be_local=False, networks=networks))
         evaluator = await enter(EvaluatorClient(settings.evaluator_address))
-        artefacts: ArtefactReader = GatewayFetcher(pool)
-        if settings.ipfs_api_url:
-            artefacts = FallbackReader(await enter(Fetcher(list_endpoints(settings.ipfs_api_url))), artefacts)
+        ipfs = await enter(Fetcher(list_endpoints(settings.ipfs_api_url))) if settings.ipfs_api_url else None
+        artefacts = GatewayFetcher(pool, ipfs)
         send_mail = await open_mail(settings.mail_url) if settings.mail_url else None
         clients = Clients(artefacts, evaluator.evaluate, partial(upload_model, pool, settings), send_mail)
         relayer = await enter(open_relayer(settings, runtime, rpc, record.deployment, key, clients))
@@ -140,19 +139,6 @@ async def _parse_limit(tokens: TokenReader, setting: str, item: str) -> tuple[To
     except Invalid as error:
         hint = "write ETH=1, or a token's address and a number of whole tokens"
         raise Invalid(Reason.BAD_SETTING, f"{setting} cannot use {item!r}: {hint}", cause=error.message) from error
-
-
-class FallbackReader:
-    """Reads a file from a second source if the first does not serve it."""
-
-    def __init__(self, first: ArtefactReader, second: ArtefactReader) -> None:
-        self._first = first
-        self._second = second
-
-    async def fetch(self, cid: Cid | str, *, max_bytes: int) -> bytes:
-        with suppress(Retry):
-            return await self._first.fetch(cid, max_bytes=max_bytes)
-        return await self._second.fetch(cid, max_bytes=max_bytes)
 
 
 async def upload_model(

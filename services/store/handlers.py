@@ -24,6 +24,7 @@ from zarathustra.runtime.version import VERSION
 from zarathustra.runtime.web.body import find_status
 from zarathustra.store.blocks import DirectoryBlocks
 from zarathustra.store.cid import BlockId, Codec, compute_block_id, parse_cid
+from zarathustra.store.fetch import PROBE_CID, RAW_BLOCK
 from zarathustra.store.garbage import collect_garbage
 from zarathustra.store.unixfs import CHUNK_BYTES, LINKS_PER_NODE, MAX_BLOCK_BYTES, FileBuilder, Layout, iter_file
 
@@ -194,8 +195,10 @@ class _Api:
 
     async def gateway(self, request: web.Request) -> web.Response:
         """Serve one raw block. Files and directories are not served."""
-        if request.query.get("format") != "raw" and "application/vnd.ipld.raw" not in request.headers.get("Accept", ""):
+        if request.query.get("format") != "raw" and RAW_BLOCK not in request.headers.get("Accept", ""):
             return web.Response(status=406, text="only ?format=raw is served\n")
+        if request.match_info["cid"] == PROBE_CID:
+            return web.Response(content_type=RAW_BLOCK)
         block_id = parse_cid(request.match_info["cid"])
         block = await asyncio.to_thread(self._blocks.get, block_id)
         headers = {
@@ -204,7 +207,7 @@ class _Api:
             "Etag": f'"{block_id.cid}.raw"',
             "X-Content-Type-Options": "nosniff",
         }
-        return web.Response(body=block, content_type="application/vnd.ipld.raw", headers=headers)
+        return web.Response(body=block, content_type=RAW_BLOCK, headers=headers)
 
     def _pin_whole_file(self, root: BlockId, name: str = "") -> None:
         """Pin a file after checking that all its blocks are present."""

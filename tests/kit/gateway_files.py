@@ -3,14 +3,14 @@
 import asyncio
 import json
 from collections import Counter
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 
 from services.gateway.files.inventory import Inventory
 from services.gateway.files.replication import Replicator, Site
-from services.gateway.files.sources import FindBlock, Sources
+from services.gateway.files.sources import Sources
 from services.gateway.files.unpaid import UnpaidUploads
 from tests.kit.chain.projects import build_params
 from tests.kit.simulated_time import now_ms
@@ -24,9 +24,11 @@ from zarathustra.core.types import ZERO32, BlockNumber, Cid, Micro, OperatorId, 
 from zarathustra.gateways.client import Response
 from zarathustra.gateways.directory import Directory, Peer
 from zarathustra.runtime.lifecycle import Runtime
+from zarathustra.store.block_requests import BlockRequest, Failure
 from zarathustra.store.cid import BlockId, Codec, parse_cid
 from zarathustra.store.dag_pb import parse_node
-from zarathustra.store.unixfs import build_file
+from zarathustra.store.downloader import FindBlock
+from zarathustra.store.unixfs import CHUNK_BYTES, build_file
 
 MIB = 1 << 20
 LATENCY_S = 0.05
@@ -81,6 +83,8 @@ class Conduct(Enum):
     SILENT = auto()  # accepts requests, and never responds
     STALLING = auto()  # claims to hold every file, and never sends a block
     LYING = auto()  # claims to hold every file, and sends other bytes
+    DRIPPING = auto()  # claims to hold every file, and sends its bytes too slowly to finish a block
+    BUSY = auto()  # claims to hold every file, and throttles every request for a block
     PROXY = auto()  # its reverse proxy responds with its own 404 page
 
 
@@ -97,8 +101,10 @@ class FakePeer:
         block_id, is_lookup = parse_cid(path.rpartition("/")[2]), path.startswith("/v1/files/")
         if self.conduct is Conduct.DEAD:
             raise Retry(Reason.GATEWAY_FAILED, "the gateway cannot be reached")
-        if self.conduct is Conduct.SILENT or (self.conduct is Conduct.STALLING and not is_lookup):
+        if self.conduct is Conduct.SILENT or (self.conduct in (Conduct.STALLING, Conduct.DRIPPING) and not is_lookup):
             await asyncio.Event().wait()
+        if self.conduct is Conduct.BUSY and not is_lookup:
+            return Response(429, b"{}")
         if self.conduct is not Conduct.HONEST:
             return Response(404, b"<html>") if self.conduct is Conduct.PROXY else Response(200, b"{}")
         await asyncio.sleep(self.lookup_seconds if is_lookup else self.block_seconds)
@@ -106,6 +112,24 @@ class FakePeer:
             status = 200 if self.store.has(block_id) else 206
             return Response(status, b"{}") if block_id in self.store.blocks else NOT_FOUND
         return Response(200, self.store.blocks[block_id]) if block_id in self.store.blocks else NOT_FOUND
+
+    async def trickle(self, on_bytes: Callable[[int], None]) -> None:
+        """Report the bytes of a slow response, until cancelled."""
+        while self.conduct in (Conduct.HONEST, Conduct.DRIPPING):
+            await asyncio.sleep(0.9)
+            on_bytes(1 if self.conduct is Conduct.DRIPPING else int(CHUNK_BYTES / self.block_seconds))
+
+
+@dataclass(eq=False)
+class FakeEndpoint:
+    """An IPFS endpoint, which is unreachable if `find_block` raises Retry."""
+
+    find_block: FindBlock
+
+    async def request_block(self, request: BlockRequest) -> bytes | Failure:
+        with suppress(Retry):
+            return await self.find_block(request.block_id) or Failure.NOT_FOUND
+        return Failure.UNREACHABLE
 
 
 class FakePeers:
@@ -120,16 +144,26 @@ class FakePeers:
         self.directory = Directory(tuple(listed), Wei(len(peers) + 1))
         self.client = self
         self.requests = 0
-        self.most_open = 0  # concurrent requests to one peer
+        self.connections = Counter[str]()  # the most concurrent requests to each peer
         self._open = Counter[str]()
 
     async def verify(self, peer: Peer) -> Peer:
         return peer
 
-    async def request(self, peer: Peer, _method: str, path: str, *, seconds: float, **_: object) -> Response:
+    async def request(
+        self,
+        peer: Peer,
+        _method: str,
+        path: str,
+        *,
+        seconds: float,
+        on_bytes: Callable[[int], None] | None = None,
+        **_: object,
+    ) -> Response:
         self.requests += 1
         self._open[peer.url] += 1
-        self.most_open = max(self.most_open, self._open[peer.url])
+        self.connections[peer.url] = max(self.connections[peer.url], self._open[peer.url])
+        trickling = on_bytes and asyncio.create_task(self._by_url[peer.url].trickle(on_bytes))
         try:
             async with asyncio.timeout(seconds):
                 return await self._by_url[peer.url].respond(path)
@@ -137,6 +171,8 @@ class FakePeers:
             raise Retry(Reason.GATEWAY_FAILED, "the gateway did not respond in time") from error
         finally:
             self._open[peer.url] -= 1
+            if trickling:
+                trickling.cancel()
 
 
 class FakeCatalog:
@@ -208,7 +244,8 @@ async def run_replicator(
     unpaid = UnpaidUploads(inventory, unpaid_bytes, lambda: now_ms() // 1_000)
     budgets = {**dict.fromkeys(Tier, 1 << 30), **(budgets or {})}
     replicator = Replicator(
-        Site(catalog, inventory, unpaid, Sources(peers, fallbacks), budgets, validate_room), runtime
+        Site(catalog, inventory, unpaid, Sources(peers, [*map(FakeEndpoint, fallbacks)]), budgets, validate_room),
+        runtime,
     )
     running = asyncio.create_task(replicator.run(poll_seconds=5))
     try:

@@ -8,7 +8,7 @@ import asyncio
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import asynccontextmanager, contextmanager, suppress
 from http import HTTPStatus
-from typing import Final, Self, Unpack
+from typing import Final, Protocol, Self, Unpack
 
 import aiohttp
 
@@ -39,6 +39,21 @@ class Response(http_client.Response):
         with suppress(Invalid, KeyError):
             return Reason.from_code(str(parse_object(self.body, max_bytes=MAX_PROBLEM_BYTES).get("reason")))
         return None
+
+    @property
+    def is_not_found(self) -> bool:
+        """Whether the gateway itself, and not a proxy in front of it, says that it lacks a file or block."""
+        return self.status == HTTPStatus.NOT_FOUND and self.reason is Reason.NOT_FOUND
+
+
+class PeerClient(Protocol):
+    """The part of `GatewayClient` that downloads use."""
+
+    async def verify(self, peer: Peer) -> Peer: ...
+
+    async def request(
+        self, peer: Peer, method: str, path: str, *, max_bytes: int, **options: Unpack[Options]
+    ) -> Response: ...
 
 
 class GatewayClient:

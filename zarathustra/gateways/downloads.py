@@ -1,110 +1,149 @@
-"""Verified downloads from operators' gateways, with hedged requests.
-
-Each block is requested from the gateway that delivered last. If that one fails or hesitates, others are asked in
-parallel, so a dead or stalling gateway delays a download by about a second, once. Every block's hash is checked.
-"""
+"""Verified downloads from operators' gateways, which wait out a broken link and resume after a restart."""
 
 import asyncio
-from collections import Counter, deque
-from dataclasses import dataclass
-from http import HTTPStatus
+from collections import Counter
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
 from typing import Final
 
-from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
+from zarathustra.gateways.client import PeerClient
 from zarathustra.gateways.directory import Peer
 from zarathustra.gateways.pool import GatewayPool
-from zarathustra.gateways.tasks import cancel_all
-from zarathustra.store.cid import BlockId, parse_cid, validate_block
-from zarathustra.store.fetch import RAW_BLOCK, Failure, read_bounded
-from zarathustra.store.unixfs import MAX_BLOCK_BYTES, FileReader
+from zarathustra.store.block_requests import BlockRequest, BlockSource, Failure, is_absent
+from zarathustra.store.cid import BlockId, parse_cid
+from zarathustra.store.downloader import BLOCK_SECONDS, TRIAL_SECONDS, Downloader, Miss, read_blocks
+from zarathustra.store.fetch import RAW_BLOCK, Fetcher
+from zarathustra.store.partial_files import PartialFile
+from zarathustra.store.unixfs import FileReader
+from zarathustra.system.http_client import RETRY_BACKOFF
 from zarathustra.system.loop_clock import get_time
+from zarathustra.system.tasks import cancel_all
+from zarathustra.telemetry.progress import track_transfer
 
-HEDGE_SECONDS: Final = 1.0  # the wait for a response's headers, before another gateway is asked as well
-TRANSFER_SECONDS: Final = 5.0  # the same for its body: our own link may be slow, and a second request would share it
-BLOCK_SECONDS: Final = 30.0
-MAX_REQUESTS: Final = 16  # for one block; bounds the memory that gateways can fill with endless responses
+STALL_SECONDS: Final = 20.0  # longer than a busy gateway queues a request
+THROTTLE_SECONDS: Final = 20.0  # the wait for a busy gateway that may not even have the file
+OUTAGE_SECONDS: Final = 300.0  # the wait for a source that has delivered a part of the file
+ROOT_SECONDS: Final = 120.0  # a first block is small, and a gateway can drip it without having the file
 PARALLEL_BLOCKS: Final = 8
+MIN_RESUMED_BYTES: Final = 1 << 20  # smaller files are not saved to disk
+_TRANSIENT: Final = frozenset({Failure.THROTTLED, Failure.UNREACHABLE, Failure.TIMED_OUT, Failure.REFUSED})
 
 
-@dataclass
-class _Request:
+@dataclass(frozen=True)
+class PeerSource:
+    """Implements `BlockSource` for an operator's gateway."""
+
     peer: Peer
-    patient_until: float  # no other gateway is asked before this time, unless one fails
+    client: PeerClient = field(compare=False)
+
+    async def request_block(self, request: BlockRequest) -> bytes | Failure:
+        path, query, headers = f"/ipfs/{request.block_id.cid}", {"format": "raw"}, {"Accept": RAW_BLOCK}
+        send = partial(self.client.request, self.peer, "GET", path, query=query, headers=headers, seconds=BLOCK_SECONDS)
+        return await request.send(send, lambda response: response.is_not_found, stall_seconds=STALL_SECONDS)
 
 
 class GatewayFetcher:
-    """Downloads files and blocks from the gateways in a pool. Implements `ArtefactReader` and `BlockReader`."""
+    """Downloads files and blocks from the gateways in a pool. Implements `ArtefactReader` and `BlockReader`.
 
-    def __init__(self, pool: GatewayPool) -> None:
+    The endpoints of `ipfs` are asked first. Unfinished files are saved in the folder `downloads`.
+    """
+
+    def __init__(self, pool: GatewayPool, ipfs: Fetcher | None = None, downloads: Path | None = None) -> None:
         self._pool = pool
-        self._last_source = ""
+        self._ipfs = ipfs
+        self._downloads = downloads
+        self._last_source: BlockSource | None = None
 
     async def fetch(self, cid: Cid | str, *, max_bytes: int) -> bytes:
         """Download a file. Raises Invalid if it is invalid or too large, and Retry(UNAVAILABLE) if nobody serves it."""
-        reader, parallel = FileReader(parse_cid(cid), max_bytes=max_bytes), 1
-        while batch := reader.wanted()[:parallel]:
-            started = get_time()
-            tasks = [asyncio.create_task(self.fetch_block(block_id)) for block_id in batch]
-            try:
-                for block_id, task in zip(batch, tasks, strict=True):
-                    reader.supply(block_id, await task)
-            finally:
-                await cancel_all(tasks)
-            is_slow = get_time() - started > TRANSFER_SECONDS / 2
-            parallel = max(1, parallel // 2) if is_slow else min(2 * parallel, PARALLEL_BLOCKS)
+        root = parse_cid(cid)
+        reader, saved = FileReader(root, max_bytes=max_bytes), self._downloads and PartialFile(self._downloads, root)
+
+        async def find_block(block_id: BlockId) -> bytes:
+            block = saved.find_block(block_id) if saved else None
+            if block is None:
+                block = await download.fetch_block(block_id, ROOT_SECONDS if block_id == root else BLOCK_SECONDS)
+                if saved and reader.size >= MIN_RESUMED_BYTES:
+                    saved.put_block(block_id, block)
+            transfer.update(min(transfer.done + len(block), reader.size), total=reader.size)
+            return block
+
+        async with self._open() as download:
+            with track_transfer("Downloading") as transfer:
+                await read_blocks(reader, find_block, parallel=PARALLEL_BLOCKS, slow_seconds=TRIAL_SECONDS / 2)
+        if saved:
+            saved.remove()
         return reader.content()
 
     async def fetch_block(self, block_id: BlockId) -> bytes:
-        """Download and verify one block. Raises Retry(UNAVAILABLE) if no gateway serves it."""
-        peers = (await self._pool.fetch_directory()).shuffle_by_stake(self._pool.random)
-        waiting = deque(sorted(peers, key=lambda peer: peer.url != self._last_source))
-        running: dict[asyncio.Task[bytes | Failure], _Request] = {}
-        failures, to_start = Counter[Failure](), 1
+        """Download and verify one block. Raises Retry(UNAVAILABLE) if nobody serves it."""
+        async with self._open() as download:
+            return await download.fetch_block(block_id, BLOCK_SECONDS)
+
+    @asynccontextmanager
+    async def _open(self) -> AsyncIterator["_Download"]:
+        download = _Download(self._pool, self._ipfs, self._last_source)
         try:
-            while waiting or running:
-                for _ in range(min(to_start, len(waiting), MAX_REQUESTS - len(running))):
-                    request = _Request(waiting.popleft(), get_time() + HEDGE_SECONDS)
-                    running[asyncio.create_task(self._request_block(request, block_id))] = request
-                done, _pending = await asyncio.wait(running, timeout=HEDGE_SECONDS, return_when=asyncio.FIRST_COMPLETED)
-                for task in done:
-                    peer, result = running.pop(task).peer, task.result()
-                    if isinstance(result, bytes):
-                        self._last_source = peer.url
-                        return result
-                    failures[result] += 1
-                # Two for each failure, so that asking all 128 about a missing file takes few round trips.
-                to_start = 2 * len(done) or int(all(get_time() >= one.patient_until for one in running.values()))
+            yield download
+            self._last_source = next(iter(download.downloader.sources), None)
         finally:
-            await cancel_all(running)
-        raise _explain(block_id, failures)
-
-    async def _request_block(self, request: _Request, block_id: BlockId) -> bytes | Failure:
-        path, query, headers = f"/ipfs/{block_id.cid}", {"format": "raw"}, {"Accept": RAW_BLOCK}
-        try:
-            async with self._pool.client.stream(
-                request.peer, "GET", path, query=query, headers=headers, seconds=BLOCK_SECONDS
-            ) as response:
-                if response.status != HTTPStatus.OK:
-                    return Failure.NOT_FOUND if response.status == HTTPStatus.NOT_FOUND else Failure.REFUSED
-                request.patient_until = get_time() + TRANSFER_SECONDS
-                block = await read_bounded(response, MAX_BLOCK_BYTES)
-            if len(block) > MAX_BLOCK_BYTES:
-                return Failure.TOO_LARGE
-            validate_block(block_id, block)
-        except Retry:
-            return Failure.UNREACHABLE
-        except Invalid:
-            return Failure.WRONG_BYTES
-        return block
+            await cancel_all(download.listing)
 
 
-def _explain(block_id: BlockId, failures: Counter[Failure]) -> Retry:
-    if not failures:
-        return Retry(Reason.UNAVAILABLE, "no operator has published a gateway", cid=block_id.cid, is_absent=False)
-    answers = ", ".join(f"{count} {failure.value}" for failure, count in failures.most_common())
-    is_absent = failures.keys() == {Failure.NOT_FOUND}
-    return Retry(
-        Reason.UNAVAILABLE, "no gateway serves the file", cid=block_id.cid, answers=answers, is_absent=is_absent
-    )
+class _Download:
+    """The sources of one file. The gateways are only read from the chain if the IPFS endpoints do not deliver."""
+
+    def __init__(self, pool: GatewayPool, ipfs: Fetcher | None, favorite: BlockSource | None) -> None:
+        self.downloader = Downloader(ipfs.sources if ipfs else (), self._discover)
+        self.listing: list[asyncio.Task[None]] = []
+        self._pool = pool
+        self._ipfs = ipfs
+        self._favorite = favorite
+
+    async def fetch_block(self, block_id: BlockId, seconds: float) -> bytes:
+        failed_at, delays = None, RETRY_BACKOFF.delays(self._pool.random)
+        while isinstance(found := await self.downloader.find_block(block_id, seconds), Miss):
+            failed_at = get_time() if failed_at is None else failed_at
+            if get_time() - failed_at >= self._choose_patience(found):
+                raise await self._explain(block_id, found)
+            await asyncio.sleep(max(next(delays), min(found.retry_after, THROTTLE_SECONDS)))
+        return found
+
+    def _discover(self) -> list[asyncio.Task[None]]:
+        self.listing = self.listing or [asyncio.create_task(self._add_gateways())]
+        return self.listing
+
+    async def _add_gateways(self) -> None:
+        peers = (await self._pool.fetch_directory()).shuffle_by_stake(self._pool.random)
+        sources = (PeerSource(peer, self._pool.client) for peer in peers)
+        self.downloader.sources += sorted(sources, key=lambda source: source != self._favorite)
+
+    def _choose_patience(self, miss: Miss) -> float:
+        if any(miss.failures.get(source) in _TRANSIENT for source in self.downloader.delivered):
+            return OUTAGE_SECONDS
+        return THROTTLE_SECONDS if Failure.THROTTLED in miss.failures.values() else 0
+
+    async def _explain(self, block_id: BlockId, miss: Miss) -> Retry:
+        await asyncio.gather(*self.listing)  # raises Retry if the chain could not be read
+        peers = {source.peer: failure for source, failure in miss.failures.items() if isinstance(source, PeerSource)}
+        if not peers and self._ipfs:
+            return self._ipfs.explain(block_id, miss)
+        if not peers:
+            return Retry(Reason.UNAVAILABLE, "no operator has published a gateway", cid=block_id.cid, is_absent=False)
+        deniers = [await self._pool.client.verify(peer) for peer in peers if peers[peer] is Failure.NOT_FOUND]
+        absent = bool(deniers) and is_absent(
+            (failure for source, failure in miss.failures.items() if not isinstance(source, PeerSource)),
+            denied_stake=sum(peer.stake for peer in deniers),
+            total_stake=sum(peer.stake for peer in peers),
+        )
+        answers = ", ".join(f"{count} {failure.value}" for failure, count in Counter(peers.values()).most_common())
+        message = "no gateway serves the file"
+        if self._choose_patience(miss) == OUTAGE_SECONDS:
+            message = "the download was interrupted: check the connection and try again"
+        return Retry(Reason.UNAVAILABLE, message, cid=block_id.cid, answers=answers, is_absent=absent)

@@ -13,8 +13,9 @@ from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
 from zarathustra.store.cid import BlockId, parse_cid
+from zarathustra.store.downloader import read_blocks
 from zarathustra.store.endpoints import parse_base_url
-from zarathustra.store.node import BlockStore, read_blocks
+from zarathustra.store.node import BlockStore
 from zarathustra.store.port import ArtefactSource
 from zarathustra.store.pulls import PULLS_PATH, PullState
 from zarathustra.store.unixfs import FileReader

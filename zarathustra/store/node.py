@@ -4,9 +4,8 @@
 holds, so it learns at once that a block is missing.
 """
 
-import asyncio
 import json
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Mapping, Sequence
 from http import HTTPStatus
 from typing import Final, Protocol, Self
 
@@ -15,16 +14,18 @@ import aiohttp
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
-from zarathustra.store.cid import BlockId, parse_cid, validate_block
+from zarathustra.store.block_requests import is_intact
+from zarathustra.store.cid import BlockId, parse_cid
+from zarathustra.store.downloader import read_blocks
 from zarathustra.store.endpoints import rpc_endpoint
 from zarathustra.store.unixfs import FileReader
-from zarathustra.system.http_client import HttpClient, HttpError, Timeouts
+from zarathustra.system.http_client import HttpClient, HttpError, Response, Timeouts
 
 ANSWER_SECONDS: Final = 60.0  # long enough for the node to verify 288 MiB when it pins a file
 MAX_ANSWER_BYTES: Final = 1 << 30  # the list of all pins
-MAX_CONNECTIONS: Final = 100
-PARALLEL_BLOCKS: Final = 4
-_MISSING_PHRASES: Final = (b"could not find", b"not found", b"not pinned", Reason.CID_MISMATCH.code.encode())
+MAX_CONNECTIONS: Final = 32
+_MISSING_PHRASES: Final = (b"could not find", b"not found")
+_UNUSABLE_PHRASES: Final = (*_MISSING_PHRASES, b"not pinned", Reason.CID_MISMATCH.code.encode())
 
 
 class BlockStore(Protocol):
@@ -66,15 +67,8 @@ class Node:
         await self._http.__aexit__()
 
     async def find_block(self, block_id: BlockId) -> bytes | None:
-        return _keep_if_intact(block_id, await self._call("block/get", {"arg": block_id.cid, "offline": "true"}))
-
-    async def search_block(self, block_id: BlockId, *, seconds: float) -> bytes | None:
-        """Return a block that the node finds on the IPFS network within `seconds`, or None."""
-        try:
-            async with asyncio.timeout(seconds):
-                return _keep_if_intact(block_id, await self._call("block/get", {"arg": block_id.cid}))
-        except TimeoutError:
-            return None
+        block = await self._call("block/get", {"arg": block_id.cid, "offline": "true"})
+        return block if block is not None and is_intact(block_id, block) else None
 
     async def put_block(self, block_id: BlockId, block: bytes) -> None:
         form = aiohttp.FormData()
@@ -110,12 +104,11 @@ class Node:
             response = await self._http.request("POST", url, query=query, body=form, max_bytes=MAX_ANSWER_BYTES)
         except HttpError as error:
             raise Retry(Reason.UNAVAILABLE, "IPFS request failed", node=node, error=str(error)) from error
-        body = response.body
         if response.status == HTTPStatus.OK:
-            return body
+            return response.body
         if response.status == HTTPStatus.INSUFFICIENT_STORAGE:
             raise Retry(Reason.STORE_FULL, "node has no room", node=node)
-        if response.status == HTTPStatus.INTERNAL_SERVER_ERROR and any(phrase in body for phrase in _MISSING_PHRASES):
+        if is_missing(response, _UNUSABLE_PHRASES):
             return None
         raise Retry(Reason.UNAVAILABLE, "IPFS request failed", node=node, command=command, status=response.status)
 
@@ -128,26 +121,7 @@ def find_block_id(text: str) -> BlockId | None:
         return None
 
 
-async def read_blocks(reader: FileReader, find_block: Callable[[BlockId], Awaitable[bytes | None]]) -> bool:
-    """Supply a reader with its file's blocks, and return False at the first one that is missing.
-
-    Raises Invalid if the file itself is invalid or too large, and the errors of `find_block`.
-    """
-    while batch := reader.wanted()[:PARALLEL_BLOCKS]:
-        # return_exceptions makes gather wait for the whole batch, so a failure leaves no request running.
-        blocks = await asyncio.gather(*map(find_block, batch), return_exceptions=True)
-        for block_id, block in zip(batch, blocks, strict=True):
-            if isinstance(block, BaseException):
-                raise block
-            if block is None:
-                return False
-            reader.supply(block_id, block)
-    return True
-
-
-def _keep_if_intact(block_id: BlockId, block: bytes | None) -> bytes | None:
-    try:
-        validate_block(block_id, block or b"")
-    except Invalid:
-        return None
-    return block
+def is_missing(response: Response, phrases: Sequence[bytes] = _MISSING_PHRASES) -> bool:
+    """Return whether an RPC response is the node's own error for something that it lacks, and not a proxy's page."""
+    is_from_node = response.status == HTTPStatus.INTERNAL_SERVER_ERROR and b'"Message"' in response.body
+    return is_from_node and any(phrase in response.body for phrase in phrases)

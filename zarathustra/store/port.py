@@ -18,7 +18,7 @@ class ArtefactReader(Protocol):
 
         Raises Invalid(BAD_CID | OVERSIZE | BAD_DAG) if the artefact itself is invalid; every operator always gets the
         same error. Raises Retry(UNAVAILABLE) if no endpoint currently serves it. The error's `is_absent` detail is true
-        if every endpoint reported the file missing, or if a healthy endpoint did not deliver all of it in time.
+        if every endpoint reported the file missing, or if all of them work and the file only trickles in.
         """
         ...
 

@@ -64,6 +64,7 @@ class Options(TypedDict, total=False):
     body: Body | None
     seconds: float | None  # replaces the client's total time limit
     expect100: bool
+    on_bytes: Callable[[int], None]  # told the size of each piece of the response that `request` reads
 
 
 @dataclass(frozen=True)
@@ -166,7 +167,7 @@ class HttpClient:
             failures, asked = failures + 1, 0
             try:
                 async with self.stream(method, url, **options) as opened:
-                    response = await read_response(opened, max_bytes)
+                    response = await read_response(opened, max_bytes, options.get("on_bytes"))
             except HttpError as error:
                 if failures >= tries or not error.is_transient:
                     raise

@@ -19,15 +19,16 @@ from services.gateway.files.sources import Search, Sources
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.store.cid import BlockId
-from zarathustra.store.node import read_blocks
+from zarathustra.store.downloader import PARALLEL_BLOCKS, read_blocks
 from zarathustra.store.pulls import PullState
 from zarathustra.store.unixfs import FileReader
 from zarathustra.system.loop_clock import get_time
 from zarathustra.telemetry.metrics import Metrics
 
-MAX_TRANSFERS: Final = 256  # each holds a few blocks; more than a performer and a validator start
+MAX_TRANSFERS: Final = 256  # more than a performer and a validator start
 LINGER_SECONDS: Final = 30.0  # a transfer goes on for this long after its last caller, who usually asks again
-ROUND_SECONDS: Final = 30.0  # the peers are asked again, because a faster one may have the file by now
+MAX_WIDE_TRANSFERS: Final = 16  # further ones hold a single block in memory
+RENEW_SECONDS: Final = 600.0  # the store deletes unpinned blocks after an hour, and a slow file takes longer
 STALL_SECONDS: Final = 60.0  # a file is making progress if a block arrived within this time
 MIN_DRIP_SECONDS: Final = 60.0  # a transfer that began in a task's second half gets this much time
 MAX_REMEMBERED: Final = 4_096
@@ -47,13 +48,18 @@ class _Transfer:
         self.max_bytes = max_bytes
         self.wanted_until = 0.0
         self.search: Search | None = None
-        self.searched_at = 0.0
-        self.was_denied = False  # in the previous round
+        self.started_at = self.renewed_at = get_time()
+        self.blocks: list[BlockId] = []  # those that are in the store
         self.task: asyncio.Task[PullState]
 
     @property
     def is_denied(self) -> bool:
-        return self.search.is_denied if self.search and self.search.is_done else self.was_denied
+        return self.search is not None and self.search.is_denied
+
+    async def cancel_when_abandoned(self) -> None:
+        while get_time() < self.wanted_until:
+            await asyncio.sleep(max(1, self.wanted_until - get_time()))
+        self.task.cancel()
 
 
 class Downloads:
@@ -91,10 +97,16 @@ class Downloads:
             transfer.wanted_until = max(transfer.wanted_until, until + LINGER_SECONDS)
             await asyncio.wait([transfer.task], timeout=max(0, until - get_time()))
             if not transfer.task.done():
-                return PullState.ABSENT if transfer.is_denied and self._is_dripping(root) else PullState.PENDING
+                return (
+                    PullState.ABSENT if transfer.is_denied and self._is_dripping(root, transfer) else PullState.PENDING
+                )
             state = PullState.UNAVAILABLE if transfer.task.cancelled() else transfer.task.result()
             if state is not PullState.INVALID or transfer.max_bytes >= max_bytes:
                 return state
+
+    def has_advanced(self, root: BlockId, since: float) -> bool:
+        """Return whether a block of an unfinished file has arrived since that time."""
+        return root in self._progress and self._progress[root].last_at >= since
 
     def is_shared(self, block_id: BlockId) -> bool:
         """Return whether a block is the root of an open task's file, or a transfer has reached it from there."""
@@ -115,19 +127,23 @@ class Downloads:
         return transfer
 
     async def _run(self, root: BlockId, transfer: _Transfer) -> PullState:
+        watchdog = asyncio.create_task(transfer.cancel_when_abandoned())
         try:
             state = await self._transfer(root, transfer)
         finally:
-            if transfer.search is not None:
-                await transfer.search.close()
+            watchdog.cancel()
             del self._transfers[root]
+            search, transfer.search = transfer.search, None
+            if search is not None:
+                await search.close()
         self._pulls.labels(result=state.value).inc()
         return state
 
     async def _transfer(self, root: BlockId, transfer: _Transfer) -> PullState:
         reader = FileReader(root, max_bytes=transfer.max_bytes, keeps_content=False)
+        parallel = PARALLEL_BLOCKS if len(self._transfers) <= MAX_WIDE_TRANSFERS else 1
         try:
-            if await read_blocks(reader, partial(self._find_block, root, transfer)):
+            if await read_blocks(reader, partial(self._find_block, root, transfer), parallel=parallel):
                 self._progress.pop(root, None)
                 await self._inventory.add(root)
                 return PullState.STORED
@@ -136,10 +152,10 @@ class Downloads:
         except Retry:  # our store is down or full
             return PullState.UNAVAILABLE
         self._inventory.forget(root)
-        progress = self._progress.get(root)
-        is_stalled = progress is None or get_time() - progress.last_at >= STALL_SECONDS
-        is_abandoned = get_time() > transfer.wanted_until
-        is_absent = transfer.is_denied and not is_abandoned and (is_stalled or self._is_dripping(root))
+        if transfer.search is not None and transfer.search.is_throttled and not self._is_late(root):
+            return PullState.UNAVAILABLE
+        is_stalled = not self.has_advanced(root, get_time() - STALL_SECONDS)
+        is_absent = transfer.is_denied and (is_stalled or self._is_dripping(root, transfer))
         return PullState.ABSENT if is_absent else PullState.UNAVAILABLE
 
     async def _find_block(self, root: BlockId, transfer: _Transfer, block_id: BlockId) -> bytes | None:
@@ -147,31 +163,33 @@ class Downloads:
         if self._is_urgent(root):
             self._shared[block_id] = root
         block = await store.find_block(block_id)
-        if block is not None or get_time() > transfer.wanted_until:
-            return block
-        block = await self._get_search(root, transfer).find_block(block_id)
-        if block is not None:
+        if block is None:
+            transfer.search = transfer.search or Search(self._sources, root)
+            block = await transfer.search.find_block(block_id)
+            if block is None:
+                return None
             await store.put_block(block_id, block)
             self.traffic.labels(direction="received").inc(len(block))
             self._note_progress(root)
+            await self._renew(transfer)
+        transfer.blocks.append(block_id)
         return block
 
-    def _get_search(self, root: BlockId, transfer: _Transfer) -> Search:
-        """Return the current round of lookups. A finished one holds no tasks, so it can simply be replaced."""
-        old = transfer.search
-        if old is not None and not (old.is_done and get_time() - transfer.searched_at >= ROUND_SECONDS):
-            return old
-        transfer.was_denied, transfer.searched_at = transfer.is_denied, get_time()
-        transfer.search = Search(self._sources, root, leader=old.leader if old else None)
-        return transfer.search
+    async def _renew(self, transfer: _Transfer) -> None:
+        """Store a slow file's blocks again from time to time, so that garbage collection spares them."""
+        if get_time() - transfer.renewed_at >= RENEW_SECONDS:
+            transfer.renewed_at, store = get_time(), self._inventory.store
+            for block_id in tuple(transfer.blocks):
+                if (block := await store.find_block(block_id)) is not None:
+                    await store.put_block(block_id, block)
 
     def _note_progress(self, root: BlockId) -> None:
         progress = self._progress.get(root)
         is_new = progress is None or get_time() - progress.last_at >= 2 * STALL_SECONDS
         self._progress[root] = _Progress(get_time() if progress is None or is_new else progress.first_at, get_time())
 
-    def _is_dripping(self, root: BlockId) -> bool:
-        progress = self._progress.get(root)
-        if progress is None or get_time() - progress.last_at >= STALL_SECONDS:
-            return False
-        return get_time() - progress.first_at >= MIN_DRIP_SECONDS and self._is_late(root)
+    def _is_dripping(self, root: BlockId, transfer: _Transfer) -> bool:
+        since = transfer.started_at  # a source can also drip the bytes of a single block
+        if self.has_advanced(root, get_time() - STALL_SECONDS):
+            since = min(since, self._progress[root].first_at)
+        return get_time() - since >= MIN_DRIP_SECONDS and self._is_late(root)

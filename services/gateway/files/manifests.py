@@ -18,7 +18,8 @@ from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_c
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.named_file import find_named_cid, is_json_object, iter_linked_cids
 from zarathustra.store.cid import BlockId, Codec, parse_cid
-from zarathustra.store.node import find_block_id, read_blocks
+from zarathustra.store.downloader import read_blocks
+from zarathustra.store.node import find_block_id
 from zarathustra.store.unixfs import FileReader, Walk
 
 # These limit the work and the space that one project can demand for the price of its creation.

@@ -12,7 +12,7 @@ from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
 from zarathustra.store.cid import BlockId, parse_cid
-from zarathustra.store.node import read_blocks
+from zarathustra.store.downloader import read_blocks
 from zarathustra.store.pulls import PULLS_PATH, PullState
 from zarathustra.store.unixfs import FileReader
 

@@ -16,6 +16,7 @@ from services.gateway.files.manifests import Manifest, Surveyor
 from services.gateway.files.planning import RESERVED_BYTES, Applicant, Layout, plan_layout
 from services.gateway.files.sources import Sources
 from services.gateway.files.unpaid import UnpaidUploads
+from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Retry
 from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
@@ -32,7 +33,7 @@ COMPETITION, KEPT = "competition", "kept"  # the labels of pins
 MAX_PULLS: Final = 8
 TURN_SECONDS: Final = 60.0  # a slow file then gives way to others, and resumes later
 FAILURE_SECONDS: Final = 0.5  # limits the rate at which we ask all peers for files that nobody has
-MAX_BACKOFF_SECONDS: Final = 6 * 3_600.0
+BACKOFF: Final = Backoff(1.0, 6 * 3_600.0)
 PASS_SECONDS: Final = 0.05  # between passes, so that one pass handles a burst of changes
 REPLAN_BLOCKS: Final = 50  # projects also end without an event
 PAUSE_PER_FILE: Final = 50e-6  # seconds between plans for each file, so that planning leaves most of the CPU free
@@ -80,8 +81,8 @@ class Replicator:
         self._pins_loaded_at: float | None = None
         self._missing: dict[BlockId, ProjectId] = {}
         self._pulls: dict[BlockId, asyncio.Task[None]] = {}
-        self._retries: dict[BlockId, tuple[float, float]] = {}  # a missing file's last delay, and its next attempt
-        self._failures = Counter[ProjectId]()
+        self._retries: dict[BlockId, tuple[int, float]] = {}  # a missing file's tries in a row, and its next attempt
+        self._spent_turns = Counter[ProjectId]()
         self._woken = asyncio.Event()
         self._declare_metrics()
         runtime.health.wait_for(CONDITION, "starting")
@@ -187,7 +188,7 @@ class Replicator:
             raise
         self._manifests[project_id], self._planned_at = manifest, None
         if has_event:  # which may be why a missing file now exists
-            self._failures.pop(project_id, None)
+            self._spent_turns.pop(project_id, None)
             for root in manifest.roots:
                 self._retries.pop(root, None)
 
@@ -267,7 +268,7 @@ class Replicator:
         return True
 
     def _start_pulls(self) -> None:
-        """Pull the most important missing files. Projects whose files nobody has go last, so they delay no others."""
+        """Pull the most important missing files. Projects with absent or slow files go last, to delay no others."""
         for root in [root for root, pull in self._pulls.items() if pull.done()]:
             self._pulls.pop(root).result()  # raises a bug
         if not self.site.sources.peers.is_loaded:
@@ -275,7 +276,7 @@ class Replicator:
         now = get_time()
         due = [root for root in self._missing if root not in self._pulls and self._retries.get(root, (0, 0))[1] <= now]
         free = MAX_PULLS - len(self._pulls)
-        for root in heapq.nsmallest(free, due, lambda root: self._failures[self._missing[root]]):
+        for root in heapq.nsmallest(free, due, lambda root: self._spent_turns[self._missing[root]]):
             self._pulls[root] = asyncio.create_task(self._pull(root, self._missing[root]))
             self._pulls[root].add_done_callback(lambda _: self._woken.set())
 
@@ -286,19 +287,23 @@ class Replicator:
         # An input gets the limit that allows the most padding, because the services may accept it and peers need it.
         is_input = any(root in (*manifest.inputs, *manifest.test_set) for manifest in manifests)
         max_bytes = MAX_ARTEFACT_BYTES if size and is_input else size or MAX_BLOCK_BYTES
-        state = PullState.UNAVAILABLE
+        state, started = PullState.UNAVAILABLE, get_time()
         with suppress(Retry):
             if not size or await self._has_room(size):
                 state = await self.downloads.pull(root, max_bytes=max_bytes, seconds=TURN_SECONDS)
         # Also after a success, so that no mistake can make us download a file in a tight loop.
-        delay = min(2 * self._retries.get(root, (0.5, 0.0))[0], MAX_BACKOFF_SECONDS)
+        tries = self._retries.get(root, (0, 0.0))[0] + 1
+        delay = BACKOFF.compute_delay(tries)
         if state is PullState.STORED or (state is PullState.INVALID and not size):
-            self._retries[root] = delay, get_time() + delay - 1
+            self._retries[root] = tries, get_time() + delay - 1
             self._missing.pop(root, None)
             self._note_change(root)
+        elif state is not PullState.INVALID and self.downloads.has_advanced(root, started):
+            self._retries[root] = 0, get_time() + BACKOFF.first  # the pause lets a waiting file take the turn
+            self._spent_turns[project_id] += 1
         else:
-            self._retries[root] = delay, get_time() + delay
-            self._failures[project_id] += 1
+            self._retries[root] = tries, get_time() + delay
+            self._spent_turns[project_id] += 1
             await asyncio.sleep(FAILURE_SECONDS)
 
     def _declare_metrics(self) -> None:

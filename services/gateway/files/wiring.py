@@ -2,22 +2,19 @@
 
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
-from functools import partial
 
 from services.gateway.files.catalog import Catalog
 from services.gateway.files.inventory import Inventory
 from services.gateway.files.replication import Replicator, Site
 from services.gateway.files.settings import FileSettings
-from services.gateway.files.sources import BLOCK_SECONDS, FindBlock, PeerList, Sources
+from services.gateway.files.sources import PeerList, Sources
 from services.gateway.files.unpaid import UnpaidUploads
-from zarathustra.core.errors import Retry
 from zarathustra.operator.input_store import MIN_ROOM_BYTES
 from zarathustra.runtime.lifecycle import Runtime
-from zarathustra.store.cid import BlockId
 from zarathustra.store.endpoints import list_endpoints
-from zarathustra.store.fetch import Fetcher
+from zarathustra.store.fetch import Fetcher, FetchLimits
 from zarathustra.store.node import Node
-from zarathustra.store.port import ArtefactWriter, BlockReader
+from zarathustra.store.port import ArtefactWriter
 
 
 @asynccontextmanager
@@ -37,19 +34,9 @@ async def open_replicator(
 
     async with AsyncExitStack() as stack:
         node = await stack.enter_async_context(Node(settings.ipfs_api_url))
-        fallbacks: list[FindBlock] = [partial(node.search_block, seconds=BLOCK_SECONDS)]
-        for endpoint in list_endpoints("", settings.ipfs_gateway_urls):
-            fallbacks.append(partial(_find_block, await stack.enter_async_context(Fetcher([endpoint]))))
+        endpoints = list_endpoints(settings.ipfs_api_url, settings.ipfs_gateway_urls)
+        fallbacks = (await stack.enter_async_context(Fetcher(endpoints, limits=FetchLimits(connections=32)))).sources
         inventory = Inventory(node, chain_id, runtime.metrics)
         unpaid = UnpaidUploads(inventory, settings.unpaid_bytes, lambda: runtime.now_ms() // 1_000)
         site = Site(catalog, inventory, unpaid, Sources(peers, fallbacks), settings.budgets, validate_room)
         yield Replicator(site, runtime)
-
-
-async def _find_block(gateway: BlockReader, block_id: BlockId) -> bytes | None:
-    try:
-        return await gateway.fetch_block(block_id)
-    except Retry as error:
-        if error.details.get("is_absent") is True:
-            return None
-        raise

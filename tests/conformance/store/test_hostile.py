@@ -11,7 +11,6 @@ import pytest
 from tests.kit.store.dags import Dag
 from tests.kit.store.hostile import (
     Behaviour,
-    HostileServer,
     answering,
     cut_short,
     drip,
@@ -25,43 +24,38 @@ from tests.kit.store.hostile import (
 )
 from tests.kit.store.samples import make_content
 from tests.kit.store.stores import serve_store
-from tests.kit.waiting import until
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.store.blocks import DirectoryBlocks
 from zarathustra.store.cid import BlockId
 from zarathustra.store.endpoints import Endpoint, EndpointKind, rpc_endpoint
 from zarathustra.store.fetch import Fetcher, FetchLimits
-from zarathustra.store.unixfs import CHUNK_BYTES, MAX_BLOCK_BYTES, build_file
+from zarathustra.store.unixfs import CHUNK_BYTES, MAX_BLOCK_BYTES, build_file, compute_cid
 from zarathustra.store.writer import Writer
 
-LIMITS = FetchLimits(block_seconds=0.5, total_seconds=20)
+LIMITS = FetchLimits(slow_seconds=10)
 DATA = make_content(3 * CHUNK_BYTES + 1)
 BLOCKS: dict[BlockId, bytes] = {}
 ROOT = build_file(DATA, BLOCKS.__setitem__).block_id
-LEAVES = 3
-SLOW_SIZES = [LEAVES * CHUNK_BYTES - number for number in range(3)]  # each size gives different leaf blocks
 SOCKET_BUFFERS = 16 << 20  # what the kernel may accept from an endless sender after the client stopped reading
 MISSING = b'{"Message":"block was not found locally (offline): ipld: could not find b","Code":0,"Type":"error"}'
 
 FAILURES = {
-    "not_found by status": (answering("404 Not Found"), "not_found"),
-    "gone": (answering("410 Gone"), "not_found"),
-    "not_found by Kubo's words": (answering("500 Internal Server Error", MISSING), "not_found"),
-    "not_found by other words": (answering("500 No", b'{"Message":"merkledag: not found"}'), "not_found"),
+    "404 for every path": (answering("404 Not Found", b"404 page not found"), "refused"),
+    "proxy without its server": (answering("502 Bad Gateway"), "refused"),
+    "proxy's words": (answering("500 No", b"<html>upstream not found</html>"), "refused"),
+    "throttled": (answering("429 Too Many Requests"), "throttled"),
     "forbidden in Kubo's words": (answering("403 Forbidden", MISSING), "refused"),
     "compressed error": (answering("500 No", gzip.compress(MISSING), "Content-Encoding: gzip"), "refused"),
     "another error": (answering("500 Internal Server Error", b'{"Message":"disk on fire"}'), "refused"),
     "endless error": (fail_without_end, "refused"),
     "forbidden": (answering("403 Forbidden"), "refused"),
     "redirect": (answering("302 Found", b"", "Location: http://127.0.0.1:1/"), "refused"),
-    "gzip": (gzip_bomb, "refused"),
+    "gzip": (gzip_bomb, "wrong_bytes"),
     "partial content": (answering("206 Partial Content", b"x"), "refused"),
     "wrong bytes": (answering("200 OK", b"other bytes"), "wrong_bytes"),
     "nothing": (answering("200 OK"), "wrong_bytes"),
     "endless": (send_without_end, "too_large"),
-    "drip": (drip, "timed_out"),
-    "silence": (stay_silent, "timed_out"),
     "hang up": (hang_up, "unreachable"),
     "nonsense": (talk_nonsense, "unreachable"),
     "cut short": (cut_short, "unreachable"),
@@ -77,12 +71,6 @@ async def serve_blocks(directory: Path, blocks: Mapping[BlockId, bytes]) -> Asyn
             kept.put(block_id, block)
     async with serve_store(directory) as url:
         yield url
-
-
-def find_asked(hostile: HostileServer, blocks: Mapping[BlockId, bytes]) -> BlockId:
-    """Return the ID of the block that the latest request asked for."""
-    (asked,) = (block_id for block_id in blocks if block_id.cid in hostile.requests[-1])
-    return asked
 
 
 @pytest.fixture
@@ -102,7 +90,7 @@ async def test_fetch_from_a_bad_endpoint_fails_as_unavailable_with_the_cause(
             await fetcher.fetch(ROOT.cid, max_bytes=len(DATA))
     assert caught.value.reason is Reason.UNAVAILABLE
     assert str(caught.value.details["answers"]).endswith(f" {word}")
-    assert caught.value.details["is_absent"] is (word == "not_found")
+    assert caught.value.details["is_absent"] is False
     assert hostile.sent < MAX_BLOCK_BYTES + SOCKET_BUFFERS
 
 
@@ -113,46 +101,6 @@ async def test_bad_endpoint_is_abandoned_after_one_block(honest: str, behaviour:
         async with Fetcher(endpoints, limits=LIMITS) as fetcher:
             assert await fetcher.fetch(ROOT.cid, max_bytes=len(DATA)) == DATA
     assert len(hostile.requests) == 1
-
-
-async def test_slow_endpoint_is_abandoned_after_one_block(honest: str) -> None:
-    """The slow endpoint meets the timeout per block, but would miss the total timeout for a large file."""
-
-    async def serve_slowly(hostile: HostileServer, writer: asyncio.StreamWriter) -> None:
-        await asyncio.sleep(0.5)
-        await answering("200 OK", BLOCKS[find_asked(hostile, BLOCKS)])(hostile, writer)
-
-    async with hostile_server(serve_slowly) as slow:
-        limits = FetchLimits(slow_seconds=0.4)
-        async with Fetcher([rpc_endpoint(slow.url), rpc_endpoint(honest)], limits=limits) as fetcher:
-            assert await fetcher.fetch(ROOT.cid, max_bytes=len(DATA)) == DATA
-    assert len(slow.requests) == 1
-
-
-async def test_slow_downloads_hold_a_limited_number_of_connections() -> None:
-    """Otherwise the slow files of five tasks would block all other downloads."""
-    blocks: dict[BlockId, bytes] = {}
-    *roots, quick = (
-        build_file(content, blocks.__setitem__).block_id for content in (*map(make_content, SLOW_SIZES), b"quick")
-    )
-    goes_on = asyncio.Event()
-    asked: list[BlockId] = []
-
-    async def serve_leaves_late(hostile: HostileServer, writer: asyncio.StreamWriter) -> None:
-        block_id = find_asked(hostile, blocks)
-        if block_id not in (*roots, quick):
-            asked.append(block_id)
-            await goes_on.wait()
-        await answering("200 OK", blocks[block_id])(hostile, writer)
-
-    limits = FetchLimits(slow_seconds=0, slow_files=1)  # every file counts as slow after its first block
-    async with hostile_server(serve_leaves_late) as node, Fetcher([rpc_endpoint(node.url)], limits=limits) as fetcher:
-        preparing = [asyncio.create_task(fetcher.prepare(root.cid, max_bytes=len(DATA))) for root in roots]
-        await until(lambda: len(asked) == 1)  # only one leaf, since each holds a connection
-        assert await fetcher.fetch(quick.cid, max_bytes=5) == b"quick"
-        assert len(asked) == 1
-        goes_on.set()
-        assert await asyncio.gather(*preparing) == SLOW_SIZES
 
 
 async def test_file_prefetched_from_a_gateway_is_cached_on_the_local_node(honest: str, tmp_path: Path) -> None:
@@ -174,76 +122,13 @@ async def test_file_split_across_nodes_is_reassembled(tmp_path: Path) -> None:
                 assert await fetcher.fetch(ROOT.cid, max_bytes=len(DATA)) == DATA
 
 
-@pytest.mark.parametrize(
-    ("kind", "search"),
-    [
-        (EndpointKind.RPC, stay_silent),
-        (EndpointKind.GATEWAY, answering("502 Bad Gateway")),
-        (EndpointKind.GATEWAY, answering("504 Gateway Timeout")),
-    ],
-    ids=["silence", "502", "504"],
-)
-async def test_file_not_found_by_a_working_node_counts_as_absent(kind: EndpointKind, search: Behaviour) -> None:
-    """Kubo searches the network indefinitely and never reports a block as missing. Gateways time out instead."""
-    known, unknown = (build_file(content, lambda _block_id, _block: None).block_id for content in (b"x", b"y"))
-
-    async def search_on(hostile: HostileServer, writer: asyncio.StreamWriter) -> None:
-        behaviour = answering("200 OK", b"x") if known.cid in hostile.requests[-1] else search
-        await behaviour(hostile, writer)
-
-    async with hostile_server(search_on) as node, Fetcher([Endpoint(kind, node.url)], limits=LIMITS) as fetcher:
-        for is_absent in (False, True):
-            with pytest.raises(Retry) as caught:
-                await fetcher.fetch(unknown.cid, max_bytes=1)
-            assert caught.value.details["is_absent"] is is_absent
-            assert await fetcher.fetch(known.cid, max_bytes=1) == b"x"
-
-
-@pytest.mark.parametrize("search", [stay_silent, answering("504 Gateway Timeout")], ids=["silence", "504"])
-@pytest.mark.parametrize("is_up", [True, False])
-async def test_idle_gateway_that_searches_in_vain_counts_only_if_it_is_up(
-    honest: str, search: Behaviour, is_up: bool
-) -> None:
-    """Our own node serves a task's other files, so the gateway is asked for nothing but the withheld one."""
-
-    async def answer(hostile: HostileServer, writer: asyncio.StreamWriter) -> None:
-        is_probe = "/ipfs/bafkqaaa" in hostile.requests[-1]
-        await (answering("200 OK") if is_probe and is_up else search)(hostile, writer)
-
-    withheld = build_file(b"y", lambda _block_id, _block: None).block_id
-    async with (
-        hostile_server(answer) as gateway,
-        Fetcher([rpc_endpoint(honest), Endpoint(EndpointKind.GATEWAY, gateway.url)], limits=LIMITS) as fetcher,
-    ):
-        assert await fetcher.fetch(ROOT.cid, max_bytes=len(DATA)) == DATA
+@pytest.mark.parametrize("kind", EndpointKind)
+async def test_file_that_the_store_lacks_is_absent(honest: str, kind: EndpointKind) -> None:
+    async with Fetcher([Endpoint(kind, honest)]) as fetcher:
+        await fetcher.probe()
         with pytest.raises(Retry) as caught:
-            await fetcher.prepare(withheld.cid, max_bytes=1)
-    assert caught.value.details["is_absent"] is is_up
-
-
-async def test_file_served_too_slowly_counts_as_absent() -> None:
-    """Otherwise a contributor could keep a submission pending for free by serving its file slowly."""
-
-    async def serve_slowly(hostile: HostileServer, writer: asyncio.StreamWriter) -> None:
-        block_id = find_asked(hostile, BLOCKS)
-        if block_id != ROOT:
-            await asyncio.sleep(0.3)
-        await answering("200 OK", BLOCKS[block_id])(hostile, writer)
-
-    limits = FetchLimits(total_seconds=0.5, parallel_blocks=1)
-    async with hostile_server(serve_slowly) as node, Fetcher([rpc_endpoint(node.url)], limits=limits) as fetcher:
-        with pytest.raises(Retry, match="took too long") as caught:
-            await fetcher.prepare(ROOT.cid, max_bytes=len(DATA))
+            await fetcher.fetch(compute_cid(b"y"), max_bytes=1)
     assert caught.value.details["is_absent"] is True
-
-
-async def test_file_waiting_for_a_slow_download_slot_is_not_reported_as_absent(honest: str) -> None:
-    """Otherwise attackers who serve files slowly could cost an honest contributor the bond."""
-    limits = FetchLimits(total_seconds=0.3, slow_seconds=0, slow_files=0)
-    async with Fetcher([rpc_endpoint(honest)], limits=limits) as fetcher:
-        with pytest.raises(Retry) as caught:
-            await fetcher.prepare(ROOT.cid, max_bytes=len(DATA))
-    assert caught.value.details["is_absent"] is False
 
 
 async def test_gateway_endpoint_receives_raw_block_requests() -> None:
@@ -284,20 +169,10 @@ async def test_refused_connection_is_reported_as_unreachable_not_absent() -> Non
     assert caught.value.details["is_absent"] is False
 
 
-async def test_file_is_not_reported_as_absent_while_one_endpoint_is_silent() -> None:
-    async with (
-        hostile_server(answering("404 Not Found")) as absent,
-        hostile_server(stay_silent) as silent,
-        Fetcher([rpc_endpoint(absent.url), rpc_endpoint(silent.url)], limits=LIMITS) as fetcher,
-    ):
-        with pytest.raises(Retry) as caught:
-            await fetcher.fetch(ROOT.cid, max_bytes=len(DATA))
-    assert caught.value.details["is_absent"] is False
-
-
-async def test_fetch_ends_at_the_total_deadline_if_every_endpoint_stalls() -> None:
+@pytest.mark.parametrize("behaviour", [stay_silent, drip])
+async def test_fetch_ends_at_the_total_deadline_if_every_endpoint_stalls(behaviour: Behaviour) -> None:
     limits = FetchLimits(block_seconds=30, total_seconds=0.3)
-    async with hostile_server(stay_silent) as hostile, Fetcher([rpc_endpoint(hostile.url)], limits=limits) as fetcher:
+    async with hostile_server(behaviour) as hostile, Fetcher([rpc_endpoint(hostile.url)], limits=limits) as fetcher:
         async with asyncio.timeout(5):
             with pytest.raises(Retry) as caught:
                 await fetcher.fetch(ROOT.cid, max_bytes=len(DATA))

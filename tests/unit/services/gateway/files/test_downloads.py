@@ -8,7 +8,7 @@ import pytest
 from services.gateway.files.downloads import MIN_DRIP_SECONDS
 from services.gateway.files.private import WAIT_SECONDS
 from services.gateway.files.replication import Replicator
-from services.gateway.files.sources import MAX_REQUESTS_TO_PEER, FindBlock
+from services.gateway.files.sources import MAX_REQUESTS_TO_PEER
 from tests.kit.gateway_files import (
     MIB,
     Conduct,
@@ -25,7 +25,9 @@ from zarathustra.core.events import TaskOpened
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO32, ProjectId
 from zarathustra.store.cid import BlockId
+from zarathustra.store.downloader import FindBlock
 from zarathustra.store.pulls import PullState
+from zarathustra.system.loop_clock import get_time
 
 MODEL = make_file("model", 2 * MIB)
 ROOT = MemoryBlocks().add(MODEL)
@@ -77,7 +79,7 @@ def test_among_127_peers_with_one_dead_and_twelve_faulty_a_held_model_is_found_a
     state, seconds = pull_from([*faulty, *many(113), hold(lookup_seconds=0.5)])
     assert (state, seconds < 10) == (PullState.STORED, True)
     state, seconds = pull_from([*faulty, *many(114)])
-    assert (state, seconds < 20) == (PullState.ABSENT, True)
+    assert (state, seconds < 30) == (PullState.ABSENT, True)
 
 
 @pytest.mark.parametrize("conduct", [Conduct.DEAD, Conduct.SILENT, Conduct.STALLING, Conduct.PROXY])
@@ -190,6 +192,66 @@ def test_stalling_peer_holds_few_connections_however_many_files_are_wanted() -> 
         async with run_replicator(MemoryBlocks(), FakeCatalog(), peers) as replicator:
             roots = [MemoryBlocks().add(make_file(number)) for number in range(50)]
             assert set(await asyncio.gather(*(pull_to_end(replicator, root) for root in roots))) == {PullState.ABSENT}
-        assert peers.most_open <= 2 * MAX_REQUESTS_TO_PEER
+        assert max(peers.connections.values()) <= 2 * MAX_REQUESTS_TO_PEER
+
+    simulate(run())
+
+
+def test_127_peers_take_few_connections_whether_they_hold_the_files_or_stall() -> None:
+    async def run() -> None:
+        holder = FakePeer(lookup_seconds=0.5, block_seconds=3)
+        roots = [holder.store.add(make_file(number, MIB)) for number in range(12)]
+        peers = FakePeers(*many(12, Conduct.STALLING), *[holder] * 115)
+        async with run_replicator(MemoryBlocks(), FakeCatalog(), peers) as replicator:
+            assert set(await asyncio.gather(*(pull_to_end(replicator, root) for root in roots))) == {PullState.STORED}
+        assert peers.connections.total() <= 2 * 127 + 32
+
+    simulate(run())
+
+
+def test_peers_that_drip_bytes_neither_hide_a_holder_nor_prevent_absence() -> None:
+    state, seconds = pull_from([*many(12, Conduct.DRIPPING), hold(lookup_seconds=0.5)])
+    assert (state, seconds < 90) == (PullState.STORED, True)
+    assert pull_in_second_half(FakePeer(Conduct.DRIPPING)) is PullState.ABSENT
+
+
+def test_throttling_holder_prevents_absence_until_the_second_half() -> None:
+    assert pull_from([FakePeer(Conduct.BUSY), *many(5)])[0] is PullState.UNAVAILABLE
+    assert pull_in_second_half(FakePeer(Conduct.BUSY)) is PullState.ABSENT
+
+
+def test_file_is_not_absent_before_the_ipfs_fallback_has_answered() -> None:
+    assert pull_in_second_half(FakePeer(), lambda _block_id: asyncio.sleep(1e6)) is PullState.PENDING
+
+
+def pull_in_second_half(peer: FakePeer, *fallbacks: FindBlock) -> PullState:
+    async def run() -> PullState:
+        catalog = FakeCatalog()
+        open_task(catalog, ROOT, deadline=2)
+        async with run_replicator(
+            MemoryBlocks(), catalog, FakePeers(peer, *many(5)), fallbacks=fallbacks
+        ) as replicator:
+            while not replicator.is_ready:
+                await asyncio.sleep(1)
+            return await replicator.downloads.pull(ROOT, max_bytes=64 * MIB, seconds=2 * MIN_DRIP_SECONDS)
+
+    return simulate(run())
+
+
+def test_file_that_takes_longer_than_the_store_keeps_blocks_is_downloaded_once() -> None:
+    stored_at: dict[BlockId, float] = {}
+
+    class ExpiringBlocks(MemoryBlocks):
+        async def put_block(self, block_id: BlockId, block: bytes) -> None:
+            self.blocks[block_id], stored_at[block_id] = block, get_time()
+            self.blocks = {one: kept for one, kept in self.blocks.items() if get_time() - stored_at[one] < 900}
+
+    async def run() -> None:
+        holder, store, catalog = FakePeer(block_seconds=100), ExpiringBlocks(), FakeCatalog()
+        root = holder.store.add(make_file("large", 12 * MIB))
+        catalog.open(root)
+        async with run_replicator(store, catalog, FakePeers(holder)):
+            await asyncio.sleep(14 * 100)  # the root, and 48 blocks in fours
+        assert root in store.pins
 
     simulate(run())

@@ -18,6 +18,7 @@ from services.gateway.records.pages import CURSOR, MAX_WAIT_SECONDS, RECORDS_PAT
 from services.gateway.records.site import Site
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.core.ssrf import is_allowed_host
 from zarathustra.gateways.handshake import HANDSHAKE_PATH, Handshake
 from zarathustra.runtime.rate_limits.per_client import MINUTE, ConcurrencyLimiter, RateLimiter, name_client
 from zarathustra.runtime.web.body import find_status
@@ -57,14 +58,17 @@ class RecordRoutes:
         return web.get(RECORDS_PATH, self.on_records)
 
     async def on_records(self, request: web.Request) -> web.Response:
-        return await self.respond(name_client(request, self._address_header), request.query)
+        client = name_client(request, self._address_header)
+        return await self.respond(None if _is_proxy(client) else client, request.query)
 
-    async def respond(self, client: str, query: Mapping[str, str]) -> web.Response:
-        """Return the page that a client asks for, or an error response."""
+    async def respond(self, client: str | None, query: Mapping[str, str]) -> web.Response:
+        """Return the page that a client asks for, or an error response. An unknown client has no limits."""
         try:
-            self._requests.take(client)
+            if client:
+                self._requests.take(client)
             page = await self._read(client, *_parse_query(query))
-            self._bytes.take(client, len(page))
+            if client:
+                self._bytes.take(client, len(page))
         except Invalid as error:
             status = find_status(error)
             headers = {"Retry-After": str(int(MINUTE))} if error.reason is Reason.TOO_MANY_REQUESTS else {}
@@ -73,17 +77,23 @@ class RecordRoutes:
         self._site.traffic.labels(direction="sent").inc(len(page))
         return web.Response(body=page, content_type="application/json", headers={"Cache-Control": "no-store"})
 
-    async def _read(self, client: str, cursor: str, scope: Scope, wait: int) -> bytes:
+    async def _read(self, client: str | None, cursor: str, scope: Scope, wait: int) -> bytes:
         with ExitStack() as slot:
             may_wait = False
             with suppress(Invalid):
-                slot.enter_context(self._client_slots.hold(client))
+                if client:
+                    slot.enter_context(self._client_slots.hold(client))
                 may_wait = self._waiting < MAX_WAITING
             self._waiting += 1
             try:
                 return await self._site.log.read(cursor, scope, wait_seconds=wait if may_wait else 0)
             finally:
                 self._waiting -= 1
+
+
+def _is_proxy(client: str) -> bool:
+    """Return whether a proxy hides the client's address. All peers would share its limits, and anybody use them up."""
+    return not is_allowed_host(f"{client}::" if ":" in client else client, may_be_local=False)
 
 
 def _parse_query(query: Mapping[str, str]) -> tuple[str, Scope, int]:

@@ -5,6 +5,7 @@ import json
 from dataclasses import replace
 
 import pytest
+from aiohttp.test_utils import make_mocked_request
 
 from services.gateway.records import log as record_log
 from services.gateway.records.intake import verify_record
@@ -30,7 +31,7 @@ VOTE = verify_record(SignedRecord.from_bus(build_vote(0, build_task()), 0), DOMA
 class Gateway:
     def __init__(self) -> None:
         self.site = Site(DOMAIN, ActiveTasks(FakeChain(build_members(1))), Runtime("gateway"))
-        self.routes = RecordRoutes(self.site, None)
+        self.routes = RecordRoutes(self.site, "X-Real-IP")
 
     def add(self, number: int, *, is_local: bool = True, **changes: bytes) -> SignedRecord:
         signed = replace(VOTE.signed, task_id=name_task(number), **changes)  # type: ignore[arg-type]
@@ -116,6 +117,15 @@ async def test_address_past_its_rate_limit_is_refused_and_others_are_not() -> No
     assert (refused.status, refused.headers["Retry-After"]) == (429, "60")
     assert json.loads(refused.text or "")["reason"] == "too_many_requests"
     assert (await gateway.routes.respond("peer", {})).status == 200
+
+
+@pytest.mark.parametrize("address, status", [("", 200), ("172.18.0.1", 200), ("8.8.8.8", 429), ("2a00:1::1", 429)])
+async def test_proxy_that_hides_addresses_gives_peers_no_shared_limit(address: str, status: int) -> None:
+    routes = Gateway().routes
+    request = make_mocked_request("GET", "/", {"X-Real-IP": address})
+    for _ in range(REQUESTS_PER_MINUTE):
+        await routes.on_records(request)
+    assert (await routes.on_records(request)).status == status
 
 
 @pytest.mark.parametrize("name, value", [("scope", "mine"), ("wait", "-1"), ("wait", "nan"), ("wait", "9" * 5_000)])

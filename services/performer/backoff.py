@@ -3,7 +3,7 @@
 from collections.abc import Hashable
 from typing import Final
 
-from zarathustra.core.backoff import Backoff
+from zarathustra.core import backoff
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.types import BlockNumber
 
@@ -11,7 +11,7 @@ FIRST_DELAY_BLOCKS: Final = 64
 MAX_REMEMBERED: Final = 10_000  # each entry costs an attacker a project and a submission; the oldest is evicted
 
 
-class FailedCalls:
+class Backoff:
     """Doubles a call's delay after each consecutive failure, so n blocks cost about log₂(n) transactions."""
 
     def __init__(self) -> None:
@@ -20,7 +20,7 @@ class FailedCalls:
 
     def is_waiting(self, call: Hashable, head: BlockNumber) -> bool:
         failed_at, failures = self._failures.get(call, (head, 0))
-        return head < failed_at + Backoff(FIRST_DELAY_BLOCKS).compute_delay(failures)
+        return head < failed_at + backoff.Backoff(FIRST_DELAY_BLOCKS).compute_delay(failures)
 
     def note_failure(self, call: Hashable, head: BlockNumber) -> None:
         _, failures = self._failures.pop(call, (head, 0))

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import NamedTuple, Protocol, TypeVar
 
-from services.performer.backoff import FailedCalls
+from services.performer.backoff import Backoff
 from services.performer.competitions import CompetitionWatcher
 from services.performer.restaking import RestakingWatcher, SourceCall
 from zarathustra.chain.market import BASELINE_INDEX
@@ -123,7 +123,7 @@ class Keeper:
         self._deadlines: dict[TaskId, BlockNumber] = {}  # of open tasks
         self._baselines_left = MAX_BASELINES  # in the current sweep
         self._outdated_since: BlockNumber | None = None  # when a sweep found the operator set outdated
-        self._backoff = FailedCalls()  # by function, and project or token
+        self._backoff = Backoff()  # by function, and project or token
         self._log = get_logger(component="keeper")
         self._sent = metrics.counter("keeper_transactions", "Transactions that the keeper sent", ["call"])
         self._failures = metrics.counter("keeper_failures", "Keeper calls that failed", ["reason"])

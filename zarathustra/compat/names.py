@@ -325,6 +325,7 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.starter_kit.brief.write_gain": "zarathustra.starter_kit.brief.format_micro_gain",
     "zarathustra.starter_kit.brief.write_score": "zarathustra.starter_kit.brief.format_micro_score",
     "zarathustra.store.blocks.noticing_no_room": "zarathustra.store.blocks.translate_disk_full_errors",
+    "zarathustra.store.fetch.read_bounded": "zarathustra.compat.replaced_http.read_bounded",
     "zarathustra.store.pin_names.choose_name": "zarathustra.store.pin_names.choose_pin_name",
     "zarathustra.store.pin_names.name_end": "zarathustra.store.pin_names.format_pin_name",
     "zarathustra.system.sqlite_errors.noticing_full_disk": (

@@ -5,12 +5,10 @@ limits every response in size and time. It sends a gateway nothing before the ha
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Iterator, Sequence
-from contextlib import asynccontextmanager, contextmanager, suppress
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from http import HTTPStatus
 from typing import Final, Protocol, Self, Unpack
-
-import aiohttp
 
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.digests import Domain
@@ -96,16 +94,6 @@ class GatewayClient:
         with self._reach(peer):
             response = await self._http.request(method, peer.url + path, max_bytes=max_bytes, tries=tries, **options)
         return Response(response.status, response.body, response.headers)
-
-    @asynccontextmanager
-    async def stream(
-        self, peer: Peer, method: str, path: str, **options: Unpack[Options]
-    ) -> AsyncIterator[aiohttp.ClientResponse]:
-        """Send a request, and yield the unread response. `seconds` limits the whole block; the caller limits bytes."""
-        await self.verify(peer)
-        with self._reach(peer):
-            async with self._http.stream(method, peer.url + path, **options) as opened:
-                yield opened
 
     async def _fetch_handshake(self, peer: Peer, tries: int) -> Handshake:
         with self._reach(peer):

@@ -15,7 +15,7 @@ from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.gateways.client import GatewayClient
 from zarathustra.gateways.directory import Peer, count_hosts
-from zarathustra.gateways.tasks import cancel_all
+from zarathustra.system.tasks import cancel_all
 
 MAX_HOLDERS: Final = 5
 UNREACHABLE: Final = Reason.GATEWAY_FAILED.code

@@ -209,13 +209,3 @@ class Fetcher:
                 response = await self._http.request("POST", url, body=form, max_bytes=MAX_ANSWER_BYTES, seconds=seconds)
                 return response.is_success
         return False
-
-
-async def read_bounded(response: aiohttp.ClientResponse, limit: int) -> bytes:
-    """Read a response body, stopping soon after `limit` bytes. The caller must check the length."""
-    body = bytearray()
-    async for piece in response.content.iter_chunked(1 << 16):
-        body += piece
-        if len(body) > limit:
-            break
-    return bytes(body)

@@ -12,6 +12,7 @@ from collections.abc import AsyncIterable, AsyncIterator, Callable, Mapping, Seq
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from http import HTTPStatus
 from random import SystemRandom
 from typing import Final, Self, TypedDict, Unpack
@@ -167,7 +168,7 @@ class HttpClient:
             failures, asked = failures + 1, 0
             try:
                 async with self.stream(method, url, **options) as opened:
-                    response = await read_response(opened, max_bytes, options.get("on_bytes"))
+                    response = await _read_response(opened, max_bytes, options.get("on_bytes"))
             except HttpError as error:
                 if failures >= tries or not error.is_transient:
                     raise
@@ -207,30 +208,31 @@ class HttpClient:
         return aiohttp.TCPConnector(
             limit=self._connections,
             resolver=self._resolver,
-            socket_factory=self._open_socket,
+            socket_factory=partial(open_socket, self._guard, self._timeouts.stall),
             ssl=self._tls or True,
             # Our own pods change addresses. For untrusted names, the cache keeps a stalling lookup to one thread.
             use_dns_cache=self._guard is not None,
         )
 
-    def _open_socket(self, target: aiohttp.AddrInfoType) -> socket.socket:
-        family, kind, protocol, _name, address = target
-        guard = self._guard
-        if guard and not is_allowed_host(str(address[0]), may_be_local=guard.may_be_local, networks=guard.networks):
-            raise PermissionError(errno.EACCES, f"{address[0]} is not a public address")
-        opened = socket.socket(family, kind, protocol)
-        opened.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        # aiohttp only times reads, so the kernel ends an upload that has stalled.
-        options = KEEPALIVE | {"TCP_USER_TIMEOUT": int(1_000 * (self._timeouts.stall or 0))}
-        for name in options.keys() & vars(socket):  # not every system has them
-            opened.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), options[name])
-        return opened
+
+def open_socket(guard: AddressGuard | None, stall: float | None, target: aiohttp.AddrInfoType) -> socket.socket:
+    """Create the socket for a resolved address. Raises PermissionError if the guard forbids it."""
+    family, kind, protocol, _name, address = target
+    if guard and not is_allowed_host(str(address[0]), may_be_local=guard.may_be_local, networks=guard.networks):
+        raise PermissionError(errno.EACCES, f"{address[0]} is not a public address")
+    opened = socket.socket(family, kind, protocol)
+    opened.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    # aiohttp only times reads, so the kernel ends an upload that has stalled.
+    options = KEEPALIVE | {"TCP_USER_TIMEOUT": int(1_000 * (stall or 0))}
+    for name in options.keys() & vars(socket):  # not every system has them
+        opened.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), options[name])
+    return opened
 
 
-async def read_response(
-    opened: aiohttp.ClientResponse, max_bytes: int, on_bytes: Callable[[int], None] | None = None
+async def _read_response(
+    opened: aiohttp.ClientResponse, max_bytes: int, on_bytes: Callable[[int], None] | None
 ) -> Response:
-    """Read a response inside `HttpClient.stream`, and tell `on_bytes` the size of each piece.
+    """Read a response, and tell `on_bytes` the size of each piece.
 
     A successful response above `max_bytes` is a failure. An error page is cut short instead, as its status matters.
     """

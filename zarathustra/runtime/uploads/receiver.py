@@ -27,7 +27,7 @@ from zarathustra.runtime.uploads.manifest import (
 from zarathustra.runtime.uploads.spool import PartialUpload, Priority, Spool
 from zarathustra.runtime.web.body import read_within
 from zarathustra.store.cid import BlockId
-from zarathustra.store.node import read_blocks
+from zarathustra.store.downloader import read_blocks
 from zarathustra.store.unixfs import CHUNK_BYTES, FileReader
 
 STALL_SECONDS: Final = 60.0

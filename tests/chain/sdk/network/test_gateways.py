@@ -70,7 +70,7 @@ def sent(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     requests, request = list[str](), GatewayClient.request
 
     async def record(client: GatewayClient, peer: Any, method: str, path: str, **options: Any) -> Any:
-        if not client._networks:  # gateways use the same class
+        if not client._http._guard.networks and not path.startswith("/ipfs/"):  # gateways use the same class
             requests.append(f"{path} {options.get('query')} {compute_cid(options.get('body') or b'')}")
         return await request(client, peer, method, path, **options)
 

@@ -8,7 +8,6 @@ from typing import Final
 from aiohttp import web
 
 from services.gateway.competitions import Competitions
-from services.gateway.files.catalog import ChainCatalog
 from services.gateway.files.private import OwnFiles
 from services.gateway.files.public import PublicFiles
 from services.gateway.files.uploads import FileUploads
@@ -72,13 +71,11 @@ async def run_gateway(settings: Settings, runtime: Runtime, clients: Clients, jo
         open_exchange(
             settings, runtime, rpc, deployment, artefacts=reports, writer=writer, address_header=header
         ) as exchange,
-        open_replicator(
-            settings, runtime, ChainCatalog(rpc, deployment), exchange.peers, writer, chain_id=deployment.chain_id
-        ) as replicator,
+        open_replicator(settings, runtime, rpc, deployment, exchange.peers, writer) as (replicator, catalog),
     ):
         own, quotas = OwnFiles(replicator), build_quotas(settings)
         uploads = UploadService(
-            MarketReader(rpc, deployment).fetch_project,
+            catalog.fetch_project,
             own,
             writer,
             quotas,

@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
+from typing import Any
 
 from services.gateway.files.inventory import Inventory
 from services.gateway.files.replication import Replicator, Site
@@ -180,12 +181,15 @@ class FakeCatalog:
 
     def __init__(self) -> None:
         self.head = BlockNumber(1)
-        self.lag_s = 0
+        self.lag_s = self.unknown = 0
         self.projects: dict[ProjectId, History] = {}
 
     @property
     def head_time_s(self) -> int:
         return now_ms() // 1_000 - self.lag_s
+
+    async def restore(self) -> None:
+        pass
 
     async def refresh(self) -> bool:
         return True
@@ -203,8 +207,7 @@ class FakeCatalog:
     def open(self, baseline: BlockId, *, fee: int = 1, is_competition: bool = False, **cids: Cid) -> ProjectId:
         project_id = self.create(baseline, metadata=None, fee=fee, **cids)
         self.settle(project_id, 0)
-        if is_competition:
-            self.emit(project_id, events.CompetitionOpened(project_id, ZERO32, 0, 0))
+        self.change(project_id, is_competition=is_competition)
         return project_id
 
     def reveal(self, project_id: ProjectId, model: BlockId, index: int = 1) -> None:
@@ -216,6 +219,10 @@ class FakeCatalog:
         self.emit(project_id, settled, report="not a CID")
         if is_better:
             self.emit(project_id, events.ModelImproved(*place, score))
+
+    def change(self, project_id: ProjectId, **state: Any) -> None:
+        """Set the fields of a history that come from the contracts' state."""
+        self.projects = {**self.projects, project_id: replace(self.projects[project_id], **state)}
 
     def emit(self, project_id: ProjectId, fact: object, *, report: str = "") -> None:
         history = apply_event(self.projects[project_id], fact, self.head, report=report)

@@ -103,12 +103,17 @@ class MarketReader:
             for place in range(1, count + 1)
         ]
 
-    async def fetch_project(self, project_id: ProjectId) -> Project:
-        """Return a project's current state together with the parameters that its owner published."""
+    async def fetch_project(self, project_id: ProjectId, *, known: ProjectParams | None = None) -> Project:
+        """Return a project's current state together with the parameters that its owner published.
+
+        The parameters come from a log, unless the caller's `known` ones match the contract's storage.
+        """
         stored = await self.fetch_stored_project(project_id)
-        params = await self._history.fetch_params(
-            project_id, stored.created_at, lambda params: _matches_storage(params, stored)
-        )
+        params = known
+        if params is None or not _matches_storage(params, stored):
+            params = await self._history.fetch_params(
+                project_id, stored.created_at, lambda params: _matches_storage(params, stored)
+            )
         return Project(
             status=stored.status,
             owner=stored.owner,

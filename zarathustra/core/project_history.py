@@ -1,17 +1,23 @@
-"""The files that a project's events name, and how long each is needed. A gateway derives its whole state from this."""
+"""The files that a project names, and how long each is needed.
 
-from collections.abc import Mapping
+Events supply the CIDs, and applying them again changes nothing. The contracts' state overrides all that they imply.
+"""
+
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import Any, Final
 
 from zarathustra.core import events
+from zarathustra.core.digests import cid_hash, terms_hash
+from zarathustra.core.errors import Invalid
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.retention import Tier
-from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
+from zarathustra.core.types import Address, BlockNumber, Cid, ProjectId, SubmissionIndex, Wei
 
 KEPT_BLOCKS: Final = 201_600  # four weeks of 12 s blocks: time for disputes, and to download the winner
 BASELINE: Final = SubmissionIndex(0)
 REMEMBERED_CHAMPIONS: Final = 3  # the last one, the one it beat, and one more in case a dispute undoes the last win
+REMEMBERED_METADATA: Final = 2  # the current file, and the one that a reorg would bring back
 
 
 @dataclass(frozen=True)
@@ -29,15 +35,67 @@ class Model:
 
     Attributes:
         data: The digest of the test data that the project's gate chose, if any.
-        task: The blocks of its latest evaluation task, from the seed block to the deadline.
+        task: The seed block and the deadline of its latest evaluation task.
         retired_at: The block of its verdict or, for a former champion, of its defeat. None while it is pending.
     """
 
     cid: str = ""
     report: str = ""
     data: bytes = b""
-    task: range | None = None
+    task: tuple[int, int] | None = None
     retired_at: BlockNumber | None = None
+
+
+@dataclass(frozen=True)
+class ProjectState:
+    """A project as the contracts' storage has it at one block.
+
+    Attributes:
+        terms: The hash of its architecture, baseline, evaluator and evaluation settings.
+        head: The first submission without a verdict.
+        revealed: The hash of the CID of the champion and of each revealed submission that is pending.
+    """
+
+    terms: bytes
+    token: Address
+    fee: Wei
+    created_at: BlockNumber
+    head: SubmissionIndex
+    champion: SubmissionIndex
+    revealed: Mapping[SubmissionIndex, bytes]
+    is_competition: bool = False
+    test_set: bytes = b""
+    has_check: bool = False
+    ended_at: BlockNumber | None = None
+
+    def matches(self, params: ProjectParams) -> bool:
+        """Return whether untrusted parameters have this project's input files and fee."""
+        try:
+            return (terms_hash(params), params.token, params.fee) == (self.terms, self.token, self.fee)
+        except Invalid:
+            return False
+
+    def has_model(self, index: SubmissionIndex, cid: str) -> bool:
+        return cid_hash(Cid(cid)) == self.revealed.get(index)
+
+
+@dataclass(frozen=True)
+class NamedModel:
+    """The files of one submission in `Names`."""
+
+    index: SubmissionIndex
+    cid: str
+    report: str = ""
+    data: bytes = b""
+
+
+@dataclass(frozen=True)
+class Names:
+    """A project's CIDs, as gateways exchange them in JSON."""
+
+    params: ProjectParams | None
+    metadata: tuple[str, ...]
+    models: tuple[NamedModel, ...]
 
 
 @dataclass(frozen=True)
@@ -50,11 +108,13 @@ class History:
         verdicts: The number of evaluations that operators were paid for.
         test_set: The digest of a competition's released test set.
         has_check: Whether operators were asked to check that test set, and so to keep it and the other inputs.
-        ended_at: The block in which the project was closed, or its competition was decided.
+        ended_at: The block of its end, once the contracts' state shows that nothing can be submitted or is pending.
+        metadata: The latest CIDs that replaced the metadata in `params`, newest first.
+        peer_metadata: The metadata's CIDs according to the peers, who are asked if logs are missing.
+        lacks_cid: Whether the CID of the champion or of a pending model is unknown.
     """
 
     params: ProjectParams
-    metadata_cid: str
     models: Mapping[SubmissionIndex, Model]
     champions: tuple[SubmissionIndex, ...] = (BASELINE,)
     verdicts: int = 0
@@ -62,6 +122,18 @@ class History:
     test_set: bytes = b""
     has_check: bool = False
     ended_at: BlockNumber | None = None
+    metadata: tuple[str, ...] = ()
+    peer_metadata: tuple[str, ...] = ()
+    lacks_cid: bool = False
+
+    @property
+    def metadata_cids(self) -> tuple[str, ...]:
+        """All metadata files to keep. The first one stays, because it commits to a competition's leaderboard."""
+        return tuple(dict.fromkeys(filter(None, (*self.metadata, self.params.metadata_cid, *self.peer_metadata))))
+
+    @property
+    def has_winner(self) -> bool:
+        return self.champions[-1] != BASELINE
 
     @property
     def archived(self) -> frozenset[SubmissionIndex]:
@@ -73,7 +145,7 @@ class History:
         return [
             index
             for index, model in self.models.items()
-            if model.cid and model.retired_at is None and (index or model.task is None or head < model.task.stop)
+            if model.cid and model.retired_at is None and (index or model.task is None or head < model.task[1])
         ]
 
     def list_recent(self, head: BlockNumber) -> list[SubmissionIndex]:
@@ -84,7 +156,7 @@ class History:
     def is_task_half_over(self, head: BlockNumber) -> bool:
         """Return whether the project's open evaluation task is in its second half."""
         tasks = (self.models[index].task for index in self.list_pending(head))
-        return any(2 * head >= task.start + task.stop for task in tasks if task is not None)
+        return any(2 * head >= sum(task) for task in tasks if task is not None)
 
     def list_tiers(self, head: BlockNumber) -> tuple[Tier, ...]:
         """Return the budgets that may pay for the project's files, in order of preference.
@@ -92,67 +164,100 @@ class History:
         A project keeps its place for four weeks after its end, so that a full archive cannot take the winner before its
         owner has downloaded it.
         """
-        end = min(self.params.open_until, self.params.open_until if self.ended_at is None else self.ended_at)
-        live = (Tier.COMPETITION, Tier.OPEN) if self.is_competition else (Tier.OPEN,)
-        if self.list_pending(head):
-            return (*live, Tier.TASK)
-        if head < end:
-            return live
-        has_recent_winner = self.champions[-1] != BASELINE and head < end + KEPT_BLOCKS
-        return (*live, Tier.ARCHIVE) if has_recent_winner else (Tier.ARCHIVE,)
+        has_ended = self.ended_at is not None and not (self.has_winner and head < self.ended_at + KEPT_BLOCKS)
+        return (Tier.ARCHIVE,) if has_ended and not self.list_pending(head) else (Tier.ACTIVE, Tier.ARCHIVE)
+
+    def build_names(self, head: BlockNumber) -> Names:
+        """Return the CIDs that a peer without the project's logs needs."""
+        models = {index: _get(self, index) for index in sorted({self.champions[-1], *self.list_pending(head)})}
+        named = (NamedModel(index, model.cid, model.report, model.data) for index, model in models.items())
+        return Names(self.params, self.metadata_cids, tuple(named))
 
 
 def start_history(params: ProjectParams) -> History:
     """Return the history of a project that was just created."""
-    return History(params, params.metadata_cid, {BASELINE: Model(params.parameters_cid)})
+    return History(params, {BASELINE: Model(params.parameters_cid)})
 
 
 def apply_event(history: History, fact: object, block: BlockNumber, *, report: str = "") -> History:
     """Return a project's history after one of its events. `report` is the CID of a settled submission's report."""
     match fact:
         case events.MetadataChanged():
-            return replace(history, metadata_cid=fact.metadata_cid)
-        case events.CompetitionOpened():
-            return replace(history, is_competition=True)
-        case events.CheckStarted() | events.HoldoutReleased():
-            return replace(
-                history, test_set=fact.data, has_check=history.has_check or isinstance(fact, events.CheckStarted)
-            )
-        case events.ProjectClosed() if history.test_set and not history.has_check:  # the claims may go on
-            return history
-        case events.ProjectClosed() | events.ProjectCancelled() | events.CompetitionEnded():
-            return replace(history, ended_at=history.ended_at or block)
-        case events.ClaimEnded(is_winner=True):
-            return replace(history, ended_at=block)
-    return _apply_to_models(history, fact, block, report)
-
-
-def _apply_to_models(history: History, fact: object, block: BlockNumber, report: str) -> History:
-    match fact:
+            latest = tuple(dict.fromkeys((fact.metadata_cid, *history.metadata)))
+            return replace(history, metadata=latest[:REMEMBERED_METADATA])
         case events.SubmissionRevealed():
-            return _put(history, fact.index, replace(_get(history, fact.index), cid=fact.parameters_cid))
+            return _change(history, fact.index, cid=fact.parameters_cid)
         case DataNamed():
-            return _put(history, fact.index, replace(_get(history, fact.index), data=fact.data))
-        case events.TaskOpened(submission_index=index):
-            return _put(history, index, replace(_get(history, index), task=range(fact.seed_block, fact.deadline)))
+            return _change(history, fact.index, data=fact.data)
+        case events.TaskOpened():
+            return _change(history, fact.submission_index, task=(fact.seed_block, fact.deadline))
         case events.SubmissionSettled():
-            settled = _put(history, fact.index, replace(_get(history, fact.index), report=report, retired_at=block))
-            return _forget_old(replace(settled, verdicts=history.verdicts + bool(report)), block)
-        case events.ModelImproved():
-            beaten = history.champions[-1]
-            history = _put(history, beaten, replace(_get(history, beaten), retired_at=block))
-            return replace(history, champions=(*history.champions, fact.index)[-REMEMBERED_CHAMPIONS:])
+            model = _get(history, fact.index)
+            settled = _change(history, fact.index, report=report, retired_at=max(block, model.retired_at or 0))
+            return _forget_old(replace(settled, verdicts=history.verdicts + bool(report and not model.report)), block)
+        case events.ModelImproved() if fact.index > history.champions[-1]:
+            return _crown(history, fact.index, block)
         case events.ChampionRestored():
-            return replace(history, champions=(*history.champions[:-2], fact.index))
+            return _crown(history, fact.index, block)
     return history
+
+
+def apply_state(history: History, state: ProjectState, block: BlockNumber) -> History:
+    """Correct a history by the contracts' state at `block`. A model whose reveal was reorged is kept like a loser."""
+    history = _crown(history, state.champion, block)
+    for index, model in history.models.items():
+        is_revealed = index in state.revealed or index == BASELINE
+        is_pending = index >= state.head and state.ended_at is None and (is_revealed or not model.cid)
+        if is_pending != (model.retired_at is None):
+            history = _change(history, index, retired_at=None if is_pending else block)
+    return replace(
+        history,
+        verdicts=min(max(history.verdicts, 1), state.head),
+        is_competition=state.is_competition,
+        test_set=state.test_set or history.test_set,
+        has_check=state.has_check,
+        ended_at=state.ended_at,
+        lacks_cid=not all(state.has_model(index, _get(history, index).cid) for index in state.revealed),
+    )
+
+
+def adopt_names(
+    history: History | None, offers: Sequence[Names], state: ProjectState, block: BlockNumber
+) -> History | None:
+    """Complete a history with untrusted CIDs, and return None if the project is still unknown.
+
+    The inputs and the models must match their hashes in `state`. Storage has no hash of metadata or reports, so those
+    come from the first offer that is otherwise right, and never replace a CID from our own node.
+    """
+    for offer in offers:
+        if offer.params is not None and state.matches(offer.params):
+            history = history or start_history(replace(offer.params, metadata_cid=Cid("")))
+            latest = tuple(dict.fromkeys((*offer.metadata[: REMEMBERED_METADATA + 1], *history.peer_metadata)))
+            history = replace(history, peer_metadata=latest[: 2 * (REMEMBERED_METADATA + 1)])
+            break
+    if history is None:
+        return None
+    for model in (model for offer in offers for model in offer.models if len(model.data) in (0, 32)):
+        known = _get(history, model.index)
+        if state.has_model(model.index, model.cid):
+            report, data = known.report or model.report, known.data or model.data
+            history = _change(history, model.index, cid=model.cid, report=report, data=data)
+    return apply_state(history, state, block)
+
+
+def _crown(history: History, champion: SubmissionIndex, block: BlockNumber) -> History:
+    if champion == history.champions[-1]:
+        return history
+    champions = (*(index for index in history.champions if index < champion), champion)[-REMEMBERED_CHAMPIONS:]
+    return replace(_change(history, history.champions[-1], retired_at=block), champions=champions)
 
 
 def _get(history: History, index: SubmissionIndex) -> Model:
     return history.models.get(index, Model())
 
 
-def _put(history: History, index: SubmissionIndex, model: Model) -> History:
-    return replace(history, models={**history.models, index: model})
+def _change(history: History, index: SubmissionIndex, **changes: Any) -> History:
+    return replace(history, models={**history.models, index: replace(_get(history, index), **changes)})
 
 
 def _forget_old(history: History, block: BlockNumber) -> History:

@@ -1,9 +1,9 @@
 """Storage policy of a gateway: which projects' files fit its budgets, and which unpaid uploads make room for others."""
 
 from collections import Counter, deque
-from collections.abc import Collection, Hashable, Iterable, Mapping
+from collections.abc import Collection, Hashable, Mapping
 from dataclasses import dataclass
-from enum import StrEnum
+from enum import IntEnum, StrEnum, auto
 from typing import Generic, TypeVar
 
 from zarathustra.core.types import ProjectId
@@ -12,12 +12,19 @@ F = TypeVar("F", bound=Hashable)  # a file's identifier
 
 
 class Tier(StrEnum):
-    """A part of the store with its own budget, so that one kind of project cannot displace another."""
+    """A part of the store with its own budget, so that old winners and new projects cannot displace each other."""
 
-    COMPETITION = "competition"
-    TASK = "task"
-    OPEN = "open"
+    ACTIVE = "active"
     ARCHIVE = "archive"
+
+
+class Priority(IntEnum):
+    """The order in which bundles get space. Within one priority, the highest fees per byte come first."""
+
+    GUARANTEED = auto()  # an admitted competition, which stays whatever the budget
+    COMPETITION = auto()  # one that asks for admission
+    NEEDED = auto()  # any other unfinished project, or a finished one with a winner
+    OPTIONAL = auto()  # a losing model, or a project that ended without a winner
 
 
 @dataclass(frozen=True, eq=False)
@@ -26,12 +33,10 @@ class Bundle(Generic[F]):
 
     Attributes:
         sizes: The size of each file.
-        tiers: The budgets that may pay for the files, in order of preference.
+        tiers: The budgets that may pay for the files.
         fees: The evaluation fees that were paid for them, as a multiple of the minimum fee.
         reserved: Bytes to set aside for files that will follow.
-        overdraft: Bytes by which the bundle may exceed its first budget, because its owner was promised room.
-        is_guaranteed: The bundle was admitted earlier, and stays whatever the budget.
-        is_optional: The bundle only gets room that no other bundle needs.
+        overdraft: Bytes by which the bundle may exceed the active budget, because its owner was promised room.
     """
 
     project_id: ProjectId
@@ -40,14 +45,14 @@ class Bundle(Generic[F]):
     fees: float
     reserved: int = 0
     overdraft: int = 0
-    is_guaranteed: bool = False
-    is_optional: bool = False
+    priority: Priority = Priority.NEEDED
 
-    @property
-    def rank(self) -> tuple[bool, bool, float, ProjectId]:
-        """The sort key that puts the bundle with the best claim to space first. An older project wins a tie."""
+    def rank_in(self, tier: Tier) -> tuple[Priority, float, ProjectId]:
+        """Return the sort key that puts the best claim to a budget first. An older project wins a tie."""
         fees_per_byte = self.fees / max(1, sum(self.sizes.values()))
-        return not self.is_guaranteed, self.is_optional, -fees_per_byte, self.project_id
+        # Otherwise cheap competitions that overflow their budget would evict every winner.
+        priority = self.priority if tier is Tier.ACTIVE else max(self.priority, Priority.NEEDED)
+        return priority, -fees_per_byte, self.project_id
 
 
 @dataclass(frozen=True)
@@ -58,22 +63,23 @@ class Plan(Generic[F]):
     used: Mapping[Tier, int]
 
 
-def plan_storage(bundles: Iterable[Bundle[F]], budgets: Mapping[Tier, int]) -> Plan[F]:
-    """Fill the budgets with the bundles that paid the highest fees per byte. All others are to be evicted.
+def plan_storage(bundles: Collection[Bundle[F]], budgets: Mapping[Tier, int]) -> Plan[F]:
+    """Fill the active budget and then the archive with the best bundles. All others are to be evicted.
 
     A file that several bundles share is counted once.
     """
     kept: dict[Bundle[F], Tier] = {}
     used, counted = dict.fromkeys(Tier, 0), set[F]()
-    for bundle in sorted(bundles, key=lambda bundle: bundle.rank):
-        needed = sum(size for file, size in bundle.sizes.items() if file not in counted)
-        for tier in bundle.tiers:
-            reserved, overdraft = (bundle.reserved, bundle.overdraft) if tier is bundle.tiers[0] else (0, 0)
-            if bundle.is_guaranteed or used[tier] + needed + reserved <= budgets[tier] + overdraft:
+    for tier in Tier:
+        for bundle in sorted(bundles, key=lambda bundle: bundle.rank_in(tier)):
+            if bundle in kept or tier not in bundle.tiers:
+                continue
+            reserved, overdraft = (bundle.reserved, bundle.overdraft) if tier is Tier.ACTIVE else (0, 0)
+            needed = reserved + sum(size for file, size in bundle.sizes.items() if file not in counted)
+            if bundle.priority is Priority.GUARANTEED or used[tier] + needed <= budgets[tier] + overdraft:
                 kept[bundle] = tier
-                used[tier] += needed + reserved
+                used[tier] += needed
                 counted.update(bundle.sizes)
-                break
     return Plan(kept, used)
 
 

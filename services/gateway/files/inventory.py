@@ -15,6 +15,7 @@ from zarathustra.store.pin_names import OURS as EXPIRING
 from zarathustra.store.unixfs import Walk
 from zarathustra.telemetry.metrics import Metrics
 
+COMPETITION, KEPT = "competition", "kept"  # the labels of the pins of files that the chain names
 # A file is charged at least this much, and this much for each further block. Otherwise many tiny blocks would fill the
 # disk's inodes and this index without using any budget.
 MIN_FILE_BYTES: Final = 4 << 10

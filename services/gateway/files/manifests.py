@@ -4,7 +4,7 @@ import asyncio
 from collections import deque
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import islice
 from typing import Final
 
@@ -31,6 +31,19 @@ MAX_CACHED_DOCUMENTS: Final = 1_024
 
 
 @dataclass(frozen=True)
+class _Document:
+    """The CIDs inside a file.
+
+    `needed` is the base model or data set without which no task can be evaluated. If the file is an evaluator,
+    `data_codec` completes the digests of its test data to CIDs.
+    """
+
+    links: tuple[BlockId, ...] = ()
+    needed: tuple[BlockId, ...] = ()
+    data_codec: Codec | None = None
+
+
+@dataclass(frozen=True)
 class Manifest:
     """The files of one project.
 
@@ -41,6 +54,7 @@ class Manifest:
         models: The model, the report and any data from a gate, for each submission.
         sizes: The bytes that each file takes from a budget. A file is missing here until its first block has arrived.
         invalid: The files that are too large or malformed, and are never kept.
+        documents: The links that were followed from each file. They still count if the store loses that file.
     """
 
     history: History
@@ -50,6 +64,7 @@ class Manifest:
     models: Mapping[SubmissionIndex, tuple[BlockId, ...]]
     sizes: Mapping[BlockId, int]
     invalid: frozenset[BlockId]
+    documents: Mapping[BlockId, _Document]
 
     @property
     def roots(self) -> set[BlockId]:
@@ -64,19 +79,6 @@ class Manifest:
         return {root: self.sizes.get(root, 0) for root in roots if root not in self.invalid}
 
 
-@dataclass(frozen=True)
-class _Document:
-    """The CIDs inside a file.
-
-    `needed` is the base model or data set without which no task can be evaluated. If the file is an evaluator,
-    `data_codec` completes the digests of its test data to CIDs.
-    """
-
-    links: tuple[BlockId, ...] = ()
-    needed: tuple[BlockId, ...] = ()
-    data_codec: Codec | None = None
-
-
 class Surveyor:
     """Builds manifests. It never uses the network, so a manifest grows as the project's files arrive."""
 
@@ -87,10 +89,12 @@ class Surveyor:
     async def survey(self, history: History, previous: Manifest | None) -> Manifest:
         """Return a project's manifest. Sizes of evicted files come from the `previous` one. Raises Retry."""
         known: dict[BlockId, int | None] = {**previous.sizes, **dict.fromkeys(previous.invalid)} if previous else {}
-        inputs = await self._list_inputs(history, known)
-        owners = await self._follow_links(history, inputs, known)
+        earlier = previous.documents if previous else {}
+        inputs = await self._list_inputs(history, known, earlier)
+        documents = await self._follow_links(history, inputs, known, earlier)
+        owners = tuple(documents)
         evaluator = find_block_id(history.params.evaluator_cid)
-        codec = (await self._read_document(evaluator)).data_codec if evaluator else None
+        codec = (await self._read_document(evaluator, earlier)).data_codec if evaluator else None
         test_set = _name_data(codec, history.test_set)
         models = {index: _list_model_files(model, codec) for index, model in history.models.items()}
         roots = {*owners, *test_set, *(root for files in models.values() for root in files)}
@@ -98,41 +102,46 @@ class Surveyor:
             await self._measure(root, known)
         sizes = {root: size for root in roots if (size := known.get(root)) is not None}
         invalid = frozenset(root for root in roots if root in known and root not in sizes)
-        return Manifest(history, inputs, owners, test_set, models, sizes, invalid)
+        return Manifest(history, inputs, owners, test_set, models, sizes, invalid, documents)
 
-    async def _list_inputs(self, history: History, sizes: dict[BlockId, int | None]) -> tuple[BlockId, ...]:
+    async def _list_inputs(
+        self, history: History, sizes: dict[BlockId, int | None], earlier: Mapping[BlockId, _Document]
+    ) -> tuple[BlockId, ...]:
         documents = _parse(history.params.architecture_cid, history.params.evaluator_cid)
         inputs = [*_parse(history.models[BASELINE].cid), *documents]
         for root in documents:
             await self._measure(root, sizes)
-            inputs += (await self._read_document(root)).needed
+            inputs += (await self._read_document(root, earlier)).needed
         return tuple(dict.fromkeys(inputs))
 
     async def _follow_links(
-        self, history: History, inputs: tuple[BlockId, ...], sizes: dict[BlockId, int | None]
-    ) -> tuple[BlockId, ...]:
+        self,
+        history: History,
+        inputs: tuple[BlockId, ...],
+        sizes: dict[BlockId, int | None],
+        earlier: Mapping[BlockId, _Document],
+    ) -> dict[BlockId, _Document]:
         """List the inputs, and then the owner's other files breadth first, as far as the limits allow.
 
         An input is never left out. Gateways would hold it without serving it, so it would neither arrive nor be absent.
-        The first metadata stays, because it commits to a competition's leaderboard.
         """
         params = history.params
-        documents = _parse(params.architecture_cid, params.evaluator_cid, history.metadata_cid, params.metadata_cid)
+        documents = _parse(params.architecture_cid, params.evaluator_cid, *history.metadata_cids)
         queue = deque((root, 0 if root in documents else MAX_DEPTH) for root in dict.fromkeys([*inputs, *documents]))
-        seen, files, total = {root for root, _ in queue}, [], 0
+        seen, files, total = {root for root, _ in queue}, {}, 0
         while queue:
             root, depth = queue.popleft()
             size = await self._measure(root, sizes) or 0
             if total + size > MAX_OWNER_BYTES and root not in inputs:
                 continue
-            files.append(root)
             total += size
-            if depth < MAX_DEPTH and len(seen) < MAX_OWNER_FILES:
-                links = [link for link in (await self._read_document(root)).links if link not in seen]
-                for link in links[: MAX_OWNER_FILES - len(seen)]:
-                    seen.add(link)
-                    queue.append((link, depth + 1))
-        return tuple(files)
+            is_followed = depth < MAX_DEPTH and (len(seen) < MAX_OWNER_FILES or root in inputs)
+            document = await self._read_document(root, earlier) if is_followed else _Document()
+            links = tuple(link for link in document.links if link not in seen)[: MAX_OWNER_FILES - len(seen)]
+            files[root] = replace(document, links=links)
+            seen.update(links)
+            queue.extend((link, depth + 1) for link in links)
+        return files
 
     async def _measure(self, root: BlockId, sizes: dict[BlockId, int | None]) -> int | None:
         """Record a file's size in `sizes` if the store has its first block, or None if that block is invalid."""
@@ -151,7 +160,7 @@ class Surveyor:
             sizes[root] = inventory.files[root].footprint
         return sizes.get(root)
 
-    async def _read_document(self, root: BlockId) -> _Document:
+    async def _read_document(self, root: BlockId, earlier: Mapping[BlockId, _Document]) -> _Document:
         file = self._inventory.files.get(root)
         if root not in self._documents and file is not None and file.size <= MAX_DOCUMENT_BYTES:
             reader = FileReader(root, max_bytes=MAX_DOCUMENT_BYTES)
@@ -160,7 +169,7 @@ class Surveyor:
                     self._documents[root] = _Document()
                 elif await read_blocks(reader, self._inventory.store.find_block):
                     self._documents[root] = await asyncio.to_thread(_parse_document, reader.content())
-        return self._documents.get(root, _Document())
+        return self._documents.get(root) or earlier.get(root, _Document())
 
     async def _read_start(self, root: BlockId) -> bytes:
         walk = Walk(root, max_bytes=MAX_DOCUMENT_BYTES)

@@ -1,4 +1,4 @@
-"""Keeps the store in line with the chain: pulls and pins the files that fit the budgets, and unpins the others."""
+"""Keeps the store in line with the chain: pulls and pins the files that fit the budgets, and evicts the others."""
 
 import asyncio
 import heapq
@@ -11,7 +11,8 @@ from typing import Final
 
 from services.gateway.files.catalog import Catalog
 from services.gateway.files.downloads import Downloads
-from services.gateway.files.inventory import Inventory
+from services.gateway.files.eviction import Evictor
+from services.gateway.files.inventory import COMPETITION, KEPT, Inventory
 from services.gateway.files.manifests import Manifest, Surveyor
 from services.gateway.files.planning import RESERVED_BYTES, Applicant, Layout, plan_layout
 from services.gateway.files.sources import Sources
@@ -29,15 +30,15 @@ from zarathustra.store.unixfs import MAX_BLOCK_BYTES
 from zarathustra.system.loop_clock import get_time
 
 CONDITION: Final = "files"  # the name in /readyz
-COMPETITION, KEPT = "competition", "kept"  # the labels of pins
 MAX_PULLS: Final = 8
 TURN_SECONDS: Final = 60.0  # a slow file then gives way to others, and resumes later
 FAILURE_SECONDS: Final = 0.5  # limits the rate at which we ask all peers for files that nobody has
 BACKOFF: Final = Backoff(1.0, 6 * 3_600.0)
 PASS_SECONDS: Final = 0.05  # between passes, so that one pass handles a burst of changes
-REPLAN_BLOCKS: Final = 50  # projects also end without an event
+REPLAN_BLOCKS: Final = 50  # losers expire and evictions become due without an event
 PAUSE_PER_FILE: Final = 50e-6  # seconds between plans for each file, so that planning leaves most of the CPU free
 MAX_HEAD_SECONDS: Final = 3_600  # a node that is further behind lacks projects, whose files must not be evicted
+MAX_EXCESS_BYTES: Final = 2 << 30  # beyond the budgets, so that files that wait for eviction cannot fill the store
 RELOAD_SECONDS: Final = 600.0  # between listings of all pins, which notice a store that has lost its data
 
 
@@ -72,9 +73,10 @@ class Replicator:
         )
         self._runtime = runtime
         self._surveyor = Surveyor(site.inventory)
+        self._evictor = Evictor(site.inventory, site.unpaid, partial(runtime.note_turn, CONDITION))
         self._manifests: dict[ProjectId, Manifest] = {}
         self._stale: set[ProjectId] = set()  # projects of which a file has arrived
-        self._has_read_chain = False
+        self._has_checkpoint = self._has_read_chain = False
         self._is_restored = False  # whether `layout.admitted` has caught up with the pins from before a restart
         self._planned_at: BlockNumber | None = None
         self._next_plan = 0.0
@@ -87,6 +89,12 @@ class Replicator:
         self._declare_metrics()
         runtime.health.wait_for(CONDITION, "starting")
 
+    @property
+    def is_informed(self) -> bool:
+        """Whether the gateway knows the files of all unfinished projects. Otherwise it deletes nothing."""
+        catalog = self.site.catalog
+        return not catalog.unknown and self._runtime.now_ms() // 1_000 - catalog.head_time_s < MAX_HEAD_SECONDS
+
     async def run(self, poll_seconds: float) -> None:
         """Replicate files until cancelled. Outages of the RPC node and the store are waited out."""
         next_poll = 0.0
@@ -97,7 +105,7 @@ class Replicator:
                 if get_time() >= next_poll:
                     next_poll = get_time() + poll_seconds
                     await self._try("Chain not read", self._read_chain)
-                if self._has_read_chain:  # otherwise every pin would look unneeded
+                if self._has_read_chain:
                     await self._try("Files not replicated", self._run_pass)
                 await asyncio.sleep(PASS_SECONDS)
                 with suppress(TimeoutError):
@@ -123,7 +131,7 @@ class Replicator:
 
     def validate_competition(self, size: int) -> None:
         """Raise Retry(STORE_FULL) unless a new competition of this size could be kept until its end."""
-        if self.layout.used[Tier.COMPETITION] + RESERVED_BYTES + size > self.site.budgets[Tier.COMPETITION]:
+        if self.layout.promised + RESERVED_BYTES + size > self.site.budgets[Tier.ACTIVE]:
             raise Retry(Reason.STORE_FULL, "the gateway has no room for another competition of this size")
 
     def _note_change(self, root: BlockId) -> None:
@@ -148,6 +156,11 @@ class Replicator:
             self._runtime.log.warning(failure, reason=error.reason.code, error=str(error))
 
     async def _read_chain(self) -> None:
+        if not self._has_checkpoint:
+            await self.site.inventory.load_pins()
+            await self.site.catalog.restore()
+            await self._survey()  # explains the pins of files that were replaced while the gateway was down
+            self._has_checkpoint = True
         while not await self.site.catalog.refresh():
             self._runtime.note_turn(CONDITION)
         self._has_read_chain = True
@@ -163,7 +176,8 @@ class Replicator:
         is_outdated = self._planned_at is None or abs(head - self._planned_at) >= REPLAN_BLOCKS
         if is_outdated and get_time() >= self._next_plan:
             await self._replan(head)
-        await self.site.unpaid.remove_expired()
+        if self._planned_at is not None and self.is_informed:  # otherwise an upload may have been paid for
+            await self.site.unpaid.remove_expired(self.site.catalog.head_time_s)
         self._start_pulls()
 
     async def _survey(self) -> None:
@@ -187,18 +201,19 @@ class Replicator:
             self._stale.add(project_id)
             raise
         self._manifests[project_id], self._planned_at = manifest, None
+        self._evictor.explain(manifest.roots)
         if has_event:  # which may be why a missing file now exists
             self._spent_turns.pop(project_id, None)
             for root in manifest.roots:
                 self._retries.pop(root, None)
 
     async def _replan(self, head: BlockNumber) -> None:
-        is_current = self._runtime.now_ms() // 1_000 - self.site.catalog.head_time_s < MAX_HEAD_SECONDS
+        is_informed = self.is_informed
         await self._plan(head)
-        self._is_restored |= is_current
-        if is_current:
-            await self._unpin_evicted()
+        self._is_restored |= is_informed
         await self._pin_kept()
+        if is_informed:
+            await self._evictor.evict(self.layout, self.site.catalog.head_time_s)
         self._planned_at, self._next_plan = head, get_time() + len(self.layout.named) * PAUSE_PER_FILE
 
     async def _plan(self, head: BlockNumber) -> None:
@@ -216,7 +231,12 @@ class Replicator:
             for project_id, manifest in self._manifests.items()
         ]
         self.layout = await asyncio.to_thread(plan_layout, applicants, head, site.budgets)
-        site.inventory.publish(self.layout.named)
+        unexplained = self._evictor.list_unexplained()  # the chain named them, or they would not have these pins
+        for root in unexplained:
+            self._runtime.note_turn(CONDITION)
+            await site.inventory.add(root)
+        site.inventory.publish({*self.layout.named, *unexplained})
+        self._unexplained.set(len(unexplained))
         self.is_ready = True
         self._runtime.health.fulfil(CONDITION)
 
@@ -229,27 +249,31 @@ class Replicator:
                 admitted[project_id] = {root for root in manifest.owners if inventory.get_label(root) == COMPETITION}
         return admitted
 
-    async def _unpin_evicted(self) -> None:
-        inventory, unpaid = self.site.inventory, self.site.unpaid
-        for root in inventory.labels.keys() - self.layout.kept.keys():
-            async with unpaid.changing:
-                if root in unpaid.uploads:
-                    await unpaid.pin(root)
-                else:
-                    await inventory.unpin(root)
-
     async def _pin_kept(self) -> None:
         """Pin the files that are here, and list the missing ones."""
         inventory, layout = self.site.inventory, self.layout
         competing = set[BlockId]().union(*layout.admitted.values())
+        room = await self._measure_room()
         for root in layout.kept:
             label, held = COMPETITION if root in competing else KEPT, inventory.get_label(root)
             if held == COMPETITION and not self._is_restored:
                 continue  # its competition may be in a block that our node does not have yet
+            if root in inventory.files and (held is None or root in self.site.unpaid.uploads):
+                room -= inventory.files[root].footprint
+                if room < 0 and label == KEPT:
+                    self._unkept.inc()
+                    continue
             if held == label or (root in inventory.files and await self._pin(root, label)):
                 self.site.unpaid.note_paid(root, is_in_competition=label == COMPETITION)
         self._missing = {root: project_id for root, project_id in layout.kept.items() if root not in inventory.files}
         self._retries = {root: retry for root, retry in self._retries.items() if root in self._missing}
+
+    async def _measure_room(self) -> int:
+        """Return how many more bytes may be pinned outside competitions, counting those that wait for eviction."""
+        site = self.site
+        roots = site.inventory.labels.keys() - site.unpaid.uploads.keys() - self._evictor.list_unexplained()
+        pinned = [file.footprint for root in roots if (file := await site.inventory.add(root))]
+        return sum(site.budgets.values()) + MAX_EXCESS_BYTES - sum(pinned)
 
     async def _pin(self, root: BlockId, label: str) -> bool:
         self._runtime.note_turn(CONDITION)
@@ -315,8 +339,14 @@ class Replicator:
             used.labels(tier=tier.value).set_function(partial(lambda tier: self.layout.used[tier], tier))
             projects.labels(tier=tier.value).set_function(partial(lambda tier: self.layout.projects[tier], tier))
             budget.labels(tier=tier.value).set(site.budgets[tier])
+        used.labels(tier=COMPETITION).set_function(lambda: self.layout.promised)
+        projects.labels(tier=COMPETITION).set_function(lambda: len(self.layout.admitted))
+        budget.labels(tier=COMPETITION).set(site.budgets[Tier.ACTIVE])
         used.labels(tier="unpaid").set_function(lambda: site.unpaid.used)
         budget.labels(tier="unpaid").set(site.unpaid.budget)
         missing = metrics.gauge("missing_files", "Files that fit the budgets, but have not arrived yet.")
         missing.set_function(lambda: len(self._missing))
+        unknown = metrics.gauge("unknown_projects", "Unfinished projects whose CIDs no node or peer has supplied.")
+        unknown.set_function(lambda: site.catalog.unknown)
+        self._unexplained = metrics.gauge("unexplained_pins", "Files that stay because their project is not known.")
         self._unkept = metrics.counter("full_store_skips", "Times that a file fit the budgets, but not the store.")

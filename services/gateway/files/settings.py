@@ -13,19 +13,24 @@ class FileSettings:
 
     ipfs_api_url: str = setting("the operator's own IPFS node or content store, `http://host:port`")
     ipfs_gateway_urls: tuple[str, ...] = setting("trustless IPFS gateways to use as fallbacks", default=())
-    competition_bytes: int = setting("storage for unfinished competitions, which are never evicted", default=8 << 30)
-    open_bytes: int = setting("storage for other open projects", default=4 << 30)
-    archive_bytes: int = setting("storage for the champions of finished projects", default=10 << 30)
-    task_bytes: int = setting("storage for submitted models and other files of open tasks", default=2 << 30)
-    unpaid_bytes: int = setting("storage for projects that are uploaded, but not paid yet", default=2 << 30)
-    download_bytes: int = setting("maximum served bytes per IP address and hour", default=8 << 30)
-    traffic_bytes: int = setting("maximum served bytes per hour, without the files of open tasks", default=16 << 30)
+    active_bytes: int = setting("storage for unfinished projects; an eighth is for unpaid uploads", default=16 << 30)
+    archive_bytes: int = setting("storage for finished projects, winners first", default=10 << 30)
+    download_bytes: int = setting("maximum served bytes of finished projects per IP address and hour", default=8 << 30)
+    traffic_bytes: int = setting("maximum served bytes of finished projects per hour", default=16 << 30)
+    competition_bytes: int | None = setting("deprecated: replaces a half of `ACTIVE_BYTES`", default=None)
+    open_bytes: int | None = setting("deprecated: replaces a quarter of `ACTIVE_BYTES`", default=None)
+    task_bytes: int | None = setting("deprecated: replaces an eighth of `ACTIVE_BYTES`", default=None)
+    unpaid_bytes: int | None = setting(
+        "deprecated: replaces the unpaid uploads' eighth of `ACTIVE_BYTES`", default=None
+    )
 
     @property
     def budgets(self) -> Mapping[Tier, int]:
-        return {
-            Tier.COMPETITION: self.competition_bytes,
-            Tier.TASK: self.task_bytes,
-            Tier.OPEN: self.open_bytes,
-            Tier.ARCHIVE: self.archive_bytes,
-        }
+        """The storage for paid projects."""
+        parts = ((self.competition_bytes, 2), (self.open_bytes, 4), (self.task_bytes, 8))
+        active = sum(self.active_bytes // divisor if part is None else part for part, divisor in parts)
+        return {Tier.ACTIVE: active, Tier.ARCHIVE: self.archive_bytes}
+
+    @property
+    def unpaid_budget(self) -> int:
+        return self.active_bytes // 8 if self.unpaid_bytes is None else self.unpaid_bytes

@@ -70,9 +70,9 @@ class UnpaidUploads:
         if root in self.uploads and (is_in_competition or not self.uploads[root].is_for_competition):
             del self.uploads[root]
 
-    async def remove_expired(self) -> None:
-        """Unpin the uploads that were not paid for in time."""
-        now = self._now_s()
+    async def remove_expired(self, chain_time_s: int) -> None:
+        """Unpin the uploads that were not paid for in time. Payments after `chain_time_s` are not known yet."""
+        now = min(self._now_s(), chain_time_s)
         for root in [root for root, upload in self.uploads.items() if upload.expires_at <= now]:
             async with self.changing:
                 if root in self.uploads and self.uploads[root].expires_at <= now:

@@ -3,12 +3,14 @@
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 
-from services.gateway.files.catalog import Catalog
+from services.gateway.files.catalog import ChainCatalog
 from services.gateway.files.inventory import Inventory
 from services.gateway.files.replication import Replicator, Site
 from services.gateway.files.settings import FileSettings
 from services.gateway.files.sources import PeerList, Sources
 from services.gateway.files.unpaid import UnpaidUploads
+from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.port import Deployment
 from zarathustra.operator.input_store import MIN_ROOM_BYTES
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.store.endpoints import list_endpoints
@@ -21,13 +23,12 @@ from zarathustra.store.port import ArtefactWriter
 async def open_replicator(
     settings: FileSettings,
     runtime: Runtime,
-    catalog: Catalog,
+    rpc: Rpc,
+    deployment: Deployment,
     peers: PeerList,
     writer: ArtefactWriter,
-    *,
-    chain_id: int,
-) -> AsyncIterator[Replicator]:
-    """Open the store and the IPFS gateways, and yield the replicator. The caller runs it as a job."""
+) -> AsyncIterator[tuple[Replicator, ChainCatalog]]:
+    """Open the store and the IPFS gateways, and yield the replicator, which the caller runs, and its catalog."""
 
     async def validate_room(size: int) -> None:
         await writer.validate_room(size + MIN_ROOM_BYTES, is_pinned=True)
@@ -36,7 +37,8 @@ async def open_replicator(
         node = await stack.enter_async_context(Node(settings.ipfs_api_url))
         endpoints = list_endpoints(settings.ipfs_api_url, settings.ipfs_gateway_urls)
         fallbacks = (await stack.enter_async_context(Fetcher(endpoints, limits=FetchLimits(connections=32)))).sources
-        inventory = Inventory(node, chain_id, runtime.metrics)
-        unpaid = UnpaidUploads(inventory, settings.unpaid_bytes, lambda: runtime.now_ms() // 1_000)
+        catalog = ChainCatalog(rpc, deployment, node, peers)
+        inventory = Inventory(node, deployment.chain_id, runtime.metrics)
+        unpaid = UnpaidUploads(inventory, settings.unpaid_budget, lambda: runtime.now_ms() // 1_000)
         site = Site(catalog, inventory, unpaid, Sources(peers, fallbacks), settings.budgets, validate_room)
-        yield Replicator(site, runtime)
+        yield Replicator(site, runtime), catalog

@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from zarathustra.core.retention import Bundle, Tier, Upload, make_room, plan_storage
+from zarathustra.core.retention import Bundle, Priority, Tier, Upload, make_room, plan_storage
 from zarathustra.core.types import ProjectId
 
 BUDGETS = dict.fromkeys(Tier, 100)
@@ -20,7 +20,7 @@ def sample_bundles(random: Random) -> list[Bundle[int]]:
             tuple(random.sample(list(Tier), random.randrange(1, 3))),
             fees=random.randrange(5),
             reserved=random.choice((0, 0, 10)),
-            is_optional=random.random() < 0.2,
+            priority=random.choice(list(Priority)[1:]),
         )
         for number in range(40)
     ]
@@ -40,17 +40,25 @@ def test_plan_stays_within_its_budgets_and_does_not_depend_on_the_order(seed: in
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_bundles_that_paid_less_per_byte_or_are_optional_evict_nothing(seed: int) -> None:
-    bundles = [one for one in sample_bundles(Random(seed)) if one.fees and not one.is_optional]
+    bundles = [one for one in sample_bundles(Random(seed)) if one.fees and one.priority < Priority.OPTIONAL]
     cheap = [Bundle(ProjectId(0), {-number: 30}, tuple(Tier), fees=0.2) for number in range(1, 100)]
-    optional = [Bundle(ProjectId(0), {100 + number: 1}, tuple(Tier), 9, is_optional=True) for number in range(100)]
+    optional = [
+        Bundle(ProjectId(0), {100 + number: 1}, tuple(Tier), 9, priority=Priority.OPTIONAL) for number in range(100)
+    ]
     before, after = plan_storage(bundles, BUDGETS), plan_storage([*cheap, *optional, *bundles], BUDGETS)
     assert before.kept.items() <= after.kept.items()
 
 
+def test_competition_goes_first_in_the_active_budget_but_evicts_no_richer_winner_from_the_archive() -> None:
+    first, second = (Bundle(ProjectId(n), {n: 100}, tuple(Tier), 1, priority=Priority.COMPETITION) for n in (1, 2))
+    winner = Bundle(ProjectId(3), {3: 100}, tuple(Tier), fees=2)
+    assert plan_storage([first, second, winner], BUDGETS).kept == {first: Tier.ACTIVE, winner: Tier.ARCHIVE}
+
+
 def test_guaranteed_bundle_stays_beyond_the_budget_and_displaces_a_richer_one() -> None:
-    admitted = Bundle(ProjectId(2), {1: 150}, (Tier.COMPETITION,), fees=1, is_guaranteed=True)
-    rich = Bundle(ProjectId(1), {2: 1}, (Tier.COMPETITION, Tier.OPEN), fees=1_000)
-    assert plan_storage([rich, admitted], BUDGETS).kept == {admitted: Tier.COMPETITION, rich: Tier.OPEN}
+    admitted = Bundle(ProjectId(2), {1: 150}, (Tier.ACTIVE,), fees=1, priority=Priority.GUARANTEED)
+    rich = Bundle(ProjectId(1), {2: 1}, (Tier.ACTIVE, Tier.ARCHIVE), fees=1_000)
+    assert plan_storage([rich, admitted], BUDGETS).kept == {admitted: Tier.ACTIVE, rich: Tier.ARCHIVE}
 
 
 @pytest.mark.parametrize("seed", SEEDS)

@@ -9,11 +9,10 @@ from pathlib import Path
 import pytest
 
 from devnet.parts.anvil import Anvil
-from services.gateway.files import catalog
 from services.gateway.files.catalog import ChainCatalog
-from tests.kit.chain.anvil import mine, reorganise
 from tests.kit.chain.holdout import GUARANTEED, make_prize_params, open_competition
 from tests.kit.chain.market import IMPROVED, SALT, TestMarket, Verdict, make_params
+from tests.kit.gateway_files import FakePeers, MemoryBlocks
 from tests.kit.gateway_sites import GatewaySite, open_sites
 from tests.kit.scoring.artefacts import SQUARE, square_parameters
 from tests.kit.simnet.evaluator import evaluate
@@ -128,7 +127,9 @@ async def test_services_get_a_file_through_their_gateway_and_learn_of_absence_on
     async def is_public() -> bool:
         return bool((await sites[1].call(f"/v1/files/{compute_cid(TRAINING)}"))[1]["public"])
 
-    no_room = dict.fromkeys(("open_bytes", "task_bytes", "competition_bytes"), 0)  # so nothing is replicated
+    no_room = dict.fromkeys(
+        ("open_bytes", "task_bytes", "competition_bytes", "archive_bytes"), 0
+    )  # so nothing is replicated
     async with (
         open_sites(market, anvil.url, tmp_path, **no_room) as sites,
         Node(sites[0].store_url) as store,
@@ -185,7 +186,8 @@ async def test_all_sites_agree_on_a_withheld_test_set_and_on_a_malformed_one_tha
             await wait_until_kept(site, cids.values())
 
         await competition.release(passes_check=False)
-        projects, task = ChainCatalog(market.rpc, market.deployment), await market.open_task()
+        projects = ChainCatalog(market.rpc, market.deployment, MemoryBlocks(), FakePeers())
+        task = await market.open_task()
         await projects.refresh()
         history = projects.projects[competition.project_id]
         assert [history.is_task_half_over(head) for head in (task.seed_block, task.deadline)] == [False, True]
@@ -202,22 +204,3 @@ async def test_all_sites_agree_on_a_withheld_test_set_and_on_a_malformed_one_tha
         await market.certify(Verdict(Code.EVALUATOR_FAILED, 0, 0))
         await HoldoutContract(market.owner, market.deployment).send_if_due("settle", competition.project_id)
         assert (await competition.fetch()).details.ending is Ending.UNUSABLE
-
-
-async def test_catalog_forgets_a_reorged_reveal_and_reads_old_blocks_once(
-    market: TestMarket, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(catalog, "REORG_BLOCKS", 4)
-    projects = ChainCatalog(market.rpc, market.deployment)
-    project_id = await market.owner_market.create_project(make_params())
-    await market.certify(Verdict())
-    await mine(market.rpc, 8)
-    await market.commit_and_reveal(project_id, "bafkmodel")
-    while not await projects.refresh():
-        pass
-    assert projects.projects[project_id].list_pending(projects.head) == [1]
-
-    await reorganise(market.rpc, 1)
-    assert await projects.refresh()
-    history = projects.projects[project_id]
-    assert (history.list_pending(projects.head), history.verdicts) == ([], 1)

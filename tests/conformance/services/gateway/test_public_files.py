@@ -43,7 +43,7 @@ class Port:
         catalog.open(self.store.add(ARCHIVED))
         catalog.open(MemoryBlocks().add(LOST))
         catalog.create(self.store.add(PENDING))
-        async with run_replicator(self.store, catalog, FakePeers(), {Tier.COMPETITION: 0}, unpaid_bytes=MIB) as running:
+        async with run_replicator(self.store, catalog, FakePeers(), {Tier.ACTIVE: 0}, unpaid_bytes=MIB) as running:
             await until(lambda: running.is_ready and len(self.store.pins) == 2)
             self.replicator = running
             files = PublicFiles(

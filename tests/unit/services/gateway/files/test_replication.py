@@ -8,10 +8,12 @@ from functools import wraps
 
 import pytest
 
-from services.gateway.files import manifests
+from services.gateway.files import manifests, replication
+from services.gateway.files.eviction import GRACE_SECONDS
 from services.gateway.files.manifests import MAX_DEPTH, MAX_OWNER_FILES
 from services.gateway.files.planning import RESERVED_BYTES
-from services.gateway.files.replication import MAX_HEAD_SECONDS, RELOAD_SECONDS, Replicator
+from services.gateway.files.replication import MAX_HEAD_SECONDS, RELOAD_SECONDS, REPLAN_BLOCKS, Replicator
+from services.gateway.files.settings import FileSettings
 from services.gateway.files.unpaid import KEEP_SECONDS
 from tests.kit.gateway_files import (
     MIB,
@@ -26,10 +28,11 @@ from tests.kit.gateway_files import (
 )
 from tests.kit.simulated_time import simulate
 from zarathustra.core.errors import Retry
-from zarathustra.core.events import CheckStarted, MetadataChanged, ProjectClosed
+from zarathustra.core.events import MetadataChanged
 from zarathustra.core.project_history import KEPT_BLOCKS
 from zarathustra.core.retention import Tier
 from zarathustra.formats.evaluators.holdout import FORMAT, MIN_ROWS
+from zarathustra.runtime.settings import load_settings
 from zarathustra.store.cid import BlockId
 
 
@@ -60,6 +63,13 @@ class World:
         self.store.collect_garbage()
         return list(map(self.store.has, roots))
 
+    async def keeps_later(self, *roots: BlockId, seconds: int = GRACE_SECONDS) -> list[bool]:
+        """Like `keeps`, after the chain's clock has jumped, by default past the day that an eviction takes."""
+        await asyncio.sleep(30)
+        self.catalog.lag_s -= seconds
+        self.catalog.head += REPLAN_BLOCKS
+        return await self.keeps(*roots)
+
 
 def simulated(test: Callable[[World], Awaitable[None]]) -> Callable[[], None]:
     @wraps(test)
@@ -87,8 +97,9 @@ async def test_winner_survives_garbage_collection_long_after_the_end_but_older_m
     async with world.run() as replicator:
         assert await world.keeps(*models) == [True] * 5
         world.holder.store.blocks.clear()
+        world.catalog.change(project_id, ended_at=OPEN_UNTIL)
         world.catalog.head = OPEN_UNTIL + 100 * KEPT_BLOCKS
-        assert await world.keeps(baseline, second, winner, first, loser) == [True, True, True, False, False]
+        assert await world.keeps_later(baseline, second, winner, first, loser) == [True, True, True, False, False]
         assert replicator.layout.projects[Tier.ARCHIVE] == 1
     async with world.run():
         assert await world.keeps(winner) == [True]
@@ -100,17 +111,17 @@ async def test_hundred_cheap_projects_evict_no_paid_winner_and_delay_no_task(wor
     paid = catalog.open(world.publish("baseline"), fee=10)
     catalog.reveal(paid, winner)
     catalog.settle(paid, is_better=True)
-    catalog.emit(paid, ProjectClosed(paid))
+    catalog.change(paid, ended_at=1)
     catalog.head += KEPT_BLOCKS
     others = FakePeer(Conduct.STALLING), FakePeer()
-    async with world.run(*others, open=3 * MIB, archive=3 * MIB, task=MIB) as replicator:
+    async with world.run(*others, active=4 * MIB, archive=3 * MIB) as replicator:
         assert await world.keeps(winner) == [True]
         for number in range(100):
             nowhere = [MemoryBlocks().add(make_file((number, link))) for link in range(2)]
             cheap = catalog.create(world.publish(number, MIB // 3), metadata=world.link(*nowhere))
             if number % 2:
                 catalog.settle(cheap, 0)
-                catalog.emit(cheap, ProjectClosed(cheap))
+                catalog.change(cheap, ended_at=1)
         await asyncio.sleep(400)
 
         model = world.publish("model", 2 * MIB)
@@ -118,7 +129,7 @@ async def test_hundred_cheap_projects_evict_no_paid_winner_and_delay_no_task(wor
         newcomer = world.publish("newcomer", MIB)
         catalog.open(newcomer, fee=10)
         await asyncio.sleep(30)
-        assert await world.keeps(winner, newcomer) == [True, True]
+        assert await world.keeps_later(winner, newcomer) == [True, True]
         assert 5 * MIB < sum(map(len, world.store.blocks.values())) <= 7 * MIB
 
 
@@ -126,23 +137,23 @@ async def test_hundred_cheap_projects_evict_no_paid_winner_and_delay_no_task(wor
 async def test_admitted_competition_is_never_evicted_even_by_a_restart_with_a_smaller_budget(world: World) -> None:
     catalog, modest, rich = world.catalog, world.publish("modest", MIB), world.publish("rich", MIB)
     project_id = catalog.open(modest, is_competition=True)
-    async with world.run(competition=RESERVED_BYTES + 2 * MIB, open=0, task=0) as replicator:
+    async with world.run(active=RESERVED_BYTES + 2 * MIB, archive=0) as replicator:
         assert await world.keeps(modest) == [True]
         with pytest.raises(Retry, match="no room for another competition"):
             replicator.validate_competition(1)
         catalog.open(rich, fee=1_000, is_competition=True)
-        assert await world.keeps(modest, rich) == [True, False]
+        assert await world.keeps_later(modest, rich) == [True, False]
 
     model, attachment = world.publish("model", MIB), world.publish("attachment", MIB)
     catalog.reveal(project_id, model)
     catalog.emit(project_id, MetadataChanged(project_id, world.link(attachment).cid))
-    async with world.run(competition=0, open=0, task=0):
-        assert await world.keeps(modest, model, attachment) == [True, True, False]
+    async with world.run(active=0, archive=0):
+        assert await world.keeps_later(modest, model, attachment) == [True, True, False]
 
 
 @simulated
 async def test_competition_whose_upload_was_accepted_is_kept_although_another_took_its_room(world: World) -> None:
-    async with world.run(competition=RESERVED_BYTES + MIB, open=0, unpaid_bytes=2 * RESERVED_BYTES) as replicator:
+    async with world.run(active=RESERVED_BYTES + MIB, archive=0, unpaid_bytes=2 * RESERVED_BYTES) as replicator:
         ours = await upload(replicator, make_file("ours"), "owner", is_for_competition=True)
         world.catalog.open(other := world.publish("other"), is_competition=True)
         assert await world.keeps(other) == [True]
@@ -162,11 +173,11 @@ async def test_owner_cannot_get_the_inputs_of_its_checked_competition_evicted(wo
         "evaluator_cid": world.describe(format=FORMAT, holdout=holdout, data={"cid": training.cid}),
     }
     project_id = catalog.open(baseline, is_competition=True, **cids)
-    catalog.emit(project_id, CheckStarted(project_id, 1, test_set.digest))
-    async with world.run(competition=0, open=5 * MIB):  # the owner has filled the first budget
+    catalog.change(project_id, test_set=test_set.digest, has_check=True)
+    async with world.run(active=0, archive=5 * MIB):  # the owner has filled the first budget
         assert await world.keeps(baseline, base, test_set, training) == [True] * 4
         catalog.open(world.publish("rich", 9 * MIB // 2), fee=1_000)
-        assert await world.keeps(baseline, base, test_set, training) == [True, True, True, False]
+        assert await world.keeps_later(baseline, base, test_set, training) == [True, True, True, False]
 
 
 @simulated
@@ -198,8 +209,8 @@ def test_base_model_is_served_although_the_owner_has_used_up_its_limit(monkeypat
 async def test_huge_submitted_model_does_not_get_its_project_evicted(world: World) -> None:
     baseline, huge = world.publish("baseline", MIB), world.publish("huge", 4 * MIB)
     world.catalog.reveal(world.catalog.open(baseline), huge)
-    async with world.run(open=2 * MIB, task=2 * MIB):
-        assert await world.keeps(baseline, huge) == [True, False]
+    async with world.run(active=2 * MIB, archive=2 * MIB):
+        assert await world.keeps_later(baseline, huge) == [True, False]
 
 
 @simulated
@@ -244,12 +255,106 @@ async def test_node_that_is_still_syncing_causes_no_eviction(world: World) -> No
         assert await world.keeps(baseline) == [True]
     world.holder.store.blocks.clear()
     projects, world.catalog.projects, world.catalog.lag_s = world.catalog.projects, {}, MAX_HEAD_SECONDS
-    async with world.run(competition=0, open=0):
+    async with world.run(active=0, archive=0):
         assert await world.keeps(baseline) == [True]
         world.catalog.projects, world.catalog.lag_s = projects, 0
         assert await world.keeps(baseline) == [True]
         world.catalog.projects = {}  # a reorg
-        assert await world.keeps(baseline) == [False]
+        assert await world.keeps(baseline) == [True]
+        assert await world.keeps_later(baseline) == [False]
+
+
+@simulated
+async def test_pins_of_projects_that_the_node_never_reports_stay_and_are_served(world: World) -> None:
+    roots = {label: world.store.add(make_file(label, MIB)) for label in ("competition", "kept")}
+    world.store.pins = {root: f"zarathustra-gateway/1/{label}" for label, root in roots.items()}  # as 0.4.0 wrote them
+    async with world.run(active=0, archive=0) as replicator:
+        assert await world.keeps_later(*roots.values()) == [True, True]
+        assert all(map(replicator.site.inventory.list_public_roots, roots.values()))
+
+
+@simulated
+async def test_eviction_takes_a_day_across_restarts_and_a_larger_budget_cancels_it(world: World) -> None:
+    world.catalog.open(baseline := world.store.add(make_file("baseline")))
+    for budget, stays in ((MIB, True), (0, True), (MIB, True), (0, True), (0, False)):
+        async with world.run(active=budget, archive=0):
+            assert await world.keeps_later(baseline, seconds=GRACE_SECONDS * 2 // 3) == [stays]
+
+
+@simulated
+async def test_nothing_is_deleted_while_an_unfinished_project_is_unknown(world: World) -> None:
+    world.catalog.open(baseline := world.publish("baseline"))
+    async with world.run():
+        assert await world.keeps(baseline) == [True]
+    world.catalog.unknown = 1
+    async with world.run(active=0, archive=0) as replicator:
+        unpaid = await upload(replicator, make_file("unpaid"), "owner")
+        await asyncio.sleep(KEEP_SECONDS)
+        assert await world.keeps_later(baseline, unpaid) == [True, True]
+        world.catalog.unknown = 0
+        world.catalog.head += REPLAN_BLOCKS
+        assert await world.keeps_later(baseline, unpaid) == [False, False]
+
+
+@simulated
+async def test_upload_does_not_expire_before_the_node_has_the_blocks_that_could_pay_for_it(world: World) -> None:
+    world.catalog.lag_s = MAX_HEAD_SECONDS // 2
+    async with world.run() as replicator:
+        paid_late = await upload(replicator, make_file("paid late"), "owner")
+        await asyncio.sleep(KEEP_SECONDS)
+        assert await world.keeps(paid_late) == [True]
+
+
+def test_linked_file_stays_if_the_store_loses_the_file_that_links_to_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def run(world: World) -> None:
+        metadata = world.link(training := world.publish("training"))
+        world.catalog.create(world.publish("baseline"), metadata=metadata)
+        async with world.run() as replicator:
+            assert await world.keeps(training) == [True]
+            del world.store.blocks[metadata], world.holder.store.blocks[metadata]
+            replicator.note_lost(metadata)
+            assert await world.keeps_later(training) == [True]
+
+    monkeypatch.setattr(manifests, "MAX_CACHED_DOCUMENTS", 1)
+    simulate(run(World()))
+
+
+def test_files_that_wait_for_eviction_do_not_fill_the_store(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def run(world: World) -> None:
+        async with world.run(active=MIB + MIB // 2, archive=0):
+            for fee in range(1, 6):
+                world.catalog.open(world.publish(fee, MIB), fee=fee)
+                await asyncio.sleep(30)
+            assert len(world.store.pins) == 2
+
+    monkeypatch.setattr(replication, "MAX_EXCESS_BYTES", MIB)
+    simulate(run(World()))
+
+
+@simulated
+async def test_archive_keeps_a_winner_before_a_richer_project_without_one(world: World) -> None:
+    catalog, winner, rich = world.catalog, world.publish("winner", MIB), world.publish("rich", MIB)
+    catalog.change(catalog.open(rich, fee=1_000), ended_at=1)
+    catalog.reveal(won := catalog.open(world.publish("baseline")), winner)
+    catalog.settle(won, is_better=True)
+    catalog.change(won, ended_at=1)
+    catalog.head += KEPT_BLOCKS
+    async with world.run(archive=MIB + MIB // 2):
+        assert await world.keeps_later(winner, rich) == [True, False]
+
+
+@pytest.mark.parametrize(
+    ("variables", "active", "unpaid"),
+    [
+        ({}, 14 << 30, 2 << 30),
+        ({"ACTIVE_BYTES": "800"}, 700, 100),
+        ({"COMPETITION_BYTES": str(20 << 30)}, 26 << 30, 2 << 30),
+        ({"COMPETITION_BYTES": "1", "OPEN_BYTES": "2", "TASK_BYTES": "0", "UNPAID_BYTES": "4"}, 3, 4),
+    ],
+)
+def test_settings_of_0_4_0_give_the_same_total_storage(variables: dict[str, str], active: int, unpaid: int) -> None:
+    settings = load_settings(FileSettings, {"IPFS_API_URL": "http://store", **variables})
+    assert (settings.budgets[Tier.ACTIVE], settings.unpaid_budget) == (active, unpaid)
 
 
 @simulated
@@ -261,8 +366,8 @@ async def test_pins_of_other_programs_stay_and_expiring_ones_become_permanent(wo
     async with world.run():
         await asyncio.sleep(30)
     assert world.store.pins == {foreign: "my files", expiring: "zarathustra-gateway/1/kept"}
-    async with world.run(open=0):
-        assert await world.keeps(foreign, expiring) == [True, False]
+    async with world.run(active=0, archive=0):
+        assert await world.keeps_later(foreign, expiring) == [True, False]
 
 
 @simulated

@@ -1,149 +1,178 @@
-"""The routes for files on the gateway's public port.
+"""The routes of the gateway's public port that read files. They never make the gateway ask its peers.
 
-GET  /v1/files/{cid}                       200 {"bytes": …, "public": …} if the gateway holds the whole file,
-                                           206 {} if it holds only some blocks of a file that an open task needs
-GET  /ipfs/{cid}?format=raw                one block of a file that the chain names
+    GET /v1/files/{cid}           200 {"bytes": …, "public": …} if the gateway holds the whole file,
+                                  206 {} if it holds only some blocks of a file that an open task needs
+    GET /v1/names/{project}       the CIDs of a project, for a peer whose node lacks its logs
+    GET /ipfs/{cid}?format=raw    one block of a file that the chain names
+
+Only finished projects have quotas. A deadline may depend on any other request, and its sender may share an address with
+an attacker, so those requests take turns instead.
 """
 
+import asyncio
+from collections import Counter
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from http import HTTPStatus
 from typing import Final
 
+import msgspec
 from aiohttp import web
 
+from services.gateway.files.names import NAMES_PATH
 from services.gateway.files.replication import Replicator
-from services.gateway.slots import Slots
+from services.gateway.handlers import parse_project_id
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
+from zarathustra.runtime.rate_limits.fair_semaphore import FairSemaphore
+from zarathustra.runtime.rate_limits.per_client import RateLimiter, name_client, name_site
+from zarathustra.runtime.web.raw_blocks import build_block_response, wants_raw_block
 from zarathustra.store.cid import BlockId, parse_cid
-from zarathustra.store.fetch import PROBE_CID, RAW_BLOCK
+from zarathustra.store.fetch import PROBE_CID
 
 HOUR: Final = 3_600.0
-REQUESTS_PER_MINUTE: Final = 6_000  # per address; a peer that refills its store asks for many files
+MAX_READING: Final = 8  # requests to the store, which the operator's own services need too
+READ_SECONDS: Final = 15.0  # with the wait for a turn; clients give up after 20 s of silence
 MAX_SENDING: Final = 128  # blocks of at most 2 MiB; stops slow readers from filling the memory
-MAX_SENDING_TO_CLIENT: Final = 32
+SEND_SECONDS: Final = 600.0
 MIN_CHARGE_BYTES: Final = 16 << 10  # so that the byte limits also limit the number of tiny responses
-SEND_SECONDS: Final = 20.0
-BYTES_PER_REQUEST: Final = 64 << 10  # a lookup reads the file's first block, and costs more if that is large
 EVERYBODY: Final = "all"
-BLOCK_HEADERS: Final = {
-    "Content-Type": RAW_BLOCK,
-    "X-Content-Type-Options": "nosniff",
-    "Access-Control-Allow-Origin": "*",
-}
 
 
-class Lane:
-    """The limits of one class of downloads. Open tasks have their own, so that other downloads cannot delay them."""
+class Sending:
+    """Limits the responses in memory, without ever refusing one: it ends the oldest of the client that has the most."""
 
-    def __init__(self, address_bytes: int, total_bytes: int | None) -> None:
-        self.requests = RateLimiter(REQUESTS_PER_MINUTE)
-        self._address_bytes = RateLimiter(address_bytes, window_seconds=HOUR)
-        self._total_bytes = None if total_bytes is None else RateLimiter(total_bytes, window_seconds=HOUR)
-        self._client_slots = ConcurrencyLimiter(MAX_SENDING_TO_CLIENT)
-        self._sending = Slots(MAX_SENDING, min_lead=1)
+    def __init__(self) -> None:
+        self._clients: dict[asyncio.Timeout, str] = {}  # oldest first
 
     @asynccontextmanager
-    async def admit(self, client: str) -> AsyncIterator[None]:
-        """Hold a slot while a block is read and sent.
-
-        Raises Invalid(TOO_MANY_REQUESTS) past a limit, and TimeoutError if the client is too slow or loses its slot.
-        """
-        self._address_bytes.validate(client, MIN_CHARGE_BYTES)
-        if self._total_bytes is not None:
-            self._total_bytes.validate(EVERYBODY, MIN_CHARGE_BYTES)
-        with self._client_slots.hold(client):
-            if not self._sending.has_room(client):
-                raise Invalid(Reason.TOO_MANY_REQUESTS, "too many downloads are in progress")
-            async with self._sending.hold(client, seconds=SEND_SECONDS):
+    async def hold(self, client: str) -> AsyncIterator[None]:
+        """Hold a slot. Raises TimeoutError if it is lost or held for too long."""
+        if len(self._clients) >= MAX_SENDING:
+            held = Counter(self._clients.values())
+            oldest = max(self._clients, key=lambda deadline: held[self._clients[deadline]])
+            del self._clients[oldest]
+            if not oldest.expired():
+                oldest.reschedule(0)
+        async with asyncio.timeout(SEND_SECONDS) as deadline:
+            self._clients[deadline] = client
+            try:
                 yield
-
-    def charge(self, client: str, size: int) -> None:
-        self._address_bytes.take(client, max(size, MIN_CHARGE_BYTES))
-        if self._total_bytes is not None:
-            self._total_bytes.take(EVERYBODY, max(size, MIN_CHARGE_BYTES))
+            finally:
+                self._clients.pop(deadline, None)
 
 
 class PublicFiles:
-    """Handlers of the public file routes. They never make the gateway ask its peers."""
+    """Handlers of the routes that read files. The two byte limits are hourly, per address and in all."""
 
     def __init__(
-        self,
-        replicator: Replicator,
-        address_header: str | None,
-        *,
-        download_bytes: int,
-        traffic_bytes: int,
+        self, replicator: Replicator, address_header: str | None, *, download_bytes: int, traffic_bytes: int
     ) -> None:
         self._replicator = replicator
         self._inventory = replicator.site.inventory
         self._address_header = address_header
-        self._urgent, self._ordinary = Lane(download_bytes, None), Lane(download_bytes, traffic_bytes)
+        self._address_bytes = RateLimiter(download_bytes, window_seconds=HOUR)
+        self._total_bytes = RateLimiter(traffic_bytes, window_seconds=HOUR)
+        self._reading = FairSemaphore(MAX_READING)
+        self._sending = Sending()
 
     def build_routes(self) -> list[web.RouteDef]:
         return [
             web.get("/v1/files/{cid}", self.on_lookup),
-            web.get("/ipfs/{cid}", self.on_block, allow_head=False),
+            web.get(f"{NAMES_PATH}/{{project}}", self.on_names),
+            web.get("/ipfs/{cid}", self.on_block),
         ]
 
     async def on_lookup(self, request: web.Request) -> web.Response:
         """Say whether the gateway holds a file. Peers count a 404 and a 206 towards the file's absence."""
-        root = parse_cid(request.match_info["cid"])
-        lane = self._urgent if root in self._replicator.layout.urgent else self._ordinary
-        client, inventory = self._admit(request, lane), self._inventory
-        file = await inventory.add(root) if inventory.is_pinned(root) else inventory.files.get(root)
-        if file is None:
-            first = await inventory.store.find_block(root) if lane is self._urgent else None
-            if first is None:
+        root, inventory = parse_cid(request.match_info["cid"]), self._inventory
+        self._validate_ready()
+        is_urgent, is_informed = root in self._replicator.layout.urgent, self._replicator.is_informed
+        async with self._take_turn(request, is_urgent=is_urgent):
+            file = await inventory.add(root) if inventory.is_pinned(root) else inventory.files.get(root)
+            may_have = file is not None or is_urgent or not is_informed
+            if not may_have or await self._find_block(root, [root] if file else []) is None:
                 raise Invalid(Reason.NOT_FOUND, "the gateway does not hold this file")
-            lane.requests.take(client, len(first) // BYTES_PER_REQUEST)
-            return web.json_response({}, status=HTTPStatus.PARTIAL_CONTENT)
-        lane.requests.take(client, file.size // BYTES_PER_REQUEST if len(file.blocks) == 1 else 0)
-        await self._read_block(root, [root])  # the store may have lost its data
-        return web.json_response({"bytes": file.size, "public": inventory.is_public(root)})
+        if file is not None:
+            return web.json_response({"bytes": file.size, "public": inventory.is_public(root)})
+        if not is_urgent:  # it may be whole, and named in a block that we have not seen
+            raise Retry(Reason.UNAVAILABLE, "the gateway is behind the chain")
+        return web.json_response({}, status=HTTPStatus.PARTIAL_CONTENT)
 
-    async def on_block(self, request: web.Request) -> web.StreamResponse:
+    async def on_names(self, request: web.Request) -> web.Response:
+        """Return the CIDs that the chain has published for a project."""
+        self._validate_ready()
+        catalog = self._replicator.site.catalog
+        history = catalog.projects.get(parse_project_id(request))
+        if history is None:
+            raise Invalid(Reason.NOT_FOUND, "the gateway does not know this project")
+        return web.json_response(body=msgspec.json.encode(history.build_names(catalog.head)))
+
+    async def on_block(self, request: web.Request) -> web.Response:
         """Serve one block of a public file, as a trustless IPFS gateway does."""
-        if request.match_info["cid"] == PROBE_CID:
-            return web.Response(content_type=RAW_BLOCK)
-        block_id = parse_cid(request.match_info["cid"])
-        if request.query.get("format") != "raw" and RAW_BLOCK not in request.headers.get("Accept", ""):
+        cid = request.match_info["cid"]
+        if not wants_raw_block(request) and (cid != PROBE_CID or "format" in request.query):
             raise Invalid(Reason.BAD_ARGUMENT, "only blocks are served: add ?format=raw")
-        roots, is_shared = self._inventory.list_public_roots(block_id), self._replicator.downloads.is_shared(block_id)
+        block = b"" if cid == PROBE_CID else await self._find_public_block(request, parse_cid(cid))
+        if block is not None:
+            return await self._send(request, block)
+        if "only-if-cached" in request.headers.get("Cache-Control", ""):
+            return web.Response(status=HTTPStatus.PRECONDITION_FAILED)
+        raise Invalid(Reason.NOT_FOUND, "the gateway does not serve this block")
+
+    async def _find_public_block(self, request: web.Request, block_id: BlockId) -> bytes | None:
+        self._validate_ready()
+        layout, is_shared = self._replicator.layout, self._replicator.downloads.is_shared(block_id)
+        roots = self._inventory.list_public_roots(block_id)
         if not roots and not is_shared:
-            self._admit(request, self._ordinary)
-            raise Invalid(Reason.NOT_FOUND, "the gateway does not serve this block")
-        is_urgent = is_shared or any(root in self._replicator.layout.urgent for root in roots)
-        lane = self._urgent if is_urgent else self._ordinary
-        client = name_client(request, self._address_header) if roots else self._admit(request, lane)
-        response = web.StreamResponse(headers=BLOCK_HEADERS)
+            return None
+        is_metered = not is_shared and all(root in layout.finished for root in roots)
+        if is_metered:
+            self._charge(request, MIN_CHARGE_BYTES)
+        async with self._take_turn(request, is_urgent=is_shared or any(root in layout.urgent for root in roots)):
+            block = await self._find_block(block_id, roots)
+        if is_metered and block is not None:
+            self._charge(request, max(0, len(block) - MIN_CHARGE_BYTES))
+        return block
+
+    async def _find_block(self, block_id: BlockId, roots: list[BlockId]) -> bytes | None:
+        block = await self._inventory.store.find_block(block_id)
+        for root in roots if block is None else ():
+            self._replicator.note_lost(root)
+        return block
+
+    async def _send(self, request: web.Request, block: bytes) -> web.Response:
+        response = build_block_response(request, block)
+        response.headers["Access-Control-Allow-Origin"] = "*"
         try:
-            async with lane.admit(client):
-                block = await self._read_block(block_id, roots)
-                lane.charge(client, len(block))
-                self._replicator.downloads.traffic.labels(direction="sent").inc(len(block))
-                response.content_length = len(block)
+            async with self._sending.hold(self._name_site(request)):
                 await response.prepare(request)
-                await response.write_eof(block)  # within the slot, which limits the blocks in memory
+                await response.write_eof()
         except (TimeoutError, ConnectionError):
             if request.transport is not None:
                 request.transport.abort()
+        self._replicator.downloads.traffic.labels(direction="sent").inc(response.body_length)
         return response
 
-    async def _read_block(self, block_id: BlockId, roots: list[BlockId]) -> bytes:
-        block = await self._inventory.store.find_block(block_id)
-        if block is None:
-            for root in roots:
-                self._replicator.note_lost(root)
-            raise Invalid(Reason.NOT_FOUND, "the gateway's store lacks this block")
-        return block
+    @asynccontextmanager
+    async def _take_turn(self, request: web.Request, *, is_urgent: bool) -> AsyncIterator[None]:
+        """Wait for access to the store. Addresses take turns, and each has a separate queue for open tasks."""
+        try:
+            async with asyncio.timeout(READ_SECONDS), self._reading.take(1, (self._name_site(request), is_urgent)):
+                if request.transport is None:  # otherwise closed connections could fill the queue
+                    raise Invalid(Reason.INCOMPLETE_REQUEST, "the client has disconnected")
+                yield
+        except TimeoutError as error:
+            raise Retry(Reason.UNAVAILABLE, "the gateway is busy") from error
 
-    def _admit(self, request: web.Request, lane: Lane) -> str:
-        """Rate-limit a request, and return its client. Raises Retry while the gateway does not know what it holds."""
-        client = name_client(request, self._address_header)
-        lane.requests.take(client)
+    def _charge(self, request: web.Request, size: int) -> None:
+        self._total_bytes.validate(EVERYBODY, size)
+        self._address_bytes.take(name_client(request, self._address_header), size)
+        self._total_bytes.take(EVERYBODY, size)
+
+    def _name_site(self, request: web.Request) -> str:
+        return name_site(name_client(request, self._address_header))
+
+    def _validate_ready(self) -> None:
         if not self._replicator.is_ready:
             raise Retry(Reason.UNAVAILABLE, "the gateway is starting")
-        return client

@@ -97,14 +97,15 @@ class Replicator:
 
     async def run(self, poll_seconds: float) -> None:
         """Replicate files until cancelled. Outages of the RPC node and the store are waited out."""
-        next_poll = 0.0
+        next_poll, has_read = 0.0, False
         try:
             while True:
                 self._woken.clear()
                 self._runtime.note_turn(CONDITION)
                 if get_time() >= next_poll:
                     next_poll = get_time() + poll_seconds
-                    await self._try("Chain not read", self._read_chain)
+                    has_read = await self._try("Chain not read", self._read_chain)
+                self.site.unpaid.may_displace = has_read and self.is_informed
                 if self._has_read_chain:
                     await self._try("Files not replicated", self._run_pass)
                 await asyncio.sleep(PASS_SECONDS)
@@ -149,11 +150,13 @@ class Replicator:
         late = [history for history in histories if history.is_task_half_over(head)]
         return any(history.is_competition for history in late) or 0 < len(late) == len(histories)
 
-    async def _try(self, failure: str, work: Callable[[], Awaitable[None]]) -> None:
+    async def _try(self, failure: str, work: Callable[[], Awaitable[None]]) -> bool:
         try:
             await work()
         except Retry as error:
             self._runtime.log.warning(failure, reason=error.reason.code, error=str(error))
+            return False
+        return True
 
     async def _read_chain(self) -> None:
         if not self._has_checkpoint:

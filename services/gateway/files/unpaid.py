@@ -22,6 +22,7 @@ class UnpaidUploads:
     def __init__(self, inventory: Inventory, budget: int, now_s: Callable[[], int]) -> None:
         self.budget = budget
         self.uploads: dict[BlockId, Upload] = {}
+        self.may_displace = False  # while the gateway is behind the chain, any upload may have been paid for
         self.changing = asyncio.Lock()  # held while pins change, so that the replicator never removes a new one
         self._inventory = inventory
         self._now_s = now_s
@@ -41,6 +42,8 @@ class UnpaidUploads:
         dropped = make_room(self.uploads, client, _charge(size), budget=self.budget)
         if dropped is None:
             raise Retry(Reason.STORE_FULL, "the gateway has no room for more unpaid uploads from this address")
+        if dropped and not self.may_displace:
+            raise Retry(Reason.STORE_FULL, "the gateway has no room for unpaid uploads until it has read the chain")
         return dropped
 
     async def add(self, root: BlockId, client: str, size: int, *, is_for_competition: bool) -> None:

@@ -12,6 +12,7 @@ from devnet.parts.anvil import Anvil
 from services.gateway.files.catalog import ChainCatalog
 from tests.kit.chain.holdout import GUARANTEED, make_prize_params, open_competition
 from tests.kit.chain.market import IMPROVED, SALT, TestMarket, Verdict, make_params
+from tests.kit.chain.pruned_node import serve_pruned
 from tests.kit.gateway_files import FakePeers, MemoryBlocks
 from tests.kit.gateway_sites import GatewaySite, open_sites
 from tests.kit.scoring.artefacts import SQUARE, square_parameters
@@ -100,11 +101,14 @@ async def test_competition_needs_no_ipfs_node_and_its_winner_outlives_a_destroye
 
         await first.stop()
         await second.stop()
-        await first.start("empty")
-        await wait_until_kept(first, everything)
-        await first.stop()
-        await third.stop()
-        await first.start("empty")  # a restart without peers
+        async with serve_pruned(anvil.url, await market.tasks.fetch_block_number()) as pruned:
+            first.rpc_url = pruned.url  # so the CIDs, too, must come from the peers
+            await first.start("empty")
+            await wait_until_kept(first, everything)
+            for site in sites:
+                await site.stop()
+            await first.start("empty")  # a restart without peers or logs
+            assert (await first.call("/v1/projects/1/test-set", TEST_SET))[0] == 201
         await first.collect_garbage()
         async with Fetcher([gateway_endpoint(first.url)]) as user:
             assert [await user.fetch(compute_cid(one), max_bytes=len(one)) for one in everything] == list(everything)
@@ -127,9 +131,8 @@ async def test_services_get_a_file_through_their_gateway_and_learn_of_absence_on
     async def is_public() -> bool:
         return bool((await sites[1].call(f"/v1/files/{compute_cid(TRAINING)}"))[1]["public"])
 
-    no_room = dict.fromkeys(
-        ("open_bytes", "task_bytes", "competition_bytes", "archive_bytes"), 0
-    )  # so nothing is replicated
+    # Only unpaid uploads have room, so nothing is replicated.
+    no_room = {"active_bytes": 0, "archive_bytes": 0, "unpaid_bytes": 1 << 30}
     async with (
         open_sites(market, anvil.url, tmp_path, **no_room) as sites,
         Node(sites[0].store_url) as store,

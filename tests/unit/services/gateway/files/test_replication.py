@@ -288,7 +288,9 @@ async def test_nothing_is_deleted_while_an_unfinished_project_is_unknown(world: 
         assert await world.keeps(baseline) == [True]
     world.catalog.unknown = 1
     async with world.run(active=0, archive=0) as replicator:
-        unpaid = await upload(replicator, make_file("unpaid"), "owner")
+        unpaid = await upload(replicator, make_file("unpaid", 4 * MIB), "owner")
+        with pytest.raises(Retry, match="until it has read the chain"):
+            await upload(replicator, make_file("newer"), "newcomer")
         await asyncio.sleep(KEEP_SECONDS)
         assert await world.keeps_later(baseline, unpaid) == [True, True]
         world.catalog.unknown = 0

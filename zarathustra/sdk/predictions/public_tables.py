@@ -38,9 +38,14 @@ class PublicTestTable:
 
 
 def iter_tables(files: Mapping[str, Path], id_column: str, *, first: str = "") -> Iterator[tuple[str, RawTable]]:
-    """Load the largest tables one at a time, starting with those that have `first` in their name."""
+    """Load the largest tables one at a time, starting with those that are named `first` or have it in their path."""
+
+    def rank(name: str) -> tuple[bool, bool, int]:
+        stem = PurePosixPath(name.lower()).name.partition(".")[0]
+        return stem != first, first not in name.lower(), -files[name].stat().st_size
+
     names = [name for name in files if TABLES & set(PurePosixPath(name.lower()).suffixes)]
-    for name in sorted(names, key=lambda one: (first not in one.lower(), -files[one].stat().st_size))[:MAX_TABLES]:
+    for name in sorted(names, key=rank)[:MAX_TABLES]:
         for needed in ([id_column], []):  # an index of pandas is read only if it is needed
             try:
                 raw = load_cells(files[name], needed)

@@ -134,6 +134,13 @@ async def test_one_hot_classes_and_tags_get_scikit_learns_score(tmp_path, metric
     assert found == pytest.approx(expected(labels, guesses), abs=1e-6)
 
 
+def test_sample_follows_the_table_named_test_and_not_a_larger_one(tmp_path):
+    ids = make_solution()[["id"]]
+    ids[::-1].to_csv(write_data(tmp_path) / "test.csv", index=False)
+    ids.assign(more=1).to_csv(write_data(tmp_path) / "test_details.csv", index=False)
+    assert list(read_sample(build(tmp_path, make_solution()))["id"]) == list(ids["id"][::-1])
+
+
 async def test_two_one_hot_columns_are_classes(tmp_path):
     draft = build(tmp_path, make_solution(a=BINARY, b=1 - BINARY), metric="log-loss")
     found = await score(draft, make_solution(a=CHANCES, b=1 - CHANCES))

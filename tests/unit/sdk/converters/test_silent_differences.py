@@ -121,6 +121,15 @@ def test_rounding_that_a_scaler_magnifies_is_reported_with_advice_that_works() -
         enter_latitudes(lambda x: np.log1p(x - 40.7), 10_000)
 
 
+def test_code_that_skips_categoricals_is_reported_with_advice_that_works() -> None:
+    def fill_texts(x: Any) -> Any:
+        return x.fillna(dict.fromkeys(x.select_dtypes(object), "pro"))[["plan"]] == "pro"
+
+    assert "'plan' depends on whether texts are strings or categoricals" in compute(fill_texts)[1].warnings[0]
+    (found,), columns = compute(lambda x: fill_texts(x.astype(dict.fromkeys(x.select_dtypes("category"), object))))
+    assert (found.tolist(), columns.warnings) == (list(TABLE.plan.fillna("pro") == "pro"), [])
+
+
 def enter_cabins(code: Code) -> None:
     """Enter a model for a table in which a fifth of the rows have a cabin of their own."""
     rows = np.arange(PUBLIC)

@@ -31,6 +31,10 @@ CAUSES: Final = (
     "The code may depend on other rows, on chance or on a value's type, change an array through a view, or need more "
     "than the seven digits of float32"
 )
+CAST_INSIDE: Final = (
+    "The model gets categoricals, as in train.parquet. If you fitted it on strings, start the function with "
+    '`x = x.astype(dict.fromkeys(x.select_dtypes("category"), object))`'
+)
 
 Table: TypeAlias = Any  # a real DataFrame
 
@@ -91,6 +95,22 @@ class Comparison:
         kept, expected = self._call_where_possible(rows[is_kept], labels[is_kept])
         if len(rows := rows[is_kept][kept]):
             self._require_explained(rows, self.compute(rows), expected, "a row that the training set lacks")
+
+    def warn_of_text_dtypes(self) -> None:
+        """Warn of code that treats strings and categoricals differently, since no model records which it saw."""
+        trace = self._trace
+        if not trace.read:
+            return
+        inputs = self.decode(trace.runner.run(trace.columns.x))
+        with suppress(Exception):  # code that works with one dtype only was fitted with that one
+            names = list(inputs.select_dtypes("category"))
+            strings = inputs.astype(dict.fromkeys(names, object))
+            ours, other = self.call(strings.astype(dict.fromkeys(names, "category"))), self.call(strings)
+            for position in np.flatnonzero(self.find_differences(ours, other).any(axis=0)):
+                if holds_numbers(other.iloc[:, position]) or not holds_numbers(ours.iloc[:, position]):
+                    why = f"{ours.columns[position]!r} depends on whether texts are strings or categoricals"
+                    trace.warnings.append(f"{self.get_line(position)}: {why}. {CAST_INSIDE}")
+                    return
 
     def decode(self, rows: Array) -> Table:
         """Return the code's input for encoded rows, as a DataFrame."""

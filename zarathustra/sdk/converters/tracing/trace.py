@@ -99,6 +99,7 @@ def _check(function: Callable[[Any], Any], given: Block, result: Block) -> Any:
     comparison = Comparison(function, given, result)
     comparison.check_training_rows()
     comparison.check_generated_rows()
+    comparison.warn_of_text_dtypes()
     warn_of_new_texts(comparison)
     return comparison.real
 

@@ -44,14 +44,6 @@ class JoinCode:
         return prefix + b32encode(content + checksum).decode().lower()
 
 
-def create_join_code(
-    domain: Domain, project_id: ProjectId, host_key: EcdsaSecretKey, key: EcdsaSecretKey | None = None
-) -> JoinCode:
-    """Create a code with the key of the project's owner. By default, the code's own key is random."""
-    key = key or EcdsaSecretKey.generate()
-    return JoinCode(project_id, key, sign_digest(host_key, invitation_digest(domain, project_id, compute_address(key))))
-
-
 def parse_join_code(text: str) -> JoinCode:
     """Parse a code, ignoring case and the line breaks that mail programs add. Raises Invalid(BAD_KEY)."""
     found = CODE_PATTERN.fullmatch("".join(text.lower().split()))

@@ -18,6 +18,7 @@ from tests.kit.chain.market import (
     open_market,
 )
 from tests.kit.chain.releases import on_fourth_contracts
+from tests.kit.signing.join_codes import create_join_code
 from zarathustra.chain.deployments.releases import THIRD
 from zarathustra.chain.holdout import HoldoutContract
 from zarathustra.chain.nodes.rpc import HttpRpc
@@ -29,7 +30,7 @@ from zarathustra.core.digests import choice_digest, claim_digest, payee_digest
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import ZERO_ADDRESS, Cid, Micro, Wei
 from zarathustra.signing.ecdsa import sign_digest
-from zarathustra.signing.join_codes import create_join_code, sign_admission
+from zarathustra.signing.join_codes import sign_admission
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 

@@ -7,6 +7,7 @@ from functools import partial
 from tests.kit.chain.market import SALT
 from tests.kit.free_entry.contest import HOST_KEY, PROJECT, RELEASE_KEY, Contest, build_model, read_gain
 from tests.kit.free_entry.site import Site
+from tests.kit.signing.join_codes import create_join_code
 from zarathustra.core.competition import Admission, Choice
 from zarathustra.core.digests import commitment
 from zarathustra.core.errors import ZarathustraError
@@ -15,7 +16,7 @@ from zarathustra.core.types import Address
 from zarathustra.formats.release_key import encrypt_entry
 from zarathustra.relaying.client import RelayedAccount
 from zarathustra.signing.ecdsa import compute_address, sign_digest
-from zarathustra.signing.join_codes import create_join_code, sign_admission
+from zarathustra.signing.join_codes import sign_admission
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.store.unixfs import compute_cid
 

@@ -4,10 +4,11 @@ import textwrap
 
 import pytest
 
+from tests.kit.signing.join_codes import create_join_code
 from zarathustra.core.digests import Domain
 from zarathustra.core.errors import Invalid
 from zarathustra.signing.ecdsa import compute_address
-from zarathustra.signing.join_codes import create_join_code, parse_join_code, sign_admission, validate_admission
+from zarathustra.signing.join_codes import parse_join_code, sign_admission, validate_admission
 from zarathustra.signing.keys import EcdsaSecretKey
 
 DOMAIN, HOST, ACCOUNT = Domain(1, b"\x01" * 20), EcdsaSecretKey.from_int(1), b"\x02" * 20
@@ -17,10 +18,6 @@ TEXT = CODE.encode()
 
 def test_code_survives_line_breaks_and_upper_case() -> None:
     assert parse_join_code(textwrap.fill(TEXT.upper(), 72) + "\r\n").encode() == TEXT
-
-
-def test_each_code_has_its_own_key() -> None:
-    assert create_join_code(DOMAIN, 7, HOST).address != create_join_code(DOMAIN, 7, HOST).address
 
 
 def test_every_typo_and_truncation_is_rejected_without_showing_the_code() -> None:

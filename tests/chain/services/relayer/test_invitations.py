@@ -8,11 +8,12 @@ from tests.kit.chain.anvil import mine
 from tests.kit.chain.competition import BAD, BEST, ENTRANTS, GOOD, PRIZE_TERMS
 from tests.kit.chain.market import ACCOUNTS, OWNER
 from tests.kit.relayer import LABELS, FreeEntrant, add_release_key, release_with_real_check, run_relayer
+from tests.kit.signing.join_codes import create_join_code
 from zarathustra.core.competition import Choice
 from zarathustra.core.errors import Invalid
 from zarathustra.core.project import RewardRule
 from zarathustra.relaying.responses import EntryState
-from zarathustra.signing.join_codes import create_join_code, sign_admission
+from zarathustra.signing.join_codes import sign_admission
 from zarathustra.signing.keys import EcdsaSecretKey
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

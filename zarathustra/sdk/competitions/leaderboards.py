@@ -1,8 +1,10 @@
 """Reads a competition's public leaderboard and final ranking, and recomputes the former after the release."""
 
+import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from itertools import chain
 from textwrap import fill
 from typing import Final
 
@@ -14,6 +16,7 @@ from zarathustra.core.types import Address, Micro, ProjectId
 from zarathustra.formats.measures import Measure, format_number
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.public_split import load_public_split
+from zarathustra.relaying.ranking import Result, rank_results
 from zarathustra.relaying.responses import Board, Evidence, Placement, Ranking, RankingRow
 from zarathustra.sdk.competitions.leaderboard_rows import fetch_labels, fetch_scoring_files, fetch_split
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
@@ -121,7 +124,7 @@ def describe_placement(placement: Placement, measure: Measure) -> str:
 
 
 async def fetch_leaderboards(reader: Reader, project_id: ProjectId) -> Leaderboards:
-    """Download a competition's leaderboards from a relayer. The winner is read from the chain.
+    """Download a competition's leaderboards from the relayers. The winner is read from the chain.
 
     Raises Invalid if the project is no competition or no relayer serves it, and Retry if the relayers are down.
     """
@@ -137,23 +140,31 @@ async def fetch_leaderboards(reader: Reader, project_id: ProjectId) -> Leaderboa
 
     relayers = await list_relayers_of(reader.network, project_id)
     board, ranking = await try_relayers(relayers, fetch_both)
-    for other in relayers[1:]:  # the first may have lost its disk, or have a stalled evaluator
-        if ranking is not None and not _count_checked(ranking):
-            with suppress(ZarathustraError):
-                ranking = max(ranking, await other.fetch_ranking(project_id), key=_count_checked)
     if board is None and ranking is None and await fetch_split(reader, project_id):
         await find_leaderboard_host(reader.network, project_id)  # raises why the leaderboard is missing
     if ranking is not None:
         has_winner = competition.phase is Phase.WON
         winner = (await reader.holdout.fetch_claim(project_id, competition.best)).author if has_winner else None
-        rows = tuple(replace(row, is_winner=row.account == winner) for row in ranking.rows)
+        others = await asyncio.gather(*(_fetch_checked_rows(one, project_id) for one in relayers[1:]))
+        rows = _merge_rows(list(chain(ranking.rows, *others)), board, winner)
         ranking = replace(ranking, is_over=competition.phase.is_over, rows=rows)
     terms = await fetch_prize_terms(reader, project_id)
     return Leaderboards(terms.measure, board, ranking, "" if competition.phase.is_over else terms.describe())
 
 
-def _count_checked(ranking: Ranking) -> int:
-    return sum(row.evidence is Evidence.CHECKED for row in ranking.rows)
+async def _fetch_checked_rows(relayer: RelayerClient, project_id: ProjectId) -> list[RankingRow]:
+    with suppress(ZarathustraError):
+        return [row for row in (await relayer.fetch_ranking(project_id)).rows if row.evidence is Evidence.CHECKED]
+    return []
+
+
+def _merge_rows(rows: Sequence[RankingRow], board: Board | None, winner: Address | None) -> tuple[RankingRow, ...]:
+    """Rank the rows of several relayers together, because each can score only the entries that it has."""
+    names = {row.account: row.name for row in reversed(rows) if row.name}
+    codes = {row.account: row.code for row in reversed(rows) if row.code}
+    results = (Result(row.account, row.score, row.evidence) for row in rows)
+    ranked = rank_results(results, board.rows if board else (), names, winner)
+    return tuple(replace(row, code=codes.get(row.account)) for row in ranked)
 
 
 async def verify_leaderboard(reader: Reader, project_id: ProjectId, board: Board) -> None:

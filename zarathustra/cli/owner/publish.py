@@ -88,13 +88,18 @@ def publish(
     if plan := read(network, lambda reader: plan_free_entry(reader, address, project, payment, budget)):
         show_plan(steps, plan)
     if not yes:
-        click.confirm("publish", abort=True)
+        click.confirm(
+            "publish without a paid relayer" if plan and plan.quotes and not plan.accepted else "publish", abort=True
+        )
     key = account.unlock()
     with paying_once(payment, as_json=as_json):
         with showing_progress("uploading the public files and paying"):
             project_id = act(network, key, lambda client: pay_for_project(client, project, payment))
         paid = act(network, key, lambda client: send_payments(client, project_id, plan, print_warning)) if plan else []
         show_paid(steps, paid)
+        if plan and plan.higher_limit and not plan.accepted:
+            options = f"--entrants {entrants} {plan.higher_limit}"
+            steps.add("for free entry", f"zarathustra project pay-relayers {project_id} {options}")
         competition = read(network, lambda reader: reader.holdout.fetch_competition(project_id))
         if relayer := read(network, lambda reader: share_labels(reader, project, project_id, print_warning, paid=paid)):
             steps.add("leaderboard", f"kept by {relayer}", relayer=relayer)

@@ -79,6 +79,7 @@ def show_plan(steps: Steps, plan: FreeEntryPlan) -> None:
     for quote in plan.quotes:
         steps.add("relayer", wrap(quote.describe(), indent=INDENT))
     steps.add("free entry", wrap(plan.describe(), indent=INDENT), quotes=[asdict(quote) for quote in plan.quotes])
+    steps.note(free_entry=plan.describe())
 
 
 def show_paid(steps: Steps, urls: list[str]) -> None:

@@ -23,6 +23,7 @@ PAID_RELAYERS: Final = 2  # entrants leave their models with this many
 # Relayers are untrusted, and scripts publish without asking. By default, one gets at most the lower of these.
 MAX_PRICE: Final = Wei(WEI_PER_ETHER // 10)
 PRIZE_DIVISOR: Final = 10
+HEADROOM_PERCENT: Final = 25  # of a suggested limit, because the next quote follows the gas price
 FINE_TUNED_BYTES: Final = 48 * 2**20  # about a ResNet-18
 
 
@@ -74,7 +75,8 @@ class FreeEntryPlan:
 
     request: QuoteRequest
     quotes: tuple[RelayerQuote, ...]
-    is_top_up: bool = False
+    is_top_up: bool
+    limit: Wei
 
     @property
     def accepted(self) -> list[RelayerQuote]:
@@ -84,12 +86,27 @@ class FreeEntryPlan:
     def cost(self) -> Wei:
         return Wei(sum(quote.price for quote in self.accepted if not quote.is_paid))
 
+    @property
+    def higher_limit(self) -> str:
+        """The option that would accept the cheapest quote above the limit, or "" if the owner has no use for it."""
+        prices = [quote.price for quote in self.quotes if quote.price > self.limit and not quote.is_paid]
+        if not prices or not self.limit or len(self.accepted) >= PAID_RELAYERS:
+            return ""
+        price = min(prices) * (100 + HEADROOM_PERCENT) // 100
+        return f"--max-relayer-price '{format_ether(Wei(round(price, 2 - len(str(price)))))}'"
+
     def describe(self) -> str:
-        """Say whether entering will be free to the end, and what that costs."""
+        """Say whether entering will be free to the end, what that costs, and how to pay relayers above the limit."""
+        advice = f" To change that, lower --entrants, wait for cheaper gas, or add\n{self.higher_limit}"
+        return self._describe_outcome() + advice * bool(self.higher_limit)
+
+    def _describe_outcome(self) -> str:
         if self.accepted:
             size = f"{self.request.entrants:,}{' more' * self.is_top_up} entrants at today's gas price"
             cost = f", for about {size}. You pay {format_ether(self.cost)}, which is not refunded" if self.cost else ""
             risk = " There is no second relayer to take over if this one fails." * (len(self.accepted) == 1)
+            if len({quote.address for quote in self.accepted}) < len(self.accepted):
+                risk = " Two relayers name the same account: the network file lists one twice, or one of them lies."
             return f"Entry is free to the end{cost}.{risk}"
         loss = "need ETH for gas, and the bond to claim" if self.request.prize else "need ETH for gas, and get no rank"
         if not self.quotes:
@@ -134,13 +151,15 @@ async def _fetch_quote(relayer: RelayerClient, request: QuoteRequest, project_id
 def choose_relayers(
     request: QuoteRequest, quotes: Iterable[RelayerQuote], budget: RelayerBudget, *, funds: int
 ) -> FreeEntryPlan:
-    """Accept the first two quotes that are within the budget and the owner's spare `funds`. Paid ones come first."""
-    plan, limit = FreeEntryPlan(request, (), budget.is_top_up), budget.compute_limit(request)
-    for quote in sorted(quotes, key=lambda quote: not quote.is_paid):
+    """Accept the first two quotes that are within the budget and the owner's spare `funds`.
+
+    A quote's address and `is_paid` are the relayer's own word, so they have no effect on another relayer's turn.
+    """
+    plan = FreeEntryPlan(request, (), budget.is_top_up, budget.compute_limit(request))
+    for quote in quotes:
         problems = {
             "two others are enough": len(plan.accepted) >= PAID_RELAYERS,
-            "it is listed twice": any(one.address == quote.address for one in plan.accepted),
-            f"the limit is {format_ether(limit)}. Raise --max-relayer-price, or lower --entrants": quote.price > limit,
+            f"the limit is {format_ether(plan.limit)}": quote.price > plan.limit,
             "your account has too little ETH": quote.price > max(0, funds - plan.cost),
         }
         is_paid = quote.is_paid and not budget.is_top_up

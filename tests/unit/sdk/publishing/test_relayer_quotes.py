@@ -38,10 +38,24 @@ def test_relayers_get_only_what_the_account_can_spare() -> None:
     assert choose(2, 0, funds=-1).accepted[0].price == 0
 
 
-def test_relayer_with_two_urls_is_paid_once() -> None:
-    quotes = [RelayerQuote(url, b"r" * 20, CENT) for url in "ab"]
+def test_relayer_is_paid_although_another_quotes_its_address() -> None:
+    quotes = [RelayerQuote("impostor", b"r" * 20, 0), RelayerQuote("honest", b"r" * 20, CENT)]
+    plan = choose_relayers(REQUEST, quotes, RelayerBudget(), funds=9 * CENT)
 
-    assert choose_relayers(REQUEST, quotes, RelayerBudget(), funds=9 * CENT).cost == CENT
+    assert (plan.cost, "name the same account" in plan.describe()) == (CENT, True)
+
+
+@pytest.mark.parametrize("is_top_up", [False, True])
+def test_relayer_that_reports_a_payment_displaces_no_other(is_top_up: bool) -> None:
+    quotes = [RelayerQuote(url, url.encode() * 20, CENT, is_paid=url == "c") for url in "abc"]
+    plan = choose_relayers(REQUEST, quotes, RelayerBudget(is_top_up=is_top_up), funds=9 * CENT)
+
+    assert [quote.url for quote in plan.accepted if not quote.is_paid] == ["a", "b"]
+
+
+def test_suggested_limit_follows_the_cheapest_quote_that_is_needed() -> None:
+    assert "--max-relayer-price '0.6 ETH'" in choose(900, 48).describe()
+    assert choose(1, 2, 48).higher_limit == choose(48, max_price="0").higher_limit == ""
 
 
 @pytest.mark.parametrize("options", [{"entrants": 0}, {"max_price": "2"}, {"max_price": "5 USDC"}, {"max_price": 0.2}])

@@ -11,11 +11,14 @@ from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict
 from tests.kit.forked_cli import Command, fork_command
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import within
+from zarathustra import Zarathustra
+from zarathustra.sdk.accounts.profiles import Profile
 from zarathustra.sdk.network.client import open_client
-from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, save_network
+from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, load_network, save_network
 from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.projects.definition import Terms
 from zarathustra.sdk.publishing.owner import publish_project
+from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 
@@ -39,6 +42,14 @@ async def fill_folder(
             await publish_project(owner, load_artefacts(), terms)
         await market.certify(Verdict())
         yield network
+
+
+def open_api(folder: Path, account: str) -> Zarathustra:
+    """Open the Python API with the key and the tickets that `start_command` uses."""
+    profile = Profile(key_file=folder / f"{account}.json", password_file=folder / "password")
+    return Zarathustra(
+        load_network(folder / "network.json"), profile, TicketFolder(folder / f"tickets of {account}"), input
+    )
 
 
 async def start_command(folder: Path, account: str, *arguments: str) -> Command:

@@ -1,22 +1,30 @@
 """Tests the owner's commands on the real contracts: a class with join codes, and the payment of relayers."""
 
+import asyncio
 import csv
 import json
+import re
+import shlex
 import shutil
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 
+import numpy as np
+import pandas as pd
 import pytest
 import pytest_asyncio
+from sklearn.linear_model import LinearRegression
 
 from devnet.parts.anvil import Anvil
 from tests.kit.chain.competition import ENTRANTS, Contest, prepare_contest
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict
-from tests.kit.command_line import PASSWORD, run_command
+from tests.kit.command_line import PASSWORD, open_api, run_command
 from tests.kit.relayer import FUNDS, RELAYER, RunningRelayer, fetch_balance, run_relayer
 from tests.kit.store.stores import serve_store
 from tests.kit.tables import write_credit_table
+from zarathustra import create_competition
 from zarathustra.core.competition import Choice
 from zarathustra.core.digests import Domain
 from zarathustra.core.errors import Invalid
@@ -119,9 +127,35 @@ async def test_relayer_is_paid_once_despite_interruptions(host: Host, tmp_path: 
     await host.run("pay-relayers", "1", "--yes")
     assert (await host.relayer.client.fetch_offer(1)).paid == await host.fetch_paid() == price > 0
 
-    assert "may not be free" in await host.run("publish", "credit", "--max-relayer-price", "1 gwei", "--yes")
+    await host.contest.market.rpc.call("anvil_setNextBlockBaseFeePerGas", hex(15 * 10**9))
+    await host.contest.market.rpc.call("evm_mine")
+    printed = await host.run("publish", "credit", "--yes")
+    assert re.search("may not be free .* add --max-relayer-price .* published project 2", " ".join(printed.split()))
     assert await host.fetch_paid() == price
-    await host.run("pay-relayers", "2", "--yes")
+    await host.run(*shlex.split(re.search("for free entry +zarathustra project (.*)", printed)[1]), "--yes")
     assert (await host.relayer.client.fetch_offer(2)).paid == await host.fetch_paid() - price > 0
-    await host.run("pay-relayers", "1", "--top-up", "--yes")
+    top_up = partial(
+        open_api(tmp_path, "owner").project(1).pay_relayers, entrants=50, max_relayer_price="1 ETH", top_up=True
+    )
+    assert await asyncio.to_thread(top_up) == [host.relayer.url]
     assert (await host.relayer.client.fetch_offer(1)).paid > price
+
+
+async def test_class_is_created_paid_for_and_joined_from_python(host: Host, tmp_path: Path) -> None:
+    owner, folder = open_api(tmp_path, "owner"), tmp_path / "class"
+    rows = pd.DataFrame({"x": np.random.default_rng(0).uniform(0, 9, 800)})
+    options = {"target": "y", "deadline": "30d", "baseline": "linear", "network": owner, "invited": True}
+    await asyncio.to_thread(create_competition, folder, rows.assign(y=rows["x"] ** 2), holdout=0.7, **options)
+    project = await asyncio.to_thread(owner.publish, folder, entrants=3, max_relayer_price="0.02 ETH")
+    await host.contest.market.certify(Verdict())
+    assert await host.fetch_paid() > 0  # the default 100 entrants cost more than this limit
+
+    def join() -> None:
+        student, [invitation] = open_api(tmp_path, "student").project(1), project.invite(["Ada"])
+        for scale in (1, 1.1):
+            model = LinearRegression().fit(rows, scale * rows["x"] ** 2)
+            assert student.submit(model, join=invitation.code, free=False, pay_to="0x" + "77" * 20).is_held
+        first, second = student.choose()
+        assert student.choose([first]) == {first: True, second: False}
+
+    await asyncio.to_thread(join)

@@ -133,7 +133,8 @@ IN_CLASS: Final[Mapping[type, str]] = MappingProxyType(
         events.GuaranteeOffered: "{place} has no prize. Relayers rank its entries once the test set is released.",
         events.HoldoutReleased: (
             "{place}: the test set is released, and relayers are ranking the entries."
-            " `zarathustra project leaderboard {project_id}` shows the result."
+            " `zarathustra project leaderboard {project_id}` shows the result. If no relayer has your entry, run"
+            f" {RESUME} before {{claims_until}}."
         ),
     }
 )

@@ -225,6 +225,15 @@ def explain_stage(
     )
 
 
+def explain_provisional_entry(project_id: ProjectId) -> str:
+    """Return the status of an entry that a relayer has, but whose registration a reorg could drop for good."""
+    return (
+        f"Your entry is registered in project {project_id}, and the relayer has it. The deadline is near, and the "
+        "registration is not final yet, which takes about 15 minutes on Ethereum. If a reorg drops it, the relayer "
+        "repeats it, unless it is down. To be sure, check with `zarathustra submission resume` before the deadline."
+    )
+
+
 def describe_last_tasks(project_id: ProjectId, index: SubmissionIndex, left: int) -> str:
     """Return the offer to extend a claim that has only `left` evaluation tasks to go."""
     tasks = "its last task" if left == 1 else f"its last {left} tasks"

@@ -167,7 +167,7 @@ class ProjectHandle:
             leave_with_relayer: As `pay_to`, but if the competition or its relayers are from 0.4.0, one relayer gets the
                 model unencrypted. You must then trust it: it could register a copy of the model and take the prize.
             pay_to: Your wallet's address. Relayers get the model, encrypted until the test set is released, and send
-                any prize there, so you never have to come back. The result's `is_held` confirms that.
+                any prize there, so you never have to come back. The result's `status` confirms that.
             join: Your join code, for your first entry in a competition by invitation.
 
         Returns:

@@ -6,11 +6,15 @@ whatever is missing is sent again.
 
 import asyncio
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Final
 
+from zarathustra.chain.calls import FINALIZED, fetch_head, fetch_header
+from zarathustra.chain.nodes.answers import Refused
 from zarathustra.core.entrant import Stage
-from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, ProjectId
 from zarathustra.formats.release_key import encrypt_entry
@@ -19,13 +23,15 @@ from zarathustra.sdk.competitions.local_models import LocalModels
 from zarathustra.sdk.competitions.payer_tickets import fetch_ticket_for
 from zarathustra.sdk.competitions.positions import Entries, Position, add_holders, fetch_entries
 from zarathustra.sdk.competitions.relayer_choice import ChoiceFile, RelayerChoice
-from zarathustra.sdk.competitions.relayer_views import WANTED_RELAYERS, RelayerView, fetch_views
+from zarathustra.sdk.competitions.relayer_views import WANTED_RELAYERS, RelayerView, collect_holders, fetch_views
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.relayers import choose_error, sign_in
 from zarathustra.sdk.projects.listing import fetch_published_metadata
 from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
+MAX_OUTAGE_SECONDS: Final = 12 * 3_600  # an entry must survive a relayer that is down for this long
+FINALITY_SECONDS: Final = 20 * 60  # three epochs of Ethereum
 OWNER_WARNING: Final = (
     "The competition's owner runs the relayer {url}. It has the key to your entry, so it can read the entry before "
     "the deadline, and could register a copy."
@@ -52,13 +58,8 @@ class Leaver:
         The model that was just `submitted` is sent in any case, because its options may have changed.
         """
         views, errors = await fetch_views(self.client.reader, self.entries.project_id, self.client.address)
-        holders: list[RelayerView] = []
-        for view in views:
-            if len(holders) < WANTED_RELAYERS or view.held:
-                try:
-                    holders += await self._update(view, submitted)
-                except ZarathustraError as error:
-                    errors.append(error)
+        holders, refusals = await collect_holders(views, partial(self._supply, submitted))
+        errors += refusals
         if not holders and (errors or submitted):
             raise choose_error(errors)
         if errors and len(holders) < WANTED_RELAYERS:
@@ -84,11 +85,20 @@ class Leaver:
         account = await sign_in(self.client, view.client)
         await account.put_claim(own.project_id, model, own.parameters_cid, own.salt, min_gain, is_private=is_private)
 
-    async def _update(self, before: RelayerView, submitted: Ticket | None) -> list[RelayerView]:
-        """Send a relayer what it lacks. Return its new view, or nothing if it is not meant to have the models."""
+    async def _supply(
+        self, submitted: Ticket | None, view: RelayerView, holders: Sequence[RelayerView]
+    ) -> RelayerView | None:
+        if len(holders) < WANTED_RELAYERS or (self.choice.left and view.url == self.choice.url):
+            return await self._update(view, submitted)
+        if view.held and not view.is_legacy:  # it may have stood in earlier, and must not pay an old wallet
+            await self.sign_payee(view)
+        return None
+
+    async def _update(self, before: RelayerView, submitted: Ticket | None) -> RelayerView | None:
+        """Send a relayer what it lacks. Return its new view, or None if it is not meant to have the models."""
         view, wanted = before, _list_wanted(before, self.choice, self.entries, has_new=submitted is not None)
         if not wanted or submitted not in (None, *wanted):
-            return []
+            return None
         unsent = list(wanted)
         while ticket := next((one for one in unsent if one == submitted or not view.holds(one)), None):
             unsent.remove(ticket)
@@ -98,7 +108,7 @@ class Leaver:
             view.require_held(ticket)
         await self.sign_payee(view, is_new=submitted is not None)
         self._report_replaced(before, view)
-        return [await view.refresh()]
+        return await view.refresh()
 
     async def _put(self, view: RelayerView, ticket: Ticket) -> None:
         reader, min_gain = self.client.reader, self.entries.project.min_gain
@@ -141,10 +151,29 @@ async def fetch_relayed_position(reader: Reader, folder: TicketFolder, tickets: 
     if position.stage is not Stage.REGISTERED or not choice.has_left:
         return position if position.claim else replace(position, is_free=choice.is_free)
     views, _errors = await fetch_views(reader, project_id, account)
-    return add_holders(position, list_holders(views, choice, entries))
+    return await confirm_left(reader, position, views, choice, entries)
 
 
-def list_holders(views: Sequence[RelayerView], choice: RelayerChoice, entries: Entries) -> list[str]:
+async def confirm_left(
+    reader: Reader, position: Position, views: Sequence[RelayerView], choice: RelayerChoice, entries: Entries
+) -> Position:
+    """Add to a position before the release whether the entrant can stay away."""
+    urls = _list_holders(views, choice, entries)
+    return replace(add_holders(position, urls), is_provisional=bool(urls) and await _is_provisional(reader, entries))
+
+
+async def _is_provisional(reader: Reader, entries: Entries) -> bool:
+    """Return whether a reorg can still drop the latest registration, too late to count on a relayer to repeat it."""
+    registered_at = max(entries.registered_at.values())
+    if entries.competition.deadline - registered_at > MAX_OUTAGE_SECONDS + FINALITY_SECONDS:
+        return False
+    with suppress(Refused):  # some nodes report no finalized block
+        if final := await fetch_header(reader.rpc, FINALIZED):
+            return final.timestamp_s < registered_at
+    return (await fetch_head(reader.rpc)).timestamp_s < registered_at + FINALITY_SECONDS
+
+
+def _list_holders(views: Sequence[RelayerView], choice: RelayerChoice, entries: Entries) -> list[str]:
     """Return the URLs of the relayers that can do without the entrant: they have its latest models and its wallet."""
     needed = entries.registered if entries.competition.slots else entries.registered[-1:]
     if not all(one.commitment in choice.left or one.parameters_cid in choice.encrypted for one in needed):

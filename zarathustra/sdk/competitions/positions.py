@@ -14,7 +14,7 @@ from zarathustra.core.entrant import (
     rank_stage,
 )
 from zarathustra.core.errors import Retry
-from zarathustra.core.formatting.competitions import explain_stage
+from zarathustra.core.formatting.competitions import explain_provisional_entry, explain_stage
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import Reason
@@ -45,6 +45,8 @@ class Position:
         relayers: The URLs of the relayers that have your model.
         payee: The wallet that your prize was credited to, if that is not your account.
         has_prize: False in a class competition, which only ranks its entries.
+        is_provisional: Whether a reorg could still cost you a held entry: the deadline is near, and the registration's
+            block is not final yet.
     """
 
     project_id: ProjectId
@@ -62,10 +64,13 @@ class Position:
     relayers: tuple[str, ...] = ()
     payee: str = ""
     has_prize: bool = True
+    is_provisional: bool = False
 
     @property
     def status(self) -> str:
         """Your stage in words, with what you have to do next and by when."""
+        if self.is_provisional:
+            return explain_provisional_entry(self.project_id)
         flags = {"is_free": self.is_free, "is_held": self.is_held, "has_prize": self.has_prize}
         return explain_stage(self.stage, self.competition, self.project_id, token=self.token, payee=self.payee, **flags)
 

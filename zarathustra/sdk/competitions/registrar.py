@@ -25,6 +25,10 @@ from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
 FAILOVER_SECONDS: Final = 90.0  # for a registration to be mined, before the next relayer is asked too
+SIGNED_CHOICE: Final = (
+    "A relayer could still register what you have signed, in place of any earlier entries. Repeat the command until it "
+    "succeeds."
+)
 
 Request = Callable[[RelayedAccount], Awaitable[object]]
 Condition = Callable[[], Awaitable[bool]]
@@ -81,7 +85,12 @@ class Registrar:
             return (await fetch_choice()).sequence >= choice.sequence
 
         relayers = await self._list_relayers()
-        self._remember(url := await self._send_for_free(relayers, request, is_chosen))
+        try:
+            self._remember(url := await self._send_for_free(relayers, request, is_chosen))
+        except ZarathustraError as error:
+            if error.reason is not Reason.WRONG_PHASE:
+                error.add_note(SIGNED_CHOICE)
+            raise
         for relayer in relayers[:WANTED_RELAYERS]:
             if relayer.url != url:
                 with suppress(ZarathustraError):  # it needs the signature only after a reorg

@@ -1,8 +1,9 @@
 """Registers a model in a competition, for free or for gas, and puts it on the public leaderboard."""
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Final
 
 from zarathustra.chain.block_time import fetch_block_seconds
@@ -15,11 +16,9 @@ from zarathustra.core.types import ZERO_ADDRESS, Address, Cid, ProjectId
 from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.relaying.messages import validate_name
-from zarathustra.relaying.responses import Placement, Subscribed
+from zarathustra.relaying.responses import PROTOCOL, Placement, Subscribed
 from zarathustra.sdk.accounts.gasless import needs_relayer, set_display_name, validate_recipient
-from zarathustra.sdk.competitions.entrant_warnings import (
-    fetch_weak_rules,
-)
+from zarathustra.sdk.competitions.entrant_warnings import fetch_weak_rules
 from zarathustra.sdk.competitions.joining import choose_sequence, fetch_admission
 from zarathustra.sdk.competitions.leaderboard_rows import post_predictions
 from zarathustra.sdk.competitions.leaving import Leaver, fetch_release_key
@@ -30,7 +29,7 @@ from zarathustra.sdk.competitions.relay import Relay
 from zarathustra.sdk.competitions.relayer_choice import ChoiceFile, RelayerChoice
 from zarathustra.sdk.competitions.relayer_views import fetch_views
 from zarathustra.sdk.network.client import Client, Reader
-from zarathustra.sdk.network.relayers import list_relayers_of
+from zarathustra.sdk.network.relayers import list_relayers, list_relayers_of
 from zarathustra.sdk.projects.scoring import fetch_measure
 from zarathustra.sdk.projects.upload_service import require_operator_uploads, validate_upload
 from zarathustra.sdk.submissions.contributor import create_ticket, find_open_tickets, fit_to_project
@@ -146,14 +145,15 @@ async def enter_competition(
     if is_open and not choice.is_private(ticket):
         with _warning_of_failure("Your entry is registered, but not on the public leaderboard", notify):
             entry = replace(entry, placement=await _post_predictions(client, project_id, model, notify))
-    if options.contact is not None:
-        with _warning_of_failure("You will get no reminders", notify):
-            subscribed = await Relay(client, tickets, project_id, notify).subscribe(options.contact)
-            entry = replace(entry, subscribed=subscribed)
-    if not competition.is_released and await _decide_to_leave(reader, file, ticket, options, notify):
-        entry = replace(entry, holders=await leave_models(client, tickets, project_id, notify, ticket))
+    subscribe = partial(_subscribe, Relay(client, tickets, project_id, notify), options.contact, notify)
+    try:
+        if not competition.is_released and await _decide_to_leave(reader, file, ticket, options, notify):
+            entry = replace(entry, holders=await leave_models(client, tickets, project_id, notify, ticket))
+    except ZarathustraError:
+        await subscribe()  # this entrant must come back, so it needs the reminders most
+        raise
     has_lender = bool(entry.holders) or (choice.is_free and await _find_lender(client, project_id, notify))
-    return replace(entry, has_lender=has_lender)
+    return replace(entry, has_lender=has_lender, subscribed=await subscribe(next(iter(entry.holders), "")))
 
 
 async def leave_models(
@@ -237,8 +237,13 @@ async def _can_encrypt(client: Client, project_id: ProjectId) -> bool:
     """Return whether a competition has a release key, and a relayer that takes encrypted entries or is just down."""
     if await fetch_release_key(client.reader, project_id) is None:
         return False
-    views, _errors = await fetch_views(client.reader, project_id, client.address)
-    return not views or not all(view.is_legacy for view in views)
+    are_all_down = True
+    for relayer in list_relayers(client.reader.network):
+        with suppress(ZarathustraError):
+            if (await relayer.fetch_info()).protocol >= PROTOCOL:
+                return True
+            are_all_down = False
+    return are_all_down
 
 
 async def _post_predictions(client: Client, project_id: ProjectId, model: bytes, notify: Notify) -> Placement | None:
@@ -246,6 +251,13 @@ async def _post_predictions(client: Client, project_id: ProjectId, model: bytes,
     if placement and placement.looks_shuffled and (await fetch_measure(client.reader, project_id)).is_predictions:
         notify(build_warning(LOOKS_SHUFFLED))
     return placement
+
+
+async def _subscribe(relay: Relay, contact: str | None, notify: Notify, holder: str = "") -> Subscribed | None:
+    with _warning_of_failure("You will get no reminders", notify):
+        if contact is not None:
+            return await relay.subscribe(contact, holder=holder)
+    return None
 
 
 async def _decide_to_leave(

@@ -4,6 +4,7 @@ A model is claimed only once the chain says so, and until then the entrant is to
 """
 
 import asyncio
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from math import inf
@@ -21,12 +22,13 @@ from zarathustra.core.types import Micro, ProjectId
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.responses import EntryState, Subscribed
 from zarathustra.sdk.accounts.gasless import needs_relayer
-from zarathustra.sdk.competitions.leaving import Leaver, list_holders
+from zarathustra.sdk.competitions.leaderboards import fetch_leaderboards
+from zarathustra.sdk.competitions.leaving import Leaver, confirm_left
 from zarathustra.sdk.competitions.local_models import LocalModels
 from zarathustra.sdk.competitions.payer_tickets import fetch_ticket_for, needs_copies
 from zarathustra.sdk.competitions.positions import Entries, Position, add_holders, require_ticket
 from zarathustra.sdk.competitions.relayer_choice import ChoiceFile, RelayerChoice
-from zarathustra.sdk.competitions.relayer_views import WANTED_RELAYERS, RelayerView, fetch_views
+from zarathustra.sdk.competitions.relayer_views import WANTED_RELAYERS, RelayerView, collect_holders, fetch_views
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import POLL_SECONDS
 from zarathustra.sdk.network.relayers import choose_error, list_relayers_of, sign_in, try_relayers
@@ -65,13 +67,19 @@ class Relay:
         if competition.has_check and not self._file.exists() and await needs_relayer(self._client):
             self._file.update(is_free=True, is_ranked=True)
 
-    async def subscribe(self, target: str) -> Subscribed:
-        """Have the account's relayer send reminders and results to an e-mail address or a webhook; "" stops them."""
+    async def subscribe(self, target: str, *, holder: str = "") -> Subscribed:
+        """Have one relayer send reminders and results to an e-mail address or a webhook; "" stops them.
+
+        That is the `holder` of the account's entry if there is one, because no other knows its score or its problems.
+        """
 
         async def request(relayer: RelayerClient) -> Subscribed:
             return await (await sign_in(self._client, relayer)).subscribe(target)
 
-        relayers = await list_relayers_of(self._reader.network, self._project_id, first=self.choice.url)
+        if not holder and self.choice.has_left:
+            views, _errors = await fetch_views(self._reader, self._project_id, self._client.address)
+            holder = next((view.url for view in views if view.held), "")
+        relayers = await list_relayers_of(self._reader.network, self._project_id, first=holder or self.choice.url)
         for other in () if target else relayers[1:]:  # it may have stood in during an outage
             with suppress(ZarathustraError):
                 await request(other)
@@ -90,7 +98,7 @@ class Relay:
         if self._is_request_due((position, choice, entries.registered)):
             await self._update_holders(Leaver(self._client, self._models, choice, entries, self._notify), position)
         if position.stage is Stage.REGISTERED:
-            return add_holders(position, list_holders(self._holders, choice, entries))
+            return await confirm_left(self._reader, position, self._holders, choice, entries)
         if self._holders and position.stage is Stage.CLAIMABLE:
             is_done = any(_has_done_its_part(view, entries, position) for view in self._holders)
             done = Stage.STANDING_BY if entries.has_prize else Stage.RANKED
@@ -139,22 +147,24 @@ class Relay:
         """After the release, see to it that two relayers have the best model, or all if those are late."""
         entries, ticket = leaver.entries, require_ticket(position)
         views, errors = await fetch_views(self._reader, self._project_id, self._client.address)
-        is_late, holders = await self._is_late(entries), list[RelayerView]()
-        for view in sorted(views, key=lambda one: not one.holds(ticket)):
+        is_late = await self._is_late(entries)
+
+        async def supply(view: RelayerView, holders: Sequence[RelayerView]) -> RelayerView | None:
             working = sum(not is_late or _has_done_its_part(one, entries, position) for one in holders)
-            if view.holds(ticket) or await self._should_add(view, position, working):
-                try:
-                    holders.append(await self._supply(leaver, view, position))
-                except ZarathustraError as error:
-                    errors.append(error)
+            is_wanted = view.holds(ticket) or await self._should_add(view, position, working)
+            return await self._supply(leaver, view, position) if is_wanted else None
+
+        holders, refusals = await collect_holders(sorted(views, key=lambda one: not one.holds(ticket)), supply)
         if not holders:
-            raise choose_error(errors)
+            raise choose_error(errors + refusals)
         return holders
 
     async def _should_add(self, view: RelayerView, position: Position, working: int) -> bool:
         """Return whether one more relayer should get the model. One that could void or expose it is a last resort."""
+        if position.claim and position.claim.payer == view.info.address:
+            return True
         if position.claim and position.competition.phase is not Phase.CLAIMS:
-            return position.claim.payer == view.info.address
+            return False
         reader, ticket = self._reader, require_ticket(position)
         could_void = needs_copies(reader, ticket) and await fetch_ticket_for(reader, ticket, view.url) == ticket
         is_last_resort = could_void or (view.is_legacy and self.choice.is_private(ticket))
@@ -196,14 +206,14 @@ class Relay:
     async def report_score(self, ticket: Ticket, scores: Scores) -> None:
         """Report a model's score on the test set for the final ranking, and announce the account's place so far."""
 
-        async def request(relayer: RelayerClient) -> RelayerClient:
+        async def request(relayer: RelayerClient) -> None:
             account = await sign_in(self._client, relayer)
             await account.report_score(self._project_id, ticket.commitment, scores.challenger_score)
-            return relayer
 
-        relayer = await try_relayers(await list_relayers_of(self._reader.network, self._project_id), request)
+        await try_relayers(await list_relayers_of(self._reader.network, self._project_id), request)
         with suppress(ZarathustraError):
-            rows = (await relayer.fetch_ranking(self._project_id)).rows
+            ranking = (await fetch_leaderboards(self._reader, self._project_id)).final
+            rows = ranking.rows if ranking else ()
             for row in rows:
                 if row.account == self._client.address:
                     text = f"place {row.place} of {len(rows)} on the test set so far"

@@ -1,6 +1,7 @@
 """Asks the relayers what they offer in a competition, and what they hold of one account."""
 
 import asyncio
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -52,7 +53,7 @@ class RelayerView:
 
     def holds(self, ticket: Ticket) -> bool:
         entry = self.find_entry(ticket)
-        return entry is not None and entry.state in HELD
+        return entry is not None and entry.state in HELD and not entry.needs_model
 
     def pays(self, wallet: Address | None) -> bool:
         """Return whether the relayer can send a prize to `wallet`, or to any address if that is None."""
@@ -70,6 +71,10 @@ class RelayerView:
 
     async def refresh(self) -> "RelayerView":
         return replace(self, status=await self.client.fetch_status(self.project_id, self.account))
+
+
+Supply = Callable[[RelayerView, Sequence[RelayerView]], Awaitable[RelayerView | None]]
+"""Takes a relayer and the holders so far, and returns its new view, or None if it is not meant to have the entry."""
 
 
 async def fetch_views(
@@ -92,6 +97,22 @@ async def fetch_views(
 
 
 def _rank(view: RelayerView) -> tuple[bool, ...]:
-    """Stay with the same relayers, and prefer those that other entrants use, so that all meet in one ranking."""
-    offer = view.offer
-    return not view.held, not offer.lends, view.is_owner, view.is_legacy, not offer.paid, not offer.has_leaderboard
+    """Sort key for the network file's order, in which a relayer's own word can only move it back.
+
+    Otherwise the owner's relayer could get every ciphertext, by reporting a payment or an earlier entry.
+    """
+    return not (view.offer.lends or view.held), view.is_owner, view.is_legacy
+
+
+async def collect_holders(
+    views: Iterable[RelayerView], supply: Supply
+) -> tuple[list[RelayerView], list[ZarathustraError]]:
+    """Supply each relayer in turn. Return those that have the entry afterwards, and the errors of those that failed."""
+    holders, errors = list[RelayerView](), list[ZarathustraError]()
+    for view in views:
+        try:
+            if holder := await supply(view, holders):
+                holders.append(holder)
+        except ZarathustraError as error:
+            errors.append(error)
+    return holders, errors

@@ -11,11 +11,13 @@ import pytest
 import pytest_asyncio
 
 from services.relayer import scoring
+from tests.kit.chain.anvil import mine
 from tests.kit.chain.competition import BAD, BEST, GOOD, PRIZE_ARTEFACTS, PRIZE_TERMS, Contest, prepare_contest
 from tests.kit.chain.market import ACCOUNTS, ETHER, OWNER, TestMarket
 from tests.kit.entrants import Entrants
 from tests.kit.relayer import RunningRelayer, add_release_key, release_with_real_check, run_relayer
 from tests.kit.scoring.artefacts import square_parameters
+from tests.kit.scoring.holdout import TEST_SET
 from zarathustra.chain.contract_releases import FOURTH, NEWEST
 from zarathustra.cli.context import Steps
 from zarathustra.cli.contributor.competition import register_model
@@ -23,6 +25,9 @@ from zarathustra.core.competition import Payee, Phase
 from zarathustra.core.entrant import Stage
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import ZERO_ADDRESS
+from zarathustra.formats.release_key import find_private_key
+from zarathustra.relaying.client import RelayerClient
+from zarathustra.relaying.responses import Entry, EntryState
 from zarathustra.sdk.accounts.gasless import withdraw_to
 from zarathustra.sdk.competitions import registrar
 from zarathustra.sdk.competitions.leaderboards import fetch_leaderboards
@@ -193,6 +198,66 @@ async def test_refusal_is_reported_at_entry_and_the_owners_relayer_is_named(worl
     assert (await entrants.enter(0, BEST, **PAY_TO)).holders == (owners.url,)
     assert f"owner runs the relayer {owners.url}" in entrants.warnings
     assert "Only one relayer has your entry" in entrants.warnings
+
+
+async def test_third_relayer_gets_no_entry_whatever_it_reports(world, monkeypatch):
+    first, second, liar = [await world.start_relayer() for _ in range(3)]
+    entrants = world.list_on_network(first, second, liar)
+    earlier = (await entrants.enter(0, BEST, **PAY_TO)).ticket.commitment
+
+    def falsify(method: str, **lies: object) -> None:
+        fetch_truth = getattr(RelayerClient, method)
+
+        async def fetch(client, *arguments):
+            return replace(await fetch_truth(client, *arguments), **(lies if client.url == liar.url else {}))
+
+        monkeypatch.setattr(RelayerClient, method, fetch)
+
+    falsify("fetch_offer", paid=ETHER, has_leaderboard=True)
+    falsify("fetch_status", entries=(Entry(earlier, EntryState.HELD, needs_model=True),))
+    assert (await entrants.enter(0, GOOD, **PAY_TO)).holders == (first.url, second.url)
+    await release_with_real_check(world.contest)
+    await entrants.resume(0)
+    assert liar.relayer.context.database.count_stored_bytes() == 0
+
+
+async def test_relayer_that_stood_in_gets_the_new_wallet_and_its_scores_join_the_ranking(world):
+    first, second, spare = [await world.start_relayer() for _ in range(3)]
+    await world.list_on_network(spare).enter(0, BEST, **PAY_TO)
+    await world.list_on_network(spare).enter(1, BAD, pay_to=b"\x78" * 20)
+    entrants = world.list_on_network(first, second, spare)
+    await entrants.enter(1, GOOD, **PAY_TO)
+    assert (await spare.client.fetch_status(1, entrants.open(1).address)).payee == WALLET
+    await release_with_real_check(world.contest)
+    await first.work()
+    await spare.work()
+    rows = (await fetch_leaderboards(entrants.open(0).reader, 1)).final.rows
+    assert [(row.account, row.evidence) for row in rows] == [(entrants.open(one).address, "checked") for one in (0, 1)]
+
+
+async def test_entrant_hears_of_an_unfit_key_from_the_relayer_with_its_entry_and_wins_by_resuming(world, monkeypatch):
+    monkeypatch.setattr(scoring, "find_private_key", lambda _file, key: find_private_key(TEST_SET, key))
+    hooks = {"webhook_networks": ("127.0.0.0/8",)}
+    full, holder = await world.start_relayer(max_stored_bytes=1, **hooks), await world.start_relayer(**hooks)
+    entrants = world.list_on_network(full, holder)
+    entry = await entrants.enter(0, BEST, contact=f"{holder.url}/hook", **PAY_TO)
+    assert (entry.relayer, entry.holders) == (full.url, (holder.url,))
+    await release_with_real_check(world.contest)
+    await holder.work()
+    assert "ModelNeeded" in holder.list_messages(entry.ticket.contributor)
+    assert (await entrants.resume(0)).stage is Stage.RELAYED
+    await world.finish(holder)
+    assert await world.is_paid()
+
+
+async def test_entry_shortly_before_the_deadline_is_called_safe_only_once_it_is_final(world):
+    contest, entrants = world.contest, world.list_on_network(await world.start_relayer())
+    await contest.warp((await contest.fetch()).deadline - 11 * 3_600)
+    place = entrants.open(0).reader, contest.tickets(0), [(await entrants.enter(0, BEST, **PAY_TO)).ticket]
+    for position in (await entrants.resume(0), await fetch_relayed_position(*place)):
+        assert ("not final yet" in position.status, "have to come back" in position.status) == (True, False)
+    await mine(contest.market.rpc, 64)
+    assert (await entrants.resume(0)).status.endswith("You do not have to come back.")
 
 
 async def test_next_relayer_registers_and_claims_if_the_others_accept_but_do_nothing(world, monkeypatch):

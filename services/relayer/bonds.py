@@ -12,16 +12,19 @@ from typing import Final
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
 from services.relayer.model import ACCEPTING
-from services.relayer.policy import compute_gas_reserve
-from services.relayer.wallet import DAY, Funds
+from services.relayer.policy import Purpose, compute_essential_cost, compute_gas_reserve
+from services.relayer.wallet import DAY, GAS, Funds
 from zarathustra.chain.contracts import COIN
 from zarathustra.core.competition import Claim, ClaimStatus
+from zarathustra.core.errors import Retry
+from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, Wei
 
 LOSS_SECONDS: Final = 30 * DAY  # a loss counts against the limit for this long, so an exploit cannot simply repeat
 AMOUNTS: Final = ("reserved", "staked", "lost", "fees")
 TOO_LARGE: Final = "this competition's bond is too large for the relayer"
 AT_LIMIT: Final = "the relayer has reached its limit of bonds at risk"
+SHORT_OF_GAS: Final = "the relayer has too little ETH for gas"
 UNCOVERED: Final = "the relayer's balance does not cover the bond"
 
 
@@ -94,6 +97,30 @@ class Bonds:
         gas = compute_gas_reserve(count, price=funds.price, max_price=self._wallet.max_price)
         return funds.balance - self._sum_promised(COIN) - gas
 
+    async def is_short_of_gas(self) -> bool:
+        """Return whether one more claim would spend ETH that the promised bonds and essential transactions need."""
+        funds, count = await self._wallet.fetch_funds(), sum(one.reserved > 0 for one in self._list_recent())
+        essential = count * compute_essential_cost(price=funds.price, max_price=self._wallet.max_price)
+        return funds.balance - self._sum_promised(COIN) - essential < GAS["claimFor"] * funds.price
+
+    async def require_affordable(self, snapshot: Snapshot, gas: int, fee: int = 0) -> None:
+        """Raise Retry(LOW_BALANCE) if a competition has used up its own reserve, and would now spend another's.
+
+        This guards the transactions that entrants can cause again and again. `fee` is in the competition's token.
+        """
+        own, wallet = self.get_loan(snapshot), self._wallet
+        if not (others := [one for one in self._list_recent() if one.reserved and one.project != own.project]):
+            return
+        funds = await wallet.fetch_funds()
+        reserve = compute_essential_cost(price=funds.price, max_price=wallet.max_price)
+        kept = sum(max(0, reserve - wallet.sum_costs(one.project, Purpose.PRIZE, Purpose.DUTY)) for one in others)
+        cost, spent = gas * funds.price // 2, wallet.sum_costs(own.project, *Purpose)
+        if own.token == COIN:
+            cost, spent = cost + fee, spent + own.fees
+        lacks_ether = spent + cost > reserve and funds.balance - cost < self._sum_promised(COIN) + kept
+        if lacks_ether or (fee and await wallet.fetch_balance(own.token) - fee < self._sum_promised(own.token)):
+            raise Retry(Reason.LOW_BALANCE, "the rest of the relayer's balance is promised to other competitions")
+
     def find_objection(self, snapshot: Snapshot) -> str:
         """Return why the relayer's terms rule out a competition's models, or an empty string if they do not."""
         if objection := self._context.find_objection(snapshot):
@@ -112,7 +139,7 @@ class Bonds:
         if balance - self._sum_promised(token) < bond:
             return UNCOVERED
         spare = self.compute_spare_ether(funds, new_competitions=1)
-        return "the relayer has too little ETH for gas" if spare < (bond if token == COIN else 0) else ""
+        return SHORT_OF_GAS if spare < (bond if token == COIN else 0) else ""
 
     async def find_refusal(self, snapshot: Snapshot) -> str:
         """Return why the relayer cannot promise a competition its first bond, or an empty string if it can or has."""
@@ -130,6 +157,12 @@ class Bonds:
             self._database.track(snapshot.project_id)
             self.save(replace(loan, reserved=snapshot.params.bond))
         return refusal
+
+    def set_aside(self, snapshot: Snapshot, count: int) -> None:
+        """Reserve this many bonds besides the staked ones. `count_spare` must have allowed them."""
+        loan = self.get_loan(snapshot)
+        if loan.reserved < (needed := loan.staked + count * snapshot.params.bond):
+            self.save(replace(loan, reserved=needed))
 
     async def count_spare(self, snapshot: Snapshot) -> tuple[int, str]:
         """Return how many more bonds a competition can get now, and the limit that it would reach then."""

@@ -3,6 +3,7 @@
 from dataclasses import replace
 from typing import Final
 
+from services.relayer.bonds import Bonds
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
 from services.relayer.policy import decline
@@ -94,9 +95,10 @@ class Choices:
         entries = await self.list_entries(snapshot, account) if snapshot.competition.slots else []
         return {entry.commitment for entry in entries if entry.state is not EntryState.MISSED}
 
-    async def send_queued(self, snapshot: Snapshot) -> None:
+    async def send_queued(self, snapshot: Snapshot, bonds: Bonds) -> None:
         for request, _ in self._list_watched(snapshot, EntryState.QUEUED):
-            if not await self._is_on_chain(snapshot, request) and (failure := await self._send(snapshot, request)):
+            is_on_chain = await self._is_on_chain(snapshot, request)
+            if not is_on_chain and (failure := await self._send(snapshot, request, bonds)):
                 self._set_state(snapshot, request, EntryState.MISSED, None, failure)
             else:
                 block = (await self._context.chain.fetch_head()).number
@@ -127,10 +129,11 @@ class Choices:
         current = await self._holdout.fetch_choice(snapshot.project_id, request.account)
         return current.sequence >= request.choice.sequence
 
-    async def _send(self, snapshot: Snapshot, request: ChoiceRequest) -> str:
+    async def _send(self, snapshot: Snapshot, request: ChoiceRequest, bonds: Bonds) -> str:
         """Send a choice. Return why the contract does not take it, or an empty string."""
         if snapshot.phase is not Phase.REGISTRATION:
             return "the deadline has passed"
+        await bonds.require_affordable(snapshot, GAS["choose"])
         project_id, wallet, choice = snapshot.project_id, self._context.wallet, request.choice
         holdout = require_holdout(self._context.chain.deployment, project_id)
         purpose = wallet.choose_purpose(project_id, GAS["choose"] * (await wallet.fetch_funds()).price)

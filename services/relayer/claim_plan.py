@@ -5,7 +5,7 @@ costs only gas.
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from services.relayer.model import Model
@@ -28,6 +28,8 @@ class Situation:
         spare_bonds: How many more bonds its limits and balance allow.
         can_move: Whether the market lets a payer move a bond, as contracts 0.5.0 do.
         is_scoring: Whether models are waiting for the evaluator.
+        is_scoring_early: Whether any of those was left before the release.
+        is_short_of_gas: Whether the balance covers only the essential transactions of the running competitions.
         expects_models: Whether entrants have yet to come back with models that it registered.
         claims_sent: Its claims and moves so far, the latest of them `idle_for` ago.
     """
@@ -40,6 +42,8 @@ class Situation:
     period: int
     orphans: Mapping[int, Claim] = field(default_factory=dict)
     is_scoring: bool = False
+    is_scoring_early: bool = False
+    is_short_of_gas: bool = False
     expects_models: bool = False
     is_over_budget: bool = False
     claims_sent: int = 0
@@ -58,17 +62,28 @@ class Plan:
 
 def plan_claim(situation: Situation) -> Plan | None:
     """Return the next claim, or None if the best models have their bonds."""
-    own = situation.own
+    own, early_models = situation.own, [one for one in situation.candidates if one.is_early]
     for model in situation.candidates:
         better = sum(rank_claim(claim) >= model.rank for claim in own.values())
         # A claim publishes its score, so a private model gets one only while it leads.
         if any(map(model.is_entry_of, own.values())) or (better and model.is_private):
             continue
-        if better >= (MOVING_BONDS if situation.can_move else 1):
+        if better >= (MOVING_BONDS if situation.can_move and not situation.is_short_of_gas else 1):
             break
         plan = _plan_movable(situation, model) if situation.can_move else _plan_fixed(situation, model)
+        if own and situation.is_short_of_gas and not _is_essential(situation, model):
+            # A later model that has to wait must not hold up the best early one.
+            early = plan_claim(replace(situation, candidates=early_models)) if not model.is_early else None
+            return early if early and early.is_due else replace(plan, is_due=False)
         return None if plan.lacks_bond and better else plan
     return None
+
+
+def _is_essential(situation: Situation, best: Model) -> bool:
+    """Return whether a further claim may use the gas reserve: once the best early model is known, and once late."""
+    left, period = situation.time_left, situation.period
+    is_first_late = LATE_DIVISOR * left <= period < LATE_DIVISOR * (left + situation.idle_for)
+    return is_first_late or (best.is_early and not situation.is_scoring_early)
 
 
 def _plan_movable(situation: Situation, model: Model) -> Plan:
@@ -76,7 +91,7 @@ def _plan_movable(situation: Situation, model: Model) -> Plan:
     for number, claim in situation.orphans.items():
         if rank_claim(claim) < model.rank:
             return Plan(model, number)
-    if len(own) < MOVING_BONDS and situation.spare_bonds:
+    if len(own) < (1 if situation.is_short_of_gas else MOVING_BONDS) and situation.spare_bonds:
         return Plan(model)
     lowest = min(own, key=lambda number: rank_claim(own[number]), default=0)
     if not lowest or rank_claim(own[lowest]) >= model.rank:

@@ -4,13 +4,14 @@ import asyncio
 from dataclasses import replace
 from typing import Final
 
-from services.relayer.bonds import Bonds
+from services.relayer.bonds import SHORT_OF_GAS, Bonds
 from services.relayer.claim_plan import Plan, Situation, list_beaten, plan_claim
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
 from services.relayer.model import Model
 from services.relayer.models import UNSCORED, Models
 from services.relayer.policy import Purpose
+from services.relayer.wallet import GAS
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.core.competition import Claim
 from zarathustra.core.duties import Step
@@ -58,6 +59,9 @@ class Lender:
         project_id, own = snapshot.project_id, self._list_revealable(snapshot)
         if not (candidates := [one for one in self._models.list_scored(project_id) if _is_claimable(snapshot, one)]):
             return None
+        period = (await self._chain.holdout.fetch_periods(project_id)).claim_time
+        is_short_of_gas = await self._bonds.is_short_of_gas()
+        # Nothing is awaited from here on, or an entry elsewhere could be promised the same bond.
         (spare, limit), loan = await self._bonds.count_spare(snapshot), self._bonds.get_loan(snapshot)
         situation = Situation(
             candidates=candidates,
@@ -68,8 +72,10 @@ class Lender:
             spare_bonds=spare,
             can_move=snapshot.has_payer_claims,
             time_left=snapshot.competition.claims_until - snapshot.now,
-            period=(await self._chain.holdout.fetch_periods(project_id)).claim_time,
+            period=period,
             is_scoring=bool(self._models.select(project_id, f"{UNSCORED} LIMIT 1")),
+            is_scoring_early=bool(self._models.select(project_id, f"is_early AND {UNSCORED} LIMIT 1")),
+            is_short_of_gas=is_short_of_gas,
             expects_models=bool(self._models.list_absent(project_id)),
             is_over_budget=self._wallet.is_over_budget,
             claims_sent=loan.claims_sent,
@@ -80,8 +86,15 @@ class Lender:
             if plan is None or model is not plan.model:
                 self._models.set_obstacle(model, "")
             elif not plan.is_due:
-                self._models.set_obstacle(model, limit if plan.lacks_bond else "")
-        return plan if plan and plan.is_due else None
+                shortage = SHORT_OF_GAS if situation.is_short_of_gas and own and not model.is_early else ""
+                self._models.set_obstacle(model, limit if plan.lacks_bond else shortage)
+        if plan is None or not plan.is_due:
+            return None
+        if not plan.moved:
+            # A bond that cannot move is spent for good, so the unscored models need another.
+            needs_another = not situation.can_move and situation.is_scoring_early and spare > 1
+            self._bonds.set_aside(snapshot, 2 if needs_another else 1)
+        return plan
 
     async def _claim(self, snapshot: Snapshot, plan: Plan) -> None:
         """Send a claim. If its author makes it fail, postpone it, so that the next model gets the bond."""
@@ -112,12 +125,10 @@ class Lender:
         project_id, params, model, wallet = snapshot.project_id, snapshot.params, plan.model, self._wallet
         holdout = require_holdout(self._chain.deployment, project_id)
         entry = model.account, model.commitment, model.gain, model.min_gain, model.signature
+        await self._bonds.require_affordable(snapshot, GAS["claimFor"])
         if plan.moved:
             await wallet.send(project_id, Purpose.PRIZE, holdout, "moveClaim", project_id, plan.moved, *entry)
             return
-        loan = self._bonds.get_loan(snapshot)
-        if loan.reserved < loan.staked + params.bond:
-            self._bonds.save(replace(loan, reserved=loan.staked + params.bond))
         value = await wallet.prepare_payment(project_id, Purpose.PRIZE, params.token, holdout.address, params.bond)
         await wallet.send(project_id, Purpose.PRIZE, holdout, "claimFor", project_id, *entry, value=value)
 

@@ -16,6 +16,7 @@ from zarathustra.relaying.messages import QuoteRequest
 
 MAX_BONDS_OF_COMPETITION: Final = 8  # only bonds that cannot be moved need more than two
 DUTY_GAS: Final = 2_500_000  # for one competition: claims, moves, payees, the reveal, refunds and the prize's transfer
+ESSENTIAL_GAS: Final = DUTY_GAS // 2  # the same with only one claim and one move
 ENCRYPTED_PER_ACCOUNT: Final = 3
 # A quote assumes this much for each entrant.
 QUOTED_REGISTRATIONS: Final = 5
@@ -112,12 +113,18 @@ def find_budget_objection(cost: int, *, spent: Spending, budget: int) -> str:
     return ""
 
 
-def compute_gas_reserve(competitions: int, *, price: int, max_price: int) -> int:
-    """Return the ETH that finishes this many competitions at today's fees, or one of them in a spike.
+def compute_essential_cost(*, price: int, max_price: int) -> int:
+    """Return the ETH that gets one competition's best entry paid, even in a spike of the gas price.
 
     Both prices are fee caps, which are about twice what a transaction pays.
     """
-    return DUTY_GAS * max(competitions * price, max_price // 2) if competitions else 0
+    return ESSENTIAL_GAS * max(price, max_price) // 2
+
+
+def compute_gas_reserve(competitions: int, *, price: int, max_price: int) -> int:
+    """Return the ETH that serves this many competitions fully at today's fees, and finishes them all in a spike."""
+    essential = competitions * compute_essential_cost(price=price, max_price=max_price)
+    return max(essential, DUTY_GAS * max(competitions * price, max_price // 2)) if competitions else 0
 
 
 def compute_retry_delay(failures: int) -> int:

@@ -154,7 +154,7 @@ class Registrations:
             await self._requeue_removed(snapshot)
             await self.choices.requeue_removed(snapshot)
             self._checked[snapshot.project_id] = snapshot.block_hash
-        await self.choices.send_queued(snapshot)
+        await self.choices.send_queued(snapshot, self._bonds)
         batch = self._select(snapshot, "state = ?", EntryState.QUEUED)
         if not batch or not self._is_due(batch):
             return
@@ -180,6 +180,7 @@ class Registrations:
         funds = await wallet.fetch_funds()
         while len(rows) > 1 and compute_gas(len(rows)) * funds.price > self._bonds.compute_spare_ether(funds):
             rows = rows[: len(rows) // 2]
+        await self._bonds.require_affordable(snapshot, compute_gas(len(rows)))
         holdout = require_holdout(self._context.chain.deployment, project_id)
         arguments = project_id, [row["account"] for row in rows], [row["commitment"] for row in rows]
         purpose = wallet.choose_purpose(project_id, compute_gas(len(rows)) * funds.price)

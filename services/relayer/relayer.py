@@ -57,7 +57,7 @@ class Relayer:
         self.models = Models(context)
         self.intake = Intake(context, self.models, self.bonds, self.registrations)
         self.rankings = Rankings(context, self.leaderboards, self.models)
-        self.withdrawals = Withdrawals(context, self.models)
+        self.withdrawals = Withdrawals(context, self.models, self.bonds)
         self.names = DisplayNames(context)
         self.subscriptions = Subscriptions(context, webhooks, send_mail)
         self.steps: dict[str, Step] = {

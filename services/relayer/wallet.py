@@ -135,11 +135,15 @@ class Wallet:
         )
         return Spending(*(GWEI * (gwei or 0) for gwei in sums))
 
+    def sum_costs(self, project_id: ProjectId, *purposes: Purpose) -> int:
+        """Return what a competition's transactions for these purposes have cost."""
+        rows = self._database.read("SELECT purpose, sum(gwei) FROM gas WHERE project = ? GROUP BY purpose", project_id)
+        return GWEI * sum(int(gwei) for purpose, gwei in rows if purpose in purposes)
+
     def choose_purpose(self, project_id: ProjectId, cost: int) -> Purpose:
         """Return whether a competition's payments still cover registrations of this cost, or the budget must."""
         payments = self._database.read("SELECT gas_credit FROM payments WHERE project = ?", project_id)
-        query = "SELECT sum(gwei) FROM gas WHERE project = ? AND purpose = ?"
-        used = GWEI * (self._database.read_value(query, project_id, Purpose.PREPAID) or 0)
+        used = self.sum_costs(project_id, Purpose.PREPAID)
         return Purpose.PREPAID if used + cost <= sum(int(row[0]) for row in payments) else Purpose.REGISTRATION
 
     async def prepare_payment(

@@ -9,11 +9,12 @@ from contextlib import suppress
 from sqlite3 import Row
 from typing import Final, NamedTuple
 
+from services.relayer.bonds import Bonds
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
 from services.relayer.models import Models
 from services.relayer.policy import Purpose, decline
-from services.relayer.wallet import DAY
+from services.relayer.wallet import DAY, GAS
 from zarathustra.chain.contracts import COIN
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.core.competition import Phase
@@ -52,10 +53,12 @@ def schedule_transfer(result: Transfer, transactions: int, now: int, *, is_close
 class Withdrawals:
     """Signed payees and withdrawals. Only a winner gets a transfer, so that dust credits cannot drain the gas."""
 
-    def __init__(self, context: Context, models: Models) -> None:
+    def __init__(self, context: Context, models: Models, bonds: Bonds) -> None:
+        self._bonds = bonds
         self._models = models
         self._payee_lock = asyncio.Lock()  # two jobs set payees
         self._payee_quota = RateLimiter(MAX_PAYEES, window_seconds=DAY)
+        self._essential_changes = RateLimiter(1, window_seconds=DAY)
         self._context = context
         self._chain = context.chain
         self._database = context.database
@@ -132,17 +135,28 @@ class Withdrawals:
             return
         project_id, payee, wallet = snapshot.project_id, request.payee, self._context.wallet
         async with self._payee_lock:
-            if (await self._chain.holdout.fetch_payee(project_id, account)).sequence >= payee.sequence:
+            if (sequence := (await self._chain.holdout.fetch_payee(project_id, account)).sequence) >= payee.sequence:
+                return
+            is_short = await self._bonds.is_short_of_gas()
+            if is_short and not self._is_essential(snapshot, account, is_change=sequence > 0):
                 return
             holdout, name = require_holdout(self._chain.deployment, project_id), f"{project_id} {account.hex()}"
             arguments = project_id, account, payee.address, payee.sequence, request.signature
-            self._payee_quota.validate(name, 1)
+            quota = self._essential_changes if is_short and sequence else self._payee_quota
+            quota.validate(name, 1)
             try:
                 await wallet.send(project_id, Purpose.PRIZE, holdout, "setPayee", *arguments)
             except Invalid as error:
-                self._payee_quota.take(name, int(bool(error.details["was_sent"])))
+                quota.take(name, int(bool(error.details["was_sent"])))
                 raise
-            self._payee_quota.take(name)
+            quota.take(name)
+
+    def _is_essential(self, snapshot: Snapshot, account: Address, *, is_change: bool) -> bool:
+        """Return whether a payee may use the gas reserve: in its account's turn, or as the first for our claim."""
+        best = snapshot.claims.get(snapshot.competition.best)
+        if snapshot.phase is not Phase.CLAIMS and best and best.author == account:
+            return True
+        return not is_change and any(one.author == account for one in self._context.list_own_claims(snapshot).values())
 
     async def step(self) -> None:
         waiting = self._database.read("SELECT DISTINCT project FROM withdrawals WHERE retry_at IS NOT NULL")
@@ -161,6 +175,8 @@ class Withdrawals:
         row = self._find(snapshot, snapshot.winner)
         if row is None or row["retry_at"] is None or row["retry_at"] > snapshot.now:
             return
+        if row["transactions"] and row["state"] != WithdrawalState.SENT:
+            await self._bonds.require_affordable(snapshot, GAS["withdrawFor"])
         result = await self._pay(snapshot, row)
         if result.was_sent:
             self._database.postpone_closing(project_id, snapshot.block)

@@ -58,6 +58,19 @@ def test_long_series_of_better_models_is_throttled_but_the_last_gets_its_bond():
     assert (plan.is_due, plan.model.gain) == (True, 99)
 
 
+@pytest.mark.parametrize("can_move", [True, False])
+def test_shortage_of_gas_leaves_one_more_claim_for_the_best_early_model_and_one_for_a_late_one(can_move):
+    short = replace(START, can_move=can_move, is_short_of_gas=True, is_scoring_early=True)
+    late = [replace(build_model(gain), is_early=False) for gain in range(50, 54)]
+    end = receive(short, *map(build_model, range(1, 41)))
+    assert end.claims_sent == 1
+    end = receive(replace(end, is_scoring_early=False), *late)
+    assert (end.claims_sent, max(claim.gain for claim in end.own.values())) == (2, 40)
+    plan = plan_claim(replace(end, time_left=18 * HOUR, idle_for=HOUR))
+    assert (plan.is_due, plan.model) == (True, late[-1])
+    assert not plan_claim(replace(end, time_left=16 * HOUR, idle_for=HOUR)).is_due
+
+
 def test_last_fixed_bond_waits_only_for_other_models_and_leaves_eighteen_hours():
     end = receive(replace(START, can_move=False, expects_models=True), *map(build_model, (2, 1, 3, 4, 5, 6)))
     assert [claim.gain for claim in end.own.values()] == [2, 3, 4, 5]

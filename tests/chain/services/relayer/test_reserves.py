@@ -1,0 +1,85 @@
+"""Tests that one competition cannot spend the ETH that was promised to another."""
+
+import pytest
+
+from services.relayer.bonds import SHORT_OF_GAS
+from tests.kit.chain.competition import BEST, GOOD, PRIZE_TERMS, Contest
+from tests.kit.chain.market import ETHER
+from tests.kit.relayer import RELAYER, fetch_balance, register_all, release_with_real_check, run_relayer
+from tests.kit.scoring.artefacts import square_parameters
+from zarathustra.core.errors import Invalid
+from zarathustra.relaying.responses import EntryState
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+BOND = PRIZE_TERMS.bond
+GAS_FUNDS = 33 * ETHER // 100
+
+
+async def set_balance(contest: Contest, amount: int) -> None:
+    await contest.market.rpc.call("anvil_setBalance", "0x" + RELAYER.hex(), hex(amount))
+
+
+async def make_gas_expensive(contest: Contest) -> None:
+    await contest.market.rpc.call("anvil_setNextBlockBaseFeePerGas", hex(100 * 10**9))
+    await contest.market.rpc.call("evm_mine")
+
+
+async def test_ascending_models_at_100_gwei_leave_another_competition_its_bond_and_gas(prepared):
+    flooded, other = [await prepared.publish(PRIZE_TERMS) for _ in range(2)]
+    async with run_relayer(prepared) as running:
+        await set_balance(prepared, 2 * BOND + GAS_FUNDS)
+        [honest] = await register_all(running, other, [BEST])
+        await honest.leave_model()
+        rising = await register_all(running, flooded, [square_parameters(noise=0.9 - step / 10) for step in range(8)])
+        await release_with_real_check(flooded)
+        for entrant in rising:
+            await entrant.leave_model()
+            await entrant.account.set_payee(flooded.project_id, entrant.address[::-1], 1)
+            await make_gas_expensive(flooded)
+            await running.work()
+        assert await fetch_balance(other, RELAYER) > BOND + GAS_FUNDS // 2
+        assert (await rising[-1].fetch_entry()).detail == SHORT_OF_GAS
+        await release_with_real_check(other)
+        await flooded.warp((await flooded.fetch()).claims_until - 150)
+        await make_gas_expensive(other)
+        await running.work()
+        assert [(await one.fetch_entry()).state for one in (honest, rising[-1])] == [EntryState.CLAIMED] * 2
+
+
+async def test_competition_that_could_not_be_finished_in_a_gas_spike_is_refused_at_entry(prepared):
+    async with run_relayer(prepared) as running:
+        await set_balance(prepared, 3 * BOND + GAS_FUNDS)
+        for _ in range(3):
+            [entrant] = await register_all(running, await prepared.publish(PRIZE_TERMS), [BEST])
+        with pytest.raises(Invalid, match=SHORT_OF_GAS):
+            await entrant.leave_model()
+
+
+async def test_changes_of_a_payee_wait_for_its_turn_while_gas_is_short(contest):
+    async with run_relayer(contest) as running:
+        [entrant] = await register_all(running, contest, [GOOD])
+        await entrant.leave_model()
+        await set_balance(contest, BOND + ETHER // 10)
+        await release_with_real_check(contest)
+        sequences = []
+        for sequence in range(1, 5):
+            if sequence == 3:
+                await contest.end_claims()
+            await entrant.account.set_payee(1, bytes([sequence]) * 20, sequence)
+            await running.work()
+            sequences.append((await contest.reader.holdout.fetch_payee(1, entrant.address)).sequence)
+    assert sequences == [1, 1, 3, 3]
+
+
+async def test_competition_that_has_burned_its_reserve_cannot_claim_with_anothers(prepared):
+    burned, other = [await prepared.publish(PRIZE_TERMS) for _ in range(2)]
+    async with run_relayer(prepared) as running:
+        entrants = [(await register_all(running, contest, [BEST]))[0] for contest in (burned, other)]
+        running.relayer.context.database.write("INSERT INTO gas VALUES (99, 0, 'prize', 1, ?)", GAS_FUNDS // 10**9)
+        await set_balance(prepared, 2 * BOND + ETHER // 10)
+        for contest, entrant in zip((burned, other), entrants, strict=True):
+            await release_with_real_check(contest)
+            await entrant.leave_model()
+        await running.work()
+        assert [(await one.fetch_entry()).state for one in entrants] == [EntryState.DECLINED, EntryState.CLAIMED]

@@ -20,6 +20,7 @@ from zarathustra.signing.join_codes import validate_admission
 
 CONFIRMATIONS: Final = 12  # blocks for which a registration is watched, in case a reorg removes it
 NOT_INVITED: Final = "this competition is by invitation: enter it with a join code from its host"
+CODE_USED: Final = "another account has used this join code"
 
 
 class Choices:
@@ -50,7 +51,7 @@ class Choices:
             return False
         if choice.sequence <= latest.sequence:
             raise Invalid(Reason.BAD_ARGUMENT, "the account has signed a later choice")
-        if not current.sequence:
+        if not current.sequence or request.admission:
             await self._validate_code(snapshot, request)
         if await self._context.chain.has_code(account):
             raise decline("the relayer pays no gas for an account with code, such as a smart wallet")
@@ -61,15 +62,20 @@ class Choices:
             raise Invalid(Reason.BAD_ARGUMENT, NOT_INVITED)
         project_id, domain = snapshot.project_id, self._context.digests.holdout_domain(snapshot.project_id)
         validate_admission(domain, project_id, snapshot.project.owner, request.account, admission)
-        users = {await self._holdout.fetch_code_account(project_id, admission.code)}
-        # Otherwise any number of accounts could store models with one code, until its first use is mined.
-        queued = self._list_watched(snapshot, EntryState.QUEUED)
-        users |= {one.account for one, _ in queued if one.admission and one.admission.code == admission.code}
-        if users - {None, request.account}:
-            raise Invalid(Reason.BAD_ARGUMENT, "another account has used this join code")
+        if await self._holdout.fetch_code_account(project_id, admission.code) not in (None, request.account):
+            raise Invalid(Reason.BAD_ARGUMENT, CODE_USED)
 
     def enqueue(self, project_id: ProjectId, request: ChoiceRequest) -> None:
-        """Queue a valid choice. The account's join code is kept, in case a reorg removes its first choice."""
+        """Queue a valid choice. The account's join code is kept, in case a reorg removes its first choice.
+
+        Raises Invalid if another account's unconfirmed choice has the code. Nothing is awaited between that check and
+        the write, or any number of accounts could store models with one code.
+        """
+        if request.admission:
+            query = "SELECT request FROM choices WHERE project = ? AND account != ? AND check_at_block IS NOT NULL"
+            others = (decode(ChoiceRequest, row[0]) for row in self._database.read(query, project_id, request.account))
+            if any(one.admission and one.admission.code == request.admission.code for one in others):
+                raise Invalid(Reason.BAD_ARGUMENT, CODE_USED)
         if known := self.find(project_id, request.account):
             if known.choice.sequence >= request.choice.sequence:
                 return

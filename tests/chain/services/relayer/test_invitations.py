@@ -1,5 +1,6 @@
 """Tests of free entry in competitions by invitation."""
 
+import asyncio
 from dataclasses import replace
 
 import pytest
@@ -69,6 +70,22 @@ async def test_join_code_is_taken_as_soon_as_its_first_use_is_queued(prepared):
         await choose(first, 2, code=1)
         with pytest.raises(Invalid, match="another account has used"):
             await choose(second, 1, code=1)
+
+
+async def test_join_code_admits_one_of_several_concurrent_requests(prepared):
+    async with run_relayer(await prepared.publish(INVITED)) as running:
+        entrants, barrier = (
+            [FreeEntrant(await running.sign_in(key), 1, BEST) for key in ENTRANTS[:2]],
+            asyncio.Barrier(2),
+        )
+
+        async def wait_for_both(_account):
+            await barrier.wait()
+            return False
+
+        running.relayer.context.chain.has_code = wait_for_both  # the last step of a choice's validation
+        results = await asyncio.gather(*(choose(one, 1, code=1) for one in entrants), return_exceptions=True)
+    assert ["another account has used" in error.message for error in results if error] == [True]
 
 
 async def test_class_gets_a_checked_ranking_without_a_claim_despite_a_reorg_and_an_outage(prepared):

@@ -42,7 +42,8 @@ from zarathustra.core.competition import Phase
 from zarathustra.core.formatting.amounts import format_ether
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
 from zarathustra.formats.metadata import LeaderboardSplit, set_leaderboard
-from zarathustra.formats.model_file import encode_model
+from zarathustra.formats.model_file import encode_model, measure_work
+from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.release_key import encrypt_entry
 from zarathustra.formats.versions import EVALUATOR_4
 from zarathustra.relaying.client import RelayerClient
@@ -209,7 +210,8 @@ async def submit(
     ciphertext = encrypt_entry(RELEASE_KEY.public, model, SALT)
     await account.register(PROJECT, commitment)
     await account.put_predictions(PROJECT, encode_predictions(ROWS["x"] ** 2 + shown))
-    await account.put_encrypted(PROJECT, commitment, ciphertext, TERMS.min_gain)
+    work = measure_work(parse_any_architecture(open_architecture(scale=1)), model)
+    await account.put_encrypted(PROJECT, commitment, ciphertext, TERMS.min_gain, work=work)
     await account.set_payee(PROJECT, derive_wallet(account.account), 1)
     return account.account, commitment
 

@@ -24,6 +24,7 @@ from zarathustra.formats.metadata import Metadata, parse_metadata
 from zarathustra.store.port import ArtefactReader
 
 MAX_CACHED: Final = 256  # anybody can create projects, and ask for them
+DOWNLOAD_SECONDS: Final = 300.0  # for a test set and a baseline
 DOCUMENT_SECONDS: Final = 20.0  # an owner can name files that nobody serves
 
 

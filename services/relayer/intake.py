@@ -7,6 +7,7 @@ from math import ceil
 from typing import Final
 
 from services.relayer.bonds import Bonds
+from services.relayer.bookings import Bookings
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context, DailyQuota, Receive
 from services.relayer.model import ACCEPTING, REPLACED, Model, describe_model
@@ -20,7 +21,7 @@ from zarathustra.core.types import EcdsaSignature
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout
 from zarathustra.formats.model_file import validate_submission
-from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
+from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture, parse_any_architecture
 from zarathustra.formats.parameters import compute_max_parameters_bytes
 from zarathustra.formats.release_key import OVERHEAD_BYTES
 from zarathustra.relaying.messages import ClaimRequest, EncryptedRequest, require_signer
@@ -30,20 +31,26 @@ from zarathustra.store.unixfs import compute_cid
 
 SENDER_BYTES: Final = 3  # too few to recover an IP address from
 QUOTA_BYTES: Final = 8 << 20  # a larger early model counts as several, so that one IP address cannot fill the disk
+QUOTA_SECONDS: Final = 60  # so does a slower one
 
 
 class Intake:
     """The uploads of models. Every limit is checked here, while the entrant can still go elsewhere."""
 
-    def __init__(self, context: Context, models: Models, bonds: Bonds, registrations: Registrations) -> None:
+    def __init__(
+        self, context: Context, models: Models, bonds: Bonds, bookings: Bookings, registrations: Registrations
+    ) -> None:
         self._context = context
         self._chain = context.chain
         self._database = context.database
         self._settings = context.settings
         self._models = models
         self._bonds = bonds
+        self._bookings = bookings
         self._registrations = registrations
-        self._quota = DailyQuota(context.settings.entries_per_client, f"models of {QUOTA_BYTES >> 20} MiB")
+        self._quota = DailyQuota(
+            context.settings.entries_per_client, f"models of {QUOTA_BYTES >> 20} MiB and {QUOTA_SECONDS} seconds"
+        )
 
     async def accept(self, snapshot: Snapshot, request: ClaimRequest, receive: Receive, client: str) -> Entry:
         """Store a registered model with its salt and signed claim. It replaces an unscored encrypted copy."""
@@ -69,7 +76,9 @@ class Intake:
             snapshot.project_id, commitment, file_hash, is_private=request.is_private
         )
         require_signer(account, digest, request.signature)
-        model = self._build(snapshot, request, commitment, request.claim_signature, client)
+        if not 0 <= request.work < 1 << 63:
+            raise Invalid(Reason.OUT_OF_RANGE, "work must be the model's work per sample, or 0")
+        model = replace(self._build(snapshot, request, commitment, request.claim_signature, client), work=request.work)
         model = replace(model, is_encrypted=True, file=f"models/{keccak(account + commitment + file_hash).hex()}")
         if self._update_known(model):
             return self._describe(snapshot, model)
@@ -135,6 +144,8 @@ class Intake:
                 raise decline("the relayer lends no bond to an account with code, such as a smart wallet")
             if shortage := await self._bonds.reserve(snapshot):
                 raise decline(shortage)
+        if snapshot.has_prize and isinstance(architecture, OpenArchitecture):
+            await self._bookings.load_baseline(snapshot, architecture)
         return architecture
 
     async def _save_public_key(self, snapshot: Snapshot) -> None:
@@ -145,6 +156,7 @@ class Intake:
             self._database.write("INSERT OR IGNORE INTO release_keys VALUES (?, ?, NULL)", snapshot.project_id, key)
 
     async def _store(self, snapshot: Snapshot, model: Model, content: bytes, client: str) -> Entry:
+        model = replace(model, seconds=await self._bookings.estimate_seconds(snapshot, model, content))
         chosen = await self._registrations.choices.fetch_chosen(snapshot, model.account)
         if self._update_known(model):  # it was scored during the upload
             return self._describe(snapshot, model)
@@ -153,7 +165,8 @@ class Intake:
         files = [one.file for one in (replaced, self._models.find(*model.key)) if one]
         growth = len(content) - sum(self._database.measure_file(model.project, name) for name in files)
         self._database.validate_room(model.project, growth, is_claim=not model.is_early)
-        units = ceil(len(content) / QUOTA_BYTES) if model.is_early else 1
+        self._bookings.validate(snapshot, model, replaced)
+        units = ceil(max(len(content) / QUOTA_BYTES, model.seconds / QUOTA_SECONDS)) if model.is_early else 1
         self._quota.take(snapshot.name_quota(model.account, client), units)
         with self._database.transaction():
             self._database.track(model.project)

@@ -30,6 +30,8 @@ class Model:
         sender: A hash of the IP address that uploaded it.
         file: The name of its file; empty once that is deleted.
         cid: Empty, like `salt`, until an encrypted model is decrypted.
+        work: The work per sample that an encrypted model's author has declared, or 0.
+        seconds: The evaluator's time that is booked for it.
         gain: None, like `score`, until it is scored.
         problem: Why this file will never be claimed.
         obstacle: Why it cannot be scored or claimed for now. The next of its `attempts` is at `retry_at`.
@@ -47,6 +49,8 @@ class Model:
     is_encrypted: bool = False
     cid: Cid = NO_CID
     salt: bytes = b""
+    work: int = 0
+    seconds: int = 0
     registered_at: int | None = None
     score: Micro | None = None
     gain: Micro | None = None

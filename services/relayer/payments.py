@@ -1,6 +1,7 @@
 """Quotes the price of a competition, and credits the owner's transfer to it."""
 
 from services.relayer.bonds import TOO_LARGE, Bonds
+from services.relayer.bookings import Bookings
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
 from services.relayer.policy import Estimate, decline, estimate_needs
@@ -14,7 +15,8 @@ from zarathustra.relaying.responses import Quote
 class Payments:
     """The relayer's quotes and income. A quote is not stored: a payment buys whatever its amount covers."""
 
-    def __init__(self, context: Context, bonds: Bonds) -> None:
+    def __init__(self, context: Context, bonds: Bonds, bookings: Bookings) -> None:
+        self._bookings = bookings
         self._context = context
         self._database = context.database
         self._settings = context.settings
@@ -36,12 +38,14 @@ class Payments:
             return f"the relayer serves at most {self._settings.entries_per_competition:,} entrants in a competition"
         if needs.stored_bytes > (room := self._database.measure_room(None)):
             return f"the relayer has room for the models of {room * request.entrants // needs.stored_bytes:,} entrants"
+        if needs.scoring_seconds > (limit := self._bookings.compute_limit(None)):
+            return f"the relayer has time to score {limit * request.entrants // needs.scoring_seconds:,} entrants"
         if request.prize and not self._terms.count_bonds(request.token, request.prize, request.bond):
             return TOO_LARGE
         return await self._bonds.find_shortage(request.token, request.bond) if request.prize else ""
 
     async def accept(self, snapshot: Snapshot, request: PaymentRequest) -> None:
-        """Credit a transfer to a competition, once, and reserve its bond and storage as far as they are still free."""
+        """Credit a transfer to a competition, once, and reserve its bond, storage and scoring time if still free."""
         project_id, transaction = snapshot.project_id, request.transaction_hash
         digest = self._context.digests.payment(project_id, transaction, request.entrants, request.model_bytes)
         require_signer(request.account, digest, request.signature)
@@ -65,10 +69,12 @@ class Payments:
             raise decline(f"the transfer does not cover the relayer's fee of {ETH.format(needs.fee)} for this size")
         earlier = self._database.read_value("SELECT sum(reserved_bytes) FROM payments WHERE project = ?", project_id)
         reserved = min(needs.stored_bytes, max(0, self._database.measure_room(project_id) - (earlier or 0)))
+        booked = self._database.read_value("SELECT sum(reserved_seconds) FROM payments WHERE project = ?", project_id)
+        seconds = min(needs.scoring_seconds, max(0, self._bookings.compute_limit(project_id) - (booked or 0)))
         with self._database.transaction():
             self._database.track(project_id)
             values = request.transaction_hash, project_id, str(amount), str(needs.compute_gas_credit(amount)), reserved
-            self._database.write("INSERT INTO payments VALUES (?, ?, ?, ?, ?)", *values)
+            self._database.write("INSERT INTO payments VALUES (?, ?, ?, ?, ?, ?)", *values, seconds)
 
     def _estimate(self, request: QuoteRequest) -> Estimate:
         service_fee, storage_fee = parse_amount(self._settings.service_fee), parse_amount(self._settings.storage_fee)

@@ -22,6 +22,7 @@ ENCRYPTED_PER_ACCOUNT: Final = 3
 QUOTED_REGISTRATIONS: Final = 5
 QUOTED_REGISTRATION_GAS: Final = 55_000  # in a transaction of its own
 QUOTED_CHOICE_GAS: Final = 110_000  # on average; an account's first costs about twice as much as a later one
+QUOTED_SCORING_SECONDS: Final = 10  # for each model
 RETRY_BACKOFF: Final = Backoff(1, 3_600, factor=8)
 
 
@@ -156,6 +157,7 @@ class Estimate:
     total_gas: int
     stored_bytes: int
     fee: int
+    scoring_seconds: int
 
     def compute_price(self, gas_price: int) -> Wei:
         return Wei(self.fee + self.total_gas * gas_price)
@@ -173,4 +175,5 @@ def estimate_needs(request: QuoteRequest, *, service_fee: int, fee_per_gib: int)
     gas = registrations * (QUOTED_CHOICE_GAS if request.is_invited else QUOTED_REGISTRATION_GAS)
     size = request.entrants * ENCRYPTED_PER_ACCOUNT * request.model_bytes
     fee = service_fee + (size * fee_per_gib >> 30)
-    return Estimate(registrations, gas, gas + (DUTY_GAS if request.prize else 0), size, fee)
+    seconds = request.entrants * ENCRYPTED_PER_ACCOUNT * QUOTED_SCORING_SECONDS if request.prize else 0
+    return Estimate(registrations, gas, gas + (DUTY_GAS if request.prize else 0), size, fee, seconds)

@@ -6,6 +6,7 @@ from functools import partial
 from typing import Final
 
 from services.relayer.bonds import Bonds
+from services.relayer.bookings import Bookings
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
 from services.relayer.duties import Duties, Upload
@@ -51,18 +52,19 @@ class Relayer:
     ) -> None:
         self.context = context
         self.bonds = Bonds(context)
-        self.payments = Payments(context, self.bonds)
+        self.bookings = Bookings(context)
+        self.payments = Payments(context, self.bonds, self.bookings)
         self.registrations = Registrations(context, self.bonds)
         self.leaderboards = Leaderboards(context)
         self.models = Models(context)
-        self.intake = Intake(context, self.models, self.bonds, self.registrations)
+        self.intake = Intake(context, self.models, self.bonds, self.bookings, self.registrations)
         self.rankings = Rankings(context, self.leaderboards, self.models)
         self.withdrawals = Withdrawals(context, self.models, self.bonds)
         self.names = DisplayNames(context)
         self.subscriptions = Subscriptions(context, webhooks, send_mail)
         self.steps: dict[str, Step] = {
             "registrations": self.registrations.step,
-            "scoring": Scorer(context, self.models, evaluate).step,
+            "scoring": Scorer(context, self.models, self.bookings, evaluate).step,
             "lending": Lender(context, self.models, self.bonds).step,
             "duties": Duties(context, self.models, self.bonds, self.withdrawals, upload).step,
             "withdrawals": self.withdrawals.step,

@@ -33,6 +33,7 @@ CREATE TABLE IF NOT EXISTS models (
     project INTEGER, account BLOB, commitment BLOB, min_gain INTEGER NOT NULL, signature BLOB NOT NULL,
     is_early INTEGER NOT NULL, is_private INTEGER, sender BLOB NOT NULL, file TEXT NOT NULL,
     is_encrypted INTEGER NOT NULL DEFAULT 0, cid TEXT NOT NULL, salt BLOB NOT NULL,
+    work INTEGER NOT NULL DEFAULT 0, seconds INTEGER NOT NULL DEFAULT 10,
     registered_at INTEGER, score INTEGER, gain INTEGER, problem TEXT NOT NULL, obstacle TEXT NOT NULL,
     attempts INTEGER NOT NULL, retry_at INTEGER NOT NULL DEFAULT 0, PRIMARY KEY (project, account, commitment));
 CREATE TABLE IF NOT EXISTS release_keys (project INTEGER PRIMARY KEY, public BLOB NOT NULL, private BLOB);
@@ -42,7 +43,7 @@ CREATE TABLE IF NOT EXISTS loans (
     ended_at INTEGER);
 CREATE TABLE IF NOT EXISTS payments (
     transaction_hash BLOB PRIMARY KEY, project INTEGER NOT NULL, amount TEXT NOT NULL, gas_credit TEXT NOT NULL,
-    reserved_bytes INTEGER NOT NULL);
+    reserved_bytes INTEGER NOT NULL, reserved_seconds INTEGER NOT NULL);
 CREATE TABLE IF NOT EXISTS reports (
     project INTEGER, account BLOB, commitment BLOB, score INTEGER NOT NULL, PRIMARY KEY (project, account, commitment));
 CREATE TABLE IF NOT EXISTS code_links (
@@ -62,6 +63,7 @@ CREATE TABLE IF NOT EXISTS outbox (
     account BLOB, project INTEGER, kind TEXT, data TEXT NOT NULL, attempts INTEGER NOT NULL DEFAULT 0, due INTEGER,
     PRIMARY KEY (account, project, kind));
 CREATE INDEX IF NOT EXISTS outbox_due ON outbox (due);
+CREATE VIEW IF NOT EXISTS running AS SELECT project FROM competitions WHERE NOT is_closed;
 CREATE VIEW IF NOT EXISTS entrants AS
     SELECT project, account FROM entries WHERE state != 'missed' UNION SELECT project, account FROM board
     UNION SELECT project, account FROM models UNION SELECT project, account FROM reports

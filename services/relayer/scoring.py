@@ -1,11 +1,14 @@
 """Scores entrants' models on the released test set, in the relayer's own evaluator service."""
 
 import asyncio
+from collections import defaultdict
 from dataclasses import replace
-from typing import Final
+from typing import Final, NamedTuple
 
-from services.relayer.competitions import Snapshot
+from services.relayer.bookings import LATE_SHARE, RANKING_SHARE, Bookings
+from services.relayer.competitions import DOWNLOAD_SECONDS, MAX_CACHED, Snapshot
 from services.relayer.context import Context
+from services.relayer.fair_queue import FairQueue
 from services.relayer.model import NOT_CHOSEN, UNREADABLE, WRONG_KEY, Model
 from services.relayer.models import UNSCORED, Models
 from zarathustra.core.bounded_dict import BoundedDict
@@ -18,7 +21,7 @@ from zarathustra.core.reasons import MACHINE_REASONS, Reason
 from zarathustra.core.types import ZERO32, Micro, ProjectId, Seed
 from zarathustra.formats.evaluators.holdout import find_test_set_cid
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
-from zarathustra.formats.model_file import validate_submission
+from zarathustra.formats.model_file import measure_work, validate_submission
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.release_key import find_private_key
@@ -33,7 +36,7 @@ from zarathustra.wire.evaluator import EvaluateRequest
 NEXT: Final = f"""rowid = (
     SELECT arrival FROM (
         SELECT rowid AS arrival, account, attempts, iif(is_early, 0, min_gain) AS stated, sender FROM models
-        WHERE project = ?1 AND {UNSCORED} AND retry_at <= ?2
+        WHERE project = ?1 AND {UNSCORED} AND retry_at <= ?2 AND is_early = ?3
     ) JOIN (SELECT sender, sum(attempts) AS turns FROM models WHERE project = ?1 GROUP BY sender) USING (sender)
     LEFT JOIN (SELECT account, score AS public_score FROM board WHERE project = ?1) USING (account)
     ORDER BY turns, attempts, stated DESC, public_score DESC, iif(public_score IS NULL, arrival, -arrival)
@@ -41,64 +44,91 @@ NEXT: Final = f"""rowid = (
 # These failures may be the model's, so it waits for the others. They may also pass, so it is never given up.
 POSTPONING: Final = MACHINE_REASONS | {Reason.SCORE_MISMATCH, Reason.BAD_SCORE}
 MAX_LOADED: Final = 2  # competitions whose test set and baseline stay in memory
-DOWNLOAD_SECONDS: Final = 300.0
-# After a failure, a competition waits for this multiple of the time that it has wasted, while others are scored.
+TURN_FACTOR: Final = 10  # with more, a turn lasts this multiple of its download, up to DOWNLOAD_SECONDS
+LATE, RANKING = "late", "ranking"
+# After a failure, a queue waits for this multiple of the time that it has wasted, while others are scored.
 BACKOFF_FACTOR: Final = 10
 MIN_BACKOFF_SECONDS: Final = 60.0
 
 
-class Scorer:
-    """Scores one model at a time. Competitions take turns, and those whose claims are open come first."""
+class Queue(NamedTuple):
+    """A competition's unscored models from before the release, or from after it."""
 
-    def __init__(self, context: Context, models: Models, evaluate: Evaluate) -> None:
+    project: ProjectId
+    is_early: bool
+
+
+class Scorer:
+    """Scores one model at a time, and shares the evaluator's measured time by weighted fair queueing.
+
+    While claims are open, a competition's early models have a share as large as their booking. All later models divide
+    one further share equally by competition, and so do all that are scored only for a ranking.
+    """
+
+    def __init__(self, context: Context, models: Models, bookings: Bookings, evaluate: Evaluate) -> None:
         self._context = context
         self._database = context.database
         self._models = models
+        self._bookings = bookings
         self._evaluate = evaluate
-        self._loaded = BoundedDict[ProjectId, tuple[EvaluateRequest, Micro]](MAX_LOADED)
+        self._loaded = BoundedDict[ProjectId, EvaluateRequest](MAX_LOADED)
+        self._baseline_scores = BoundedDict[ProjectId, Micro](MAX_CACHED)
 
     async def step(self) -> None:
         """Score models until none is left that can be scored now."""
-        clock, retry_at = asyncio.get_running_loop().time, dict[ProjectId, float]()
+        clock, retry_at = asyncio.get_running_loop().time, dict[Queue, float]()
+        shares, members = FairQueue[ProjectId | str](), defaultdict[ProjectId | str, FairQueue[Queue]](FairQueue)
         while not self._context.runtime.stop.is_set() and (
             due := await self._list_due({one for one, time in retry_at.items() if time > clock()})
         ):
-            for snapshot in due:
-                start = clock()
-                try:
-                    await self._score_next(snapshot)
-                except ZarathustraError as error:
-                    backoff = max(MIN_BACKOFF_SECONDS, BACKOFF_FACTOR * (clock() - start))
-                    retry_at[snapshot.project_id] = clock() + backoff
-                    self._context.runtime.log.warning(
-                        "Scoring failed", project_id=snapshot.project_id, error=str(error)
-                    )
+            weights = self._weigh_shares()
+            names = {queue: _name_share(queue, due[queue], is_booked=queue.project in weights) for queue in sorted(due)}
+            share = shares.pick(names.values())
+            queue, start = members[share].pick(one for one, name in names.items() if name == share), clock()
+            try:
+                await self._take_turn(due[queue], queue, is_crowded=len({one.project for one in due}) > MAX_LOADED)
+            except ZarathustraError as error:
+                retry_at[queue] = clock() + max(MIN_BACKOFF_SECONDS, BACKOFF_FACTOR * (clock() - start))
+                self._context.runtime.log.warning("Scoring failed", project_id=queue.project, error=str(error))
+            shares.charge(share, (clock() - start) / weights[share])
+            members[share].charge(queue, clock() - start)
 
-    async def _list_due(self, failed: set[ProjectId]) -> list[Snapshot]:
-        released: list[Snapshot] = []
+    def _weigh_shares(self) -> dict[ProjectId | str, float]:
+        capacity = self._bookings.capacity
+        weights: dict[ProjectId | str, float] = {LATE: LATE_SHARE * capacity, RANKING: RANKING_SHARE * capacity}
+        weights.update(self._bookings.list_booked().items())
+        return weights
+
+    async def _list_due(self, failed: set[Queue]) -> dict[Queue, Snapshot]:
+        query = f"SELECT project, is_early, min(retry_at) FROM models WHERE project IN running AND {UNSCORED}"  # noqa: S608
+        waiting = {Queue(row[0], bool(row[1])): row[2] for row in self._database.read(f"{query} GROUP BY 1, 2")}
+        released: dict[ProjectId, Snapshot] = {}
 
         async def collect_released(snapshot: Snapshot) -> None:
-            is_due = self._models.select(snapshot.project_id, f"{UNSCORED} AND retry_at <= ? LIMIT 1", snapshot.now)
-            if snapshot.competition.is_released and is_due:
-                released.append(snapshot)
+            if snapshot.competition.is_released:
+                released[snapshot.project_id] = snapshot
 
-        query = (
-            f"SELECT DISTINCT project FROM models JOIN competitions USING (project) WHERE NOT is_closed AND {UNSCORED}"  # noqa: S608
-        )
-        await self._context.attend({row[0] for row in self._database.read(query)} - failed, collect_released)
-        return [one for one in released if one.phase is Phase.CLAIMS] or released
+        queues = waiting.keys() - failed
+        await self._context.attend({one.project for one in queues}, collect_released)
+        return {one: found for one in queues if (found := released.get(one.project)) and waiting[one] <= found.now}
 
-    async def _score_next(self, snapshot: Snapshot) -> None:
-        request, baseline_score = await self._load(snapshot)
+    async def _take_turn(self, snapshot: Snapshot, queue: Queue, *, is_crowded: bool) -> None:
+        """Score a queue's next model, or several if its test set will not stay in memory until its next turn."""
+        clock = asyncio.get_running_loop().time
+        start, request = clock(), await self._load(snapshot)
+        until = clock() + is_crowded * min(DOWNLOAD_SECONDS, TURN_FACTOR * (clock() - start))
         await self._unlock(snapshot, request.data)
-        for model in self._models.select(snapshot.project_id, NEXT, snapshot.now):
+        while found := self._models.select(queue.project, NEXT, snapshot.now, queue.is_early):
+            (model,) = found
             if registered_at := (await self._context.chain.holdout.fetch_entry(*model.key)).registered_at:
                 # In advance, so that a model that crashes the evaluator or the relayer uses its turn too.
                 self._models.update(model, attempts=model.attempts + 1, registered_at=registered_at)
-                await self._score(snapshot, model, request, baseline_score)
+                await self._score(snapshot, model, request)
             else:
                 late = "the entry was not registered before the deadline"
                 self._models.discard(model, problem=NOT_CHOSEN if snapshot.competition.slots else late)
+            if clock() >= until or self._context.runtime.stop.is_set():
+                return
 
     async def _unlock(self, snapshot: Snapshot, test_set: bytes) -> None:
         """Save the test set's private key. If it has none that fits, the encrypted models' authors must come back."""
@@ -111,11 +141,11 @@ class Scorer:
         while locked := self._models.select(project_id, f"is_encrypted AND {UNSCORED}"):
             await self._models.discard_all(locked, problem=WRONG_KEY)
 
-    async def _score(self, snapshot: Snapshot, model: Model, request: EvaluateRequest, baseline_score: Micro) -> None:
+    async def _score(self, snapshot: Snapshot, model: Model, request: EvaluateRequest) -> None:
         try:
             content = await self._open(model, request.architecture)
-            scores = await self._run(replace(request, input_hash=model.commitment, challenger=content))
-            self._require_agreement(model, scores, baseline_score)
+            scores = await self._run(replace(request, input_hash=model.commitment, challenger=content), model.seconds)
+            await self._require_agreement(snapshot, scores)
         except Invalid as error:
             self._models.discard(model, problem=error.message)
         except Retry as error:
@@ -141,15 +171,18 @@ class Scorer:
             if self._context.digests.commitment(model.project, model.account, cid, salt) != model.commitment:
                 raise Invalid(Reason.CID_MISMATCH, UNREADABLE)
             try:
-                await asyncio.to_thread(validate_submission, parse_any_architecture(architecture), content)
+                parsed = parse_any_architecture(architecture)
+                await asyncio.to_thread(validate_submission, parsed, content)
             except Invalid as error:  # its message may quote the owner's files, and would end up in an e-mail
                 raise Invalid(error.reason, f"the model does not fit the project: {error.reason.short}") from error
+            if model.work and model.work < await asyncio.to_thread(measure_work, parsed, content):
+                raise Invalid(Reason.TOO_EXPENSIVE, "the model needs more work than its author declared")
             self._models.update(model, cid=cid, salt=salt)
         return content
 
-    async def _run(self, request: EvaluateRequest) -> Scores:
+    async def _run(self, request: EvaluateRequest, booked_seconds: int) -> Scores:
         """Score a model. Raises Invalid only if it is at fault on every machine, and Retry for any other failure."""
-        seconds = self._context.settings.max_scoring_seconds
+        seconds = max(booked_seconds, self._context.settings.max_scoring_seconds)
         try:
             async with asyncio.timeout(seconds):
                 result = await self._evaluate(request)
@@ -162,21 +195,23 @@ class Scorer:
             raise failure(Reason.BAD_SCORE, f"the model cannot be scored: {result.reason and result.reason.code}")
         return compute_scores(result)
 
-    def _require_agreement(self, model: Model, scores: Scores, baseline_score: Micro) -> None:
+    async def _require_agreement(self, snapshot: Snapshot, scores: Scores) -> None:
         """Raise Retry unless our evaluator gives the baseline exactly the score that the operators certified."""
-        if scores.champion_score != baseline_score:
-            found = {"project_id": model.project, "ours": scores.champion_score, "operators": baseline_score}
+        project_id, ours = snapshot.project_id, scores.champion_score
+        if self._baseline_scores.get(project_id) != ours:  # a lagging node may have returned the check without a score
+            self._baseline_scores[project_id] = await self._context.chain.fetch_baseline_score(snapshot)
+        if (certified := self._baseline_scores[project_id]) != ours:
+            found = {"project_id": project_id, "ours": ours, "operators": certified}
             self._context.runtime.log.error("The evaluator disagrees with the operators", **found)
-            del self._loaded[model.project]  # a lagging node may have returned the check without its score
             raise Retry(Reason.SCORE_MISMATCH, "the relayer's evaluator disagrees with the operators on the baseline")
 
-    async def _load(self, snapshot: Snapshot) -> tuple[EvaluateRequest, Micro]:
-        """Return a competition's evaluation request without a challenger, and the baseline's certified score."""
+    async def _load(self, snapshot: Snapshot) -> EvaluateRequest:
+        """Return a competition's evaluation request without a challenger."""
         loaded = self._loaded.get(snapshot.project_id)
         if loaded is None:
             try:
                 async with asyncio.timeout(DOWNLOAD_SECONDS):
-                    loaded = await self._download(snapshot), await self._context.chain.fetch_baseline_score(snapshot)
+                    loaded = await self._download(snapshot)
             except TimeoutError as error:
                 raise Retry(Reason.UNAVAILABLE, "the test set or the baseline did not arrive in time") from error
             self._loaded[snapshot.project_id] = loaded
@@ -199,3 +234,9 @@ class Scorer:
             base=b"" if base_cid is None else await fetch(base_cid, max_bytes=MAX_DATA_BYTES),
             formats=OPT_IN_FORMATS,
         )
+
+
+def _name_share(queue: Queue, snapshot: Snapshot, *, is_booked: bool) -> ProjectId | str:
+    if snapshot.phase is not Phase.CLAIMS or not snapshot.has_prize:
+        return RANKING
+    return queue.project if queue.is_early and is_booked else LATE

@@ -53,7 +53,11 @@ class Settings:
         "maximum size of all stored models and predictions, as far as the disk allows", default=128 << 30
     )
     max_scoring_seconds: float = setting(
-        "models that take longer to score get no bond, because operators might not finish them", default=300.0
+        "models that take longer than this, and than their price, get no bond: operators might not finish them",
+        default=300.0,
+    )
+    scoring_hours: float = setting(
+        "evaluator time that all running competitions can book; half of the claim period suits one core", default=36.0
     )
     batch_seconds: float = setting("how long a registration waits for others to share its transaction", default=5.0)
     deadline_margin_seconds: int = setting("how long before a deadline free registration ends", default=60)
@@ -75,6 +79,8 @@ class Settings:
     def list_contradictions(self) -> list[str]:
         """Return an error message for each malformed amount or range, and for MAIL_URL without PUBLIC_URL."""
         problems = ["MAIL_URL needs PUBLIC_URL"] if self.mail_url and not self.public_url else []
+        if self.scoring_hours < 1:
+            problems.append("SCORING_HOURS must be at least 1")
         for name in ("service_fee", "storage_fee", "daily_gas_budget", "max_gas_price"):
             try:
                 parse_amount(getattr(self, name))

@@ -196,9 +196,11 @@ class FreeEntrant:
     async def leave_model(self, min_gain: int = 1) -> Entry:
         return await self.account.put_claim(self.project_id, self.model, compute_cid(self.model), SALT, Micro(min_gain))
 
-    async def leave_encrypted(self, ciphertext: bytes = b"", *, is_private: bool = False) -> Entry:
+    async def leave_encrypted(self, ciphertext: bytes = b"", *, is_private: bool = False, work: int = 0) -> Entry:
         file = ciphertext or encrypt_entry(RELEASE_KEY.public, self.model, SALT)
-        return await self.account.put_encrypted(self.project_id, self.commitment, file, Micro(1), is_private=is_private)
+        return await self.account.put_encrypted(
+            self.project_id, self.commitment, file, Micro(1), is_private=is_private, work=work
+        )
 
     async def fetch_entry(self) -> Entry:
         entries = (await self.account.client.fetch_status(self.project_id, self.address)).entries

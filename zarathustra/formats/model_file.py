@@ -92,6 +92,11 @@ def measure_usage(architecture: OpenArchitecture, raw: bytes) -> Usage:
     return Usage(len(raw), architecture.max_bytes, work, architecture.max_work)
 
 
+def measure_work(architecture: AnyArchitecture, raw: bytes) -> int:
+    """Return a model's work per sample, or 0 if the project's architecture fixes it. Raises Invalid."""
+    return measure_usage(architecture, raw).work if isinstance(architecture, OpenArchitecture) else 0
+
+
 def read_graph(architecture: OpenArchitecture, raw: bytes) -> Architecture:
     """Parse a model file's graph and check it against the project's limits, without reading tensors.
 

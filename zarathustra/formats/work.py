@@ -231,6 +231,14 @@ def compute_work(architecture: AnyArchitecture, effort: Effort) -> int:
     return effort.rounds * (price.runs * (run + measured) + drawn + effort.sent * price.sent) + once
 
 
+def compute_holdout_work(architecture: AnyArchitecture, evaluator: Evaluator) -> int:
+    """Estimate the work to score one model on a competition's hidden test set. Raises Invalid if there is none."""
+    if evaluator.data is None or evaluator.holdout is None:
+        raise Invalid(Reason.BAD_EVALUATOR, "the evaluator declares no hidden test set")
+    effort = _estimate_holdout_effort(architecture, evaluator, evaluator.data, evaluator.holdout.rows)
+    return compute_work(architecture, effort)
+
+
 def _count_sampled_elements(architecture: AnyArchitecture, effort: Effort) -> int:
     return sum(prod(item.shape) for item in architecture.inputs) + effort.beside
 

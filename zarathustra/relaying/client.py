@@ -268,14 +268,21 @@ class RelayedAccount:
         return _clean_entry(await self.client.call(Entry, "POST", f"projects/{project_id}/claims", request, model))
 
     async def put_encrypted(
-        self, project_id: ProjectId, commitment: bytes, ciphertext: bytes, min_gain: Micro, *, is_private: bool = False
+        self,
+        project_id: ProjectId,
+        commitment: bytes,
+        ciphertext: bytes,
+        min_gain: Micro,
+        *,
+        is_private: bool = False,
+        work: int = 0,
     ) -> Entry:
         """Leave a registered model as `put_claim` does, but as a file from `encrypt_entry`, which nobody can copy."""
         file_hash = sha256(ciphertext).digest()
         signature = self.sign(self.digests.encrypted(project_id, commitment, file_hash, is_private=is_private))
         consent = self.sign(self.digests.claim(project_id, commitment, min_gain))
         request = messages.EncryptedRequest(
-            self.account, commitment, file_hash, is_private, signature, min_gain, consent
+            self.account, commitment, file_hash, is_private, signature, min_gain, consent, work
         )
         return _clean_entry(
             await self.client.call(Entry, "POST", f"projects/{project_id}/encrypted", request, ciphertext)

@@ -129,7 +129,8 @@ class ClaimRequest:
 class EncryptedRequest:
     """Accompanies a model and its salt that are encrypted to the release key. `file_hash` is the ciphertext's SHA-256.
 
-    `claim_signature` lets the relayer claim any gain of at least `min_gain` with the model.
+    `claim_signature` lets the relayer claim any gain of at least `min_gain` with the model. `work` declares the
+    model's work per sample, for which the relayer books its evaluator; 0 stands for the project's ceiling.
     """
 
     account: Address
@@ -139,6 +140,7 @@ class EncryptedRequest:
     signature: EcdsaSignature
     min_gain: Micro
     claim_signature: EcdsaSignature
+    work: int = 0
 
 
 @dataclass(frozen=True)

@@ -17,6 +17,9 @@ from zarathustra.core.entrant import Stage
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, ProjectId
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
+from zarathustra.formats.model_file import measure_work
+from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.release_key import encrypt_entry
 from zarathustra.sdk.accounts.gasless import authorize_withdrawal
 from zarathustra.sdk.competitions.local_models import LocalModels
@@ -122,9 +125,13 @@ class Leaver:
         if view.is_owner:
             self.notify(build_warning(OWNER_WARNING.format(url=view.url)))
         own, is_private = await fetch_ticket_for(reader, ticket, view.url), self.choice.is_private(ticket)
-        ciphertext = await asyncio.to_thread(encrypt_entry, key, self.models.read_model(ticket), own.salt)
+        model = self.models.read_model(ticket)
+        work = await _fetch_work(reader, ticket.project_id, model)
+        ciphertext = await asyncio.to_thread(encrypt_entry, key, model, own.salt)
         account = await sign_in(self.client, view.client)
-        await account.put_encrypted(own.project_id, own.commitment, ciphertext, min_gain, is_private=is_private)
+        await account.put_encrypted(
+            own.project_id, own.commitment, ciphertext, min_gain, is_private=is_private, work=work
+        )
 
     def _report_replaced(self, before: RelayerView, after: RelayerView) -> None:
         if self.entries.competition.slots or before.held <= after.held:
@@ -136,6 +143,13 @@ class Leaver:
             "`submission resume` while claims are open."
         )
         self.notify(Notice("replaces", text, {"replaced": lost}))
+
+
+async def _fetch_work(reader: Reader, project_id: ProjectId, model: bytes) -> int:
+    """Return a model's work per sample, which a relayer cannot measure before the release."""
+    cid = (await reader.market.fetch_project(project_id)).params.architecture_cid
+    architecture = await reader.artefacts.fetch(cid, max_bytes=MAX_ARCHITECTURE_BYTES)
+    return measure_work(parse_any_architecture(architecture), model)
 
 
 async def fetch_release_key(reader: Reader, project_id: ProjectId) -> bytes | None:

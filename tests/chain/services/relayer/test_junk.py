@@ -1,9 +1,12 @@
 """Tests that junk models cannot keep an honest one from being stored and scored."""
 
+import asyncio
+from collections.abc import Callable
+
 import pytest
 
 from services.relayer import handlers, scoring
-from tests.kit.chain.competition import BEST, PRIZE_TERMS
+from tests.kit.chain.competition import BEST, GOOD, PRIZE_TERMS
 from tests.kit.relayer import evaluate, register_all, release_with_real_check, run_relayer
 from tests.kit.scoring.artefacts import square_parameters
 from zarathustra.core.errors import Invalid, Retry
@@ -14,6 +17,35 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 JUNK = [square_parameters(noise=2.0 + number) for number in range(3)]
 HUGE_GAIN = 2**32 - 1
+
+
+def control_clock(monkeypatch: pytest.MonkeyPatch) -> Callable[[float], None]:
+    """Return a function that moves the event loop's clock forward."""
+    loop, jumps = asyncio.get_running_loop(), []
+    monkeypatch.setattr(loop, "time", lambda clock=loop.time: clock() + sum(jumps))
+    return jumps.append
+
+
+@pytest.mark.parametrize("is_early", [True, False])
+async def test_slow_models_use_up_only_their_own_competitions_time(prepared, monkeypatch, is_early):
+    order, skip = [], control_clock(monkeypatch)
+
+    async def record(request):
+        order.append(request.challenger)
+        skip(200 * (request.challenger in JUNK))
+        return await evaluate(request)
+
+    async with run_relayer(prepared, evaluator=record) as running:
+        slow, fast = [await prepared.publish(PRIZE_TERMS) for _ in range(2)]
+        entrants = await register_all(running, slow, JUNK) + await register_all(running, fast, [GOOD, GOOD, BEST])
+        for entrant in entrants if is_early else ():
+            await entrant.leave_model()
+        for contest in (slow, fast):
+            await release_with_real_check(contest)
+        for entrant in entrants:
+            await entrant.leave_model()
+        await running.work()
+    assert order == [JUNK[0], GOOD, GOOD, BEST, *JUNK[1:]]
 
 
 @pytest.mark.parametrize("is_poison", [False, True])
@@ -41,9 +73,10 @@ async def test_sender_of_junk_gets_one_turn_at_the_evaluator_like_everybody(cont
 async def test_competition_is_scored_again_after_a_failure_while_another_has_a_long_queue(prepared, monkeypatch):
     monkeypatch.setattr(scoring, "MIN_BACKOFF_SECONDS", 0)
     monkeypatch.setattr(scoring, "BACKOFF_FACTOR", 0)
-    order = []
+    order, skip = [], control_clock(monkeypatch)
 
     async def fail_once(request):
+        skip(200 * (request.challenger in JUNK))
         order.append(request.challenger)
         if request.challenger == BEST and order.count(BEST) == 1:
             raise Retry(Reason.EVALUATOR_BUSY, "the queue is full")

@@ -1,0 +1,123 @@
+"""Admission control for the evaluator: a model's scoring time is booked when it arrives.
+
+All bookings together fit into SCORING_HOURS, and `Scorer` shares the evaluator in proportion to them. A competition
+therefore gets its booked time before its claims close, whatever the others' models do.
+"""
+
+import asyncio
+from dataclasses import replace
+from math import ceil
+from typing import Final
+
+from services.relayer.competitions import DOWNLOAD_SECONDS, MAX_CACHED, Snapshot
+from services.relayer.context import Context
+from services.relayer.model import REPLACED, Model
+from services.relayer.models import UNSCORED
+from services.relayer.policy import decline
+from zarathustra.core.bounded_dict import BoundedDict
+from zarathustra.core.errors import ZarathustraError
+from zarathustra.core.types import ProjectId
+from zarathustra.formats.evaluators.evaluator import parse_evaluator
+from zarathustra.formats.evaluators.holdout import BLOCKS
+from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
+from zarathustra.formats.measures import WORK_PER_SECOND
+from zarathustra.formats.model_file import measure_work
+from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
+from zarathustra.formats.work import compute_holdout_work
+
+COMPETITION_SECONDS: Final = 900  # for downloads, and so that a small competition is done early
+MODEL_SECONDS: Final = 1  # for the calls to the chain and the evaluator
+BYTES_PER_SECOND: Final = 8 << 20  # to decrypt, hash and validate a model
+# Models that arrive after the release, and those that are only ranked, get these fractions on top of the bookings.
+LATE_SHARE, RANKING_SHARE = 1 / 8, 1 / 24
+SHORT_QUEUE_SECONDS: Final = 300
+BASELINE_WAIT_SECONDS: Final = 5.0
+BOOKED: Final = """SELECT project, max(seconds) FROM (
+        SELECT project, sum(seconds) AS seconds FROM models WHERE is_early AND problem != ? AND project IN running
+        GROUP BY project
+        UNION ALL SELECT project, sum(reserved_seconds) FROM payments WHERE project IN running GROUP BY project
+    ) WHERE seconds GROUP BY project"""
+
+
+class Bookings:
+    """The seconds of scoring that each competition has been promised."""
+
+    def __init__(self, context: Context) -> None:
+        self.capacity = int(context.settings.scoring_hours * 3_600)
+        self._chain = context.chain
+        self._database = context.database
+        self._baselines = BoundedDict[ProjectId, asyncio.Task[int]](MAX_CACHED)
+        self._downloads = asyncio.Semaphore(2)
+
+    def list_booked(self) -> dict[ProjectId, int]:
+        """Return each running competition's seconds: those of its early models, or what its owner paid for if more."""
+        return {project: COMPETITION_SECONDS + seconds for project, seconds in self._database.read(BOOKED, REPLACED)}
+
+    def compute_limit(self, project_id: ProjectId | None) -> int:
+        """Return the seconds that a competition's early models can have in all. None stands for a new one."""
+        booked = self.list_booked()
+        own = 0 if project_id is None else booked.pop(project_id, 0)
+        limit = max(own, min(self.capacity // 2, self.capacity - sum(booked.values())))
+        return max(0, limit - COMPETITION_SECONDS)
+
+    def validate(self, snapshot: Snapshot, model: Model, replaced: Model | None) -> None:
+        """Raise Invalid(RELAYER_DECLINED) unless there is time to score a model before claims close."""
+        if not model.seconds:
+            return
+        if model.is_early:
+            others = self._database.read_value(
+                "SELECT total(seconds) FROM models WHERE project = ? AND NOT (account = ? AND commitment IN (?, ?))"
+                " AND is_early AND problem != ?",
+                *(*model.key, (replaced or model).commitment, REPLACED),
+            )
+            has_time = others + model.seconds <= self.compute_limit(model.project)
+        else:
+            has_time = self._has_time_for_late(snapshot, model)
+        if not has_time:
+            raise decline("the relayer's evaluator has no time left to score this model before claims close")
+
+    def _has_time_for_late(self, snapshot: Snapshot, model: Model) -> bool:
+        query = f"SELECT project, sum(seconds) FROM models WHERE project IN running AND NOT is_early AND {UNSCORED}"  # noqa: S608
+        queues: dict[ProjectId, int] = {row[0]: row[1] for row in self._database.read(f"{query} GROUP BY project")}
+        own = queues.pop(model.project, 0) + model.seconds
+        shared = own + sum(min(own, other) for other in queues.values())
+        wait = shared * (1 + LATE_SHARE + RANKING_SHARE) / LATE_SHARE
+        return own <= SHORT_QUEUE_SECONDS or wait <= snapshot.competition.claims_until - snapshot.now
+
+    async def estimate_seconds(self, snapshot: Snapshot, model: Model, content: bytes) -> int:
+        """Return the time to score a model and the baseline by their prices, or 0 if no claim depends on it.
+
+        A model whose work is unknown counts as the most expensive one that the project allows.
+        """
+        if not snapshot.has_prize or 0 < snapshot.competition.claims_until <= snapshot.now:
+            return 0
+        raw_architecture, raw_evaluator = await self._chain.fetch_definition(snapshot)
+        architecture = parse_any_architecture(raw_architecture)
+        evaluator = parse_evaluator(raw_evaluator, architecture.engine, rounds=BLOCKS)
+        pair = [architecture, architecture]
+        if isinstance(architecture, OpenArchitecture):
+            own = model.work if model.is_encrypted else await asyncio.to_thread(measure_work, architecture, content)
+            works, most = (own, self._get_baseline_work(model.project)), architecture.max_work
+            pair = [replace(architecture, max_work=min(most, work or most)) for work in works]
+        work = sum(compute_holdout_work(one, evaluator) for one in pair)
+        return MODEL_SECONDS + ceil(work / WORK_PER_SECOND + len(content) / BYTES_PER_SECOND)
+
+    async def load_baseline(self, snapshot: Snapshot, architecture: OpenArchitecture) -> None:
+        """Find out the baseline's work. A slow download goes on in the background, for later entries."""
+        project_id = snapshot.project_id
+        task = self._baselines.get(project_id)
+        if task is None or (task.done() and not task.result()):
+            task = self._baselines[project_id] = asyncio.create_task(self._measure_baseline(snapshot, architecture))
+        await asyncio.wait([task], timeout=BASELINE_WAIT_SECONDS)
+
+    def _get_baseline_work(self, project_id: ProjectId) -> int:
+        task = self._baselines.get(project_id)
+        return task.result() if task and task.done() else 0
+
+    async def _measure_baseline(self, snapshot: Snapshot, architecture: OpenArchitecture) -> int:
+        try:
+            async with asyncio.timeout(DOWNLOAD_SECONDS), self._downloads:
+                file = await self._chain.artefacts.fetch(snapshot.params.parameters_cid, max_bytes=MAX_PARAMETERS_BYTES)
+                return await asyncio.to_thread(measure_work, architecture, file)
+        except (TimeoutError, ZarathustraError):
+            return 0

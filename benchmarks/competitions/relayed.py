@@ -47,7 +47,7 @@ from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.release_key import encrypt_entry
 from zarathustra.formats.versions import EVALUATOR_4
 from zarathustra.relaying.client import RelayerClient
-from zarathustra.relaying.messages import QuoteRequest
+from zarathustra.relaying.messages import QuoteRequest, build_payment_memo
 from zarathustra.relaying.public_split import encode_predictions
 from zarathustra.relaying.responses import Evidence
 from zarathustra.sdk.converters.forests import Tree, encode_forest
@@ -193,7 +193,7 @@ async def pay_quote(contest: Contest, client: RelayerClient, count: int) -> None
     owner, size = contest.owner, len(build_model(0))
     request = QuoteRequest(owner.address, ZERO_ADDRESS, TERMS.max_reward, TERMS.bond, entrants=count, model_bytes=size)
     quote = await client.fetch_quote(request)
-    receipt = (await owner.sender.send(Transaction(quote.address, b"", quote.price))).receipt
+    receipt = (await owner.sender.send(Transaction(quote.address, build_payment_memo(PROJECT), quote.price))).receipt
     account = await client.sign_in(owner.address, partial(sign_digest, ACCOUNTS[OWNER]))
     await account.report_payment(PROJECT, receipt.transaction_hash, request)
     print(f"quote for models of {size:,} bytes: {format_ether(quote.price)} at {quote.gas_price / 1e9:.2f} gwei")

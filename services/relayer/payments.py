@@ -5,10 +5,9 @@ from services.relayer.bookings import Bookings
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
 from services.relayer.policy import Estimate, decline, estimate_needs
-from zarathustra.core.errors import Invalid
+from services.relayer.wallet import TOO_EXPENSIVE
 from zarathustra.core.formatting.amounts import ETH, parse_amount
-from zarathustra.core.reasons import Reason
-from zarathustra.relaying.messages import PaymentRequest, QuoteRequest, require_signer
+from zarathustra.relaying.messages import PaymentRequest, QuoteRequest, build_payment_memo, require_signer
 from zarathustra.relaying.responses import Quote
 
 
@@ -28,6 +27,8 @@ class Payments:
         needs, wallet = self._estimate(request), self._context.wallet
         if objection := await self._find_objection(request, needs):
             raise decline(objection)
+        if (await wallet.fetch_funds()).price > wallet.max_price:
+            raise decline(TOO_EXPENSIVE)
         gas_price = await wallet.fetch_gas_price()
         return Quote(wallet.address, needs.compute_price(gas_price), gas_price, needs.registrations, needs.stored_bytes)
 
@@ -49,12 +50,9 @@ class Payments:
         project_id, transaction = snapshot.project_id, request.transaction_hash
         digest = self._context.digests.payment(project_id, transaction, request.entrants, request.model_bytes)
         require_signer(request.account, digest, request.signature)
-        amount = await self._context.wallet.fetch_received(transaction, request.account)
-        known = self._database.read_value("SELECT project FROM payments WHERE transaction_hash = ?", transaction)
-        if known is None:
+        amount = await self._context.wallet.fetch_received(transaction, request.account, build_payment_memo(project_id))
+        if not self._database.read("SELECT 1 FROM payments WHERE transaction_hash = ?", transaction):
             self._record(snapshot, request, amount)
-        elif known != project_id:
-            raise Invalid(Reason.BAD_ARGUMENT, f"this transfer has paid for project {known}")
         await self._bonds.reserve(snapshot)
 
     def _record(self, snapshot: Snapshot, request: PaymentRequest, amount: int) -> None:

@@ -111,7 +111,7 @@ class Wallet:
         """Return what a unit of gas costs now."""
         return Wei(await self._rpc.call("eth_gasPrice", parse=parse_quantity))
 
-    async def fetch_received(self, transaction_hash: bytes, sender: Address) -> Wei:
+    async def fetch_received(self, transaction_hash: bytes, sender: Address, memo: bytes) -> Wei:
         """Return the ETH that a transaction paid us. Raises Retry until it is mined, and Invalid if it is another's."""
         name = format_data(transaction_hash)
         if (receipt := await self._rpc.call("eth_getTransactionReceipt", name)) is None:
@@ -120,6 +120,8 @@ class Wallet:
         parties = [parse_data(parse_field(receipt, field) or "0x") for field in ("from", "to")]
         if parties != [sender, self.address] or not parse_quantity(parse_field(receipt, "status")):
             raise Invalid(Reason.BAD_ARGUMENT, "the transaction is not a transfer from this account to the relayer")
+        if parse_data(parse_field(transaction, "input")) != memo:
+            raise Invalid(Reason.BAD_ARGUMENT, f"the transfer is for something else: its data is not {memo.decode()!r}")
         return Wei(parse_quantity(parse_field(transaction, "value")))
 
     @property

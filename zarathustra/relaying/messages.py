@@ -251,6 +251,11 @@ class Digests:
         return typed_data_digest(Domain(self.deployment.chain_id, self.relayer), hash_struct(struct, *values))
 
 
+def build_payment_memo(project_id: ProjectId) -> bytes:
+    """Return the data of a transfer to a relayer. It binds the payment to one competition, even after a lost disk."""
+    return f"project {project_id}".encode()
+
+
 def require_signer(account: Address, digest: Digest, signature: EcdsaSignature) -> None:
     """Raise Invalid(BAD_SIGNATURE) unless `account` signed the digest."""
     if recover_address(digest, signature) != account:

@@ -26,7 +26,7 @@ from tests.kit.simulated_time import simulate
 from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.relaying.messages import QuoteRequest
+from zarathustra.relaying.messages import QuoteRequest, build_payment_memo
 from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.telemetry.log import get_logger
 
@@ -126,7 +126,8 @@ class _History:
                 raise
             return  # the owner is told, and publishes anyway
         owner = await site.client.sign_in(HOST, partial(sign_digest, HOST_KEY))
-        await owner.report_payment(PROJECT, await self._chain.transfer(HOST, site.address, quote.price), request)
+        transfer = await self._chain.transfer(HOST, site.address, quote.price, build_payment_memo(PROJECT))
+        await owner.report_payment(PROJECT, transfer, request)
 
     def _find_wakeup(self, competition: Competition) -> int | None:
         """Return the time of the next event, or None if the competition and all faults are over."""

@@ -10,7 +10,7 @@ from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
-from zarathustra.relaying.messages import QuoteRequest
+from zarathustra.relaying.messages import QuoteRequest, build_payment_memo
 from zarathustra.sdk.accounts.payment_journal import Payment, PaymentFolder
 from zarathustra.sdk.accounts.profiles import find_folder
 from zarathustra.sdk.network.client import Client, Reader
@@ -97,7 +97,7 @@ async def _pay(
             raise Invalid(Reason.RELAYER_DECLINED, quote.problem)
         if quote.is_paid or not quote.price:
             return
-        transfer = Transaction(quote.address, b"", quote.price, max_gas=MAX_TRANSFER_GAS)
+        transfer = Transaction(quote.address, build_payment_memo(project_id), quote.price, max_gas=MAX_TRANSFER_GAS)
         mined = await client.sender.send_once(transfer, journal)
     report = partial(relayer.report_payment, project_id, mined.receipt.transaction_hash, request)
     offer = await retry(report, notify, seconds=REPORT_SECONDS)

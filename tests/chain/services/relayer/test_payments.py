@@ -11,7 +11,7 @@ from tests.kit.scoring.artefacts import square_parameters
 from zarathustra.chain.sending.transactions import Transaction
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import ZERO_ADDRESS
-from zarathustra.relaying.messages import QuoteRequest
+from zarathustra.relaying.messages import QuoteRequest, build_payment_memo
 from zarathustra.relaying.responses import EntryState, Evidence
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
@@ -25,7 +25,7 @@ async def test_payment_buys_registrations_beyond_the_budget_for_one_competition(
             await register_all(running, contest, [BEST])
         quote, owner = await running.client.fetch_quote(REQUEST), await running.sign_in(ACCOUNTS[OWNER])
         paid, elsewhere, dust = [
-            (await contest.market.owner.send(Transaction(to, b"", amount))).receipt.transaction_hash
+            (await contest.market.owner.send(Transaction(to, build_payment_memo(1), amount))).receipt.transaction_hash
             for to, amount in ((quote.address, quote.price), (owner.account, quote.price), (quote.address, 1))
         ]
         for account, transaction, text in (
@@ -38,11 +38,15 @@ async def test_payment_buys_registrations_beyond_the_budget_for_one_competition(
         for _ in range(2):
             offer = await owner.report_payment(1, paid, REQUEST)
             assert (offer.registers, offer.lends, offer.paid) == (True, True, quote.price)
-        with pytest.raises(Invalid, match="has paid for project 1"):
-            await owner.report_payment((await contest.publish(PRIZE_TERMS)).project_id, paid, REQUEST)
         [entrant] = await register_all(running, contest, [BEST])
         await win_prize(running, contest, entrant)
         assert (await entrant.fetch_entry()).state is EntryState.WON
+    other = await contest.publish(PRIZE_TERMS)
+    async with run_relayer(contest, data_dir=contest.folder / "new disk", max_gas_price="1 wei") as running:
+        with pytest.raises(Invalid, match="its data is not 'project 2'"):
+            await (await running.sign_in(ACCOUNTS[OWNER])).report_payment(other.project_id, paid, REQUEST)
+        with pytest.raises(Invalid, match="too expensive"):
+            await running.client.fetch_quote(REQUEST)
 
 
 async def test_limits_refuse_a_quote_or_an_entry_instead_of_a_claim(prepared):

@@ -83,11 +83,14 @@ class Chain(Node):
         super().__init__(port)
         self.gwei = gwei
         self.transactions = 0
+        self.relayers = set[str]()  # only their gas is estimated, which runs a call many times
         self._time = 0
 
     async def call_many(self, calls: Sequence[Call]) -> list[Any]:
         if calls and calls[0].method == "anvil_mine":
             return [await self.mine(int(calls[0].params[0], 16))]
+        if calls and calls[0].method == "eth_estimateGas" and calls[0].params[0]["from"].lower() not in self.relayers:
+            return [calls[0].parse(hex(GAS_LIMIT))]
         results = await super().call_many(calls)
         if any(call.method.startswith("eth_send") for call in calls):
             self.transactions += 1
@@ -113,8 +116,8 @@ class Chain(Node):
         await self.revert(snapshot)
         await self.mine(head + 1 - int(await self.call("eth_blockNumber"), 16))
 
-    async def fund(self, account: Address, ether: int) -> None:
-        await self.call("anvil_setBalance", format_data(account), hex(ether * ETHER))
+    async def fund(self, account: Address, ether: float) -> None:
+        await self.call("anvil_setBalance", format_data(account), hex(int(ether * ETHER)))
 
     async def transfer(self, sender: Address, to: Address, value: int, data: bytes = b"") -> bytes:
         """Send an unsigned transaction, and return its hash. Raises CallReverted, and then sends nothing."""

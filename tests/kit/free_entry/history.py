@@ -23,6 +23,7 @@ from tests.kit.free_entry.hostile import LAST_MOMENT_S, HostileRelayer
 from tests.kit.free_entry.scenario import DAY, HOUR, MINUTE, Fault, Kind, Scenario, Tactic
 from tests.kit.free_entry.site import Site
 from tests.kit.simulated_time import simulate
+from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -31,6 +32,7 @@ from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.telemetry.log import get_logger
 
 RELAYER_FUNDS: Final = 2  # ETH: the default limit on bonds, and as much for gas
+BARE_GAS_FUNDS: Final = 0.35  # ETH
 MIN_UPTIME: Final = HOUR  # between two outages, which would otherwise be a longer one
 TICKS: Final = {Phase.CLAIMS: 20 * HOUR, Phase.TURN: 11 * HOUR}  # the longest jump in these phases
 DELIVERY_S: Final = 2 * DAY  # after the end and the last fault, until the prize must be in the wallet
@@ -113,6 +115,10 @@ class _History:
         await self._start_relayers()
         for site in self.sites:
             await contest.fund(site.address, RELAYER_FUNDS)
+            self._chain.relayers.add(format_data(site.address))
+            if self._scenario.is_funded_barely:
+                bond = 0 if self._scenario.has_token else contest.params.bond / contest.unit
+                await self._chain.fund(site.address, bond + BARE_GAS_FUNDS)
             if self._scenario.is_paid:
                 await self._pay(site)
 

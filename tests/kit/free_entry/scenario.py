@@ -79,6 +79,7 @@ class Scenario:
     has_token: bool = False
     is_paid: bool = True
     slots: int = 0
+    is_funded_barely: bool = False  # relayers have little more ETH than they need to accept entries
 
     @property
     def is_affordable(self) -> bool:
@@ -106,6 +107,7 @@ def generate_scenario(seed: int) -> Scenario:
         has_token=has_token,
         is_paid=random.random() < 0.75,
         slots=slots,
+        is_funded_barely=random.random() < 0.3,
     )
 
 

@@ -79,6 +79,7 @@ class Site:
         clients = Clients(contest.store, self._evaluate, self._upload)
         opening = open_relayer(self._build_settings(), runtime, contest.chain, contest.deployment, self._key, clients)
         self.relayer = await self._stack.enter_async_context(opening)
+        self.relayer.context.database.write("PRAGMA synchronous = OFF")  # no history cuts the power
         app = web.Application(middlewares=[build_middleware(self.relayer)])
         app.add_routes(Api(self.relayer).build_routes())
         runner = web.AppRunner(app, access_log=None)

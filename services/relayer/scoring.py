@@ -124,6 +124,8 @@ class Scorer:
                 # In advance, so that a model that crashes the evaluator or the relayer uses its turn too.
                 self._models.update(model, attempts=model.attempts + 1, registered_at=registered_at)
                 await self._score(snapshot, model, request)
+            elif any(await self._context.chain.fetch_registered(snapshot, [(model.account, model.commitment)])):
+                raise Retry(Reason.RPC_ERROR, "the node does not know the entry yet")
             else:
                 late = "the entry was not registered before the deadline"
                 self._models.discard(model, problem=NOT_CHOSEN if snapshot.competition.slots else late)

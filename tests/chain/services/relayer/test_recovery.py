@@ -155,7 +155,7 @@ async def test_competition_in_a_database_of_version_1_goes_on_to_its_payout(cont
     assert await fetch_balance(contest, WALLET) > 0
 
 
-async def test_stale_baseline_score_from_a_lagging_node_is_read_again(contest):
+async def test_stale_entry_and_baseline_score_from_a_lagging_node_are_read_again(contest):
     async with run_relayer(contest) as running:
         [entrant] = await register_all(running, contest, [BEST])
         await entrant.leave_model()
@@ -166,7 +166,12 @@ async def test_stale_baseline_score_from_a_lagging_node_is_read_again(contest):
             del chain.fetch_baseline_score
             return 0
 
-        chain.fetch_baseline_score = lag_once
+        async def miss_once(project_id, account, _commitment):
+            del chain.holdout.fetch_entry
+            return await chain.holdout.fetch_entry(project_id, account, bytes(32))
+
+        chain.fetch_baseline_score, chain.holdout.fetch_entry = lag_once, miss_once
+        await running.work()
         await running.work()
         await contest.warp((await chain.fetch(1)).now + 10)
         await running.work()

@@ -22,9 +22,10 @@ from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.version import VERSION
 from zarathustra.runtime.web.body import find_status
+from zarathustra.runtime.web.raw_blocks import build_block_response, wants_raw_block
 from zarathustra.store.blocks import DirectoryBlocks
 from zarathustra.store.cid import BlockId, Codec, compute_block_id, parse_cid
-from zarathustra.store.fetch import PROBE_CID, RAW_BLOCK
+from zarathustra.store.fetch import PROBE_CID
 from zarathustra.store.garbage import collect_garbage
 from zarathustra.store.unixfs import CHUNK_BYTES, LINKS_PER_NODE, MAX_BLOCK_BYTES, FileBuilder, Layout, iter_file
 
@@ -32,7 +33,6 @@ MAX_FILE_BYTES = MAX_ARTEFACT_BYTES  # stops one add from filling the disk
 DEFAULT_KEEP_SECONDS = 3600.0  # time for a client to pin what it stored block by block
 
 _CODECS = {codec.label: codec for codec in Codec}
-_IMMUTABLE = "public, max-age=29030400, immutable"
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
@@ -195,19 +195,12 @@ class _Api:
 
     async def gateway(self, request: web.Request) -> web.Response:
         """Serve one raw block. Files and directories are not served."""
-        if request.query.get("format") != "raw" and RAW_BLOCK not in request.headers.get("Accept", ""):
+        if not wants_raw_block(request):
             return web.Response(status=406, text="only ?format=raw is served\n")
         if request.match_info["cid"] == PROBE_CID:
-            return web.Response(content_type=RAW_BLOCK)
+            return build_block_response(request, b"")
         block_id = parse_cid(request.match_info["cid"])
-        block = await asyncio.to_thread(self._blocks.get, block_id)
-        headers = {
-            "Cache-Control": _IMMUTABLE,
-            "Content-Disposition": f'attachment; filename="{block_id.cid}.bin"',
-            "Etag": f'"{block_id.cid}.raw"',
-            "X-Content-Type-Options": "nosniff",
-        }
-        return web.Response(body=block, content_type=RAW_BLOCK, headers=headers)
+        return build_block_response(request, await asyncio.to_thread(self._blocks.get, block_id))
 
     def _pin_whole_file(self, root: BlockId, name: str = "") -> None:
         """Pin a file after checking that all its blocks are present."""

@@ -63,7 +63,8 @@ class GatewayFetcher:
     async def fetch(self, cid: Cid | str, *, max_bytes: int) -> bytes:
         """Download a file. Raises Invalid if it is invalid or too large, and Retry(UNAVAILABLE) if nobody serves it."""
         root = parse_cid(cid)
-        reader, saved = FileReader(root, max_bytes=max_bytes), self._downloads and PartialFile(self._downloads, root)
+        reader = FileReader(root, max_bytes=max_bytes, checks_hashes=False)
+        saved = self._downloads and PartialFile(self._downloads, root)
 
         async def find_block(block_id: BlockId) -> bytes:
             block = saved.find_block(block_id) if saved else None

@@ -1,7 +1,7 @@
 """Reads artefacts from the operator's own store, and has the operator's own gateway fetch the missing ones.
 
-The peers are not in a `Fetcher`'s list: there, one dead peer would mean that no file is ever absent, and a dozen
-stalling peers would make an existing file absent. The gateway asks them all at once, and decides on absence by stake.
+The peers are not in a `Fetcher`'s list: there, one dead peer would mean that no file is ever absent. The gateway
+asks them all at once, and decides on absence by stake.
 """
 
 import asyncio
@@ -69,7 +69,7 @@ class OwnGateway:
         raise Retry(Reason.GATEWAY_FAILED, "our gateway does not respond: GATEWAY_URL must be its private port")
 
     async def _read(self, root: BlockId, max_bytes: int, *, keeps_content: bool) -> FileReader:
-        reader = FileReader(root, max_bytes=max_bytes, keeps_content=keeps_content)
+        reader = FileReader(root, max_bytes=max_bytes, keeps_content=keeps_content, checks_hashes=False)
         if await read_blocks(reader, self._store.find_block):
             return reader
         state = await self._pull(root, max_bytes)

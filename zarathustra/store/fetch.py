@@ -158,7 +158,8 @@ class Fetcher:
         return Retry(Reason.UNAVAILABLE, "no endpoint serves the block", **details)
 
     async def _read_file(self, root: BlockId, max_bytes: int, *, is_prefetch: bool) -> FileReader:
-        reader, limits = FileReader(root, max_bytes=max_bytes, keeps_content=not is_prefetch), self._limits
+        reader = FileReader(root, max_bytes=max_bytes, keeps_content=not is_prefetch, checks_hashes=False)
+        limits = self._limits
         downloader, caches = Downloader(self.sources, hedge_seconds=limits.slow_seconds), is_prefetch
 
         async def fetch_block(block_id: BlockId) -> bytes:

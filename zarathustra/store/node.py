@@ -86,7 +86,7 @@ class Node:
 
     async def pin(self, root: BlockId, name: str) -> bool:
         # Kubo searches the network for a missing block of a new pin, even if it is told to stay offline.
-        reader = FileReader(root, max_bytes=MAX_ARTEFACT_BYTES, keeps_content=False)
+        reader = FileReader(root, max_bytes=MAX_ARTEFACT_BYTES, keeps_content=False, checks_hashes=False)
         try:
             if not await read_blocks(reader, self.find_block):
                 return False

@@ -144,7 +144,8 @@ class Walk:
     repetition cannot bypass the limits.
     """
 
-    def __init__(self, root: BlockId, *, max_bytes: int) -> None:
+    def __init__(self, root: BlockId, *, max_bytes: int, checks_hashes: bool = True) -> None:
+        self._checks_hashes = checks_hashes
         self.root = Position(root, offset=0, size=None, depth=0)
         self._max_bytes = max_bytes
         self._positions = 1
@@ -155,7 +156,8 @@ class Walk:
         if len(block) > MAX_BLOCK_BYTES:
             raise Invalid(Reason.OVERSIZE, "block is too large", cid=position.block_id.cid, length=len(block))
         self._enforce_byte_limit(block)
-        validate_block(position.block_id, block)
+        if self._checks_hashes:
+            validate_block(position.block_id, block)
         node = parse_node(block) if position.block_id.codec is Codec.DAG_PB else FileNode(block, len(block), (), ())
         self._validate_size(position, node.size)
         return Opened(node.data, node.size, self._compute_child_positions(position, node))
@@ -200,11 +202,16 @@ class FileReader:
     wanted, then call `content()`. No allocation exceeds `max_bytes`.
     """
 
-    def __init__(self, root: BlockId, *, max_bytes: int, keeps_content: bool = True) -> None:
-        """If `keeps_content` is false, the reader only verifies blocks and discards their content."""
+    def __init__(
+        self, root: BlockId, *, max_bytes: int, keeps_content: bool = True, checks_hashes: bool = True
+    ) -> None:
+        """If `keeps_content` is false, the reader only verifies blocks and discards their content.
+
+        Turn `checks_hashes` off only if the source of the blocks has just checked them.
+        """
         self.size = 0  # file size, known once the root block is supplied
         self._keeps_content = keeps_content
-        self._walk = Walk(root, max_bytes=max_bytes)
+        self._walk = Walk(root, max_bytes=max_bytes, checks_hashes=checks_hashes)
         self._waiting: dict[BlockId, list[Position]] = {root: [self._walk.root]}
         self._buffer = io.BytesIO()  # `getvalue` avoids a copy, and a model can be 256 MiB
 

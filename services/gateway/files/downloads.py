@@ -140,7 +140,7 @@ class Downloads:
         return state
 
     async def _transfer(self, root: BlockId, transfer: _Transfer) -> PullState:
-        reader = FileReader(root, max_bytes=transfer.max_bytes, keeps_content=False)
+        reader = FileReader(root, max_bytes=transfer.max_bytes, keeps_content=False, checks_hashes=False)
         parallel = PARALLEL_BLOCKS if len(self._transfers) <= MAX_WIDE_TRANSFERS else 1
         try:
             if await read_blocks(reader, partial(self._find_block, root, transfer), parallel=parallel):

@@ -77,6 +77,31 @@ contract GuaranteeTokensTest is PrizeTest {
         assertPhase(IHoldout.Phase.CLAIMS);
     }
 
+    function test_fee_on_the_bond_of_another_competition_does_not_cost_a_true_claim() public {
+        refundEarlierWinnerWithTheStandingBond();
+        issued.setFault(IssuedToken.Fault.FEE, address(submissions));
+        holdout.sweep(token);
+        issued.setFault(IssuedToken.Fault.NONE, address(0));
+        pass(TURN_TIME);
+        vm.expectRevert();
+        enterModel(0);
+        vm.expectRevert(IHoldout.Blocked.selector);
+        holdout.skip(id);
+        holdout.prolong(id);
+
+        dollar.mint(address(holdout), CLAIM_BOND / 10_000);
+        win(FULL_GAIN);
+        drain();
+        assertEq(wealthOf(winner), FUNDS + 2 * PRIZE);
+    }
+
+    function test_bond_that_is_a_credit_in_the_market_does_not_block_its_turn() public {
+        refundEarlierWinnerWithTheStandingBond();
+        pass(TURN_TIME);
+        holdout.skip(id);
+        assertEnding(IHoldout.Ending.NONE);
+    }
+
     function test_call_from_within_the_market_does_not_make_a_token_look_blocked() public {
         token = COIN;
         publish(HALF, 0);
@@ -125,5 +150,15 @@ contract GuaranteeTokensTest is PrizeTest {
         vm.expectRevert(IModelSubmission.NothingToWithdraw.selector);
         holdout.refundTo(id, 1, rival);
         assertEq(wealthOf(rival), CLAIM_BOND);
+    }
+
+    /// @dev The turn of a second competition, in which Holdout has only its credit for the first winner's bond.
+    function refundEarlierWinnerWithTheStandingBond() private {
+        goToTurn(HALF, FULL_GAIN, 0);
+        win(FULL_GAIN);
+        uint256 earlier = id;
+        goToTurn(HALF, FULL_GAIN, 0);
+        holdout.refund(earlier, 1);
+        assertEq(dollar.balanceOf(address(holdout)), 0);
     }
 }

@@ -8,6 +8,7 @@ import pytest
 ROOT = Path(__file__).parents[3]
 ATTACKS = ROOT / "docs" / "contracts" / "attacks.md"
 ROLES = ROOT / "docs" / "contracts" / "README.md"
+AUDITING = ROOT / "docs" / "contracts" / "auditing.md"
 NAMED = re.compile(r"`((?:test|invariant)_\w+)`")
 DEFINED = re.compile(r"(?:function|def) ((?:test|invariant)_\w+)\(")
 
@@ -27,7 +28,7 @@ def test_every_role_row_names_tests() -> None:
     assert [row for row in rows if not NAMED.search(row)] == []
 
 
-@pytest.mark.parametrize("page", [ATTACKS, ROLES], ids=["attacks", "roles"])
+@pytest.mark.parametrize("page", [ATTACKS, ROLES, AUDITING], ids=["attacks", "roles", "auditing"])
 def test_tests_named_on_the_page_exist(page: Path) -> None:
     files = [*(ROOT / "contracts" / "test").rglob("*.t.sol"), *(ROOT / "tests").rglob("test_*.py")]
     existing = {name for file in files for name in DEFINED.findall(file.read_text())}

@@ -316,13 +316,14 @@ async def register(
     await _validate_registration(client.reader, project_id, len(parameters))
     for rule in await fetch_weak_rules(client.reader, project_id):
         notify(build_warning(rule))
-    if not known:
+    if is_new := not known:
         known = [tickets.create_once(await create_ticket(client, project_id, cid), parameters, known=())]
     path, ticket = known[0]
     try:
         await Registrar(client, tickets, project_id, notify).register(ticket)
     except Invalid:
-        tickets.finish(path)  # otherwise a later `resume` would register it and might pay a bond
+        if is_new:  # an earlier attempt may still reach the chain
+            tickets.finish(path)  # otherwise a later `resume` would register it and might pay a bond
         raise
     return ticket
 

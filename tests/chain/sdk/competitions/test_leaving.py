@@ -23,7 +23,7 @@ from zarathustra.cli.context import Steps
 from zarathustra.cli.contributor.competition import register_model
 from zarathustra.core.competition import Payee, Phase
 from zarathustra.core.entrant import Stage
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.formats.release_key import find_private_key
 from zarathustra.relaying.client import RelayerClient
@@ -258,6 +258,17 @@ async def test_entry_shortly_before_the_deadline_is_called_safe_only_once_it_is_
         assert ("not final yet" in position.status, "have to come back" in position.status) == (True, False)
     await mine(contest.market.rpc, 64)
     assert (await entrants.resume(0)).status.endswith("You do not have to come back.")
+
+
+async def test_refused_repeat_keeps_the_ticket_that_an_earlier_relayer_may_still_register(world, monkeypatch):
+    monkeypatch.setattr(registrar, "CONFIRMATION_SECONDS", 0)
+    slow, refusing = await world.start_relayer(), await world.start_relayer(daily_gas_budget="0 ETH")
+    with pytest.raises(Retry):
+        await Entrants(world.contest, [slow.url]).enter(0, BEST, **PAY_TO)
+    with pytest.raises(Invalid, match="gas"):
+        await world.list_on_network(refusing).enter(0, BEST, **PAY_TO)
+    await slow.work()
+    assert (await world.list_on_network(slow).resume(0)).is_held
 
 
 async def test_next_relayer_registers_and_claims_if_the_others_accept_but_do_nothing(world, monkeypatch):

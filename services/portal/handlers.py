@@ -34,6 +34,7 @@ class Pages:
         downloads: Downloads,
         *,
         restaking: RestakingReader,
+        has_gateways: bool,
     ) -> None:
         self._downloads = downloads
         self._database = database
@@ -48,7 +49,9 @@ class Pages:
             promise_of=lambda one: describe_promise(one, deployment.get_release(one.project_id)),
         )
         self._server = PageServer(database, bodies, self.renderer, downloads.find_url)
-        self._wallet = WalletPages(self._server, database, deployment, downloads.settings, downloads.has_network)
+        self._wallet = WalletPages(
+            self._server, database, deployment, downloads.settings, downloads.has_network, has_gateways
+        )
 
     def build_routes(self) -> list[web.RouteDef]:
         """Build the routes of all pages and static files."""

@@ -32,7 +32,7 @@ class Settings(BusSettings):
     )
     public_gateway_urls: tuple[str, ...] = setting("trustless IPFS gateways that visitors may use", default=())
     public_upload_url: str | None = setting(
-        "the network's upload service, as `upload_url` in the network file; wallet users need it", default=None
+        "the network's upload service, as `upload_url` in the network file; browsers prefer gateways", default=None
     )
     public_relayer_urls: tuple[str, ...] = setting(
         "relayers for the network file and for wallet users; the portal shows their leaderboards and names", default=()

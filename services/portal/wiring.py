@@ -19,6 +19,7 @@ from services.portal.api.standings import build_standing_endpoints
 from services.portal.artefacts import FileFetcher, Find, build_finders
 from services.portal.derived.runner import Runner
 from services.portal.downloads import Downloads
+from services.portal.gateways import GatewayList
 from services.portal.handlers import Pages
 from services.portal.model_usage import fetch_usage
 from services.portal.pages.data import DataPages
@@ -114,7 +115,8 @@ def build_portal(
     )
     stake_token = record.parameters.stake_token if record else ZERO_ADDRESS
     restaking = RestakingReader(rpc, deployment, runtime, announce, token=stake_token)
-    pages = Pages(database, bodies, deployment, agreement, downloads, restaking=restaking)
+    gateways = [web.get("/gateways.json", GatewayList(rpc, deployment).on_list)] if rpc and deployment.gateways else []
+    pages = Pages(database, bodies, deployment, agreement, downloads, restaking=restaking, has_gateways=bool(gateways))
     pages.renderer.share(relayers=relayers)
     rate_limiter, streams = RateLimiter(settings.requests_per_minute), ConcurrencyLimiter(MAX_STREAMS)
 
@@ -129,7 +131,7 @@ def build_portal(
     endpoints += build_standing_endpoints(relayers)
     answers = [*build_api(database, bodies, endpoints), *pages.build_routes()]
     data_pages = DataPages(database, pages.renderer, Runner(artefacts), name_reader, downloads.on_file)
-    files = [*data_pages.build_routes(), *downloads.build_routes()]
+    files = [*data_pages.build_routes(), *downloads.build_routes(), *gateways]
     return Portal(
         jobs={
             "follow": lambda: follower.run(runtime.stop),

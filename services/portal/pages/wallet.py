@@ -30,6 +30,7 @@ from zarathustra.core.events import ProjectCreated
 from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.types import ProjectId
 
+LOCAL_HOST: Final = re.compile(r"(localhost|127\.0\.0\.1)(:\d+)?")  # a development network's gateways have no TLS
 ORIGIN: Final = re.compile(r"https?://[A-Za-z0-9.:\[\]-]+")  # a ";" would start another directive of the policy
 
 ListUploadUrls = Callable[[AsyncConnection, Question], Awaitable[Sequence[str]]]
@@ -44,6 +45,7 @@ class WalletPages:
     deployment: Deployment
     settings: Settings
     has_network_file: bool
+    has_gateways: bool
 
     def build_routes(self) -> list[web.RouteDef]:
         account = self._build_page_handler("account.html", self._load_account_page, has_parts=True)
@@ -89,7 +91,7 @@ class WalletPages:
         return self.server.show(template, load_page_values, **options)
 
     def _allow_uploads(self, show: PageHandler, list_urls: ListUploadUrls, *, has_parts: bool = False) -> PageHandler:
-        """Let a page connect to the relayers and to the upload services that it needs, and to no other origin."""
+        """Let a page connect to the relayers, the gateways and the upload services that it needs."""
 
         async def handle(request: web.Request) -> web.Response:
             response = await show(request)
@@ -97,6 +99,8 @@ class WalletPages:
                 urls = await list_urls(connection, read_request(request, has_parts=has_parts))
             trusted = (self.settings.public_upload_url or "", *self.settings.public_relayer_urls)
             origins = {origin for url in (*urls, *trusted) for origin in find_origin(url)}
+            if self.has_gateways:  # a list of them all would exceed a proxy's limit on headers
+                origins.add("http:" if LOCAL_HOST.fullmatch(request.host) else "https:")
             response.headers["Content-Security-Policy"] = build_policy(*sorted(origins))
             return response
 
@@ -120,6 +124,7 @@ class WalletPages:
             "chainId": deployment.chain_id,
             "rpcUrls": self.settings.public_rpc_urls,
             "governance": format_address(deployment.governance),
+            "hasGateways": self.has_gateways,
             "markets": markets,
             "tokens": {symbol: format_address(address) for symbol, address in self.settings.tokens.items()},
         }

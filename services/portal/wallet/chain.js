@@ -122,6 +122,7 @@ class Wallet {
     this.client = client;
     this.account = account;
     this.chainId = network.chainId;
+    this.hasGateways = network.hasGateways;
     this.markets = network.markets;
     this.tokens = network.tokens;
     this.governance = this.#bind(network.governance, governanceAbi);

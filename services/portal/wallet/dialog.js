@@ -44,6 +44,19 @@ class Dialog {
     this.#show({ text, tone: "busy" });
   }
 
+  // Announce an upload, and return a function that shows the fraction that a server has received.
+  startUpload(name) {
+    const [field, bars] = [create("div", ""), new Map()];
+    this.#show({ text: `Uploading ${name}. Keep this page open.`, tone: "busy", field });
+    return (server, fraction) => {
+      if (!bars.has(server)) {
+        const label = field.appendChild(create("label", new URL(server).host, { className: "field" }));
+        bars.set(server, label.appendChild(create("progress", "")));
+      }
+      bars.get(server).value = fraction;
+    };
+  }
+
   // `link` is a label and a URL.
   finish(tone, { text, command, link }) {
     const controls = link ? [create("a", link[0], { href: link[1], className: "button main" })] : [];

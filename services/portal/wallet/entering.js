@@ -1,15 +1,16 @@
 // Entering a model into a project, and registering one for a competition. Both ask the chain what is already done,
 // so it is safe to repeat them.
 import { explain } from "./chain.js";
+import { ASSUMED_BYTES_PER_SECOND } from "./gateways.js";
 import { computeCid, validateModelFile, validateParameters } from "./parameters.js";
 import { prepareValue, send } from "./payments.js";
 import { leaveModel, registerForFree } from "./relayer.js";
 import { EVALUATING, FINAL, fetchSubmission, finishSubmission } from "./submissions.js";
 import { createEntry, downloadEntry, findEntry, forgetEntry } from "./tickets.js";
-import { fetchJson, readBytes, UploadService } from "./uploads.js";
+import { fetchJson } from "./requests.js";
+import { ProjectUploads, readBytes } from "./uploads.js";
 
 const CID_PREFIX_LENGTH = 10; // about 13 bits of the hash: the portal must not learn the CID of a private model
-const UPLOAD_BYTES_PER_SECOND = 2 ** 18; // the slowest upload that the service allows
 const DOWNLOADS = "Your browser will download two files: the ticket and a copy of the model. You cannot win without both.";
 const PAYERS = [["Register for free", true], ["Pay the network fee myself", false]];
 
@@ -28,7 +29,7 @@ export async function enter(session, options) {
   if (index === undefined) {
     await requireNewModel(project, cid);
     await requireReward(project);
-    await requireUpload(options, content);
+    await requireUpload(session, options, content);
     entry ??= await createEntry(wallet, project, cid);
     index = await commit(session, project, entry, options);
   }
@@ -40,7 +41,7 @@ export async function register(session, options) {
   const project = await wallet.fetchProject(options.project);
   const { content, cid } = await readModel(dialog, options);
   await requireNewModel(project, cid);
-  if (!options.relayer) await requireUpload(options, content);
+  if (!options.relayer) await requireUpload(session, options, content);
   const entry = findEntry(wallet, project, cid) ?? (await createEntry(wallet, project, cid));
   const args = [project.id, wallet.account, entry.commitment];
   const isRegistered = async () => Boolean((await project.market.holdout.read("entryOf", ...args))[0]);
@@ -104,11 +105,11 @@ async function requireReward(project) {
   if (project.budgetFree < project.fee) throw new Error("Nothing can be won: the budget cannot pay another evaluation.");
 }
 
-async function requireUpload({ project, uploadUrl, revealSeconds }, content) {
-  if (content.length / UPLOAD_BYTES_PER_SECOND > Number(revealSeconds)) {
+async function requireUpload(session, { project, uploadUrl, revealSeconds }, content) {
+  if (content.length / ASSUMED_BYTES_PER_SECOND > Number(revealSeconds)) {
     throw new Error("Uploading this file could take longer than the time to reveal it. Use your own IPFS node.");
   }
-  await new UploadService(uploadUrl, project).probe(content.length);
+  await new ProjectUploads(session, project, uploadUrl).probe(content.length);
 }
 
 // Pay the bond, and return the submission's index.

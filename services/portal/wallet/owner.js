@@ -5,7 +5,8 @@ import { smallestUnitOf } from "./chain.js";
 import { AWAITING_TEST_SET, hasCheck, sendInTime } from "./competitions.js";
 import { computeDigest } from "./parameters.js";
 import { prepareValue, send, withdraw } from "./payments.js";
-import { fetchJson, readBytes, UploadService } from "./uploads.js";
+import { fetchJson } from "./requests.js";
+import { ProjectUploads, readBytes } from "./uploads.js";
 
 export async function topUp(session, options) {
   const project = await session.wallet.fetchProject(options.project);
@@ -24,10 +25,9 @@ export async function topUp(session, options) {
 // Upload new metadata, and point the project to it. All other fields are kept, such as the link to the preprocessing.
 export async function editMetadata(session, { project, uploadUrl, title, description }) {
   const { id, market } = await session.wallet.fetchProject(project);
-  session.dialog.say("Uploading the new text…");
   const old = await fetchJson(`/projects/${id}/files/metadata.json`);
   const content = new TextEncoder().encode(`${JSON.stringify({ ...old, title, description }, null, 1)}\n`);
-  const cid = await new UploadService(uploadUrl, id).put("metadata", content);
+  const cid = await new ProjectUploads(session, id, uploadUrl).putMetadata(content);
   await send(session, "Save the changes", market.call("setMetadata", id, cid), { rows: { Title: title } });
   return { text: "The changes are saved. The project's page will show them shortly." };
 }
@@ -36,7 +36,7 @@ export async function editMetadata(session, { project, uploadUrl, title, descrip
 export async function releaseTestSet(session, options) {
   const project = await session.wallet.fetchProject(options.project);
   const { id, market } = project;
-  const service = new UploadService(options.uploadUrl, id);
+  const uploads = new ProjectUploads(session, id, options.uploadUrl);
   const { seal, phase, data } = await market.holdout.read("competitionOf", id);
   const prompt = { text: "Choose the .test-set.safetensors file that was created with the project.", accept: ".safetensors" };
   const { content, digest } = await session.dialog.askForFile("Test set file", prompt, async (file) => {
@@ -49,9 +49,8 @@ export async function releaseTestSet(session, options) {
   let isStored = false;
   // This runs only after a simulation has shown that the release is due, because the upload makes the file public.
   const prepare = async () => {
-    session.dialog.say("Uploading the test set. Keep this page open.");
     try {
-      isStored = Boolean(await service.put("test-set", content));
+      isStored = Boolean(await uploads.putTestSet(content, { isReleased: false }));
     } catch (error) {
       // An upload service of release 0.3.0 takes the file only after the release. A check would fail without it.
       if (isChecked || error.reason !== "wrong_phase") throw error;
@@ -63,8 +62,7 @@ export async function releaseTestSet(session, options) {
     await sendInTime(session, project, "Release the test set", market.holdout.call("release", id, digest), { text, prepare });
   }
   if (!isStored) {
-    session.dialog.say("Uploading the test set. Keep this page open.");
-    await service.putTestSet(content).catch((error) => {
+    await uploads.putTestSet(content, { isReleased: true }).catch((error) => {
       throw new Error(`The test set is released, but not uploaded. Upload it again at once. ${error.message}`);
     });
   }

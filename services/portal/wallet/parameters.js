@@ -6,7 +6,8 @@ const ITEM_BYTES = { F32: 4, F16: 2, BF16: 2 };
 const LENGTH_BYTES = 8; // the size of the field that holds the header's length
 const MAX_HEADER_BYTES = 1 << 20;
 const MAX_MAGNITUDE = 1000;
-const CHUNK_BYTES = 1 << 18;
+const chunkDigests = new WeakMap(); // hashing a large model takes seconds
+export const CHUNK_BYTES = 1 << 18;
 const LINKS_PER_NODE = 174;
 const RAW = 0x55;
 const DAG_PB = 0x70;
@@ -119,12 +120,20 @@ export function computeDigest(file) {
   return toHex(computeRootId(file).slice(-32));
 }
 
-function computeRootId(file) {
-  let level = [];
-  for (let start = 0; start < file.length || !level.length; start += CHUNK_BYTES) {
-    const chunk = file.subarray(start, start + CHUNK_BYTES);
-    level.push({ id: identify(RAW, chunk), fileSize: chunk.length, dagSize: chunk.length });
+// Return the SHA-256 of each of a file's blocks.
+export function hashChunks(file) {
+  if (!chunkDigests.has(file)) {
+    const hash = (_, index) => sha256(file.subarray(index * CHUNK_BYTES, (index + 1) * CHUNK_BYTES), "bytes");
+    chunkDigests.set(file, Array.from({ length: Math.ceil(file.length / CHUNK_BYTES) || 1 }, hash));
   }
+  return chunkDigests.get(file);
+}
+
+function computeRootId(file) {
+  let level = hashChunks(file).map((digest, index) => {
+    const size = Math.min(CHUNK_BYTES, file.length - index * CHUNK_BYTES);
+    return { id: identify(RAW, digest), fileSize: size, dagSize: size };
+  });
   while (level.length > 1) {
     const groups = Array.from({ length: Math.ceil(level.length / LINKS_PER_NODE) }, (_, number) =>
       level.slice(number * LINKS_PER_NODE, (number + 1) * LINKS_PER_NODE),
@@ -145,14 +154,14 @@ function joinBlocks(children) {
   const sizes = children.map((child) => encodeNumber(4, child.fileSize));
   const block = concat([...links, encodeBytes(1, concat([encodeNumber(1, 2), encodeNumber(3, fileSize), ...sizes]))]);
   return {
-    id: identify(DAG_PB, block),
+    id: identify(DAG_PB, sha256(block, "bytes")),
     fileSize,
     dagSize: block.length + sum(children.map((child) => child.dagSize)),
   };
 }
 
-function identify(codec, block) {
-  return concat([Uint8Array.of(1, codec, 0x12, 32), sha256(block, "bytes")]);
+function identify(codec, digest) {
+  return concat([Uint8Array.of(1, codec, 0x12, 32), digest]);
 }
 
 // Protobuf fields: a varint, and length-delimited bytes.

@@ -4,7 +4,7 @@ import { getAddress } from "viem";
 
 import { sleep } from "./chain.js";
 import { parseRecipient } from "./payments.js";
-import { fetchJson } from "./uploads.js";
+import { fetchJson, uploadFile } from "./requests.js";
 
 // EIP-712 types, as in zarathustra/relaying/messages.py and zarathustra/core/digests.py.
 const TYPES = {
@@ -18,26 +18,26 @@ const WITHDRAWAL_SECONDS = 365 * 86_400; // a withdrawal can be signed long befo
 const POLL_MS = 2_000;
 const MAX_POLLS = 90;
 const TIMEOUT_MS = 30_000;
-const UPLOAD_BYTES_PER_MS = 2 ** 18 / 1_000;
 
 class Relayer {
   static async connect(session, url) {
     session.dialog.say("Asking the relayer…");
-    const relayer = Object.assign(new Relayer(), session, { url: `${url}/v1` });
+    const relayer = Object.assign(new Relayer(), session, { url });
     const { address, protocol } = await relayer.request("relayer");
     return Object.assign(relayer, { address: getAddress(address), takesPayees: protocol >= 2 });
   }
 
   request(path, options = {}) {
-    const signal = AbortSignal.timeout(Math.ceil(TIMEOUT_MS + (options.body?.size ?? 0) / UPLOAD_BYTES_PER_MS));
-    return fetchJson(`${this.url}/${path}`, { ...options, signal });
+    return fetchJson(`${this.url}/v1/${path}`, { ...options, signal: AbortSignal.timeout(TIMEOUT_MS) });
   }
 
-  // Send a signed message, in a header if there is a file too.
-  post(path, fields, file) {
+  // Send a signed message, in a header if there is a model too.
+  post(path, fields, model) {
     const text = JSON.stringify({ account: this.wallet.account, ...fields });
-    const content = file ? { headers: { "X-Signed-Message": text }, body: new Blob([file]) } : { body: text };
-    return this.request(path, { method: "POST", ...content });
+    if (!model) return this.request(path, { method: "POST", body: text });
+    const showProgress = this.dialog.startUpload("the model");
+    const onProgress = (fraction) => showProgress(this.url, fraction);
+    return uploadFile(this.url, `/v1/${path}`, model, { headers: { "X-Signed-Message": text }, onProgress });
   }
 
   sign(primaryType, message, verifyingContract = this.address) {
@@ -89,7 +89,6 @@ export async function leaveModel(session, url, project, { ticket, commitment }, 
   const relayer = await Relayer.connect(session, url);
   const claim = { commitment, minGain: project.minGain, payer: relayer.address };
   const signature = await relayer.sign("Claim", claim, project.market.holdout.address);
-  session.dialog.say("Uploading the model. Keep this page open.");
   const fields = { parameters_cid: ticket.parameters_cid, salt: ticket.salt, min_gain: Number(project.minGain), signature };
   await relayer.post(`projects/${project.id}/claims`, fields, content);
   if (project.market.hasPayerClaims && relayer.takesPayees) await relayer.namePayee(project, session.wallet.account);

@@ -3,8 +3,8 @@ import { sleep } from "./chain.js";
 import { hasCheck, sendInTime } from "./competitions.js";
 import { computeCid } from "./parameters.js";
 import { parseRecipient, prepareValue, send } from "./payments.js";
-import { requireTicket } from "./tickets.js";
-import { readBytes, UploadService } from "./uploads.js";
+import { findEntry, requireTicket } from "./tickets.js";
+import { ProjectUploads, readBytes } from "./uploads.js";
 
 // Values of the contracts' enums.
 const COMMITTED = 1;
@@ -74,12 +74,8 @@ function askForModel(dialog, cid) {
 
 // The model is uploaded only after a simulation has shown that the reveal succeeds. In the last blocks the reveal goes
 // first, because a missed reveal costs the bond and a late upload at most the fee.
-async function reveal(session, project, { index, claim, uploadUrl }, { ticket, content }) {
-  const service = new UploadService(uploadUrl, project.id);
-  const upload = async () => {
-    session.dialog.say("Uploading the model. Keep this page open.");
-    await service.put("submissions", content, claim ? proveClaim(ticket) : "");
-  };
+async function reveal(session, project, { index, uploadUrl }, { ticket, content }) {
+  const upload = () => new ProjectUploads(session, project.id, uploadUrl).putModel(content, ticket);
   let isUrgent;
   const prepare = async () => {
     isUrgent = (await countBlocksLeft(session.wallet, project, index)) <= LAST_BLOCKS;
@@ -110,11 +106,11 @@ async function countBlocksLeft(wallet, project, index) {
   return need === NEEDS_REVEAL ? until - (await wallet.fetchHead()) : Infinity;
 }
 
-export async function uploadAgain({ dialog }, { project, cid, uploadUrl }) {
-  const service = new UploadService(uploadUrl, project);
-  const content = await askForModel(dialog, cid);
-  dialog.say("Uploading the model. Keep this page open.");
-  await service.put("submissions", content);
+export async function uploadAgain(session, { project, cid, uploadUrl }) {
+  const uploads = new ProjectUploads(session, project, uploadUrl);
+  const entry = findEntry(session.wallet, await session.wallet.fetchProject(project), cid);
+  const content = await askForModel(session.dialog, cid);
+  await (entry ? uploads.putModel(content, entry.ticket) : uploads.putRevealedModel(content));
   return { text: "The model is uploaded." };
 }
 
@@ -189,8 +185,7 @@ export async function takeTurn(session, options) {
 async function enterAndReveal(session, project, { uploadUrl }, { ticket, content }) {
   const { id, market } = project;
   const prepare = async () => {
-    session.dialog.say("Uploading the model. Keep this page open.");
-    const upload = new UploadService(uploadUrl, id).put("submissions", content, proveClaim(ticket));
+    const upload = new ProjectUploads(session, id, uploadUrl).putModel(content, ticket);
     await upload.catch((error) => confirmWithoutUpload(session.dialog, error));
   };
   const call = market.holdout.call("enterAndReveal", id, ticket.parameters_cid, ticket.salt);
@@ -204,11 +199,6 @@ async function enterAndReveal(session, project, { uploadUrl }, { ticket, content
     text: "Your model is revealed. If operators give no verdict for days, your account page will ask you to extend.",
     link: ["Follow the verification", `/projects/${id}${index ? `/submissions/${index}` : ""}`],
   };
-}
-
-// The salt exempts a claimant from upload quotas that others can use up.
-function proveClaim(ticket) {
-  return `?cid=${ticket.parameters_cid}&salt=${ticket.salt}`;
 }
 
 export async function settle(session, options) {

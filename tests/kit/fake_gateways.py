@@ -28,6 +28,7 @@ class FakeGateway:
     stake: int = 1
     fault: str = ""
     is_public: bool = True  # whether the chain names its files
+    bytes_per_second: float = float("inf")
     files: dict[str, bytes] = field(default_factory=dict)
     posts: list[Mapping[str, str]] = field(default_factory=list)  # the query of each upload that reached it
 
@@ -45,6 +46,8 @@ class FakeGateway:
             return 200, Handshake(DOMAIN, frozenset() if self.fault == "foreign" else self.peer.operators).to_json()
         if path.startswith("/ipfs/"):
             return (200, b"forged") if self.fault == "forging" else self._find_block(name)
+        if name in {"blocks", "probe"}:  # like a gateway of 0.4.0, it takes only whole files
+            return (413, b"<html>") if self.fault == "limited" else (404, {"reason": "not_found"})
         if path.startswith("/v1/files/"):
             found = self.files.get(name)
             return (
@@ -101,6 +104,8 @@ class _FakeHttp(HttpClient):
         try:
             async with asyncio.timeout(0 if gateway.fault == "dead" else seconds):
                 await asyncio.sleep(1e6 if gateway.fault == "stalling" and not is_handshake else 0.05)
+                if isinstance(request.get("body"), bytes):
+                    await asyncio.sleep(len(request["body"]) / gateway.bytes_per_second)
                 status, body = gateway.answer(path, request.get("query") or {}, request.get("body"))
                 content = body if isinstance(body, bytes) else json.dumps(body).encode()
                 yield _Response(status, content, 1e6 if gateway.fault == "dripping" and not is_handshake else 0)

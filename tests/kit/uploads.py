@@ -88,10 +88,10 @@ def build_large_model(size: int, seed: int = 0) -> bytes:
 
 
 async def publish_for(contest: Contest, model: bytes) -> Contest:
-    """Publish a competition whose limits allow this model."""
+    """Publish a competition whose limits allow this model, and whose baseline is worse."""
     limits = {"ops": ["Linear", "Trees"], "max_bytes": len(model), "max_work": len(model)}
     architecture = json.dumps(json.loads(open_architecture(scale=1)) | limits).encode()
-    artefacts = replace(PRIZE_ARTEFACTS, architecture=architecture, parameters=build_stump(1))
+    artefacts = replace(PRIZE_ARTEFACTS, architecture=architecture, parameters=build_stump(50))
     return await add_release_key(replace(contest, artefacts=artefacts)).publish(PRIZE_TERMS)
 
 

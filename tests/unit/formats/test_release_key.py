@@ -1,5 +1,7 @@
 """Tests for the release key: its place in the test set, and the encryption of entries."""
 
+from itertools import product
+
 import numpy as np
 import pytest
 from safetensors.numpy import load, save
@@ -28,6 +30,12 @@ def test_released_test_set_decrypts_an_entry() -> None:
     assert decrypt_entry(private_key, ciphertext) == (MODEL, SALT)
     assert len(ciphertext) == len(MODEL) + OVERHEAD_BYTES
     assert MODEL not in ciphertext
+
+
+def test_encryption_is_repeatable_but_never_reuses_an_ephemeral_key() -> None:
+    assert encrypt_entry(KEY.public, MODEL, SALT) == encrypt_entry(KEY.public, MODEL, SALT)
+    inputs = product((KEY.public, OTHER.public), (MODEL, b"another"), (SALT, bytes(32)))
+    assert len({encrypt_entry(*one)[:32] for one in inputs}) == 8
 
 
 def test_key_leaves_the_rows_readable() -> None:

@@ -140,6 +140,52 @@ def test_large_files_are_uploaded_one_at_a_time() -> None:
     assert (len(replicas.holders), max(busy)) == (5, 1)
 
 
+def test_slow_link_is_not_shared_among_ever_more_gateways() -> None:
+    gateways, link, started = build_gateways(*[""] * 20), asyncio.Lock(), []
+
+    async def send(peer: Peer) -> None:
+        started.append(peer)
+        for _ in range(100):  # ten times as long as expected
+            async with link:
+                await asyncio.sleep(10)
+
+    peers = [gateway.peer for gateway in gateways]
+    assert simulate(replicate(build_pool(gateways).client, peers, 20, send, transfer_seconds=100)).is_enough
+    assert len(started) <= 6
+
+
+def test_gateways_that_were_tried_while_our_link_was_down_are_tried_again() -> None:
+    gateways = build_gateways("", "dead", "dead")
+
+    async def send(_peer: Peer) -> None:
+        await asyncio.sleep(150)
+        gateways[2].fault = ""
+
+    peers = [gateway.peer for gateway in gateways]
+    assert simulate(replicate(build_pool(gateways).client, peers, 3, send, transfer_seconds=100)).is_enough
+
+
+def test_large_model_goes_to_the_same_gateways_in_every_run_and_only_once() -> None:
+    gateways = build_gateways(*[""] * 20)
+    for seed in range(3):
+        simulate(ProjectUploads(build_pool(gateways, seed=seed), PROJECT).put_model(bytes(300_000), salt=SALT))
+    assert sum(len(gateway.posts) for gateway in gateways) == 5
+
+
+def test_link_that_is_too_slow_for_the_reveal_period_fails_the_probe() -> None:
+    uploads = ProjectUploads(build_pool([FakeGateway(1, bytes_per_second=125_000)]), PROJECT)
+    simulate(uploads.probe(10**8, seconds=900))
+    with pytest.raises(Retry, match="needs about 800 s"):
+        simulate(uploads.probe(10**8, seconds=700))
+
+
+def test_project_is_not_sent_to_gateways_that_could_not_receive_its_test_set() -> None:
+    uploader = GatewayUploader(build_pool(build_gateways("limited")))
+    assert simulate(uploader.put_project([MODEL], is_competition=True, later_bytes=10**7)).failures == {
+        "proxy_body_limit": 1
+    }
+
+
 def test_project_goes_whole_to_gateways_that_have_room() -> None:
     gateways, files = build_gateways("store_full", "", ""), [b"architecture", b"data"]
     assert simulate(GatewayUploader(build_pool(gateways)).put_project(files, is_competition=True)).is_enough

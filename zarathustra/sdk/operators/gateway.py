@@ -15,7 +15,7 @@ from zarathustra.gateways.uploads import build_post
 from zarathustra.runtime.uploads.sender import is_blocked_by_proxy, is_body_refused
 from zarathustra.sdk.network.client import Client, Reader
 
-RAISE_LIMIT: Final = "raise its body size limit to 300 MiB (in nginx, `client_max_body_size 300m`)"
+RAISE_LIMIT: Final = "raise its body size limit to 288 MiB (in nginx, `client_max_body_size 288m`)"
 
 
 async def publish_gateway(client: Client, operator: OperatorId, url: str, *, is_checked: bool = True) -> Receipt | None:

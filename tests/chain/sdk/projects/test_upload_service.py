@@ -12,7 +12,7 @@ from devnet.example import load_artefacts
 from services.gateway.pinning import Pinner
 from tests.kit.chain.accounts import open_account, publish
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, TestMarket
-from tests.kit.drop_box import serve_drop_box
+from tests.kit.drop_box import FREE, serve_drop_box
 from tests.kit.simnet.connections import OperatorStore
 from tests.kit.waiting import let_others_run
 from zarathustra.chain.events.search import EventSearch
@@ -21,6 +21,7 @@ from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId
 from zarathustra.runtime.lifecycle import Runtime
+from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.projects.upload_service import find_project_upload_service
@@ -96,6 +97,22 @@ async def test_parameters_are_uploaded_after_the_commit_without_an_own_ipfs_node
 
     tickets.finish(path)
     assert tickets.find_parameters(ticket) is None
+
+
+async def test_used_up_project_quota_does_not_stop_the_submission_whose_turn_it_is(market: TestMarket) -> None:
+    store, quotas = OperatorStore(market.artefacts), replace(FREE, project_bytes=RateLimiter(len(PARAMETERS)))
+    async with serve_drop_box(market.rpc, market.deployment, store, store, quotas=quotas) as (url, _runtime):
+        project_id = await publish(market, drop_box=url)
+        client = replace(open_account(market, ACCOUNTS[CONTRIBUTOR]), writer=None)
+        cid = await prepare_parameters(client, project_id, PARAMETERS)
+        service = await find_project_upload_service(client.reader, project_id)
+        await service.put(PARAMETERS, cid, salt=bytes(32))
+        ticket = await create_ticket(client, project_id, cid)
+        index = await commit(client, ticket)
+        with pytest.raises(Retry, match="too_many_requests"):
+            await service.put(PARAMETERS, cid, salt=bytes(32))
+        await reveal(client, ticket, index)
+        await service.put(PARAMETERS, cid, salt=ticket.salt)
 
 
 async def test_upload_service_defaults_to_the_networks_if_the_project_has_none(

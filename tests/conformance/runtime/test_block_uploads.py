@@ -1,0 +1,104 @@
+"""Tests of block uploads over HTTP: bad blocks, later attempts, proxies, and servers of 0.4.0."""
+
+import json
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
+from random import Random
+
+import pytest
+from aiohttp import web
+
+from services.gateway.handlers import build_middleware
+from tests.kit.chain.deployment import DEPLOYMENT
+from tests.kit.nginx import serve_nginx
+from tests.kit.uploads import Uplink
+from zarathustra.core.errors import Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.gateways.upload_service import UploadService
+from zarathustra.relaying.client import RelayerClient
+from zarathustra.runtime.http import serve_http
+from zarathustra.runtime.rate_limits.per_client import RateLimiter
+from zarathustra.runtime.uploads.manifest import compute_manifest
+from zarathustra.runtime.uploads.receiver import Receiver, build_upload_routes, read_announcement
+from zarathustra.runtime.uploads.spool import Spool
+from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
+from zarathustra.system.http_client import HttpClient, Timeouts
+from zarathustra.telemetry.metrics import Metrics
+
+FILE = Random(0).randbytes(5 * CHUNK_BYTES - 1)
+CID, PROJECT = compute_cid(FILE), "/v1/projects/1"
+
+
+@dataclass
+class Server:
+    has_blocks: bool = True
+    is_store_down: bool = False
+    files: list[bytes] = field(default_factory=list)
+
+    @asynccontextmanager
+    async def open(self) -> AsyncIterator[str]:
+        receiver = Receiver(Spool(), RateLimiter(1 << 30), None)
+
+        async def on_file(request: web.Request) -> web.Response:
+            async with receiver.receive(await read_announcement(request, default_size=0)) as content:
+                if self.is_store_down:
+                    raise Retry(Reason.UNAVAILABLE, "the store is down")
+                self.files.append(content)
+            return web.json_response({"cid": compute_cid(content)})
+
+        whole, blocks = build_upload_routes(f"{PROJECT}/{{route}}", on_file, method="*")
+        app = web.Application(middlewares=[build_middleware(Metrics("gateway"))])
+        app.add_routes([whole, web.get(PROJECT, on_file), *([blocks, *receiver.build_routes()] * self.has_blocks)])
+        async with serve_http(app, "127.0.0.1:0") as port:
+            yield f"http://127.0.0.1:{port}"
+
+
+def connect(url: str) -> UploadService:
+    return UploadService(url, 1, may_be_local=True)
+
+
+@pytest.mark.parametrize("has_blocks", [True, False], ids=["current", "0.4.0"])
+async def test_clients_upload_to_servers_of_either_release(has_blocks: bool) -> None:
+    async with (server := Server(has_blocks)).open() as url:
+        await connect(url).put(FILE, CID)
+        await RelayerClient(url, DEPLOYMENT, may_be_local=True).put_labels(1, FILE)
+    assert server.files == [FILE, FILE]
+
+
+async def test_bad_block_is_rejected_and_does_not_replace_a_good_one() -> None:
+    async with (server := Server()).open() as url, HttpClient(Timeouts(), guard=None) as http:
+
+        async def post(path: str, body: bytes) -> dict[str, object]:
+            return json.loads((await http.request("POST", url + path, body=body, max_bytes=4_096)).body)
+
+        announcement, first = (f"{PROJECT}/submissions/blocks", compute_manifest(FILE).encode()), FILE[:CHUNK_BYTES]
+        path = f"/v1/uploads/{(await post(*announcement))['upload']}"
+        assert await post(f"{path}/0", first) == {}
+        for index, block in [(0, bytes(CHUNK_BYTES)), (0, first[:-1]), (1, first), (1, b"")]:
+            assert (await post(f"{path}/{index}", block))["reason"] == "cid_mismatch"
+        for index in ("5", "-1", "x", "9" * 5_000):
+            assert (await post(f"{path}/{index}", first))["reason"] == "bad_argument"
+        assert (await post("/v1/uploads/other/0", first))["reason"] == "not_found"
+        assert (await post(*announcement))["missing"] == [1, 2, 3, 4]
+        await connect(url).put(FILE, CID)
+    assert server.files == [FILE]
+
+
+async def test_blocks_survive_an_outage_of_the_store() -> None:
+    async with (server := Server(is_store_down=True)).open() as direct, (link := Uplink()).lead_to(direct) as url:
+        with pytest.raises(Retry, match="unavailable"):
+            await connect(url).put(FILE, CID)
+        server.is_store_down = False
+        await connect(url).put(FILE, CID)
+    assert (server.files, link.sent < len(FILE) + CHUNK_BYTES) == ([FILE], True)
+
+
+@pytest.mark.parametrize(("has_blocks", "too_low", "enough"), [(True, "100k", "1m"), (False, "1m", "2m")])
+async def test_probe_finds_a_limit_of_nginx_only_if_it_matters(has_blocks: bool, too_low: str, enough: str) -> None:
+    async with Server(has_blocks).open() as direct:
+        async with serve_nginx(direct, directives=f"client_max_body_size {enough};") as url:
+            await connect(url).probe(len(FILE))
+        async with serve_nginx(direct, directives=f"client_max_body_size {too_low};") as url:
+            with pytest.raises(Retry, match="a proxy in front"):
+                await connect(url).probe(len(FILE))

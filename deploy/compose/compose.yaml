@@ -118,6 +118,7 @@ x-site-3: &site-3
   GATEWAY_URL: http://gateway-3:9100
 
 x-demo-gateway: &demo-gateway
+  TMPDIR: /var/lib/zarathustra
   PUBLIC_LISTEN: "0.0.0.0:9108"
   PEER_NETWORKS: &private 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16 # Docker's networks
 x-demo-performer: &demo-performer
@@ -310,6 +311,7 @@ services:
     command: [services.gateway, "1"]
     networks: [default, relaying]
     environment: {<<: [*site-1, *demo-gateway]}
+    volumes: ["network:/run/zarathustra:ro", "uploads:/var/lib/zarathustra"]
     ports: ["127.0.0.1:9108:9108"]
   gateway-2: {<<: *gateway, command: [services.gateway, "2"], environment: {<<: [*site-2, *demo-gateway]}, ports: []}
   gateway-3: {<<: *gateway, command: [services.gateway, "3"], environment: {<<: [*site-3, *demo-gateway]}, ports: []}
@@ -397,8 +399,11 @@ services:
       PUBLIC_LISTEN: "0.0.0.0:9108"
       DEPLOYMENT_FILE: /run/zarathustra/deployment.json
       CLIENT_ADDRESS_HEADER: ${CLIENT_ADDRESS_HEADER:-X-Forwarded-For}
+      TMPDIR: /var/lib/zarathustra # /tmp is in memory
     ports: ["${GATEWAY_PORT:-127.0.0.1:9108}:9108"] # for your reverse proxy, which adds TLS
-    volumes: ["${KEYS:-./keys}/gateway:/run/zarathustra:ro,z"] # it faces the internet, so it never sees a key
+    volumes:
+      - "${KEYS:-./keys}/gateway:/run/zarathustra:ro,z" # it faces the internet, so it never sees a key
+      - uploads:/var/lib/zarathustra
 
   # ---- relayer. Its networks reach neither Kafka nor an operator's services.
 
@@ -469,6 +474,7 @@ volumes:
   store-3:
   broker:
   store: # the files of competitions that your operator has promised to keep
+  uploads: # a gateway's unfinished uploads, up to 4 GiB
   relayer: # entrants' unrevealed models: never delete it during a competition
   votes: # your validator's slashing-protection database: never delete it
   table:

@@ -21,6 +21,7 @@ from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
 from services.gateway.competitions import Competitions
+from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.project import MAX_PROJECT, Project
@@ -32,7 +33,7 @@ from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.model_file import validate_submission
 from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
 from zarathustra.formats.parameters import compute_max_parameters_bytes
-from zarathustra.runtime.rate_limits.per_client import RateLimiter, name_client
+from zarathustra.runtime.rate_limits.per_client import RateLimiter, is_proxy, name_client
 from zarathustra.runtime.uploads.receiver import (
     FindBlock,
     IncomingFile,
@@ -52,7 +53,7 @@ from zarathustra.runtime.web.problems import (
 from zarathustra.store.cid import BlockId, parse_cid
 from zarathustra.store.pin_names import PinEnd
 from zarathustra.store.port import ArtefactReader, ArtefactWriter
-from zarathustra.store.unixfs import compute_cid
+from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
 from zarathustra.telemetry.metrics import Metrics
 
 API: Final = "/v1/"
@@ -86,10 +87,6 @@ class Caller:
     project: Project
     model_in_turn: Cid | None
 
-    @property
-    def priority(self) -> Priority:
-        return Priority.ANONYMOUS if self.model_in_turn is None else Priority.ENTRANT
-
 
 @dataclass(frozen=True)
 class OwnStore:
@@ -121,6 +118,7 @@ class UploadService:
         self._competitions = competitions
         self._owners = owners
         self._store = store
+        self._over_limit = asyncio.Lock()
         self.receiver = Receiver(
             Spool(), quotas.address_bytes, quotas.address_header, store.find_block if store else None
         )
@@ -153,7 +151,7 @@ class UploadService:
         The file is garbage-collected later unless its CID is revealed on chain (see `pinning`). The model of a
         competition's best claim is pinned at once, because its author's bond depends on it.
         """
-        caller = await self._admit(request)
+        caller = await self._admit(request, has_deadline="salt" in request.query)
         competitions, claimed = self._competitions, caller.model_in_turn
         is_competition = competitions is not None and await competitions.fetch_is_competition(caller.project_id)
         is_secret = is_competition and self._store is not None  # an operator may be a rival
@@ -170,14 +168,16 @@ class UploadService:
 
         Only that one file is accepted, so it does not count against the project's storage quota.
         """
-        caller = await self._admit(request)
+        caller = await self._admit(request, has_deadline=True)
         if self._competitions is None:
             raise Invalid(Reason.NOT_FOUND, "this service does not accept test sets")
         competition = await self._competitions.fetch_releasable(caller.project_id, caller.project)
         file = await read_file(request, MAX_DATA_BYTES, name="test sets")
         if file.manifest:
             await self._competitions.validate_test_set(caller.project, competition, file.manifest.root.cid)
-        async with self.receiver.receive(file, Priority.COMMITTED if file.manifest else caller.priority) as content:
+        # Anybody can download a released test set, and upload it again.
+        is_due = competition.phase in (Phase.AWAITING_TEST_SET, Phase.CHECKING) or caller.model_in_turn is not None
+        async with self.receiver.receive(file, _choose_priority(file, is_due=is_due)) as content:
             cid = await identify(file, content)
             await self._competitions.validate_test_set(caller.project, competition, cid)
             await self._pin_test_set(cid, content, self._competitions.fetch_pin_expiry(caller.project))
@@ -192,10 +192,19 @@ class UploadService:
             cid = await self._writer.add(content, is_pinned=False)
         return await self._respond(cid)
 
-    async def _admit(self, request: web.Request) -> Caller:
+    async def _admit(self, request: web.Request, *, has_deadline: bool = False) -> Caller:
         """Rate-limit a request and look up its project. Raises Invalid(NOT_FOUND) unless the project is served here."""
         client = name_client(request, self._quotas.address_header)
-        self._quotas.requests.take(client)
+        try:
+            self._quotas.requests.take(client)
+        except Invalid:
+            if not (has_deadline and is_proxy(client)):
+                raise
+            async with self._over_limit:  # somebody else may have used up the limit, so this request only waits
+                return await self._fetch_caller(request, client)
+        return await self._fetch_caller(request, client)
+
+    async def _fetch_caller(self, request: web.Request, client: str) -> Caller:
         project_id = parse_project_id(request)
         try:
             project = await self._fetch_project(project_id)
@@ -214,17 +223,17 @@ class UploadService:
         architecture = await self._fetch_architecture(caller.project)
         file = await read_file(request, compute_max_parameters_bytes(architecture), name=PARAMETERS)
 
-        def admit(cid: Cid, charge: Callable[[str, int], None]) -> Priority:
-            if cid == caller.model_in_turn:
-                return Priority.COMMITTED
-            if is_secret:
-                raise Invalid(Reason.CID_MISMATCH, "the file is not the model whose turn it is")
-            charge(str(caller.project_id), file.size)
-            return Priority.ANONYMOUS
+        def admit(cid: Cid, charge: Callable[[str, int], None]) -> None:
+            if cid != caller.model_in_turn:
+                if is_secret:
+                    raise Invalid(Reason.CID_MISMATCH, "the file is not the model whose turn it is")
+                charge(str(caller.project_id), file.size)
 
-        quota = self._quotas.project_bytes
-        priority = admit(file.manifest.root.cid, quota.validate) if file.manifest else caller.priority
-        async with self.receiver.receive(file, priority) as content:
+        quota, is_due = self._quotas.project_bytes, caller.model_in_turn is not None
+        if file.manifest:
+            admit(file.manifest.root.cid, quota.validate)
+            is_due = file.manifest.root.cid == caller.model_in_turn
+        async with self.receiver.receive(file, _choose_priority(file, is_due=is_due)) as content:
             await asyncio.to_thread(validate_submission, architecture, content)
             admit(await identify(file, content), quota.take)
             return await self._writer.add(content, is_pinned=False)
@@ -241,6 +250,13 @@ class UploadService:
             await self._writer.validate_room(len(content), is_pinned=True)
             await self._writer.add(content, is_pinned=False)  # a pin made here would never expire
             await self._writer.pin(cid, end=end)
+
+
+def _choose_priority(file: IncomingFile, *, is_due: bool) -> Priority:
+    """Return an admitted file's priority. A large body without a manifest could be anything until it has arrived."""
+    if not is_due:
+        return Priority.ANONYMOUS
+    return Priority.COMMITTED if file.manifest or file.size <= CHUNK_BYTES else Priority.ENTRANT
 
 
 def parse_project_id(request: web.Request) -> ProjectId:

@@ -29,6 +29,7 @@ class Uplink:
     cuts: list[int] = field(default_factory=list)
     outage_seconds: float = 0.0
     sent: int = 0
+    resumed: asyncio.Event | None = None  # if given, nothing is sent after the last cut until it is set
     _free_at: float = 0.0
     _down_until: float = 0.0
     _writers: set[asyncio.StreamWriter] = field(default_factory=set)
@@ -61,6 +62,8 @@ class Uplink:
         self._writers.discard(writer)
 
     async def _transmit(self, size: int) -> None:
+        if self.resumed and not self.cuts:
+            await self.resumed.wait()
         now = asyncio.get_running_loop().time()
         self._free_at = max(self._free_at, now - 0.1) + 8 * size / self.bits_per_second
         await asyncio.sleep(self._free_at - now)

@@ -18,9 +18,8 @@ from services.gateway.records.pages import CURSOR, MAX_WAIT_SECONDS, RECORDS_PAT
 from services.gateway.records.site import Site
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.ssrf import is_allowed_host
 from zarathustra.gateways.handshake import HANDSHAKE_PATH, Handshake
-from zarathustra.runtime.rate_limits.per_client import MINUTE, ConcurrencyLimiter, RateLimiter, name_client
+from zarathustra.runtime.rate_limits.per_client import MINUTE, ConcurrencyLimiter, RateLimiter, is_proxy, name_client
 from zarathustra.runtime.web.body import find_status
 from zarathustra.runtime.web.problems import PROBLEM_TYPE, describe_problem
 
@@ -59,7 +58,7 @@ class RecordRoutes:
 
     async def on_records(self, request: web.Request) -> web.Response:
         client = name_client(request, self._address_header)
-        return await self.respond(None if _is_proxy(client) else client, request.query)
+        return await self.respond(None if is_proxy(client) else client, request.query)
 
     async def respond(self, client: str | None, query: Mapping[str, str]) -> web.Response:
         """Return the page that a client asks for, or an error response. An unknown client has no limits."""
@@ -89,11 +88,6 @@ class RecordRoutes:
                 return await self._site.log.read(cursor, scope, wait_seconds=wait if may_wait else 0)
             finally:
                 self._waiting -= 1
-
-
-def _is_proxy(client: str) -> bool:
-    """Return whether a proxy hides the client's address. All peers would share its limits, and anybody use them up."""
-    return not is_allowed_host(f"{client}::" if ":" in client else client, may_be_local=False)
 
 
 def _parse_query(query: Mapping[str, str]) -> tuple[str, Scope, int]:

@@ -49,7 +49,7 @@ def test_every_container_has_the_variables_its_service_needs(container: str) -> 
 
 def test_every_container_variable_is_a_known_setting() -> None:
     known = frozenset().union(*map(list_variables, SERVICES.values()))
-    assert frozenset().union(*(CONTAINERS[container]["environment"] for container in OWN)) <= known
+    assert frozenset().union(*(CONTAINERS[container]["environment"] for container in OWN)) <= known | {"TMPDIR"}
 
 
 @pytest.mark.parametrize("container", OWN)
@@ -125,7 +125,8 @@ def test_relayer_shares_no_network_with_a_broker(relayer: str) -> None:
 
 def test_gateway_mounts_no_key_and_publishes_only_its_public_port() -> None:
     gateway = CONTAINERS["gateway"]
-    assert [volume.partition("}")[2] for volume in gateway["volumes"]] == [f"/{GATEWAY_FOLDER}:/run/zarathustra:ro,z"]
+    mounts = [f"/{GATEWAY_FOLDER}:/run/zarathustra:ro,z", f"uploads:{gateway['environment']['TMPDIR']}"]
+    assert [volume.rpartition("}")[2] for volume in gateway["volumes"]] == mounts
     assert [port.rpartition(":")[2] for port in gateway["ports"]] == [gateway["environment"]["PUBLIC_LISTEN"][-4:]]
 
 

@@ -11,6 +11,7 @@ from aiohttp import web
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.core.ssrf import is_allowed_host
 
 MINUTE: Final = 60.0
 SITE_CHARACTERS: Final = len("2001:0db8:0000")  # a /48 prefix, which a single customer may own
@@ -92,6 +93,11 @@ def name_client(request: web.Request, address_header: str | None) -> str:
     except ValueError:
         return "unknown"
     return address.exploded[:19]  # an IPv4 address is shorter
+
+
+def is_proxy(client: str) -> bool:
+    """Return whether a proxy hides the client's address. All clients then share its limits, and any can use them up."""
+    return not is_allowed_host(f"{client}::" if ":" in client else client, may_be_local=False)
 
 
 def _parse_address(text: str) -> IPv4Address | IPv6Address:

@@ -132,7 +132,8 @@ class Receiver:
         If the caller fails for a temporary reason, the blocks are kept for another try.
         """
         request, manifest, client = file.request, file.manifest, name_client(file.request, self._address_header)
-        name = f"{request.path} {priority} ".encode() + (manifest.encode() if manifest else secrets.token_bytes())
+        scope = "" if priority is Priority.COMMITTED else request.path  # a path has many spellings
+        name = f"{scope} {priority} ".encode() + (manifest.encode() if manifest else secrets.token_bytes())
         key = sha256(name + self._secret).hexdigest()
         if key not in self._spool.uploads:
             if manifest and await self._may_be_stored(manifest, client):

@@ -1,5 +1,6 @@
 """Models above nginx's default limit reach gateways and relayers over a link that is cut, also from a browser."""
 
+import asyncio
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import replace
@@ -62,7 +63,9 @@ async def list_holders(sites: list[GatewaySite]) -> list[GatewaySite]:
 async def test_claimant_reaches_gateways_whose_quotas_are_used_up(contest: Contest, anvil: Anvil) -> None:
     ticket, market, link = await claim_turn(contest, MODEL), contest.market, Uplink(cuts=[*CUTS])
     async with (
-        open_proxied_sites(contest, anvil, link, project_bytes=1, address_bytes=len(MODEL)) as sites,
+        open_proxied_sites(
+            contest, anvil, link, project_bytes=1, address_bytes=len(MODEL), requests_per_minute=0
+        ) as sites,
         open_pool(market.rpc, market.deployment, may_be_local=True) as pool,
     ):
         await ProjectUploads(pool, 1).put_model(MODEL, salt=ticket.salt)
@@ -72,7 +75,9 @@ async def test_claimant_reaches_gateways_whose_quotas_are_used_up(contest: Conte
         route, proof = "/v1/projects/1/submissions/blocks", f"?cid={CID}&salt=0x{ticket.salt.hex()}"
         manifest, other = (compute_manifest(one).encode() for one in (MODEL, MODEL[:-1]))
         assert await site.call(route + proof, manifest) == (201, {"cid": CID})  # it needs no block again
-        refusals = [await site.call(path, other) for path in (route, route + proof, "/v1/projects/1/test-set/blocks")]
+        refusals = [
+            await site.call(path, other) for path in (f"{route}?salt=", route + proof, "/v1/projects/1/test-set/blocks")
+        ]
         assert [body["reason"] for _, body in refusals] == ["wrong_phase", "cid_mismatch", "wrong_test_set"]
 
         assert await probe_gateway(contest.reader, site.operator, site.url)
@@ -104,8 +109,35 @@ async def test_no_bond_is_paid_if_a_proxy_would_refuse_the_model(contest: Contes
 
 
 @pytest.mark.slow
+async def test_browser_leaves_a_large_model_with_a_relayer(contest: Contest, anvil: Anvil) -> None:
+    market, link = contest.market, Uplink(cuts=[*CUTS])
+    async with (
+        run_relayer(contest, in_background=True) as running,
+        serve_nginx(running.url) as proxy,
+        link.lead_to(proxy) as url,
+        open_live_site(
+            contest.folder,
+            market.rpc,
+            market.deployment,
+            market.artefacts,
+            public_rpc_urls=(anvil.url,),
+            public_relayer_urls=(url,),
+        ) as portal,
+        open_tab() as tab,
+    ):
+        user = await Visitor.create(tab, portal, market.contributor.address, anvil.url, contest.folder)
+        await portal.wait_for("/v1/projects/1/parameters", "ops")
+        await portal.wait_for("/projects/1/enter", 'name="trust"')
+        await user.open("/projects/1/enter")
+        await tab.check("[name=trust]")
+        await user.submit(MODEL)
+        await user.finish("Register for free", result="the relayer has it")
+        assert not link.cuts
+
+
+@pytest.mark.slow
 async def test_browser_uploads_to_a_third_of_the_stake_and_only_after_consent(contest: Contest, anvil: Anvil) -> None:
-    ticket, market, link = await claim_turn(contest, MODEL), contest.market, Uplink(4e6, [*CUTS])
+    ticket, market, link = await claim_turn(contest, MODEL), contest.market, Uplink(cuts=[*CUTS])
     async with (
         open_proxied_sites(contest, anvil, link) as sites,
         open_live_site(
@@ -120,10 +152,11 @@ async def test_browser_uploads_to_a_third_of_the_stake_and_only_after_consent(co
         await user.choose("Model file", MODEL)
         await user.is_told("This uploads your model")
         assert not await list_holders(sites)
+        link.resumed = asyncio.Event()
         user.wallet.is_willing = False  # after a reveal, the gateways would copy the model from each other
         await user.confirm("Reveal the model")
         await tab.wait_for_selector("dialog progress")
-        await tab.screenshot(path=contest.folder / "progress.png")
+        link.resumed.set()
         await user.finish(result="You rejected the request")
         assert len(await list_holders(sites)) >= 2
         assert not link.cuts

@@ -108,6 +108,15 @@ async def test_no_bond_is_paid_if_a_proxy_would_refuse_the_model(contest: Contes
     assert (await contest.fetch()).best
 
 
+async def test_outage_delays_a_claim_only_until_its_last_hours(contest: Contest) -> None:
+    await contest.register(0, MODEL)
+    await contest.release()
+    async with serve_nginx(contest.upload_url, directives="return 502;") as url:
+        await contest.warp((await contest.fetch()).claims_until - 600)
+        await replace(contest, upload_url=url).resume(0)
+    assert (await contest.fetch()).best
+
+
 @pytest.mark.slow
 async def test_browser_leaves_a_large_model_with_a_relayer(contest: Contest, anvil: Anvil) -> None:
     market, link = contest.market, Uplink(cuts=[*CUTS])
@@ -125,7 +134,8 @@ async def test_browser_leaves_a_large_model_with_a_relayer(contest: Contest, anv
         ) as portal,
         open_tab() as tab,
     ):
-        user = await Visitor.create(tab, portal, market.contributor.address, anvil.url, contest.folder)
+        user = await Visitor.create(tab, portal, contest.entrant(0).address, anvil.url, contest.folder)
+        user.wallet.key = contest.keys[0]
         await portal.wait_for("/v1/projects/1/parameters", "ops")
         await portal.wait_for("/projects/1/enter", 'name="trust"')
         await user.open("/projects/1/enter")

@@ -63,6 +63,7 @@ def test_rewrite_equals_the_original_on_the_training_rows(tmp_path: Path, body: 
     [
         ("df.units.rolling(7, min_periods=1).max()", []),
         ("df.groupby('shop')['price'].shift(2)", ["shop"]),
+        ("df.groupby(['shop', 'units'])['price'].shift(28)", ["shop", "units"]),  # few groups are that long
         ("df.groupby('shop').price.transform(lambda s: s.shift().rolling(3).mean())", ["shop"]),
     ],
 )

@@ -106,7 +106,7 @@ class Comparison:
             names = list(inputs.select_dtypes("category"))
             strings = inputs.astype(dict.fromkeys(names, object))
             ours, other = self.call(strings.astype(dict.fromkeys(names, "category"))), self.call(strings)
-            for position in np.flatnonzero(self.find_differences(ours, other).any(axis=0)):
+            for position in np.flatnonzero(self.find_differences(ours, other).any(axis=0)).tolist():
                 if holds_numbers(other.iloc[:, position]) or not holds_numbers(ours.iloc[:, position]):
                     why = f"{ours.columns[position]!r} depends on whether texts are strings or categoricals"
                     trace.warnings.append(f"{self.get_line(position)}: {why}. {CAST_INSIDE}")

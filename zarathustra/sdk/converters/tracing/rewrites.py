@@ -60,12 +60,12 @@ def _try_rewrite(rewrite: Rewrite, source: Source, rows: Any) -> str:
     new = substitute(rewrite.new, {FITTED: name + subscript})
     real = {key: unwrap(one).to_sample() if isinstance(one, Proxy) else one for key, one in outer.items()}
     real[name] = outer[name] = _evaluate(once, real | {TRAINING: rows})
-    found = _evaluate(new, real)
+    found, expected = _evaluate(new, real), _evaluate(old, real)
     if not rewrite.lag:
-        tables = (pd.DataFrame(one if np.ndim(one) else [one]).astype(object) for one in (found, _evaluate(old, real)))
+        tables = (pd.DataFrame(one if np.ndim(one) else [one]).astype(object) for one in (found, expected))
         pd.testing.assert_frame_equal(*(one.set_axis(range(one.shape[1]), axis=1) for one in tables), check_names=False)
-    elif found.isna().all():
-        raise LookupError("no row has an earlier value")
+    elif not set(expected.index) <= set(found.index):
+        raise LookupError("the expression is not a column of the table")
     with intercept_libraries():
         call_traced(_evaluate(f"lambda: {new}", outer))
     steps = f"Run `{name} = {once}` once on the training rows, outside the function. Then replace `{old}` with `{new}`"

@@ -6,6 +6,7 @@ Uploads whose CID never appears on chain are left to the store's garbage collect
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
+from zarathustra.chain.events.logs import HistoryPruned
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import MetadataChanged, SubmissionRevealed
@@ -92,7 +93,7 @@ class Pinner:
         """
         await self._probe_store()  # otherwise every file would look missing
         head = await self._fetch_head()
-        facts = [seen.fact for seen in await self._find_reveals(self._first)]
+        facts = [seen.fact for seen in await self._find_unpruned(head)]
         revealed: list[Reveal] = [(None, fact.metadata_cid) for fact in facts if isinstance(fact, MetadataChanged)]
         revealed += [(fact.project_id, fact.parameters_cid) for fact in facts if isinstance(fact, SubmissionRevealed)]
         self._passes += 1
@@ -104,6 +105,16 @@ class Pinner:
             # Set first, so that a failure is not retried constantly.
             self._next_release = BlockNumber(head + RELEASE_BLOCKS)
             await self._writer.release(format_pin_name(self._chain_id, head))
+
+    async def _find_unpruned(self, head: BlockNumber) -> Sequence[Seen]:
+        """Return the reveals, without those in pruned blocks. Waiting for them would leave new models unpinned."""
+        while True:
+            try:
+                return await self._find_reveals(self._first)
+            except HistoryPruned:
+                if self._first >= head:
+                    raise
+                self._first = BlockNumber((self._first + head + 1) // 2)
 
     def _list_due(self) -> list[Reveal]:
         """Return the files that were missing from the store earlier and should be looked for again now.

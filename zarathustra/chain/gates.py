@@ -1,22 +1,24 @@
 """Reads project gates: owner-chosen contracts that decide when a submission is revealed and on which data.
 
-The market stores the gate's first response for each submission. No view function exposes gates or their responses, so
-we read them from events.
+The market stores the gate's first response for each submission. No view function exposes those responses or a gate's
+last block, so we read them from events.
 """
 
 from typing import Final, TypeVar
 
 from zarathustra.chain.abi import decode_fact_of
-from zarathustra.chain.calls import fetch_head
+from zarathustra.chain.calls import ViewCall, fetch_head, fetch_view
 from zarathustra.chain.events.logs import LogFilter, Pace, scan_spans
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.bounded_dict import BoundedDict
+from zarathustra.core.errors import Retry
 from zarathustra.core.events import GateNamed
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.project_history import DataNamed
-from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ZERO_ADDRESS, BlockNumber, ProjectId, SubmissionIndex
 
 __all__ = ["DataNamed", "GateNamed", "GateReader"]
 
@@ -45,10 +47,20 @@ class GateReader:
         """
         if project_id in self._gates:
             return self._gates[project_id]
-        head = await fetch_head(self._rpc)
-        named = await self._find_first_event(GateNamed, project.created_at, head.number, project_id)
+        named = await self._fetch_gate(project_id, project.created_at)
         if project.status is not ProjectStatus.BASELINE:
             self._gates[project_id] = named
+        return named
+
+    async def _fetch_gate(self, project_id: ProjectId, created_at: BlockNumber) -> GateNamed | None:
+        """Read a project's gate. Since contracts 0.3.0, storage tells a missing log from a missing gate."""
+        view = ViewCall(self._deployment.get_market(project_id), "gateOf", (project_id,))
+        has_view = view.function in view.contract.abi.functions
+        if has_view and view.parse(await fetch_view(self._rpc, view))[0] == ZERO_ADDRESS:
+            return None
+        named = await self._find_first_event(GateNamed, created_at, (await fetch_head(self._rpc)).number, project_id)
+        if has_view and named is None:
+            raise Retry(Reason.RPC_ERROR, "node lacks GateNamed", block=created_at)
         return named
 
     async def find_data(

@@ -1,13 +1,15 @@
 """Read-only queries for projects, submissions, operators and account credits."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from typing import Any, Final, cast
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract
 from zarathustra.chain.calls import LATEST, ViewCall, fetch_head, fetch_view
 from zarathustra.chain.events.history import ChainHistory
+from zarathustra.chain.events.logs import HistoryPruned
 from zarathustra.chain.gates import GateNamed, GateReader
 from zarathustra.chain.holdout import HoldoutReader
 from zarathustra.chain.nodes.rpc import Rpc
@@ -23,7 +25,7 @@ from zarathustra.chain.stored import (
 )
 from zarathustra.core.competition import TaskKind
 from zarathustra.core.digests import terms_hash
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import (
     FIRST_MARKET,
@@ -203,6 +205,13 @@ class MarketReader:
             return None
         return int(await self._fetch_value(self._deployment.get_market(project_id), "prepaidTasks", project_id, index))
 
+    async def fetch_bought_tasks(self, project_id: ProjectId, index: SubmissionIndex) -> int | None:
+        """Return how many extra evaluations were ever prepaid for a submission; None before contracts 0.5.0."""
+        market = self._deployment.get_market(project_id)
+        if "boughtTasks" not in market.abi.functions:
+            return None
+        return int(await self._fetch_value(market, "boughtTasks", project_id, index))
+
     async def fetch_is_extension_due(self, project_id: ProjectId, index: SubmissionIndex) -> bool:
         """Return whether a submission is running out of evaluation tasks, and its contributor can pay for another."""
         if index == BASELINE_INDEX or await self.fetch_prepaid_tasks(project_id, index) != 0:
@@ -260,12 +269,38 @@ class MarketReader:
         return await self._fetch_market_limits(newest if project_id is None else market_of(project_id))
 
     async def find_submission(
-        self, project_id: ProjectId, commitment: bytes, first: BlockNumber
+        self,
+        project_id: ProjectId,
+        commitment: bytes,
+        first: BlockNumber,
+        *,
+        is_its_reveal: Callable[[StoredSubmission], bool] = lambda _: False,
     ) -> SubmissionIndex | None:
-        """Return the index of the submission with this commitment, searching from block `first`, or None."""
-        head = await fetch_head(self._rpc)
-        committed = await self._history.find_committed(project_id, commitment, first, head.number)
-        return None if committed is None else committed.index
+        """Return the index of the submission with this commitment, searching from block `first`, or None.
+
+        None makes the caller pay a bond, so submissions whose logs are missing are read from storage. A reveal replaces
+        the commitment there, and only `is_its_reveal` can then recognize the submission.
+        """
+        head, logged = await fetch_head(self._rpc), set[int]()
+        with suppress(HistoryPruned):
+            async for committed in self._history.iter_committed(project_id, first, head.number):
+                if committed.commitment == commitment:
+                    return committed.index
+                logged.add(committed.index)
+        try:
+            count = (await self.fetch_stored_project(project_id)).submission_count
+        except Invalid:
+            return None  # nobody can pay a bond into a project that does not exist
+        for index in (SubmissionIndex(number) for number in range(count - 1, 0, -1) if number not in logged):
+            try:
+                stored = await self.fetch_stored_submission(project_id, index)
+            except Invalid as error:
+                raise Retry(Reason.STALE_HEAD, "the node lacks a submission that it has counted") from error
+            if stored.since < first:
+                break
+            if stored.content == commitment or is_its_reveal(stored):
+                return index
+        return None
 
     async def fetch_withheld_rewards(self) -> Sequence[WithheldRewardRef]:
         """Return all rewards that are currently withheld for their dispute period."""

@@ -97,11 +97,17 @@ class ChainHistory:
         self, project_id: ProjectId, commitment: bytes, first: BlockNumber, last: BlockNumber
     ) -> SubmissionCommitted | None:
         """Return the `SubmissionCommitted` event with this commitment in blocks `first` to `last`, or None."""
-        market = self._deployment.get_market(project_id)
-        async for fact in self._scan(market, SubmissionCommitted, first, last, (_to_topic(project_id),)):
+        async for fact in self.iter_committed(project_id, first, last):
             if fact.commitment == commitment:
                 return fact
         return None
+
+    def iter_committed(
+        self, project_id: ProjectId, first: BlockNumber, last: BlockNumber
+    ) -> AsyncIterator[SubmissionCommitted]:
+        """Yield a project's `SubmissionCommitted` events in blocks `first` to `last`."""
+        market = self._deployment.get_market(project_id)
+        return self._scan(market, SubmissionCommitted, first, last, (_to_topic(project_id),))
 
     async def fetch_since(self, fact_class: type[F], project_id: ProjectId, first: BlockNumber) -> list[F]:
         """Return a project's events of one type, from block `first` to the latest block."""

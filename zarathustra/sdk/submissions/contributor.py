@@ -14,6 +14,8 @@ from typing import Final
 from zarathustra.chain.block_time import fetch_block_seconds
 from zarathustra.chain.sending.flights import SentElsewhere
 from zarathustra.chain.sending.wallet import WalletSender
+from zarathustra.chain.stored import StoredSubmission
+from zarathustra.core.digests import cid_hash
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.project import ProjectStatus, SubmissionStatus
 from zarathustra.core.reasons import Reason
@@ -163,8 +165,13 @@ async def create_ticket(
 
 async def find_submission(reader: Reader, ticket: Ticket) -> SubmissionIndex | None:
     """Search the chain for the commitment in a local ticket, and return that submission's index or None."""
+
+    def is_its_reveal(stored: StoredSubmission) -> bool:
+        is_same = (stored.contributor, stored.content) == (ticket.contributor, cid_hash(ticket.parameters_cid))
+        return is_same and stored.since > ticket.drawn_at
+
     first = BlockNumber(max(reader.deployment.deployed_at, ticket.drawn_at - REORGANISED_BLOCKS))
-    return await reader.market.find_submission(ticket.project_id, ticket.commitment, first)
+    return await reader.market.find_submission(ticket.project_id, ticket.commitment, first, is_its_reveal=is_its_reveal)
 
 
 async def is_unfinished(reader: Reader, ticket: Ticket) -> bool:

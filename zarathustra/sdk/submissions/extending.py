@@ -117,7 +117,7 @@ class Extender:
             if fact.index == index or is_claim:
                 extended = await reader.market.fetch_stored_submission(project_id, fact.index)
                 paid += fact.tasks if extended.contributor == submission.contributor else 0
-        return paid
+        return max(paid, await reader.market.fetch_bought_tasks(project_id, index) or 0)  # the node may lack logs
 
 
 async def extend(

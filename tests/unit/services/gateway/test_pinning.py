@@ -7,6 +7,7 @@ import pytest
 
 from services.gateway.pinning import KEPT_BLOCKS, LAST_PASSES, LATE_BLOCKS, Pinner
 from tests.kit.chain.fake import build_stored_project
+from zarathustra.chain.events.logs import PRUNED, HistoryPruned
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.errors import Retry
 from zarathustra.core.events import SubmissionRevealed
@@ -29,6 +30,7 @@ class World:
     reveals: list[tuple[int, str]] = field(default_factory=list)
     store: MemoryStore = field(default_factory=MemoryStore)
     is_store_up: bool = True
+    oldest_log: int = 0
     head: BlockNumber = HEAD
     project_id: ProjectId = PROJECT  # the project of every reveal
 
@@ -50,6 +52,8 @@ class World:
         return cid
 
     async def find_reveals(self, first: BlockNumber) -> Sequence[Seen]:
+        if first < self.oldest_log:
+            raise HistoryPruned(PRUNED)
         found = [cid for block, cid in self.reveals if block >= first]
         return [Seen(SubmissionRevealed(self.project_id, SubmissionIndex(1), cid)) for cid in found]
 
@@ -146,3 +150,10 @@ class FalteringStore(MemoryStore):
         if self.asked <= self._failures:
             raise Retry(Reason.UNAVAILABLE, "ask IPFS node")
         await super().pin(cid, max_bytes=max_bytes, end=end)
+
+
+async def test_new_model_is_pinned_on_a_node_without_old_logs() -> None:
+    world = World(oldest_log=HEAD - 100)
+    revealed = await world.reveal(b"revealed", block=HEAD - 10)
+    await world.build_pinner().pin_revealed()
+    assert world.store.is_pinned(revealed)

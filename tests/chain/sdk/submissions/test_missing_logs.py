@@ -1,0 +1,42 @@
+"""Tests that a node without old logs costs a contributor nothing."""
+
+import pytest
+
+from devnet.parts.anvil import Anvil
+from tests.kit.chain.accounts import open_account
+from tests.kit.chain.holdout import open_competition
+from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, TestMarket, Verdict, make_params
+from tests.kit.chain.pruned_node import Pruning, serve_pruned
+from zarathustra.chain.market import MarketReader
+from zarathustra.chain.nodes.rpc import HttpRpc
+from zarathustra.core.errors import Retry
+from zarathustra.sdk.submissions.contributor import commit, create_ticket, find_submission
+from zarathustra.store.unixfs import compute_cid
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+
+@pytest.mark.parametrize("pruning", [Pruning.HIDDEN, Pruning.EMPTY])
+async def test_commit_whose_log_is_missing_is_not_paid_again(
+    market: TestMarket, anvil: Anvil, pruning: Pruning
+) -> None:
+    project_id = await market.owner_market.create_project(make_params())
+    await market.certify(Verdict())
+    client = open_account(market, ACCOUNTS[CONTRIBUTOR])
+    revealed, hidden, unpaid = [await create_ticket(client, project_id, compute_cid(bytes(n))) for n in (1, 2, 3)]
+    await client.market.reveal(project_id, await commit(client, revealed), revealed.parameters_cid, revealed.salt)
+    await market.certify(Verdict())
+    await commit(client, hidden)
+    head = await market.tasks.fetch_block_number()
+    async with serve_pruned(anvil.url, head, pruning) as node, HttpRpc([node.url]) as rpc:
+        client = open_account(market, ACCOUNTS[CONTRIBUTOR], rpc=rpc)
+        assert (await commit(client, hidden), await commit(client, revealed)) == (2, 1)
+        assert await find_submission(client.reader, unpaid) is None
+
+
+async def test_gate_whose_log_is_missing_is_not_taken_for_none(market: TestMarket, anvil: Anvil) -> None:
+    """A model would be revealed without a check that its test data exists."""
+    competition = await open_competition(market)
+    async with serve_pruned(anvil.url, await market.tasks.fetch_block_number()) as node, HttpRpc([node.url]) as rpc:
+        with pytest.raises(Retry, match="lacks GateNamed"):
+            await MarketReader(rpc, market.deployment).find_gate(competition.project_id)

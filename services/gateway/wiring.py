@@ -1,5 +1,6 @@
 """Builds and starts the gateway. Without `OPERATORS` it is a plain upload service, which has no peers."""
 
+import resource
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import partial
@@ -34,6 +35,8 @@ from zarathustra.store.fetch import Fetcher
 from zarathustra.store.writer import Writer
 
 HOUR: Final = 3_600.0
+OWN_DESCRIPTORS: Final = 640  # for connections to 127 peers, the store, the broker and the nodes
+MIN_CONNECTIONS, MAX_CONNECTIONS = 128, 1_024  # to the public port; each has buffers
 
 
 @dataclass(frozen=True)
@@ -91,7 +94,7 @@ async def run_gateway(settings: Settings, runtime: Runtime, clients: Clients, jo
         public.add_routes([*uploads.build_routes(), *projects.build_routes(), *files.build_routes(), *exchange.routes])
         replicate = partial(cancel_on_stop, partial(replicator.run, settings.poll_seconds), runtime.stop)
         jobs = {**jobs, **exchange.jobs, "files": replicate}
-        async with serve_http(public, settings.public_listen) as port:
+        async with serve_http(public, settings.public_listen, max_connections=compute_max_connections()) as port:
             runtime.log.info("Public port opened", public_port=port)
             await serve(runtime, settings.http_listen, jobs, own.build_routes(), middlewares=middlewares)
 
@@ -116,6 +119,12 @@ async def run_upload_service(settings: Settings, runtime: Runtime, clients: Clie
     )
     jobs, middlewares = {**jobs, "pins": pinner.run}, [build_middleware(runtime.metrics)]
     await serve(runtime, settings.http_listen, jobs, uploads.build_routes(), middlewares=middlewares)
+
+
+def compute_max_connections() -> int:
+    """Return how many connections to the public port fit the process's limit on open files."""
+    descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+    return min(max(descriptors - OWN_DESCRIPTORS, MIN_CONNECTIONS), MAX_CONNECTIONS)
 
 
 def build_quotas(settings: Settings) -> Quotas:

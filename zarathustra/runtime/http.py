@@ -1,7 +1,10 @@
 """The HTTP server of every service: /livez, /readyz, /metrics, and the routes that a service adds."""
 
+import asyncio
 from collections.abc import AsyncIterator, Iterable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing
+from functools import partial
+from typing import cast
 
 from aiohttp import web
 from aiohttp.typedefs import Middleware
@@ -9,9 +12,11 @@ from aiohttp.typedefs import Middleware
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.health import Health
+from zarathustra.runtime.web.connection_limit import ConnectionLimit
 from zarathustra.telemetry.metrics import Metrics
 
 MAX_BODY_BYTES = 64 * 1024  # requests are small; a larger body is an attempt to fill memory
+BACKLOG = 128
 MAX_PORT = 65_535
 SHUTDOWN_SECONDS = 2.0
 
@@ -45,15 +50,19 @@ def build_app(
 
 
 @asynccontextmanager
-async def serve_http(app: web.Application, listen: str) -> AsyncIterator[int]:
+async def serve_http(app: web.Application, listen: str, *, max_connections: int | None = None) -> AsyncIterator[int]:
     """Serve `app` on `listen` and yield the port. Example: "127.0.0.1:9100"; port 0 selects a free port."""
     host, port = parse_listen(listen)
+    limit = ConnectionLimit(max_connections) if max_connections else None
+    if limit:
+        app.middlewares.append(limit.note_request)
     runner = web.AppRunner(app, access_log=None, shutdown_timeout=SHUTDOWN_SECONDS)
     await runner.setup()
     try:
-        site = web.TCPSite(runner, host, port)
-        await site.start()
-        yield runner.addresses[0][1]
+        server = cast(web.Server, runner.server)
+        accept = partial(limit.accept, server) if limit else server
+        with closing(await asyncio.get_running_loop().create_server(accept, host, port, backlog=BACKLOG)) as listener:
+            yield listener.sockets[0].getsockname()[1]
     finally:
         await runner.cleanup()
 

@@ -1,30 +1,36 @@
-"""End-to-end tests of three full sites, each with its own evaluator. The last test destroys one of them."""
+"""End-to-end tests of three full sites, each with its own evaluator and nginx with TLS. The last test breaks them."""
 
 import asyncio
 import shutil
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
+from contextlib import AsyncExitStack
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 
 import aiohttp
 import pytest
 import pytest_asyncio
+from aiohttp.connector import _SSL_CONTEXT_VERIFIED
 from rich.console import Console
 
 from devnet.accounts import open_account
+from devnet.bootstrap import create_all_topics, publish_gateways
 from devnet.competition import Plan, prepare
 from devnet.demo import TERMS
 from devnet.diamonds import LIGHTGBM, XGBOOST
 from devnet.example import load_artefacts
 from devnet.network import READY_SECONDS, Devnet, build_specs, run_devnet
 from devnet.running.ledger import fetch_events
+from devnet.running.processes import ProcessSpec
 from devnet.running.progress import Progress
 from devnet.separate import separate_evaluators
 from devnet.sites import Site
 from tests.kit.chain.time_travel import skip_to_the_first_turn
+from tests.kit.nginx import find_nginx, serve_nginx
 from tests.kit.scoring.artefacts import PYTHON_EVALUATOR
+from tests.kit.signing.certificates import make_certificates
 from zarathustra.chain.calls import fetch_head
+from zarathustra.core.competition import Phase
 from zarathustra.core.entrant import Stage
 from zarathustra.core.events import OperatorJailed, OperatorSlashed, TaskRejected
 from zarathustra.core.types import ZERO_ADDRESS, Address
@@ -44,7 +50,7 @@ from zarathustra.signing.keys import EcdsaSecretKey
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 
-RUN_SECONDS = 600.0
+RUN_SECONDS = 900.0
 REGISTRATION_SECONDS = 900
 # This evaluator's losses depend on NumPy's memory address, so they differ between processes.
 NONDETERMINISTIC = PYTHON_EVALUATOR.replace(b"[:, 0]", b"[:, 0] + (id(np) >> 12) % 9973 / 9973")
@@ -54,8 +60,17 @@ WALLET = Address(bytes(range(20)))
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
 async def devnet(plan: Plan, tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Devnet]:
     """The network. It starts after the training in `plan`, because it uses CPU time even while it waits."""
-    folder, specs = tmp_path_factory.mktemp("sites"), partial(separate_evaluators, build_specs)
-    async with run_devnet(folder, Progress(Console()), site_count=3, has_relayer=True, choose_specs=specs) as running:
+    find_nginx()
+    folder, tls = tmp_path_factory.mktemp("sites"), make_certificates(tmp_path_factory.mktemp("tls"), "127.0.0.1")
+    _SSL_CONTEXT_VERIFIED.load_verify_locations(tls.ca_file)  # aiohttp has read SSL_CERT_FILE at its import
+    async with (
+        run_devnet(folder, Progress(Console()), site_count=3, has_relayer=True, choose_specs=lambda _: ()) as running,
+        AsyncExitStack() as proxies,
+    ):
+        urls = [await proxies.enter_async_context(serve_nginx(site.gateway_url, tls=tls)) for site in running.sites]
+        await publish_gateways(running.network, list(zip(running.operators, urls, strict=True)))
+        specs, trust = separate_evaluators(build_specs, running), {"SSL_CERT_FILE": str(tls.ca_file)}
+        await start(running, [replace(spec, environment={**spec.environment, **trust}) for spec in specs])
         yield running
 
 
@@ -78,7 +93,7 @@ async def test_nondeterministic_evaluator_makes_attesters_abstain_and_nobody_is_
     assert not any(isinstance(event.fact, TaskRejected | OperatorSlashed | OperatorJailed) for event in events)
 
 
-async def test_free_entrant_is_paid_and_the_winner_predicts_after_a_site_is_destroyed(
+async def test_free_entrant_is_paid_and_the_winner_predicts_although_every_site_fails(
     plan: Plan, devnet: Devnet, tmp_path: Path
 ) -> None:
     tickets = TicketFolder(tmp_path)
@@ -98,22 +113,46 @@ async def test_free_entrant_is_paid_and_the_winner_predicts_after_a_site_is_dest
         await register(rival, tickets, project_id, plan.models[XGBOOST])
         await wait_for_project_open(owner.reader, project_id)
 
-        await destroy(devnet, devnet.sites[0])
+        first, second, third = devnet.sites
+        stopped = await kill(devnet, "gateway-3", "performer-3", "validator-3", "aggregator-3")
+        await second.broker.kill()
+        shutil.rmtree(devnet.directory / "kafka-2")
         skipping = asyncio.create_task(skip_to_the_first_turn(owner.reader, project_id, claims=2))
-        await wait_for_time(owner.reader, deadline)
+        await wait_for_time(owner.reader, (await owner.reader.holdout.fetch_competition(project_id)).release_from)
+        await release_test_set(owner, project_id, plan.project.test_set)
+        await second.broker.start()
+        assert (await owner.reader.holdout.fetch_competition(project_id)).phase is Phase.CHECKING
+        await create_all_topics(second.broker.bootstrap_servers, devnet.network.deployment, second.operators)
+        await start(devnet, stopped)
         await release_test_set(owner, project_id, plan.project.test_set, wait=True)
+
+        await destroy(devnet, first)  # so the winner's verdict needs both sites that have recovered
         resuming = (Entrant(one, tickets, project_id).resume(until_final=True) for one in (entrant, rival))
         assert [position.stage for position in await asyncio.gather(*resuming)] == [Stage.WON, Stage.OUTRANKED]
         await skipping
         await withdraw_to(entrant, ZERO_ADDRESS, WALLET)
         assert await owner.reader.market.fetch_balance(WALLET) > terms.guaranteed
 
-        for site in devnet.sites[1:]:
+        for site in (second, third):
             await collect_garbage(devnet, site)
         async with open_reader(devnet.network) as reader:
             assert len((await fetch_predictor(reader, project_id)).predict(plan.new_rows).values) > 0
             winner = (await reader.market.fetch_stored_project(project_id)).champion_index
             assert not any(check_evidence(await collect_evidence(reader, project_id, winner)).values())
+
+
+async def start(devnet: Devnet, specs: Sequence[ProcessSpec]) -> None:
+    for spec in specs:
+        devnet.supervisor.start(spec)
+    await devnet.supervisor.wait_until_ready([spec.name for spec in specs], timeout_s=READY_SECONDS)
+
+
+async def kill(devnet: Devnet, *names: str) -> list[ProcessSpec]:
+    """Kill services, and return what `start` needs to bring them back."""
+    specs = {process.spec.name: process.spec for process in devnet.supervisor.processes}
+    for name in names:
+        await devnet.supervisor.remove(name)
+    return [specs[name] for name in names]
 
 
 async def destroy(devnet: Devnet, site: Site) -> None:
@@ -129,9 +168,7 @@ async def destroy(devnet: Devnet, site: Site) -> None:
 
 async def collect_garbage(devnet: Devnet, site: Site) -> None:
     """Delete every block that is not pinned. A store keeps recent ones, so it restarts without that grace period."""
-    (spec,) = (one.spec for one in devnet.supervisor.processes if one.spec.name == f"store-{site.number}")
-    await devnet.supervisor.remove(spec.name)
-    devnet.supervisor.start(replace(spec, environment={**spec.environment, "KEEP_SECONDS": "0"}))
-    await devnet.supervisor.wait_until_ready([spec.name], timeout_s=READY_SECONDS)
+    (spec,) = await kill(devnet, f"store-{site.number}")
+    await start(devnet, [replace(spec, environment={**spec.environment, "KEEP_SECONDS": "0"})])
     async with aiohttp.ClientSession(raise_for_status=True) as session:
         await (await session.post(f"{site.store_url}/api/v0/repo/gc")).read()

@@ -182,6 +182,7 @@ class FakeCatalog:
     def __init__(self) -> None:
         self.head = BlockNumber(1)
         self.lag_s = self.unknown = 0
+        self.is_down = False
         self.projects: dict[ProjectId, History] = {}
 
     @property
@@ -192,6 +193,8 @@ class FakeCatalog:
         pass
 
     async def refresh(self) -> bool:
+        if self.is_down:
+            raise Retry(Reason.RPC_UNREACHABLE, "no node responds")
         return True
 
     def weigh_fee(self, history: History) -> float:

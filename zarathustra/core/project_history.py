@@ -17,6 +17,7 @@ from zarathustra.core.types import Address, BlockNumber, Cid, ProjectId, Submiss
 KEPT_BLOCKS: Final = 201_600  # four weeks of 12 s blocks: time for disputes, and to download the winner
 BASELINE: Final = SubmissionIndex(0)
 REMEMBERED_CHAMPIONS: Final = 3  # the last one, the one it beat, and one more in case a dispute undoes the last win
+MAX_CID_LENGTH: Final = 64  # as in `ProjectRules.sol`
 REMEMBERED_METADATA: Final = 2  # the current file, and the one that a reorg would bring back
 
 
@@ -96,6 +97,11 @@ class Names:
     params: ProjectParams | None
     metadata: tuple[str, ...]
     models: tuple[NamedModel, ...]
+
+    @property
+    def is_well_formed(self) -> bool:
+        cids = (*self.metadata, *(model.report for model in self.models))
+        return all(len(cid) <= MAX_CID_LENGTH for cid in cids) and all(len(one.data) in (0, 32) for one in self.models)
 
 
 @dataclass(frozen=True)
@@ -229,6 +235,7 @@ def adopt_names(
     The inputs and the models must match their hashes in `state`. Storage has no hash of metadata or reports, so those
     come from the first offer that is otherwise right, and never replace a CID from our own node.
     """
+    offers = [offer for offer in offers if offer.is_well_formed]
     for offer in offers:
         if offer.params is not None and state.matches(offer.params):
             history = history or start_history(replace(offer.params, metadata_cid=Cid("")))
@@ -237,7 +244,7 @@ def adopt_names(
             break
     if history is None:
         return None
-    for model in (model for offer in offers for model in offer.models if len(model.data) in (0, 32)):
+    for model in (model for offer in offers for model in offer.models):
         known = _get(history, model.index)
         if state.has_model(model.index, model.cid):
             report, data = known.report or model.report, known.data or model.data

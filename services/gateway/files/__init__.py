@@ -4,4 +4,6 @@ chain ─▶ catalog ─▶ manifests ─▶ replication ─▶ inventory ─▶
                                      │              ▲
 own services ─▶ private ────────▶ downloads ────────┘
                                      └─▶ sources ─▶ peers, IPFS
+
+The catalog gets CIDs from `events`, its `checkpoint` and the peers' `names`.
 """

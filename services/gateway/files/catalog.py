@@ -108,7 +108,7 @@ class ChainCatalog:
         """Continue from the checkpoint, if the store has one."""
         saved = self._saved = await self._checkpoints.load()
         if saved is not None:
-            self._header, self.projects = saved.head, saved.projects
+            self._header, self.head, self.projects = saved.head, saved.head.number, saved.projects
             self._histories, self._read_at = dict(saved.projects), dict(saved.read_at)
             self._events.seek(saved.head.number + 1 - OVERLAP_BLOCKS if saved.gap is None else saved.gap)
             self._stale = {one for one, known in saved.projects.items() if known.ended_at is None or known.lacks_cid}

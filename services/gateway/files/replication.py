@@ -106,7 +106,7 @@ class Replicator:
                     next_poll = get_time() + poll_seconds
                     has_read = await self._try("Chain not read", self._read_chain)
                 self.site.unpaid.may_displace = has_read and self.is_informed
-                if self._has_read_chain:
+                if self._has_read_chain or self.site.catalog.projects:  # a checkpoint is enough to serve files
                     await self._try("Files not replicated", self._run_pass)
                 await asyncio.sleep(PASS_SECONDS)
                 with suppress(TimeoutError):

@@ -88,7 +88,7 @@ def test_cids_from_a_peer_must_match_the_state(lie: dict[str, object]) -> None:
     false = Names(replace(PARAMS, **lie), ("false",), (NamedModel(1, "other"), NamedModel(7, "other")))
     assert adopt_names(None, [false], WON, 10) is None
     true = apply(OPENED, *evaluate(1, is_better=True)).build_names(10)
-    history = adopt_names(None, [false, true], WON, 10)
+    history = adopt_names(None, [false, replace(true, metadata=("long" * 100,)), true], WON, 10)
     assert (history.metadata_cids, history.build_names(10).models) == (true.metadata, true.models)
 
 

@@ -274,6 +274,15 @@ async def test_pins_of_projects_that_the_node_never_reports_stay_and_are_served(
 
 
 @simulated
+async def test_gateway_that_restarts_while_its_node_is_down_serves_the_projects_in_its_checkpoint(world: World) -> None:
+    world.catalog.open(baseline := world.publish("baseline"))
+    world.catalog.is_down = True
+    async with world.run() as replicator:
+        assert await world.keeps(baseline) == [True]
+        assert (replicator.is_ready, replicator.site.inventory.list_public_roots(baseline)) == (True, [baseline])
+
+
+@simulated
 async def test_eviction_takes_a_day_across_restarts_and_a_larger_budget_cancels_it(world: World) -> None:
     world.catalog.open(baseline := world.store.add(make_file("baseline")))
     for budget, stays in ((MIB, True), (0, True), (MIB, True), (0, True), (0, False)):

@@ -2,6 +2,7 @@
 
 import asyncio
 import shutil
+import signal
 from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack
 from dataclasses import replace
@@ -114,7 +115,8 @@ async def test_free_entrant_is_paid_and_the_winner_predicts_although_every_site_
         await wait_for_project_open(owner.reader, project_id)
 
         first, second, third = devnet.sites
-        stopped = await kill(devnet, "gateway-3", "performer-3", "validator-3", "aggregator-3")
+        stopped = await kill(devnet, "gateway-3", "performer-3", "validator-3")
+        await kill(devnet, "aggregator-3")  # for good, so that the second site must post the winner's verdict
         await second.broker.kill()
         shutil.rmtree(devnet.directory / "kafka-2")
         skipping = asyncio.create_task(skip_to_the_first_turn(owner.reader, project_id, claims=2))
@@ -123,6 +125,7 @@ async def test_free_entrant_is_paid_and_the_winner_predicts_although_every_site_
         await second.broker.start()
         assert (await owner.reader.holdout.fetch_competition(project_id)).phase is Phase.CHECKING
         await create_all_topics(second.broker.bootstrap_servers, devnet.network.deployment, second.operators)
+        devnet.supervisor.send("aggregator-2", signal.SIGKILL)  # the restart that the operator's guide asks for
         await start(devnet, stopped)
         await release_test_set(owner, project_id, plan.project.test_set, wait=True)
 

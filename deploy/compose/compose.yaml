@@ -400,7 +400,7 @@ services:
       DEPLOYMENT_FILE: /run/zarathustra/deployment.json
       CLIENT_ADDRESS_HEADER: ${CLIENT_ADDRESS_HEADER:-X-Forwarded-For}
       TMPDIR: /var/lib/zarathustra # /tmp is in memory
-    ports: ["${GATEWAY_PORT:-127.0.0.1:9108}:9108"] # for your reverse proxy, which adds TLS
+    ports: ["${GATEWAY_PORT:-127.0.0.1:9108}:9108"] # for your reverse proxy, which adds TLS and sets that header
     volumes:
       - "${KEYS:-./keys}/gateway:/run/zarathustra:ro,z" # it faces the internet, so it never sees a key
       - uploads:/var/lib/zarathustra

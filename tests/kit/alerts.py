@@ -134,6 +134,7 @@ HISTORIES: Mapping[str, History] = {
         {f"zarathustra_gateway_kept_bytes{ARCHIVE}": "100x90", f"zarathustra_gateway_budget_bytes{ARCHIVE}": "100x90"},
     ),
     "GatewayStoreFull": count("zarathustra_gateway_full_store_skips_total", JOB),
+    "ProjectUnknown": count("zarathustra_gateway_unknown_projects", JOB, many="1x90", few="0x80 1x10"),
     "VotingKeyInUse": count("zarathustra_validator_key_in_use", JOB, many="0x85 1x5", few="0x90"),
     "RelayerBudgetUsed": History({SPENT: "0.05x90", BUDGET: "0.1x90"}, {SPENT: "0.04x90", BUDGET: "0.1x90"}),
     "RelayerBalanceLow": History({BALANCE: "0.05x90", BUDGET: "0.1x90"}, {BALANCE: "2x90", BUDGET: "0.1x90"}),

@@ -361,6 +361,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} skips files, because its store is smaller than its budgets"
           runbook: docs/guides/runbooks.md#gatewaystorefull
+      - alert: ProjectUnknown
+        expr: zarathustra_gateway_unknown_projects > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "the RPC node of {{ $labels.instance }} lacks the logs of an unfinished project"
+          runbook: docs/guides/runbooks.md#projectunknown
       - alert: VotingKeyInUse
         expr: zarathustra_validator_key_in_use > 0
         for: 1m

@@ -52,4 +52,6 @@ class OwnFiles:
         state = await self._replicator.downloads.pull(root, max_bytes=max_bytes, seconds=WAIT_SECONDS)
         if state is PullState.STORED:
             await self._replicator.note_stored(root)
+        if state is PullState.ABSENT and not self._replicator.is_current:
+            return PullState.UNAVAILABLE  # the file's holders may have joined in blocks that our RPC node lacks
         return state

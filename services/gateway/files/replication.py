@@ -92,8 +92,12 @@ class Replicator:
     @property
     def is_informed(self) -> bool:
         """Whether the gateway knows the files of all unfinished projects. Otherwise it deletes nothing."""
-        catalog = self.site.catalog
-        return not catalog.unknown and self._runtime.now_ms() // 1_000 - catalog.head_time_s < MAX_HEAD_SECONDS
+        return not self.site.catalog.unknown and self.is_current
+
+    @property
+    def is_current(self) -> bool:
+        """Whether the gateway has read a recent block."""
+        return self._runtime.now_ms() // 1_000 - self.site.catalog.head_time_s < MAX_HEAD_SECONDS
 
     async def run(self, poll_seconds: float) -> None:
         """Replicate files until cancelled. Outages of the RPC node and the store are waited out."""

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 import pytest
 
 from services.gateway.files.downloads import MIN_DRIP_SECONDS
-from services.gateway.files.private import WAIT_SECONDS
+from services.gateway.files.private import WAIT_SECONDS, OwnFiles
 from services.gateway.files.replication import Replicator
 from services.gateway.files.sources import MAX_REQUESTS_TO_PEER
 from tests.kit.gateway_files import (
@@ -222,6 +222,17 @@ def test_throttling_holder_prevents_absence_until_the_second_half() -> None:
 
 def test_file_is_not_absent_before_the_ipfs_fallback_has_answered() -> None:
     assert pull_in_second_half(FakePeer(), lambda _block_id: asyncio.sleep(1e6)) is PullState.PENDING
+
+
+@pytest.mark.parametrize("lag_s, state", [(0, PullState.ABSENT), (86_400, PullState.UNAVAILABLE)])
+def test_gateway_on_a_syncing_node_does_not_take_itself_for_the_whole_network(lag_s: int, state: PullState) -> None:
+    async def run() -> PullState:
+        catalog = FakeCatalog()
+        catalog.lag_s = lag_s
+        async with run_replicator(MemoryBlocks(), catalog, FakePeers()) as replicator:
+            return await OwnFiles(replicator)._pull(ROOT, MIB)
+
+    assert simulate(run()) is state
 
 
 def pull_in_second_half(peer: FakePeer, *fallbacks: FindBlock) -> PullState:

@@ -12,7 +12,7 @@ from aiohttp.typedefs import Middleware
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.health import Health
-from zarathustra.runtime.web.connection_limit import ConnectionLimit
+from zarathustra.runtime.rate_limits.connections import ConnectionLimit
 from zarathustra.telemetry.metrics import Metrics
 
 MAX_BODY_BYTES = 64 * 1024  # requests are small; a larger body is an attempt to fill memory

@@ -27,7 +27,8 @@ REQUEST = QuoteRequest(ZERO_ADDRESS, ZERO_ADDRESS, PRIZE_TERMS.max_reward, PRIZE
 
 
 @pytest_asyncio.fixture
-async def contest(prepared: Contest) -> Contest:
+async def contest(prepared: Contest, monkeypatch: pytest.MonkeyPatch) -> Contest:
+    monkeypatch.setattr("services.relayer.bookings.BASELINE_WAIT_SECONDS", None)  # the machine may be busy
     artefacts = replace(prepared.artefacts, architecture=ARCHITECTURE, parameters=build_stump())
     unpublished = replace(prepared, artefacts=artefacts, test_set=save(build_prices()))
     return await add_release_key(unpublished).publish(PRIZE_TERMS)

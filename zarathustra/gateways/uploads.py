@@ -45,6 +45,7 @@ from zarathustra.system.http_client import Response
 FILES_PATH: Final = "/v1/files"
 PUBLIC_SECONDS: Final = 30.0  # for a gateway's node to see the transaction that names a file
 PUBLIC_POLL_SECONDS: Final = 0.25
+CONFIRMATION_TRIES: Final = 4  # otherwise one lost response would waste a whole upload
 TIMED_PROBES: Final = 2  # the first one warms up the connection
 
 
@@ -169,7 +170,7 @@ class GatewayUploader:
             return holding
         if answer.get("cid") != upload.cid:
             raise _refusal(peer, "wrong_cid")
-        holding = await self._fetch_holding(peer, upload)
+        holding = await self._fetch_holding(peer, upload, tries=CONFIRMATION_TRIES)
         if holding is Holding.MISSING:
             raise _refusal(peer, "not_stored")
         return holding
@@ -189,8 +190,8 @@ class GatewayUploader:
         response = await upload_blocks(build_post(self._pool.client, peer), path, content, query=query)
         return _parse_answer(peer, response or await self._request(peer, "POST", path, query, content))
 
-    async def _fetch_holding(self, peer: Peer, upload: Upload) -> Holding:
-        response = await self._request(peer, "GET", f"{FILES_PATH}/{upload.cid}", {})
+    async def _fetch_holding(self, peer: Peer, upload: Upload, *, tries: int = 1) -> Holding:
+        response = await self._request(peer, "GET", f"{FILES_PATH}/{upload.cid}", {}, tries=tries)
         if response.status == HTTPStatus.NOT_FOUND:
             return Holding.MISSING
         answer = _parse_answer(peer, response)
@@ -202,11 +203,11 @@ class GatewayUploader:
         _parse_answer(peer, await self._request(peer, "GET", path, query))
 
     async def _request(
-        self, peer: Peer, method: str, path: str, query: Mapping[str, str], body: bytes | None = None
+        self, peer: Peer, method: str, path: str, query: Mapping[str, str], body: bytes | None = None, *, tries: int = 1
     ) -> Response:
         seconds = ANSWER_SECONDS + compute_body_seconds(len(body or b""))
         return await self._pool.client.request(
-            peer, method, path, query=query, body=body, max_bytes=MAX_RESPONSE_BYTES, seconds=seconds
+            peer, method, path, query=query, body=body, max_bytes=MAX_RESPONSE_BYTES, seconds=seconds, tries=tries
         )
 
 

@@ -58,6 +58,17 @@ def test_upload_stops_above_a_third_of_the_stake_or_at_five_holders(count: int, 
     ] * holders
 
 
+def test_upload_counts_if_the_gateway_is_briefly_too_busy_to_confirm_it() -> None:
+    refusals = [(503, {"reason": "unavailable"})] * 2
+
+    class BusyGateway(FakeGateway):
+        def answer(self, path: str, *request: Any) -> tuple[int, object]:
+            return refusals.pop() if refusals and path.endswith(CID) else super().answer(path, *request)
+
+    put_model([gateway := BusyGateway(1)])
+    assert (refusals, len(gateway.posts)) == ([], 1)
+
+
 def test_gateways_are_sampled_by_stake() -> None:
     gateways = [FakeGateway(0, stake=10**6), *build_gateways(*[""] * 20)]
     for seed in SEEDS:

@@ -193,7 +193,7 @@ class Wallet:
             order = self._order = _Order(project_id, purpose, gas)
             try:
                 async with asyncio.timeout(SEND_SECONDS):
-                    # A new sender reads its nonce from the chain. A remembered one leaves a gap after a reorg.
+                    # A new sender reads its nonce from the chain, so the key's owner can use it in between.
                     receipt = (await self._open_sender().send(capped, may_restart=False)).receipt
             except TimeoutError as error:
                 raise Retry(Reason.RPC_TIMEOUT, "the transaction was not mined in time", function=function) from error

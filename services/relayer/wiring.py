@@ -71,7 +71,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
         pool = await enter(open_pool(rpc, record.deployment, may_be_local=False, networks=networks))
         evaluator = await enter(EvaluatorClient(settings.evaluator_address))
         ipfs = await enter(Fetcher(list_endpoints(settings.ipfs_api_url))) if settings.ipfs_api_url else None
-        artefacts = GatewayFetcher(pool, ipfs)
+        artefacts = GatewayFetcher(pool, ipfs, settings.data_dir / "downloads")
         send_mail = await open_mail(settings.mail_url) if settings.mail_url else None
         clients = Clients(artefacts, evaluator.evaluate, partial(upload_model, pool, settings), send_mail)
         relayer = await enter(open_relayer(settings, runtime, rpc, record.deployment, key, clients))

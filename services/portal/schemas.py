@@ -547,6 +547,7 @@ class OwnerRecord:
     unwon: Annotated[int, Meta(description="Competitions that had no winner for another reason.")] = 0
     late_releases: Annotated[int, Meta(description="Test sets that came, or still are, more than a day late.")] = 0
     prizes: tuple[OwnerPrizes, ...] = ()
+    ranked: Annotated[int, Meta(description="Classes, which have no prize, that ended with a ranking.")] = 0
 
 
 @dataclass(frozen=True)

@@ -16,7 +16,12 @@ from zarathustra.core.competition import Phase
 
 MAX_COMPETITIONS: Final = 200  # anyone can publish any number, and each project page reads its owner's
 # The field of `OwnerRecord` that counts each ending. All others count as `unwon`.
-FAULTS: Final = {Ending.CANCELLED: "cancelled", Ending.WITHHELD: "withheld", Ending.UNUSABLE: "withheld"}
+COUNTED_AS: Final = {
+    Ending.CANCELLED: "cancelled",
+    Ending.WITHHELD: "withheld",
+    Ending.UNUSABLE: "withheld",
+    Ending.RANKED: "ranked",
+}
 
 
 async def read_owner_record(connection: AsyncConnection, owner: str) -> OwnerRecord:
@@ -41,7 +46,7 @@ def build_owner_record(hosted: Sequence[Project], now: datetime | None) -> Owner
 
 def _classify(competition: Competition) -> str:
     if competition.ending is not None:
-        return FAULTS.get(competition.ending, "unwon")
+        return COUNTED_AS.get(competition.ending, "unwon")
     return "paid" if competition.phase == Phase.WON.name else "running"
 
 

@@ -77,3 +77,5 @@ async def test_class_ends_as_ranked(tmp_path: Path) -> None:
     ) as site:
         await site.wait_for("/v1/projects/1", "RANKED")
         await site.wait_for("/projects/1/leaderboard", "This ranking is final")
+        owner = json.loads((await site.ask("/v1/projects/1"))[2])["owner"]
+        assert b"Had no winner" not in await site.wait_for(f"/accounts/{owner}", "Finished classes")

@@ -1,9 +1,10 @@
 """An unpublished competition: the owner's options, its files, and estimates of what entries would earn."""
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from decimal import Context, Decimal
+from functools import partial
 from math import sqrt
 from pathlib import Path
 from statistics import stdev
@@ -29,7 +30,7 @@ from zarathustra.formats.work import count_max_rows
 from zarathustra.relaying.public_split import choose_step, round_score
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound
 from zarathustra.sdk.baselines.validation import Progress, Validation
-from zarathustra.sdk.competitions.flooding import estimate_luck
+from zarathustra.sdk.competitions.flooding import MEDIAN_DEVIATIONS, estimate_luck
 from zarathustra.sdk.competitions.labels import Encoded
 from zarathustra.sdk.competitions.margins import choose_margin, describe_entry_rules, warn_about_bots, warn_about_copies
 from zarathustra.sdk.competitions.sealing import Secrets, seal_leaderboard
@@ -326,8 +327,8 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     provable = _estimate_provable_gain(validation, margins, measure)
     if options.prize is not None:
         options.progress("estimating what luck can gain")
-        luck = estimate_luck(parts.architecture, parts.baseline, evaluator, test_set, base=parts.base)
-        prize, terms, warnings = _offer_prize(parts, options, measure, baseline, luck)
+        estimate = partial(estimate_luck, parts.architecture, parts.baseline, evaluator, test_set, base=parts.base)
+        prize, terms, warnings = _offer_prize(parts, options, measure, baseline, estimate)
     elif options.is_invited:
         prize, terms, warnings = _offer_no_prize(parts, options)
     else:
@@ -410,13 +411,17 @@ def _complete_metadata(metadata: bytes, options: Options, secrets: Secrets, *, b
     return encode_document({**document, "licence": licence, "baselineScore": baseline, "margin": margin})
 
 
-def _offer_prize(parts: Parts, options: Options, measure: Measure, baseline: Micro, luck: Micro) -> Offer:
+def _offer_prize(
+    parts: Parts, options: Options, measure: Measure, baseline: Micro, estimate: Callable[..., Micro]
+) -> Offer:
     """Return the owner's prize with its guaranteed share and margin, the `terms.toml` that offers it, and warnings."""
     token, shares = options.token, {"guaranteed": options.guaranteed, "full_gain": options.full_gain}
     amount = token.parse(str(options.prize))
     exact = {name: Decimal(str(share)) for name, share in shares.items()}
-    loss = compute_loss(measure, baseline)
-    prize = derive_prize(amount, baseline_loss=loss, margin=choose_margin(luck, loss), **exact)
+    loss, luck = compute_loss(measure, baseline), estimate()
+    # Invited entrants cannot flood, so the largest margin would mostly stop honest ones.
+    margin = choose_margin(luck, loss, lambda: luck if options.is_invited else estimate(rarity=MEDIAN_DEVIATIONS))
+    prize = derive_prize(amount, baseline_loss=loss, margin=margin, **exact)
     fee = _compute_fee(parts, options, amount)
     terms = write_prize_terms(amount, token, measure, baseline=baseline, deadline=options.deadline, fee=fee, **shares)
     terms += write_entry_rules(margin=prize.min_gain, invited_entries=options.invited_entries)

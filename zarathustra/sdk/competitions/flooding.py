@@ -28,10 +28,12 @@ from zarathustra.starter_kit.table import GROUP
 VARIATIONS: Final = 10_000
 CONFIDENCE: Final = 0.95
 DEVIATIONS: Final = NormalDist().inv_cdf(CONFIDENCE ** (1 / VARIATIONS))  # of the luckiest variation, above the mean
+MEDIAN_DEVIATIONS: Final = NormalDist().inv_cdf(0.5 ** (1 / VARIATIONS))
 MAX_ROWS, MAX_CELLS, MIN_SAMPLE = 50_000, 200_000, 2_000  # a larger test set is sampled
 MAX_COLUMNS: Final = 8  # whose shifts are tried
 MAX_FEATURES: Final = 100  # from which the size of the errors is predicted
 STEPS: Final = tuple(2.0**power for power in range(-8, 3))  # in logits, or in typical errors
+ERROR_QUANTILES: Final = (0.7, 0.9, 0.95, 0.98, 0.99, 0.995, 0.998)  # above which rows get all the noise
 PILOT_DRAWS, FLIP_DRAWS, DRAWS = 12, 48, 128
 
 Variation = Callable[[np.random.Generator], Array]  # samples a variation's outputs
@@ -48,11 +50,12 @@ class Sample:
     weights: Array | None = None
     groups: Array | None = None
     share: float = 1.0
+    rarity: float = DEVIATIONS  # of the luckiest variation, in standard deviations
 
     @property
     def deviations(self) -> float:
         """The luck on the whole test set, in standard deviations of a score on this sample."""
-        return DEVIATIONS * sqrt(self.share)
+        return self.rarity * sqrt(self.share)
 
     def measure(self, outputs: Array) -> Array:
         return self.scorer.measure(outputs, self.targets)
@@ -66,12 +69,18 @@ class Sample:
 
 
 def estimate_luck(
-    architecture: bytes, baseline: bytes, evaluator: bytes, test_set: bytes, *, base: bytes = b""
+    architecture: bytes,
+    baseline: bytes,
+    evaluator: bytes,
+    test_set: bytes,
+    *,
+    base: bytes = b"",
+    rarity: float = DEVIATIONS,
 ) -> Micro:
     """Estimate the gain that the luckiest of 10,000 variations of the baseline stays below, 19 times in 20.
 
     It is rounded up to two digits, so that it can be published without revealing a label. Raises Invalid if the
-    baseline cannot be scored on the test set.
+    baseline cannot be scored on the test set. With a `rarity` of MEDIAN_DEVIATIONS, it is the median of that gain.
     """
     declared = parse_any_architecture(architecture)
     loaded = prepare_evaluator(declared, evaluator, test_set, BLOCKS)
@@ -80,7 +89,7 @@ def estimate_luck(
     scorer, (model, tensors) = RowScorer.of(*loaded.goals), read_model(declared, baseline, base)
     (given,), rows = model.inputs, loaded.data.rows
     if scorer.metric.is_language_model:  # a likelihood gains at most z²/2 nats in total, whatever the noise
-        return _round_up(scorer.unit * DEVIATIONS**2 / 2 / (rows * prod(given.shape)))
+        return _round_up(scorer.unit * rarity**2 / 2 / (rows * prod(given.shape)))
     (targets,) = loaded.compute_targets({name: one for name, one in loaded.data.tensors.items() if name != given.id})
     chosen = _choose_rows(targets, prod(model.output_shapes[0]), has_classes=scorer.metric.is_classification)
     columns = {name: values[chosen] for name, values in loaded.data.tensors.items()}
@@ -90,7 +99,8 @@ def estimate_luck(
     (outputs,) = build_graph(model, tensors).run({given.id: inputs}).values()
     features = inputs[:, :MAX_FEATURES] if inputs.ndim == 2 and not given.is_integer else outputs[:, :0]
     weights, groups = loaded.compute_weights(columns), columns.get(GROUP)
-    return _round_up(compute_luck(Sample(scorer, features, outputs, targets[chosen], weights, groups, chosen.mean())))
+    sample = Sample(scorer, features, outputs, targets[chosen], weights, groups, chosen.mean(), rarity)
+    return _round_up(compute_luck(sample))
 
 
 def compute_luck(sample: Sample) -> float:
@@ -162,19 +172,29 @@ def _list_shapes(sample: Sample) -> Iterator[Array]:
     """Yield ways to distribute noise over the rows. Squared errors gain most where the errors are largest."""
     yield (unit := _find_unit(sample))
     if sample.scorer.metric.is_regression and len(unit) >= MIN_SAMPLE // 2:
-        sizes = _predict_error_sizes(sample)[:, None]
-        yield from (8 * unit * (sizes >= limit) for limit in np.quantile(sizes, [0.7, 0.9, 0.98, 0.995]))
+        for sizes in _predict_error_sizes(sample):
+            yield from (8 * unit * (sizes[:, None] >= limit) for limit in np.quantile(sizes, ERROR_QUANTILES))
 
 
-def _predict_error_sizes(sample: Sample) -> Array:
-    """Predict the size of each row's error from other rows, as an entrant can from the training rows."""
-    from sklearn.ensemble import ExtraTreesRegressor  # an optional dependency, and slow to import
+def _predict_error_sizes(sample: Sample) -> Iterator[Array]:
+    """Predict the size of each row's error from other rows, as an entrant can from the training rows.
+
+    Two models do this, because the estimate is much too low if one of them overlooks a few outliers.
+    """
+    from sklearn.ensemble import ExtraTreesRegressor, HistGradientBoostingRegressor  # optional, and slow to import
+    from sklearn.model_selection import cross_val_predict
+    from threadpoolctl import threadpool_limits
 
     features = np.nan_to_num(np.hstack([sample.outputs, sample.inputs]))
     sizes = np.sqrt(sample.measure(sample.outputs).mean(axis=1))
     forest = ExtraTreesRegressor(20, min_samples_leaf=10, max_features=min(10, features.shape[1]), random_state=0)
     forest.set_params(bootstrap=True, max_samples=0.4, oob_score=True)
-    return np.asarray(forest.fit(features, sizes).oob_prediction_)
+    yield forest.fit(features, sizes).oob_prediction_
+    boosted = HistGradientBoostingRegressor(loss="poisson", learning_rate=0.3, max_iter=30, max_leaf_nodes=8)
+    positive = sizes / (sizes.mean() or 1) + 1e-6
+    with threadpool_limits(1):  # OpenMP's threads stall each other on a busy machine
+        predicted = cross_val_predict(boosted.set_params(early_stopping=False), features, positive, cv=3)
+    yield predicted
 
 
 def _score_luckiest(sample: Sample, shape: Array, groups: Array | None, step: float) -> float:
@@ -185,7 +205,7 @@ def _score_luckiest(sample: Sample, shape: Array, groups: Array | None, step: fl
     if groups is None:
         return sample.score_measured(mean - swing * _tilt(stakes, sample.deviations))
     totals = np.column_stack([np.bincount(groups, column) for column in stakes.T])
-    return sample.score_measured(mean - swing * _tilt(totals, DEVIATIONS)[groups])
+    return sample.score_measured(mean - swing * _tilt(totals, sample.rarity)[groups])
 
 
 def _compute_slopes(sample: Sample, losses: Array) -> Array:

@@ -1,5 +1,7 @@
 """Chooses a competition's margin, the smallest gain that wins, and explains what luck can win without one."""
 
+from collections.abc import Callable
+from math import ceil
 from typing import Final
 
 from zarathustra.core.competition import MAX_MARGIN
@@ -11,11 +13,18 @@ from zarathustra.sdk.projects.guarantees import GuaranteedPrize
 from zarathustra.starter_kit.prize import ANY_GAIN
 
 MAX_SHARE: Final = 0.01  # of the baseline's loss; a larger margin would stop honest entrants too
+MAX_SPREAD: Final = 1.5  # the estimate of luck is less than this many times the median luck
 
 
-def choose_margin(luck: Micro, baseline_loss: int) -> Micro:
-    """Return the gain that the luckiest variation of the baseline reaches, or ANY_GAIN if that is too much to ask."""
-    return luck if luck < MAX_SHARE * baseline_loss and luck <= MAX_MARGIN else ANY_GAIN
+def choose_margin(luck: Micro, baseline_loss: int, estimate_median: Callable[[], Micro]) -> Micro:
+    """Return the gain that a bot rarely reaches, `luck`, if that is a small enough margin.
+
+    Otherwise return the largest margin if it stops a bot at least half of the time, and else ANY_GAIN.
+    """
+    largest = Micro(min(ceil(MAX_SHARE * baseline_loss) - 1, MAX_MARGIN))
+    if luck <= largest:
+        return luck
+    return largest if luck < MAX_SPREAD * largest and estimate_median() <= largest else ANY_GAIN
 
 
 def describe_entry_rules(measure: Measure, *, margin: Micro, invited_entries: int) -> dict[str, str]:
@@ -31,18 +40,20 @@ def describe_entry_rules(measure: Measure, *, margin: Micro, invited_entries: in
 
 
 def warn_about_bots(luck: Micro, prize: GuaranteedPrize, measure: Measure, token: Token, *, is_by_time: bool) -> str:
-    """Say what a bot would take from an open competition without a margin, and what helps."""
+    """Say what a bot would take from an open competition whose margin is below `luck`, and what helps."""
     remedies = {
         "hide more rows": not is_by_time,  # the level of the test period stays a single random number
         "use --metric log-loss": get_metric(measure.metric).uses_top_class,
         "limit entries with --invited": True,
     }
+    margin = "No margin is set, because one this large would stop honest entrants too."
+    if prize.min_gain > ANY_GAIN:
+        margin = "The margin stops it more often than not, and a larger one would stop honest entrants too."
     return (
         f"On these {measure.test_rows:,} hidden rows, luck can decide. A bot that registers thousands of variations of "
         f"the baseline can gain up to {measure.format_gain(luck)} in {measure.name} by chance. Unless somebody does "
         f"better, it takes up to {prize.compute_reward(luck) / prize.amount:.0%} of your {token.format(prize.amount)}. "
-        "No margin is set, because one this large would stop honest entrants too. To reduce the risk, "
-        f"{', or '.join(remedy for remedy, helps in remedies.items() if helps)}."
+        f"{margin} To reduce the risk, {', or '.join(remedy for remedy, helps in remedies.items() if helps)}."
     )
 
 

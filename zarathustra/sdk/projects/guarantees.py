@@ -83,7 +83,7 @@ def find_prize(terms: Terms | ProjectParams | StoredProject, guaranteed: Wei) ->
     """Return the prize that a project's terms offer. A fixed reward is guaranteed in full."""
     if terms.reward_rule is RewardRule.FIXED:
         return GuaranteedPrize(terms.max_reward, terms.max_reward, Wei(1))
-    return GuaranteedPrize(terms.max_reward, guaranteed, terms.reward_rate)
+    return GuaranteedPrize(terms.max_reward, guaranteed, terms.reward_rate, max(ANY_GAIN, terms.min_gain))
 
 
 def build_prize(terms: Terms | ProjectParams | StoredProject, guaranteed: Wei, token: Token, measure: Measure) -> Prize:

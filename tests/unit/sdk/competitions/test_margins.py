@@ -7,9 +7,11 @@ import numpy as np
 import pytest
 
 from zarathustra.core.errors import Invalid
+from zarathustra.formats.metadata import parse_metadata
 from zarathustra.sdk.competitions.creation import Options, build_competition, init_competition
 from zarathustra.sdk.competitions.invitations import list_names
 from zarathustra.sdk.competitions.margins import choose_margin
+from zarathustra.sdk.projects.guarantees import find_prize
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.publishing.folders import load_project
 
@@ -26,7 +28,7 @@ def test_large_test_set_is_hidden_in_full_and_gets_a_margin(tmp_path: Path) -> N
     terms, margin = load_project(tmp_path / "a").terms, draft.prize.min_gain
 
     assert (draft.measure.test_rows, draft.warnings) == (16_000, [])
-    assert 100 < margin == terms.min_gain < 7_000
+    assert 100 < margin == find_prize(terms, terms.guaranteed).min_gain < 7_000
     assert draft.prize.compute_reward(margin - 1) == compute_reward(terms, margin - 1) == 0
     assert draft.prize.compute_reward(margin) == compute_reward(terms, margin) > terms.guaranteed
 
@@ -37,7 +39,16 @@ def test_large_test_set_is_hidden_in_full_and_gets_a_margin(tmp_path: Path) -> N
 
 @pytest.mark.parametrize("luck, loss, margin", [(990, 100_000, 990), (1_000, 100_000, 1), (11_000, 2_000_000, 1)])
 def test_margin_stays_below_one_percent_and_the_limit_of_the_contract(luck: int, loss: int, margin: int) -> None:
-    assert choose_margin(luck, loss) == margin
+    assert choose_margin(luck, loss, lambda: luck) == margin
+
+
+def test_luck_just_above_one_percent_gets_the_largest_margin_and_a_warning() -> None:
+    table, options = build_table(4_000), replace(OPTIONS, holdout=0.225)
+    public, invited = (build_competition(table, replace(options, is_invited=one)) for one in (False, True))
+
+    assert 0.0099 < public.prize.min_gain / -parse_metadata(public.artefacts.metadata).baseline_score < 0.01
+    assert "The margin stops it more often than not" in public.warnings[0]
+    assert invited.prize.min_gain == 1
 
 
 def test_small_test_set_gets_a_warning_with_the_remedies_instead_of_a_margin() -> None:

@@ -44,8 +44,8 @@ LOCAL_TIMES: Final = (
     "times, remove the table's time zone with `.dt.tz_localize(None)`, and run this command again."
 )
 SEEN_TEST_SET: Final = (
-    "If your model was trained on rows that are now hidden, no honest entry can beat it. The split is the same in "
-    "every run: train the model on the public rows in FOLDER, and run this command again."
+    "If your model was trained on rows that are now hidden, no honest entry can beat it. The same data and --drop "
+    "give the same split: train the model on the public rows in FOLDER, and run this command again."
 )
 
 

@@ -33,6 +33,7 @@ from zarathustra.sdk.competitions.labels import (
     select_complete_rows,
 )
 from zarathustra.sdk.competitions.metric_choice import choose_scoring
+from zarathustra.sdk.competitions.split_seed import choose_seed
 from zarathustra.sdk.competitions.splitting import require_training_rows, split_rows
 from zarathustra.sdk.datasets.categories import list_categories
 from zarathustra.sdk.datasets.features import (
@@ -92,8 +93,10 @@ def lay_out_within_limits(table: Table, keys: Array | None, options: Options) ->
     options, most = replace(options, other_targets=others, weight=weight, has_classes=has_classes), MAX_ROWS
     outputs = 1 + (len(others) if classes is None else int(classes.max()))
     tokenizer = read_tokenizer(options.tokenizer) if options.tokenizer else b""
+    inputs = {name: values for name, values in table.columns.items() if name != table.target}
+    seed = choose_seed(labels if classes is None else classes, inputs, has_classes=has_classes)
     while True:
-        split = split_rows(rows, keys, options, classes=classes, most=most, outputs=outputs)
+        split = split_rows(rows, keys, options, classes=classes, most=most, outputs=outputs, seed=seed)
         require_training_rows(split)
         layout = _lay_out(table, keys, split, options, tokenizer)
         rows_and_bytes = {"rows": layout.training.stored_rows, "row_bytes": layout.training.row_bytes}

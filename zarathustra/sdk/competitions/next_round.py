@@ -65,6 +65,7 @@ from zarathustra.sdk.competitions.hidden_rows import (
 from zarathustra.sdk.competitions.labels import Encoded, number_groups, select_complete_rows, to_encoded
 from zarathustra.sdk.competitions.leaderboard_rows import append_leaderboard_rows
 from zarathustra.sdk.competitions.sealing import load_secrets
+from zarathustra.sdk.competitions.split_seed import choose_seed
 from zarathustra.sdk.competitions.splitting import find_keys, split_rows
 from zarathustra.sdk.competitions.texts import check_text_overlap, split_text
 from zarathustra.sdk.datasets.categories import list_categories, list_input_categories
@@ -167,7 +168,10 @@ def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: P
     allowed = count_scorable_rows(last.artefacts.architecture, last.evaluator, rows=capacity, row_bytes=old.row_bytes)
     keys = find_keys(columns, target, options)
     outputs = len(fitted.target.classes) or len(list_targets(fitted))
-    split = split_rows(rows, keys, options, classes=None, most=allowed, is_first=False, outputs=outputs)
+    labels = columns[target][rows]
+    labels = match_categories(fitted.target.classes, labels) if fitted.target.classes else labels
+    seed = choose_seed(labels, columns, has_classes=bool(fitted.target.classes))
+    split = split_rows(rows, keys, options, classes=None, most=allowed, is_first=False, outputs=outputs, seed=seed)
     notes |= split.notes
     if isinstance(fitted, Tabular) and fitted.group:  # without --group, each new row is a group of its own
         groups = keys if options.group and keys is not None else np.arange(len(columns[target]))

@@ -54,8 +54,8 @@ def load_secrets(folder: Path) -> Secrets:
 def seal_leaderboard(rows: Mapping[str, Array], salt: str) -> tuple[LeaderboardSplit, bytes, bytes]:
     """Return the metadata entry of the leaderboard's rows, the public file of inputs, and the salted file of labels.
 
-    The salt decides the order. Anybody can repeat the split, so a row's position would otherwise tell where it stood in
-    the owner's data, which may be sorted by its target.
+    The salt decides the order. A row's position could otherwise tell where it stood in the owner's data, which may be
+    sorted by its target.
     """
     order = _derive_order(salt, len(rows[INPUT]))
     shuffled = {name: values[order] for name, values in rows.items()}

@@ -118,6 +118,7 @@ def split_rows(
     most: int,
     is_first: bool = True,
     outputs: int = 1,
+    seed: int = 0,
 ) -> Split:
     """Split rows into training and test sets at random, by group or by time. The test set has at most `most` rows.
 
@@ -127,7 +128,7 @@ def split_rows(
     known = rows if keys is None else rows[is_present(keys[rows])]
     count = count_hidden_rows(len(known), options.holdout, most=most, spare=MIN_TRAINING_ROWS if is_first else 0)
     if keys is None:
-        split = split_at_random(rows, classes, count)
+        split = split_at_random(rows, classes, count, seed=seed)
     elif options.group:
         split = split_by_group(known, keys[known], count)
     else:

@@ -63,12 +63,12 @@ def count_hidden_rows(rows: int, share: float, *, most: int = MAX_HIDDEN_ROWS, s
     return hidden
 
 
-def split_at_random(rows: Rows, classes: Array | None, count: int) -> Split:
+def split_at_random(rows: Rows, classes: Array | None, count: int, *, seed: int = 0) -> Split:
     """Split rows at random into a public training set and a hidden test set of `count` rows.
 
     If `classes` gives each row's class, the split is stratified, and every class keeps rows in the training set.
     """
-    order = np.random.default_rng(0).permutation(len(rows))
+    order = np.random.default_rng(seed).permutation(len(rows))
     is_hidden = np.arange(len(rows)) < count
     if classes is not None:
         labels = classes[order]
@@ -76,7 +76,7 @@ def split_at_random(rows: Rows, classes: Array | None, count: int) -> Split:
         ranks = np.argsort(np.argsort(labels, kind="stable")) - (np.cumsum(sizes) - sizes)[labels]
         is_hidden = np.argsort(np.argsort((ranks + 1) / sizes[labels], kind="stable")) < count
     # The first rows of each class are hidden, so both parts must be shuffled again to be uniform.
-    shuffle = np.random.default_rng(1).permutation
+    shuffle = np.random.default_rng(seed + 1).permutation
     return Split(shuffle(rows[order[~is_hidden]]), shuffle(rows[order[is_hidden]]))
 
 

@@ -12,10 +12,14 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import mean_score
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.release_key import find_private_key
+from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.competitions.creation import Options, build_competition, init_competition
 from zarathustra.sdk.competitions.sealing import Secrets, unseal_leaderboard
+from zarathustra.sdk.competitions.split_seed import choose_seed
+from zarathustra.sdk.competitions.splitting import split_rows
 from zarathustra.sdk.projects.folder import locate_test_set
 from zarathustra.sdk.publishing.folders import NO_RELEASE_KEY, load_project
+from zarathustra.starter_kit.table import INPUT
 
 ROWS = 2_400
 RANDOM = np.random.default_rng(0)
@@ -69,3 +73,61 @@ def test_published_score_of_baseline_predictions_is_no_checksum_of_the_labels(tm
 
     assert published % 1_000 == 0
     assert published == pytest.approx(mean_score(draft.validation.runs[draft.validation.baseline]), rel=0.01)
+
+
+def list_hidden_days(labels: np.ndarray) -> set[float]:
+    table = {"day": np.arange(len(labels)) + 0.5, "price": labels}
+    return set(load(build_competition(table, OPTIONS).test_set)[INPUT].ravel())
+
+
+@pytest.mark.parametrize("has_classes", [True, False], ids=["stratified", "sorted within groups"])
+def test_split_that_would_reveal_labels_cannot_be_repeated_without_them(has_classes: bool) -> None:
+    values = np.random.default_rng(0).normal(size=(2, 400, 5))
+    truth, guess = (values > 0 if has_classes else np.sort(values)).reshape(2, -1)
+    hidden = list_hidden_days(truth)
+
+    assert hidden == list_hidden_days(truth if has_classes else np.nextafter(truth, 9))  # CSV parsers differ this much
+    assert len(hidden & list_hidden_days(guess)) < 0.4 * len(hidden)  # 0.3 by chance
+
+
+def test_split_of_a_table_that_is_sorted_by_class_and_day_cannot_be_repeated_from_the_class_sizes() -> None:
+    def list_hidden_positions(seed: int, **others: np.ndarray) -> set[int]:
+        days = np.sort(np.random.default_rng(seed).permutation(2_000).reshape(2, -1)).ravel() + 0.5
+        draft = build_competition({"day": days, **others, "price": np.arange(2_000) // 1_000}, OPTIONS)
+        return set(np.flatnonzero(np.isin(days, load(draft.test_set)[INPUT][:, 0])))
+
+    hidden = list_hidden_positions(0)
+    assert hidden == list_hidden_positions(0, colour=np.resize(["red", None, "blue", None], 2_000))
+    assert len(hidden & list_hidden_positions(1)) < 0.4 * len(hidden)
+
+
+def test_seed_is_secret_if_rows_come_in_groups_and_zero_if_they_are_shuffled() -> None:
+    random = np.random.default_rng(0)
+    shops, classes = np.repeat(random.permutation(500), 4), random.integers(0, 2, 2_000)
+
+    assert choose_seed(classes, {"shop": shops}, has_classes=True) != 0
+    assert (
+        choose_seed(classes, {"shop": random.permutation(shops), "empty": np.full(2_000, None)}, has_classes=True) == 0
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["table", "sentences", "images"])
+def test_public_files_do_not_depend_on_hidden_rows(kind: str) -> None:
+    def make_inputs(seed: int) -> np.ndarray:
+        values = np.random.default_rng(seed).integers(0, 99 + 99 * seed, (1_000, 8, 8), np.uint8)
+        texts = np.array([" ".join(f"word{one}" for one in row[: 1 + seed].flat) for row in values], object)
+        return {"table": values.mean(axis=(1, 2)), "sentences": texts, "images": values}[kind]
+
+    inputs, labels = make_inputs(0), np.random.default_rng(2).normal(size=1_000)
+    options = replace(OPTIONS, secrets=Secrets(), formats=OPT_IN_FORMATS)
+    labels = np.sort(1 * (labels > 0)) if kind == "images" else labels
+    first = build_competition({"x": inputs, "price": labels}, options)
+    classes = labels if kind == "images" else None
+    hidden = split_rows(np.arange(1_000), None, options, classes=classes, most=500).hidden
+    inputs[hidden] = make_inputs(1)[hidden]
+    labels[hidden] += kind != "images"
+    second = build_competition({"x": inputs, "price": labels}, options)
+
+    assert (first.artefacts, first.terms) == (second.artefacts, second.terms)
+    assert first.test_set != second.test_set

@@ -1,19 +1,22 @@
 """Garbage collection of blocks that are neither pinned nor recently used."""
 
+from typing import Final
+
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.store.blocks import DirectoryBlocks
 from zarathustra.store.cid import BlockId, Codec
 from zarathustra.store.dag_pb import parse_node
 
+NEARLY_FULL: Final = 0.9  # of the capacity
+
 
 def collect_garbage(blocks: DirectoryBlocks, *, before: float) -> list[bytes]:
     """Delete unpinned blocks last used before the Unix time `before`, and return their digests.
 
     Safe to run concurrently with other calls, because storing or pinning a block refreshes its last-used time. If a
-    pinned block is corrupt, its descendants are unknown, so this raises Retry(CID_MISMATCH) and deletes nothing. A
-    missing pinned block (possible after a pin that took minutes) is skipped so that it cannot prevent collection
-    forever.
+    pinned block is corrupt or missing, its descendants are unknown, so this raises Retry and deletes nothing. Once the
+    store is nearly full, a missing block is skipped, because one broken file must not stop all uploads.
     """
     needed = _find_reachable_blocks(blocks)
     unneeded = [stored for stored in blocks.stored() if stored.given_at < before and stored.digest not in needed]
@@ -36,6 +39,7 @@ def _find_reachable_blocks(blocks: DirectoryBlocks) -> set[bytes]:
             try:
                 waiting += [link.block_id for link in parse_node(blocks.get(block_id)).links]
             except Retry as error:
-                if error.reason is not Reason.UNAVAILABLE:
+                has_room = blocks.space.used_bytes < NEARLY_FULL * blocks.space.max_bytes
+                if has_room or error.reason is not Reason.UNAVAILABLE:
                     raise
     return {block_id.digest for block_id in seen}

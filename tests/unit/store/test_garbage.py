@@ -11,6 +11,7 @@ from zarathustra.store.blocks import DirectoryBlocks
 from zarathustra.store.cid import BlockId, Codec, compute_block_id
 from zarathustra.store.dag_pb import Link, encode_branch
 from zarathustra.store.garbage import collect_garbage
+from zarathustra.store.space import SpaceLimits
 from zarathustra.store.unixfs import CHUNK_BYTES, build_file, iter_file
 
 OLD, MOMENT = 1_000.0, 2_000.0
@@ -84,12 +85,15 @@ def test_nothing_is_collected_if_a_pinned_file_has_a_corrupt_block(tmp_path: Pat
         assert len(list(blocks.stored())) == 4
 
 
-def test_remaining_blocks_are_collected_when_a_pinned_root_is_missing(tmp_path: Path) -> None:
-    with DirectoryBlocks(tmp_path) as blocks:
+def test_children_of_a_missing_pinned_block_stay_until_the_store_is_nearly_full(tmp_path: Path) -> None:
+    with DirectoryBlocks(tmp_path, SpaceLimits(2 * len(PINNED))) as blocks:
         root = build_file(PINNED, blocks.put).block_id
         blocks.pin(root)
         age_all(tmp_path)
         blocks.remove_if_unused_since(root.digest, MOMENT)
+        with pytest.raises(Retry, match=root.cid):
+            collect_garbage(blocks, before=MOMENT)
+    with DirectoryBlocks(tmp_path, SpaceLimits(len(PINNED))) as blocks:
         assert len(collect_garbage(blocks, before=MOMENT)) == 3
 
 

@@ -184,7 +184,7 @@ class Replicator:
         if is_outdated and get_time() >= self._next_plan:
             await self._replan(head)
         if self._planned_at is not None and self.is_informed:  # otherwise an upload may have been paid for
-            await self.site.unpaid.remove_expired(self.site.catalog.head_time_s)
+            await self.site.unpaid.remove_expired(self.site.catalog.head_time_s, paid=self.layout.kept)
         self._start_pulls()
 
     async def _survey(self) -> None:

@@ -73,12 +73,16 @@ class UnpaidUploads:
         if root in self.uploads and (is_in_competition or not self.uploads[root].is_for_competition):
             del self.uploads[root]
 
-    async def remove_expired(self, chain_time_s: int) -> None:
-        """Unpin the uploads that were not paid for in time. Payments after `chain_time_s` are not known yet."""
+    async def remove_expired(self, chain_time_s: int, *, paid: Collection[BlockId]) -> None:
+        """Unpin the uploads that were not paid for in time. Payments after `chain_time_s` are not known yet.
+
+        A `paid` file keeps its pin here until its project's budget has room for it.
+        """
         now = min(self._now_s(), chain_time_s)
         for root in [root for root, upload in self.uploads.items() if upload.expires_at <= now]:
             async with self.changing:
-                if root in self.uploads and self.uploads[root].expires_at <= now:
+                is_waiting = root in paid and not self._is_kept(root) and not self._inventory.is_foreign(root)
+                if root in self.uploads and self.uploads[root].expires_at <= now and not is_waiting:
                     await self._unpin(root)
                     del self.uploads[root]
 

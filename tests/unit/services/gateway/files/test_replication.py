@@ -342,6 +342,21 @@ def test_files_that_wait_for_eviction_do_not_fill_the_store(monkeypatch: pytest.
     simulate(run(World()))
 
 
+def test_paid_upload_does_not_expire_while_it_waits_for_an_eviction(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def run(world: World) -> None:
+        world.catalog.open(cheap := world.publish("cheap", MIB))
+        async with world.run(active=MIB + MIB // 2, archive=0) as replicator:
+            assert await world.keeps(cheap) == [True]
+            world.catalog.open(paid := await upload(replicator, make_file("paid", MIB), "owner"), fee=2)
+            await asyncio.sleep(120)
+            assert await world.keeps(cheap, paid) == [True, True]
+            assert await world.keeps_later(cheap, paid) == [False, True]
+
+    monkeypatch.setattr(replication, "MAX_EXCESS_BYTES", 0)
+    monkeypatch.setattr("services.gateway.files.unpaid.KEEP_SECONDS", 60)
+    simulate(run(World()))
+
+
 @simulated
 async def test_archive_keeps_a_winner_before_a_richer_project_without_one(world: World) -> None:
     catalog, winner, rich = world.catalog, world.publish("winner", MIB), world.publish("rich", MIB)

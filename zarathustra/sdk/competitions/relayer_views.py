@@ -16,6 +16,7 @@ from zarathustra.sdk.network.relayers import list_relayers
 from zarathustra.sdk.submissions.tickets import Ticket
 
 WANTED_RELAYERS: Final = 2  # an entry is paid if either of them is honest
+FIRST_TURN_SECONDS: Final = 3_600.0  # enough for the largest model at 1 Mbit/s
 HELD: Final = (EntryState.HELD, EntryState.SCORED, EntryState.CLAIMED, EntryState.WON)
 
 
@@ -107,12 +108,22 @@ def _rank(view: RelayerView) -> tuple[bool, ...]:
 async def collect_holders(
     views: Iterable[RelayerView], supply: Supply
 ) -> tuple[list[RelayerView], list[ZarathustraError]]:
-    """Supply each relayer in turn. Return those that have the entry afterwards, and the errors of those that failed."""
+    """Supply each relayer in turn. Return those that have the entry afterwards, and the errors of those that failed.
+
+    Uploads have no minimum speed, so a relayer could drag one out past the deadline. It then resumes after the others.
+    """
     holders, errors = list[RelayerView](), list[ZarathustraError]()
-    for view in views:
+    turns: list[tuple[RelayerView, float | None]] = [(view, FIRST_TURN_SECONDS) for view in views]
+    while turns:
+        view, seconds = turns.pop(0)
         try:
-            if holder := await supply(view, holders):
-                holders.append(holder)
+            async with asyncio.timeout(seconds) as turn:
+                if holder := await supply(view, holders):
+                    holders.append(holder)
+        except TimeoutError:
+            if not turn.expired():
+                raise
+            turns.append((view, None))
         except ZarathustraError as error:
             errors.append(error)
     return holders, errors

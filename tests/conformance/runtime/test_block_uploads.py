@@ -13,14 +13,14 @@ from services.gateway.handlers import build_middleware
 from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.nginx import serve_nginx
 from tests.kit.uploads import Uplink
-from zarathustra.core.errors import Retry
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.gateways.upload_service import UploadService
 from zarathustra.relaying.client import RelayerClient
 from zarathustra.runtime.http import serve_http
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.runtime.uploads.manifest import compute_manifest
-from zarathustra.runtime.uploads.receiver import Receiver, build_upload_routes, read_announcement
+from zarathustra.runtime.uploads.receiver import MAX_CHECKS, Receiver, build_upload_routes, read_announcement
 from zarathustra.runtime.uploads.spool import Spool
 from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
 from zarathustra.system.http_client import HttpClient, Timeouts
@@ -38,12 +38,14 @@ class Server:
 
     @asynccontextmanager
     async def open(self) -> AsyncIterator[str]:
-        receiver = Receiver(Spool(), RateLimiter(1 << 30), None)
+        receiver = Receiver(Spool(), RateLimiter(2 * len(FILE)), "X-Real-IP")
 
         async def on_file(request: web.Request) -> web.Response:
             async with receiver.receive(await read_announcement(request, default_size=0)) as content:
                 if self.is_store_down:
                     raise Retry(Reason.UNAVAILABLE, "the store is down")
+                if "wrong" in request.query:
+                    raise Invalid(Reason.BAD_DATA, "the file does not fit the request")
                 self.files.append(content)
             return web.json_response({"cid": compute_cid(content)})
 
@@ -83,6 +85,24 @@ async def test_bad_block_is_rejected_and_does_not_replace_a_good_one() -> None:
         assert (await post(*announcement))["missing"] == [1, 2, 3, 4]
         await connect(url).put(FILE, CID)
     assert server.files == [FILE]
+
+
+async def test_rival_with_the_same_file_can_neither_discard_an_upload_nor_have_it_checked_forever() -> None:
+    async with (server := Server()).open() as url, HttpClient(Timeouts(), guard=None) as http:
+
+        async def post(client: int, path: str, body: bytes) -> dict[str, object]:
+            headers = {"X-Real-IP": f"192.0.2.{client}"}
+            return json.loads(
+                (await http.request("POST", url + path, body=body, headers=headers, max_bytes=4_096)).body
+            )
+
+        route, manifest = f"{PROJECT}/submissions/blocks", compute_manifest(FILE).encode()
+        key = (await post(1, route, manifest))["upload"]
+        for index, start in enumerate(range(0, len(FILE), CHUNK_BYTES)):
+            await post(1, f"/v1/uploads/{key}/{index}", FILE[start : start + CHUNK_BYTES])
+        reasons = [(await post(2, f"{route}?wrong", manifest)).get("reason") for _ in range(MAX_CHECKS + 3)]
+        assert await post(1, route, manifest) == {"cid": CID}
+    assert (server.files, reasons[-2:]) == ([FILE], ["bad_data", "too_many_requests"])
 
 
 async def test_blocks_survive_an_outage_of_the_store() -> None:

@@ -72,3 +72,11 @@ def test_hopeless_upload_ends_with_its_cause(changes: dict[str, Any], message: s
     with pytest.raises(Retry, match=message):
         server.upload()
     assert server.sent <= MAX_COPIES * COUNT
+
+
+@pytest.mark.parametrize("status", [429, 502])
+def test_busy_server_of_an_earlier_release_is_not_reported_as_not_found(status: int) -> None:
+    async def post(path: str, **_options: Any) -> Response:
+        return Response(404 if path.endswith("/blocks") else status, b"")
+
+    assert simulate(upload_blocks(post, "/file", bytes(2 * CHUNK_BYTES))).status == status

@@ -81,3 +81,18 @@ def test_abandoned_upload_loses_its_priority() -> None:
         return list(spool.uploads)
 
     assert simulate(run()) == ["late"]
+
+
+async def test_one_entrants_manifests_do_not_lock_out_a_lower_priority() -> None:
+    spool = Spool()
+    for number in range(MAX_UPLOADS):
+        await fill(spool, f"entrant {number}", 0, Priority.ENTRANT)
+    assert await spool.read(await fill(spool, "labels", 1)) == 2 * b"labels"
+
+
+async def test_concurrent_copies_of_a_block_count_against_their_upload() -> None:
+    spool = Spool(max_bytes=8 * CHUNK_BYTES)
+    await fill(spool, "honest", 3)
+    small = await fill(spool, "small", 1)
+    await asyncio.gather(*(spool.write(small, 0, iter_pieces(b"x")) for _ in range(5)), return_exceptions=True)
+    assert list(spool.uploads) == ["honest"]

@@ -144,16 +144,19 @@ class Receiver:
             if priority is not Priority.COMMITTED:
                 self._client_bytes.validate(client, file.size)
         upload = self._spool.add(PartialUpload(key, name_site(client), priority, file.size, manifest))
-        async with self._receive_blocks(upload, manifest) if manifest else self._receive_body(upload, request) as whole:
+        receiving = self._receive_blocks(upload, manifest, client) if manifest else self._receive_body(upload, request)
+        async with receiving as whole:
             yield whole
 
     @asynccontextmanager
-    async def _receive_blocks(self, upload: PartialUpload, manifest: Manifest) -> AsyncIterator[bytes]:
+    async def _receive_blocks(self, upload: PartialUpload, manifest: Manifest, client: str) -> AsyncIterator[bytes]:
         missing = [index for index in range(manifest.count) if index not in upload.blocks]
         async with nullcontext() if missing else self._hold_memory(upload.size, upload.priority):
             # A request that a proxy gave up on may have finished the upload meanwhile. The client then asks again.
             if missing or upload.key not in self._spool.uploads:
                 raise _BlocksMissingError({"upload": upload.key, "missing": missing})
+            if upload.checks >= MAX_CHECKS:
+                self._client_bytes.take(client, upload.size)
             upload.checks, is_kept = upload.checks + 1, False
             try:
                 yield await self._spool.read(upload)
@@ -161,7 +164,7 @@ class Receiver:
                 is_kept = upload.checks < MAX_CHECKS
                 raise
             finally:
-                if not is_kept:
+                if not (is_kept or upload.is_shared):
                     self._spool.drop(upload)
 
     @asynccontextmanager

@@ -54,8 +54,8 @@ async def upload_blocks(post: Post, path: str, content: bytes, **options: Unpack
     options |= {"body": manifest.encode(), "seconds": BLOCK_SECONDS}
     announce = partial(post, path + BLOCKS_SUFFIX, **options)
     response = await announce()
-    if response.status in NO_ROUTE and (await send_probe(post, 0)).status in NO_ROUTE:
-        return None
+    if response.status in NO_ROUTE and not (probe := await send_probe(post, 0)).is_success:
+        return None if probe.status in NO_ROUTE else probe
     if response.status != HTTPStatus.ACCEPTED:
         return response
     with track_transfer("Uploading", len(content)) as transfer:

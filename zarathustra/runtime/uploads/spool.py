@@ -29,7 +29,7 @@ KEEP_SECONDS: Final = 86_400.0
 
 
 class Priority(IntEnum):
-    """An upload's claim to space. An active upload is never evicted for one of a lower priority."""
+    """An upload's claim to space. An active upload never gives its space to one of a lower priority."""
 
     ANONYMOUS = 0
     ENTRANT = 1  # the request proves an entry, but its content is not known to be that entry
@@ -49,6 +49,7 @@ class PartialUpload:
     offsets: set[int] = field(default_factory=set)  # also of the blocks that are still arriving
     active_at: float = 0.0
     checks: int = 0
+    is_shared: bool = False  # announced by several clients, none of which may discard it for the others
 
 
 class Spool:
@@ -72,9 +73,11 @@ class Spool:
         upload.active_at = now = asyncio.get_running_loop().time()
         for expired in [one for one in self.uploads.values() if now - one.active_at > KEEP_SECONDS]:
             self.drop(expired)
-        upload = self.uploads.setdefault(upload.key, upload)
+        client, upload = upload.client, self.uploads.setdefault(upload.key, upload)
+        upload.is_shared |= client != upload.client
         if len(self.uploads) > MAX_UPLOADS:
-            self._evict(dict.fromkeys(self.uploads.values(), 1))
+            # One free entry is enough to announce any number of files, so it gives no priority here.
+            self._evict(dict.fromkeys(self.uploads.values(), 1), floor=Priority.ENTRANT)
         self._require(upload)
         return upload
 
@@ -116,7 +119,8 @@ class Spool:
     def _allocate(self, upload: PartialUpload) -> int:
         self._require(upload)
         if not self._free and self._end >= self._max_bytes:
-            self._evict({one: one.size for one in self.uploads.values() if one.offsets or one is upload}, upload)
+            holders = (one for one in self.uploads.values() if one.offsets or one is upload)
+            self._evict({one: max(one.size, len(one.offsets) * CHUNK_BYTES) for one in holders}, upload)
             self._require(upload)
         if not self._free:
             self._free.append(self._end)
@@ -124,7 +128,13 @@ class Spool:
         upload.offsets.add(offset := self._free.pop())
         return offset
 
-    def _evict(self, weights: dict[PartialUpload, int], active: PartialUpload | None = None) -> None:
+    def _evict(
+        self,
+        weights: dict[PartialUpload, int],
+        active: PartialUpload | None = None,
+        *,
+        floor: Priority = Priority.ANONYMOUS,
+    ) -> None:
         """Drop an idle upload or else, within the lowest priority, the least advanced one of the heaviest client."""
         now, totals = asyncio.get_running_loop().time(), Counter[tuple[str, Priority]]()
         for upload, weight in weights.items():
@@ -132,7 +142,7 @@ class Spool:
 
         def rank(one: PartialUpload) -> tuple[bool, Priority, int, int]:
             is_active = one is active or now - one.active_at < IDLE_SECONDS
-            return is_active, one.priority, -totals[one.client, one.priority], len(one.blocks)
+            return is_active, max(one.priority, floor), -totals[one.client, one.priority], len(one.blocks)
 
         self.drop(min(weights, key=rank))
 

@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 
 from tools.containers.suites import SUITES
+from tools.contracts import campaign
 from tools.contracts.solidity import BIN, CONTRACTS, PACKAGES, environment, find_forge
 from tools.kernels import LANGUAGE, SOURCES
 from tools.paths import ROOT
@@ -121,7 +122,7 @@ def build_nightly_checks() -> list[Check]:
         _test_as_deployed(
             "contracts-other", "--no-match-path", f"test/{{{','.join(CONTRACT_PARTS.values())},invariants/*}}"
         ),
-        _python("invariants", "-m", "tools.contracts.campaign", cores=CORES),
+        *(_python(f"invariants-{part}", "-m", campaign.__name__, part, cores=CORES) for part in campaign.PARTS),
         *(Check(name, SLOW, tests[name], cores=CORES) for name in NIGHTLY_NETWORK_TESTS),
         _python("chaos", "-m", "devnet", "chaos", cores=CORES),
         *(_python(suite, "-m", "tools.containers", "test", suite, "-q", cores=CORES) for suite in SUITES),

@@ -1,6 +1,5 @@
 """Builds and starts the gateway. Without `OPERATORS` it is a plain upload service, which has no peers."""
 
-import resource
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import partial
@@ -27,6 +26,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.runtime.http import MAX_BODY_BYTES, serve_http
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
 from zarathustra.runtime.probes import Probe, run_probe_loop
+from zarathustra.runtime.rate_limits.connections import compute_max_connections
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.runtime.rpc_nodes import open_nodes
 from zarathustra.runtime.stopping import cancel_on_stop
@@ -35,8 +35,6 @@ from zarathustra.store.fetch import Fetcher
 from zarathustra.store.writer import Writer
 
 HOUR: Final = 3_600.0
-OWN_DESCRIPTORS: Final = 640  # for connections to 127 peers, the store, the broker and the nodes
-MIN_CONNECTIONS, MAX_CONNECTIONS = 128, 1_024  # to the public port; each has buffers
 
 
 @dataclass(frozen=True)
@@ -119,12 +117,6 @@ async def run_upload_service(settings: Settings, runtime: Runtime, clients: Clie
     )
     jobs, middlewares = {**jobs, "pins": pinner.run}, [build_middleware(runtime.metrics)]
     await serve(runtime, settings.http_listen, jobs, uploads.build_routes(), middlewares=middlewares)
-
-
-def compute_max_connections() -> int:
-    """Return how many connections to the public port fit the process's limit on open files."""
-    descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-    return min(max(descriptors - OWN_DESCRIPTORS, MIN_CONNECTIONS), MAX_CONNECTIONS)
 
 
 def build_quotas(settings: Settings) -> Quotas:

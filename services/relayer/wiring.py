@@ -37,6 +37,7 @@ from zarathustra.runtime.lifecycle import Runtime, serve
 from zarathustra.runtime.notifications.apprise_process import run_apprise
 from zarathustra.runtime.notifications.webhook import build_webhook_client
 from zarathustra.runtime.probes import Probe, run_probe_loop
+from zarathustra.runtime.rate_limits.connections import compute_max_connections
 from zarathustra.runtime.rpc_nodes import open_nodes
 from zarathustra.runtime.settings import Secret
 from zarathustra.signing.ecdsa import compute_address
@@ -78,8 +79,10 @@ async def start(settings: Settings, runtime: Runtime) -> None:
         # The evaluator is not probed: without it, the relayer can still register entries and keep its leaderboards.
         probes = {"chain": Probe(partial(fetch_head, rpc), Reason.RPC_UNREACHABLE)}
         jobs = {**relayer.build_jobs(), "probes": lambda: run_probe_loop(probes, runtime)}
-        routes = Api(relayer).build_routes()
-        await serve(runtime, settings.http_listen, jobs, routes, middlewares=[build_middleware(relayer)])
+        routes, limit = Api(relayer).build_routes(), compute_max_connections()
+        await serve(
+            runtime, settings.http_listen, jobs, routes, middlewares=[build_middleware(relayer)], max_connections=limit
+        )
 
 
 @asynccontextmanager

@@ -163,11 +163,12 @@ async def serve(
     *,
     middlewares: Iterable[Middleware] = (),
     max_body_bytes: int = MAX_BODY_BYTES,
+    max_connections: int | None = None,
 ) -> None:
     """Run a service's background jobs, and serve its health checks, metrics and `routes` on `listen` meanwhile."""
     app = build_app(runtime.health, runtime.metrics, routes, middlewares=middlewares, max_body_bytes=max_body_bytes)
     await runtime.stand_in.aclose()
-    async with serve_http(app, listen) as port:
+    async with serve_http(app, listen, max_connections=max_connections) as port:
         runtime.log.info("Service started", http_port=port)
         await runtime.run_jobs(jobs)
     runtime.log.info("Service stopped")

@@ -1,12 +1,23 @@
 """Limits a public port's connections, so that clients cannot use up the process's file descriptors."""
 
 import asyncio
+import resource
 from collections import Counter
 from itertools import count
+from typing import Final
 from weakref import WeakKeyDictionary
 
 from aiohttp import web
 from aiohttp.typedefs import Handler
+
+OWN_DESCRIPTORS: Final = 640  # for connections to 127 peers, the store, the broker and the nodes
+MIN_CONNECTIONS, MAX_CONNECTIONS = 128, 1_024  # to the public port; each has buffers
+
+
+def compute_max_connections() -> int:
+    """Return how many connections to the public port fit the process's limit on open files."""
+    descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+    return min(max(descriptors - OWN_DESCRIPTORS, MIN_CONNECTIONS), MAX_CONNECTIONS)
 
 
 class ConnectionLimit:

@@ -45,7 +45,7 @@ async def serve_nginx(upstream: str, *, tls: Certificates | None = None, directi
     For HTTPS, pass `make_certificates(folder, "127.0.0.1")`. A process trusts it if `SSL_CERT_FILE` names the CA's file
     when it starts.
     """
-    program, port = find_nginx(), find_free_port()
+    program, port = find_nginx() or pytest.skip("nginx is not installed"), find_free_port()
     options = f'ssl; ssl_certificate "{tls.cert_file}"; ssl_certificate_key "{tls.key_file}"' if tls else ""
     with tempfile.TemporaryDirectory() as name:
         config, log, pid_file = (Path(name, file) for file in ("nginx.conf", "error.log", "nginx.pid"))
@@ -61,9 +61,5 @@ async def serve_nginx(upstream: str, *, tls: Certificates | None = None, directi
             await process.wait()
 
 
-def find_nginx() -> str:
-    """Return the path of nginx; skip the test where there is none."""
-    installed = shutil.which("nginx") or shutil.which("/usr/sbin/nginx")
-    if installed is None:
-        pytest.skip("nginx is not installed")
-    return installed
+def find_nginx() -> str | None:
+    return shutil.which("nginx") or shutil.which("/usr/sbin/nginx")

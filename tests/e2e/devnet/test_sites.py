@@ -61,15 +61,15 @@ WALLET = Address(bytes(range(20)))
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
 async def devnet(plan: Plan, tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Devnet]:
     """The network. It starts after the training in `plan`, because it uses CPU time even while it waits."""
-    find_nginx()
     folder, tls = tmp_path_factory.mktemp("sites"), make_certificates(tmp_path_factory.mktemp("tls"), "127.0.0.1")
     _SSL_CONTEXT_VERIFIED.load_verify_locations(tls.ca_file)  # aiohttp has read SSL_CERT_FILE at its import
     async with (
         run_devnet(folder, Progress(Console()), site_count=3, has_relayer=True, choose_specs=lambda _: ()) as running,
         AsyncExitStack() as proxies,
     ):
-        urls = [await proxies.enter_async_context(serve_nginx(site.gateway_url, tls=tls)) for site in running.sites]
-        await publish_gateways(running.network, list(zip(running.operators, urls, strict=True)))
+        if find_nginx():  # the payout is worth testing without it too
+            urls = [await proxies.enter_async_context(serve_nginx(site.gateway_url, tls=tls)) for site in running.sites]
+            await publish_gateways(running.network, list(zip(running.operators, urls, strict=True)))
         specs, trust = separate_evaluators(build_specs, running), {"SSL_CERT_FILE": str(tls.ca_file)}
         await start(running, [replace(spec, environment={**spec.environment, **trust}) for spec in specs])
         yield running

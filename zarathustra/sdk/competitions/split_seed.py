@@ -37,7 +37,7 @@ def _rank(values: Array) -> Array:
 
 def _is_ordered(values: Array) -> bool:
     """Return whether values mostly rise or mostly fall, by 3.5 standard deviations of a random order."""
-    rises, falls = np.sum(values[1:] > values[:-1]), np.sum(values[1:] < values[:-1])
+    rises, falls = np.count_nonzero(values[1:] > values[:-1]), np.count_nonzero(values[1:] < values[:-1])
     return bool(abs(rises - falls) > 2 * np.sqrt(rises + falls))
 
 

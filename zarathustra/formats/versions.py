@@ -37,6 +37,8 @@ EVALUATOR_5: Final = "evaluator/5"
 OPT_IN_EVALUATORS: Final = (EVALUATOR_2, EVALUATOR_3, EVALUATOR_4, EVALUATOR_5)
 OPT_IN_FORMATS: Final = (*OPT_IN_EVALUATORS, FLOAT32, *OPEN_FORMATS)  # `float32` also enables `float32-large`
 JSON_FORMATS: Final = (EVALUATOR_1, *OPT_IN_EVALUATORS)
+# What an owner can do on a network that has not enabled a format, as the end of a message.
+ALTERNATIVES: Final = {EVALUATOR_5: " (--metric mean-accuracy scores each tag on its own, and does not need it)"}
 
 DECLARATION: Final = f"from {__name__} import EVALUATOR_3"
 # Only docstrings, comments and imports may come first. So a match is never inside a string, where earlier releases

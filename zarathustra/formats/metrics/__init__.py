@@ -1,5 +1,5 @@
 """The metrics that an evaluator can name. Each is one record in `table`, and no other module interprets a name."""
 
-from zarathustra.formats.metrics.table import METRICS, TAG_MEANS, Metric, Objective, Task, get_metric, list_metrics
+from zarathustra.formats.metrics.table import MEAN_ACCURACY, METRICS, Metric, Objective, Task, get_metric, list_metrics
 
-__all__ = ["METRICS", "TAG_MEANS", "Metric", "Objective", "Task", "get_metric", "list_metrics"]
+__all__ = ["MEAN_ACCURACY", "METRICS", "Metric", "Objective", "Task", "get_metric", "list_metrics"]

@@ -309,9 +309,8 @@ _TABLE: Final = (
     ),
 )
 METRICS: Final[Mapping[str, Metric]] = MappingProxyType({metric.name: metric for metric in _TABLE})
-# Options for the mean of several tags' scores, where scikit-learn means something else by the plain name.
-TAG_MEANS: Final = {"mean-accuracy": METRICS["accuracy"], "mean-log-loss": METRICS["cross_entropy"]}
-_SPELLINGS: Final = {**METRICS, **TAG_MEANS, **{metric.option: metric for metric in _TABLE}}
+MEAN_ACCURACY: Final = "mean-accuracy"  # an option for tags, whose plain accuracy is the subset accuracy
+_SPELLINGS: Final = {**METRICS, MEAN_ACCURACY: METRICS["accuracy"], **{metric.option: metric for metric in _TABLE}}
 
 
 def get_metric(name: str) -> Metric:

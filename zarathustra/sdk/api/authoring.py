@@ -79,7 +79,7 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         metric: For numbers, "rmse", "mse", "mae", "r2", "rmsle", "mape" or "smape". For classes, "accuracy",
             "balanced-accuracy", "log-loss", "auc", "average-precision", "f1" (macro F1), "binary-f1" or
             "quadratic-kappa". By default it is RMSE for numbers, accuracy for balanced classes, and otherwise AUC or
-            log loss. A solution with tags also takes "subset-accuracy", "mean-accuracy" and "mean-log-loss".
+            log loss. A solution with tags also takes "subset-accuracy" and "mean-accuracy".
         positive_class: The class that "binary-f1" and "average-precision" are about. By default 1, true or yes.
         weight: The column with each row's weight in the score. It is not an input.
         group: Hide whole groups by this column, such as all rows of a customer. With a `solution`, the leaderboard

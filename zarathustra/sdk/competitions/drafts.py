@@ -63,7 +63,7 @@ from zarathustra.store.unixfs import compute_cid
 
 # The values of --metric, and their names in an evaluator.
 METRICS: Final = {one.option: one.name for one in metrics.METRICS.values() if not one.is_language_model} | {
-    option: one.name for option, one in metrics.TAG_MEANS.items()
+    metrics.MEAN_ACCURACY: "accuracy"
 }
 BASELINES: Final = ("best", "linear")
 IMAGE_SIDES: Final = range(8, 209)  # at the largest, a data set still holds the smallest test set

@@ -12,7 +12,7 @@ from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout, has_pla
 from zarathustra.formats.measures import ONE
 from zarathustra.formats.metadata import RELEASE_KEY, parse_metadata
 from zarathustra.formats.release_key import find_private_key
-from zarathustra.formats.versions import find_opt_in_format
+from zarathustra.formats.versions import ALTERNATIVES, find_opt_in_format
 from zarathustra.sdk.accounts.profiles import find_folder
 from zarathustra.sdk.competitions.leaderboard_rows import publish_labels
 from zarathustra.sdk.competitions.network_rules import count_open_blocks, get_newest_release
@@ -59,7 +59,8 @@ async def validate_competition(reader: Reader, artefacts: Artefacts, terms: Term
     get_newest_holdout(reader)
     validate_contracts(reader.network, artefacts, terms)
     if (name := find_opt_in_format(artefacts.evaluator)) not in reader.network.formats:
-        raise Invalid(Reason.BAD_TERMS, f"this network's operators have not enabled hidden test sets in {name}")
+        why = f"this network's operators have not enabled hidden test sets in {name}"
+        raise Invalid(Reason.BAD_TERMS, why + ALTERNATIVES.get(name, ""))
     await require_operator_uploads(reader)
     await count_open_blocks(reader, terms.deadline)
 

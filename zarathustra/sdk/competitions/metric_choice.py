@@ -9,7 +9,7 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS, MAX_TARGETS
-from zarathustra.formats.metrics import METRICS, TAG_MEANS, Metric, Task, get_metric
+from zarathustra.formats.metrics import MEAN_ACCURACY, METRICS, Metric, Task, get_metric
 from zarathustra.formats.preprocessing import Array, Target, match_categories
 from zarathustra.formats.versions import EVALUATOR_4, EVALUATOR_5
 from zarathustra.sdk.datasets.tables.cells import BOOLEANS
@@ -33,7 +33,7 @@ def choose_scoring(
     if why := _find_task_problem(chosen, target) or _find_value_problem(chosen, target, targets, is_raw=is_raw):
         raise Invalid(Reason.BAD_SETTING, f"--metric {chosen.option} {why}")
     count = targets[0].size
-    if count == 1 and (chosen.joins_targets or metric in TAG_MEANS):
+    if count == 1 and (chosen.joins_targets or metric == MEAN_ACCURACY):
         raise Invalid(Reason.BAD_SETTING, f"--metric {metric} is for a --solution with several columns of 0 and 1")
     if count > MAX_TARGETS:
         raise Invalid(Reason.BAD_SETTING, f"a competition can have at most {MAX_TARGETS} targets")

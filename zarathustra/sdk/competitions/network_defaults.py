@@ -14,7 +14,7 @@ from zarathustra.formats.architecture import FLOAT32, OPEN_FORMAT, OPEN_FORMATS
 from zarathustra.formats.evaluators.holdout import FORMAT, has_plain_gain
 from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.opt_in import list_open_formats
-from zarathustra.formats.versions import find_opt_in_format
+from zarathustra.formats.versions import ALTERNATIVES, find_opt_in_format
 from zarathustra.sdk.accounts.amounts import resolve_amount
 from zarathustra.sdk.competitions.drafts import Draft, Options
 from zarathustra.sdk.competitions.network_rules import MARGIN_DROPPED, get_newest_release
@@ -106,7 +106,7 @@ def check_competition_support(network: Network | None, evaluator: bytes = b"") -
     needs = {
         "a Holdout contract": deployment.find_holdout(newest),
         "contracts 0.4.0 for --prize": deployment.get_release(newest).has_guarantees or not has_plain_gain(evaluator),
-        f"operators who have enabled {needed}": needed in network.formats,
+        f"operators who have enabled {needed}{ALTERNATIVES.get(needed, '')}": needed in network.formats,
         "gateways or an upload_url": deployment.gateways or network.upload_url,
     }
     missing = [name for name, found in needs.items() if not found]

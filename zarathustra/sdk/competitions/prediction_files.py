@@ -52,7 +52,7 @@ from zarathustra.sdk.predictions.lookup import (
 )
 from zarathustra.sdk.predictions.public_tables import PublicTestTable, find_test_table, find_training_table
 from zarathustra.sdk.predictions.solution import PUBLIC, Solution, read_solution
-from zarathustra.sdk.predictions.targets import allow_other_class, encode_labels
+from zarathustra.sdk.predictions.targets import allow_other_class, encode_labels, warn_about_tag_metric
 from zarathustra.sdk.projects.documents import encode_document
 from zarathustra.starter_kit.predictions import PROMISE, Form, describe_columns
 from zarathustra.starter_kit.table import GROUP, INPUT, TARGET, WEIGHT
@@ -171,7 +171,7 @@ def _lay_out(files: Mapping[str, Path], options: Options) -> _Layout:
             "sample": f"in the order of {test.name}" if test else "sorted by id, because no table has all test ids",
             **solution.notes,
         },
-        warnings=warnings + _check_precision(setup, solution, scored),
+        warnings=warnings + _check_precision(setup, solution, scored) + warn_about_tag_metric(setup, metric),
     )
 
 

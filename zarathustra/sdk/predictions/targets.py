@@ -7,8 +7,7 @@ from typing import Final
 import numpy as np
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
-from zarathustra.formats.metrics import TAG_MEANS, Metric, get_metric
+from zarathustra.formats.metrics import MEAN_ACCURACY, Metric, get_metric
 from zarathustra.formats.preprocessing import Array, PredictionFiles, Target, is_present, match_categories
 from zarathustra.sdk.datasets.categories import list_categories
 from zarathustra.sdk.datasets.tables.table import RawTable, refuse
@@ -49,7 +48,7 @@ def encode_labels(
         codes = np.column_stack([match_categories(target.classes, column) for column in values.T])
     if not 2 <= (count := len(target.classes)) <= MAX_CLASSES:
         raise refuse(f"{name!r} has {count:,} different labels, but a competition needs 2 to {MAX_CLASSES:,} classes")
-    metric = _choose_tag_metric(metric) if others and metric else metric
+    metric = TAG_METRICS.get(metric, metric) if others and metric else metric
     return PredictionFiles(solution.id_column, target, "", tuple(others)), np.where(codes < 0, np.nan, codes), metric
 
 
@@ -62,17 +61,19 @@ def allow_other_class(setup: PredictionFiles, metric: Metric) -> PredictionFiles
     return replace(setup, target=replace(setup.target, classes=(*classes, OTHER_CLASS)))
 
 
+def warn_about_tag_metric(setup: PredictionFiles, option: str | None) -> list[str]:
+    """Return a warning if the owner chose a metric for tags that scikit-learn defines only for one class per row."""
+    if not (option and setup.other_targets and setup.target.classes) or _is_for_tags(option):
+        return []
+    label = get_metric(option).label
+    return [
+        f"Each of the {len(setup.target_names)} columns gets its own {label}, and the score is the mean {label}. "
+        "To reproduce it with scikit-learn, pass one column at a time."
+    ]
+
+
 def _is_for_tags(option: str) -> bool:
-    return option in TAG_MEANS or get_metric(option).is_binary or get_metric(option).joins_targets
-
-
-def _choose_tag_metric(option: str) -> str:
-    """Return the metric that scikit-learn means by this name for tags. Raises Invalid(BAD_SETTING) if there is none."""
-    if not _is_for_tags(chosen := TAG_METRICS.get(option, option)):
-        why = f"--metric {option} needs one class in each row, but the solution has rows with several tags or none"
-        advice = f"use {' or '.join(TAG_MEANS)} for the mean of the columns' scores, or f1, auc or accuracy"
-        raise Invalid(Reason.BAD_SETTING, f"{why}: {advice}")
-    return chosen
+    return option == MEAN_ACCURACY or get_metric(option).is_binary or get_metric(option).joins_targets
 
 
 def _convert_booleans(values: Array) -> Array:

@@ -119,7 +119,7 @@ async def test_several_binary_targets_with_weights_are_averaged(tmp_path):
         ("f1", True, partial(metrics.f1_score, average="macro")),
         ("accuracy", False, metrics.accuracy_score),
         ("mean-accuracy", False, lambda labels, guesses: 1 - metrics.hamming_loss(labels, guesses)),
-        ("mean-log-loss", False, lambda labels, guesses: metrics.log_loss(labels.ravel(), guesses.ravel())),
+        ("log-loss", False, lambda labels, guesses: metrics.log_loss(labels.ravel(), guesses.ravel())),
         ("f1", False, partial(metrics.f1_score, average="macro")),
     ],
 )
@@ -127,7 +127,7 @@ async def test_one_hot_classes_and_tags_get_scikit_learns_score(tmp_path, metric
     random = np.random.default_rng(0)
     chances = random.dirichlet([1, 2, 3], ROWS)
     labels, guesses = ((random.multinomial if is_one_hot else random.binomial)(1, chances) for _ in range(2))
-    guesses = chances if metric.endswith(("log-loss", "auc")) else guesses
+    guesses = chances if metric in ("log-loss", "auc") else guesses
     tables = (labels.astype(bool).astype(str), guesses)
     solution, entry = (make_solution(**dict(zip("cab", one.T, strict=True))) for one in tables)
     found = await score(build(tmp_path, solution, metric=metric), entry)
@@ -147,10 +147,11 @@ async def test_two_one_hot_columns_are_classes(tmp_path):
     assert found == pytest.approx(metrics.log_loss(BINARY, CHANCES), abs=1e-6)
 
 
-@pytest.mark.parametrize("metric", ["log-loss", "balanced-accuracy", "quadratic-kappa"])
-def test_metric_for_one_class_in_each_row_refuses_tags(tmp_path, metric):
-    with pytest.raises(Invalid, match=r"needs one class in each row.*mean-log-loss"):
-        build(tmp_path, make_solution(a=BINARY, b=BINARY[::-1]), metric=metric)
+@pytest.mark.parametrize(("metric", "name"), [("log-loss", "mean log loss"), ("accuracy", "subset accuracy")])
+def test_mean_over_tags_has_its_own_name_and_a_warning(tmp_path, metric, name):
+    draft = build(tmp_path, make_solution(a=BINARY, b=BINARY[::-1]), metric=metric)
+    assert draft.measure.name == name
+    assert any("gets its own" in one for one in draft.warnings) == name.startswith("mean")
 
 
 @pytest.mark.parametrize("metric", ["accuracy", "f1"])

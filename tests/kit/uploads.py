@@ -78,7 +78,7 @@ class Uplink:
             writer.transport.abort()
 
 
-def build_large_model(size: int, seed: int = 0) -> bytes:
+def build_large_model(size: int, seed: int = 0, bias: float = 0) -> bytes:
     """Return a valid model of slightly more than `size` bytes, in which no two blocks are equal."""
     width, random = math.isqrt(size // 4), np.random.default_rng(seed)
     layers = {"a": ("x", 1, width), "b": ("a", width, width), "y": ("b", width, 1)}
@@ -86,16 +86,21 @@ def build_large_model(size: int, seed: int = 0) -> bytes:
     for name, (source, inputs, outputs) in layers.items():
         nodes.append(node(name, "Linear", source, in_features=inputs, out_features=outputs))
         tensors[f"{name}.weight"] = random.random((outputs, inputs), np.float32) / inputs
-        tensors[f"{name}.bias"] = np.zeros(outputs, np.float32)
+        tensors[f"{name}.bias"] = np.full(outputs, bias, np.float32)
     return encode_model(nodes, ["y"], tensors)
+
+
+def prepare_for(contest: Contest, model: bytes, baseline: bytes) -> Contest:
+    """Return an unpublished competition whose limits allow this model."""
+    limits = {"ops": ["Linear", "Trees"], "max_bytes": len(model), "max_work": len(model)}
+    architecture = json.dumps(json.loads(open_architecture(scale=1)) | limits).encode()
+    artefacts = replace(PRIZE_ARTEFACTS, architecture=architecture, parameters=baseline)
+    return add_release_key(replace(contest, artefacts=artefacts))
 
 
 async def publish_for(contest: Contest, model: bytes) -> Contest:
     """Publish a competition whose limits allow this model, and whose baseline is worse."""
-    limits = {"ops": ["Linear", "Trees"], "max_bytes": len(model), "max_work": len(model)}
-    architecture = json.dumps(json.loads(open_architecture(scale=1)) | limits).encode()
-    artefacts = replace(PRIZE_ARTEFACTS, architecture=architecture, parameters=build_stump(50))
-    return await add_release_key(replace(contest, artefacts=artefacts)).publish(PRIZE_TERMS)
+    return await prepare_for(contest, model, build_stump(50)).publish(PRIZE_TERMS)
 
 
 async def claim_turn(contest: Contest, model: bytes) -> Ticket:

@@ -4,12 +4,9 @@ The contracts are those of 0.3.0, with Gateways added. The old services' code co
 """
 
 import asyncio
-import subprocess
 from dataclasses import replace
-from io import BytesIO
 from pathlib import Path
 from typing import Any
-from zipfile import ZipFile
 
 import pytest
 from rich.console import Console
@@ -20,7 +17,7 @@ from devnet.network import Devnet, SpecBuilder, run_devnet
 from devnet.running.processes import ProcessSpec
 from devnet.running.progress import Progress
 from tests.kit.chain.earlier_releases import deploy_earlier
-from tests.kit.paths import ROOT
+from tests.kit.released_code import extract_release
 from tests.kit.simnet.projects import ARTEFACTS, TERMS
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.reading import read_topic
@@ -42,7 +39,7 @@ TASK_SECONDS = 300.0
 
 @pytest.mark.slow
 async def test_old_and_new_operators_sign_one_certificate(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    code = extract_release(tmp_path / "release")
+    code = extract_release(RELEASE, tmp_path / "release")
     monkeypatch.setattr(bootstrap, "deploy", deploy_old_contracts)
     (tmp_path / "network").mkdir()
     async with run_devnet(
@@ -60,14 +57,6 @@ async def test_old_and_new_operators_sign_one_certificate(tmp_path: Path, monkey
         assert {one.proposal.evaluation.performer == new for one in certificates} == {True, False}
         assert {(one.approved, one.bitmap) for one in certificates} == {(True, 0b111)}
         assert [one.spec.name for one in devnet.supervisor.processes if one.restarts] == []
-
-
-def extract_release(folder: Path) -> Path:
-    command = ["git", "archive", "--format=zip", RELEASE, "zarathustra", "services", "proto"]
-    archive = subprocess.run(command, cwd=ROOT, check=True, capture_output=True).stdout  # noqa: S603
-    with ZipFile(BytesIO(archive)) as files:
-        files.extractall(folder)
-    return folder
 
 
 async def deploy_old_contracts(sender: Any, rpc: Any, parameters: Any, *, chain_id: int) -> DeploymentRecord:

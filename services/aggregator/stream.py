@@ -236,7 +236,7 @@ class FaustFold:
     async def _save(self) -> None:
         """Store the changed states, then acknowledge the records that changed them."""
         if self.is_recovered:
-            with suppress(Retry):  # the client has no partition metadata at the moment
+            with suppress(Retry):  # the client has no partition metadata at the moment, or the changelog is gone
                 self._states.save()
                 for acknowledge in self._progress.take_acknowledgements():
                     await acknowledge()
@@ -297,7 +297,10 @@ class _FaustTable:
     def put(self, task_id: TaskId, state: TaskState | None) -> None:
         """Write to the store and send to the changelog. Faust flushes the changelog before it commits the offset."""
         with self._in_partition_of(task_id) as partition:
-            if TP(self._table.changelog_topic_name, partition) not in self._app.assignor.assigned_actives():
+            assigned = self._app.assignor.assigned_actives()
+            if TP(self._table.changelog_topic_name, partition) not in assigned:
+                if TP(self._source, partition) in assigned:  # Faust leaves a missing topic out of the assignment
+                    raise Retry(Reason.BUS_UNREACHABLE, "find the changelog topic")
                 return  # the partition has moved to another replica, which gets the record again
             if state is not None:
                 self._table[task_id] = encode_state(state)

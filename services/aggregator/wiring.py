@@ -1,9 +1,9 @@
 """Builds and starts the aggregator service: the Faust stream processor and the certificate poster."""
 
 import asyncio
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, suppress
 
-from services.aggregator.changelog import SERVICE, changelog_catalogue
+from services.aggregator.changelog import SERVICE, changelog_catalogue, changelog_topic
 from services.aggregator.conflicts import ConflictFiler, FilerPorts
 from services.aggregator.early_records import EarlyRecordPolicy
 from services.aggregator.fold_loop import FoldPorts
@@ -13,8 +13,10 @@ from services.aggregator.poster import Poster, PosterPorts
 from services.aggregator.settings import Settings
 from services.aggregator.stream import SOURCES, FaustFold, StreamSettings
 from zarathustra.bus.kafka.access import BusAccess
-from zarathustra.bus.kafka.admin import check_topics, create_topics, fetch_layout
+from zarathustra.bus.kafka.admin import check_topics, create_topics, fetch_layout, fetch_missing_topics
 from zarathustra.bus.topics import Profile, group_name, group_topics
+from zarathustra.core.errors import Retry
+from zarathustra.core.reasons import Reason
 from zarathustra.core.types import OperatorId, Topic
 from zarathustra.operator.chain_state.seeds import SeedDeriver
 from zarathustra.operator.chain_state.task_updates import ChainUpdatesReader, TaskUpdates
@@ -36,6 +38,7 @@ from zarathustra.signing.signer import EcdsaSigner
 POSTER = "poster"  # a separate consumer group, because the poster waits for blocks and aggregation must not
 READINESS_POLL_S = 0.5
 PROGRESS_POLL_S = 5.0
+CHANGELOG_POLL_S = 15.0
 # A short drain is enough: the next start finds a pending transaction on chain.
 DRAIN_SECONDS = 3.0
 
@@ -75,6 +78,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
                 "poster": post,
                 "readiness": lambda: watch_recovery(fold, runtime),
                 "liveness": lambda: watch_progress(fold, runtime),
+                "changelog": lambda: watch_changelog(settings.bus_access, signer.operator_id, runtime.stop),
                 "probes": lambda: run_probe_loop({"bus": probe_bus(bus.consumer)}, runtime),
             },
         )
@@ -169,3 +173,26 @@ async def watch_progress(fold: FaustFold, runtime: Runtime) -> None:
 
     async with watch(runtime.stop) as stopping:
         await finishes_before(stopping, keep_checking())
+
+
+async def watch_changelog(access: BusAccess, operator: OperatorId, stop: asyncio.Event) -> None:
+    """Fail the service if Kafka has the source topics but no changelog, as after a broker has lost its data.
+
+    Only `prepare_topics` creates the changelog. Faust ignores that it is missing, and can then store no votes.
+    """
+    changelog = changelog_topic(operator)
+
+    async def is_lost() -> bool:
+        with suppress(Exception):  # a failed request, whatever its error, says nothing about the topic
+            return await fetch_missing_topics(access, [*SOURCES, changelog]) == [changelog]
+        return False
+
+    async def wait_until_lost() -> None:
+        misses = 0
+        while misses < 2:  # a single response may come from a broker with stale metadata
+            await asyncio.sleep(CHANGELOG_POLL_S)
+            misses = misses + 1 if await is_lost() else 0
+
+    async with watch(stop) as stopping:
+        if await finishes_before(stopping, wait_until_lost()):
+            raise Retry(Reason.BUS_UNREACHABLE, "Kafka lost the changelog topic; a restart creates it", topic=changelog)

@@ -206,6 +206,16 @@ def test_record_is_acknowledged_only_after_its_state_is_stored(tmp_path: Path) -
     assert scene.kafka.changelog_task(TASK.task_id) == TASK
 
 
+def test_record_is_not_acknowledged_without_a_changelog_topic(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def act(scene: Scene) -> None:
+        sources = {TP(Topic.EVALUATIONS, HOME), TP(Topic.ATTESTATIONS, HOME)}
+        monkeypatch.setattr(scene.kafka, "assigned_actives", lambda: sources)
+        scene.deliver()
+        await asyncio.sleep(SAVE_SECONDS + 1)
+
+    assert play(tmp_path, act).kafka.diary == ["flushed", "stopped"]
+
+
 def test_early_record_delays_acknowledgements_until_it_is_processed(tmp_path: Path) -> None:
     """With an earlier acknowledgement, a crash would lose the record."""
 

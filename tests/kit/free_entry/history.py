@@ -235,6 +235,6 @@ class _History:
             held = [one for one in entries if one.commitment in site.promised]
             breaches += await invariants.check_refusals(site, held) + await invariants.check_bonds(contest, site)
             if held and (await contest.fetch()).is_released:
-                breaches += await invariants.check_ranks(site, held)
+                breaches += await invariants.check_ranks(site, held, entries)
         outcome = "free entry won" if winner in promised else "another entry won" if winner else "no winner"
         return Result(self._scenario, tuple(dict.fromkeys(breaches)), outcome, tuple(self._entrants.refusals))

@@ -30,11 +30,14 @@ async def check_prize(contest: Contest, promised: Sequence[Entry], winner: Entry
     return [f"the winner's wallet has {balance} instead of {prize}"] if winner in promised and balance != prize else []
 
 
-async def check_ranks(site: Site, promised: Sequence[Entry]) -> list[str]:
+async def check_ranks(site: Site, promised: Sequence[Entry], entries: Sequence[Entry]) -> list[str]:
     """Each entrant is ranked by the checked score of its best model. Only the winner can be out of order."""
     rows = (await site.client.fetch_ranking(PROJECT)).rows
     checked = {row.account: row.score for row in rows if row.evidence in (Evidence.CHECKED, Evidence.VERIFIED)}
-    best = {one.author: BASELINE_SCORE + one.gain for one in sorted(promised, key=lambda one: one.gain)}
+    # Another payer may have revealed a model that this relayer does not hold.
+    verified = {(row.account, row.score) for row in rows if row.evidence is Evidence.VERIFIED}
+    known = [*promised, *(one for one in entries if (one.author, BASELINE_SCORE + one.gain) in verified)]
+    best = {one.author: BASELINE_SCORE + one.gain for one in sorted(known, key=lambda one: one.gain)}
     winners = {row.account for row in rows if row.is_winner}  # its model may have been at another relayer
     found = [
         f"an entrant with a score of {score} is ranked with {checked.get(author)}"

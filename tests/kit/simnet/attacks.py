@@ -112,6 +112,11 @@ def garbage(topic: Topic, value: bytes = b"\xff\xff\xff") -> Callable[[Scene], R
     return build
 
 
+def unparsable_certificate(scene: Scene) -> Record:
+    """Build garbage from an operator without an aggregator. A poster reads only its own operator's certificates."""
+    return garbage(Topic.CERTIFICATES)(replace(scene, performer=scene.net.operators[-1]))
+
+
 def proposal_with(**changes: object) -> Callable[[Scene], Record]:
     """Return a builder of a modified proposal that the performer has validly signed."""
 
@@ -228,7 +233,7 @@ ATTACKS = (
     Attack("proposal_among_attestations", proposal_among_attestations, {"aggregator": Reason.UNKNOWN_TYPE}),
     Attack("attestation_for_another", attestation_for_another, {"aggregator": Reason.BAD_ENVELOPE}),
     Attack("strangers_attestation", strangers_attestation, {"aggregator": Reason.UNKNOWN_OPERATOR}),
-    Attack("unparsable_certificate", garbage(Topic.CERTIFICATES), {"notifier": Reason.UNPARSABLE}),
+    Attack("unparsable_certificate", unparsable_certificate, {"notifier": Reason.UNPARSABLE}),
     Attack(
         "unparsable_chain_event",
         chain_event_without_content,

@@ -20,6 +20,7 @@ from tools.selection import GATE, NIGHTLY, build_commands
 CORES = os.cpu_count() or 1
 SPARE = 2  # extra parallel checks in the gate, because many tests wait for a process or a block
 NETWORK_CORES = 3  # a network polls for as long as it runs, so slowing it down with other checks wastes CPU time
+GATE_DEADLINE_S = 3_600.0  # only ends a hang: with the spare checks, each gets about half a core
 PROGRESS_FILE = ROOT / ".cache" / "checks.json"
 NODE_BIN = CONTRACTS / PACKAGES / ".bin"
 SOLHINT_ARGUMENTS = ("--disc", "--max-warnings", "0", "src/**/*.sol")  # --disc: no update check
@@ -83,7 +84,13 @@ def build_checks() -> list[Check]:
     forge = find_forge()
     c_files, headers = ([str(path) for path in sorted(SOURCES.glob(pattern))] for pattern in ("*.c", "*.h"))
     tests = [
-        Check(name, name.partition("-")[0], command, cores=NETWORK_CORES if name == "e2e" else 1)
+        Check(
+            name,
+            name.partition("-")[0],
+            command,
+            cores=NETWORK_CORES if name == "e2e" else 1,
+            deadline_s=GATE_DEADLINE_S,
+        )
         for name, command in build_commands(GATE_TESTS, GATE).items()
     ]
     return [

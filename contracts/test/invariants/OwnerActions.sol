@@ -36,6 +36,10 @@ abstract contract OwnerActions is FeeBooks {
     }
 
     function actClose(uint256 seed) external counted("close") {
+        // Suspensions are so rare that a random choice can miss them in a thousand histories.
+        for (uint256 other = 1; other <= projectTotal(); ++other) {
+            if (books[other].status == ProjectStatus.SUSPENDED) return tryClose(other, books[other].owner);
+        }
         if (!chance(seed, 1, 8)) return;
         uint256 id = anyProject(seed);
         tryClose(id, chance(seed, 2, 3) ? stranger : books[id].owner);

@@ -135,13 +135,16 @@ class FoldLoop:
         """Drop the deferred records, which Kafka will deliver again."""
         self._early.clear()
 
-    async def run_timer(self, clock: BlockClock, stop: asyncio.Event) -> None:
-        """Run `tick` at each new block, until stopped."""
+    async def run_timer(
+        self, clock: BlockClock, stop: asyncio.Event, is_recovered: Callable[[], bool] = lambda: True
+    ) -> None:
+        """Run `tick` at each new block until stopped, except while the state table is being recovered."""
         head = clock.head
         async with watch(stop) as stopping:
             while not stop.is_set() and await finishes_before(stopping, clock.wait_for_next(after=head)):
                 head = clock.head
-                await self.tick(head)
+                if is_recovered():
+                    await self.tick(head)
 
     async def tick(self, head: BlockNumber) -> None:
         """Do the work for a new block: retry deferred records, and reread the tasks that are due from the chain.

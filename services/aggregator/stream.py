@@ -135,7 +135,7 @@ class FaustFold:
         """Process records until stopped. A fatal error is raised, and leaves its record unacknowledged."""
         jobs = [
             asyncio.create_task(_wait_for_stop(stop), name="end"),
-            asyncio.create_task(self._run_timer(clock), name="timer"),
+            asyncio.create_task(self._loop.run_timer(clock, stop, lambda: self.is_recovered), name="timer"),
             asyncio.create_task(self._save_periodically(), name="saving"),
             asyncio.create_task(self._run_faust(), name="faust"),
             asyncio.create_task(_raise_first_failure(self._failures), name="agent"),
@@ -260,13 +260,6 @@ class FaustFold:
         if delivery.partition != expected:
             raise Invalid(Reason.UNPARSABLE, "record is not on its key's partition", expected=expected)
         return await self._wrapped_intake(delivery)
-
-    async def _run_timer(self, clock: BlockClock) -> None:
-        head = clock.head
-        while True:
-            head = await clock.wait_for_next(after=head)
-            if self.is_recovered:
-                await self._loop.tick(head)
 
     async def _run_faust(self) -> None:
         """Start Faust, and fail when it stops by itself, because one of its own services crashed."""

@@ -232,6 +232,21 @@ async def test_block_that_arrives_during_a_tick_gets_its_own_tick(world: World) 
     assert len(world.reads) == 2
 
 
+async def test_no_tick_runs_until_the_table_is_recovered(world: World) -> None:
+    stop, recovered = asyncio.Event(), asyncio.Event()
+    async with running_clock(FakeChain(OPERATORS, head=FIRST_BLOCK)) as driver:
+        running = asyncio.create_task(world.loop.run_timer(driver.clock, stop, recovered.is_set))
+        await let_others_run()
+        await driver.mine()
+        await let_others_run()
+        assert not world.reads
+        recovered.set()
+        await driver.mine()
+        await until(lambda: len(world.reads) == 1)
+        stop.set()
+        await within(running)
+
+
 async def test_unanswered_node_request_is_retried_on_the_next_tick() -> None:
     world = World(ALL[:2])
     await world.loop.handle(DELIVERY)

@@ -23,6 +23,7 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 import aiohttp
+import psutil
 from aiohttp import web
 
 from devnet.parts.kafka import KafkaBroker
@@ -76,7 +77,10 @@ async def main() -> None:
         try:
             access = BusAccess(broker.bootstrap_servers)
             await create_topics(access, profile=Profile.TEST, groups=[])
-            print("peers | median (maximum) ms: outbound | inbound | round trip | per task: kB in | kB out | CPU ms")
+            print(
+                "peers | median (maximum) ms: outbound | inbound | round trip | per task: kB in | kB out | CPU ms"
+                " | after the first and last task: MiB | open files"
+            )
             for size in SIZES:
                 await measure(access, size)
         finally:
@@ -95,7 +99,7 @@ async def measure(access: BusAccess, size: int) -> None:
             count(runtime.metrics, "waiting_polls") < size or count(runtime.metrics, "peers", state="connected") < size
         ):
             await asyncio.sleep(0.1)
-        cpu_before, rounds = time.process_time(), []
+        cpu_before, rounds, usage, process = time.process_time(), [], [], psutil.Process()
         for task in tasks:
             await store.add(report := build_report(task))
             proposal, started = build_proposal_record(0, task, report), time.monotonic()
@@ -106,10 +110,12 @@ async def measure(access: BusAccess, size: int) -> None:
             inbound = max(arrived[get_signer(int(number)).operator_id] - at for number, at in voted.items())
             rounds.append((max(voted.values()) - started, inbound, max(arrived.values()) - started))
             await asyncio.sleep(PAUSE_SECONDS)
+            usage.append((process.memory_info().rss >> 20, process.num_fds()))
         delays = [f"{1e3 * statistics.median(one):.0f} ({1e3 * max(one):.0f})" for one in zip(*rounds, strict=True)]
         traffic = [count(runtime.metrics, "record_bytes_total", direction=one) for one in ("received", "sent")]
         cpu_ms = 1e3 * (time.process_time() - cpu_before) / ROUNDS
-        print(size, *delays, *(f"{one / ROUNDS / 1e3:.0f}" for one in traffic), f"{cpu_ms:.0f}", sep=" | ")
+        growth = [f"{first}, {last}" for first, last in zip(usage[0], usage[-1], strict=True)]
+        print(size, *delays, *(f"{one / ROUNDS / 1e3:.0f}" for one in traffic), f"{cpu_ms:.0f}", *growth, sep=" | ")
 
 
 async def wait_for_votes(consumer: KafkaConsumer, task: Task, size: int) -> dict[bytes, float]:

@@ -51,9 +51,10 @@ generate: prepare ## regenerate protobuf code, ABI and reference pages
 	@PATH="$(CURDIR)/.venv/bin:$$PATH" npm run --silent build --prefix services/portal/wallet
 	@$(RUN) -m tools.documents
 
-build: prepare ## the distribution and the schemas of files, in dist/
+build: prepare ## the Python package, the Helm chart and the schemas of files, in dist/
 	@$(RUN) -m hatchling build -d dist
 	@$(RUN) -m tools.schemas dist
+	@.cache/kubernetes/bin/helm package deploy/k8s/charts/zarathustra --destination dist
 
 locks: prepare ## resolve the lock files anew
 	@.venv/bin/uv pip compile -q --universal --generate-hashes --no-emit-index-url --no-emit-find-links --python-version 3.11 \

@@ -9,6 +9,9 @@ on:
 permissions:
   contents: read
 
+defaults:
+  run: {shell: bash} # with pipefail
+
 concurrency:
   group: release-${{ github.ref }}
   cancel-in-progress: false
@@ -16,22 +19,7 @@ concurrency:
 jobs:
   check:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      - uses: actions/setup-python@v6
-        with:
-          python-version: "3.11"
-      - run: make test
-
-  draft:
-    needs: check
-    runs-on: ubuntu-24.04
-    timeout-minutes: 30
-    permissions:
-      contents: write # to draft the release; no other step gets the token
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
         with:
@@ -51,14 +39,13 @@ jobs:
           found = re.search(rf"^## {re.escape(version)} [^\n]*\n(.*?)(?=^## |\Z)", changelog, re.M | re.S)
           if found is None or not found[1].strip():
               sys.exit(f"CHANGELOG.md has no section for {version}")
-          pathlib.Path(os.environ["RUNNER_TEMP"], "notes.md").write_text(found[1], encoding="utf-8")
+          pathlib.Path("notes.md").write_text(found[1], encoding="utf-8")
+      - run: make test
       - run: make build
-      - name: Hash what was built
-        run: cd dist && sha256sum -- * > SHA256SUMS
-      - name: Draft the release
-        env:
-          GH_TOKEN: ${{ github.token }}
-        run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes-file "$RUNNER_TEMP/notes.md" dist/*
+      - uses: actions/upload-artifact@v5
+        with: {name: dist-packages, path: dist, if-no-files-found: error}
+      - uses: actions/upload-artifact@v5
+        with: {name: notes, path: notes.md, if-no-files-found: error}
 
   images:
     needs: check
@@ -87,18 +74,60 @@ jobs:
         run: |
           image=docker.io/library/python:3.11-slim-bookworm
           digest=$(docker buildx imagetools inspect "$image" --format '{{.Manifest.Digest}}')
-          echo "image=$image@$digest" >> "$GITHUB_OUTPUT"
-          echo "version=${GITHUB_REF_NAME#v}" >> "$GITHUB_OUTPUT"
+          {
+            echo "image=$image@$digest"
+            echo "version=${GITHUB_REF_NAME#v}"
+            echo "repository=ghcr.io/${GITHUB_REPOSITORY,,}" # registries reject upper case
+          } >> "$GITHUB_OUTPUT"
       - uses: docker/build-push-action@v6
+        id: build
         with:
           context: .
           file: deploy/docker/Dockerfile
           target: ${{ matrix.target }}
           push: true
-          tags: ghcr.io/${{ github.repository }}${{ matrix.suffix }}:${{ steps.base.outputs.version }}
+          tags: ${{ steps.base.outputs.repository }}${{ matrix.suffix }}:${{ steps.base.outputs.version }}
           build-args: |
             BASE=${{ steps.base.outputs.image }}
             VERSION=${{ steps.base.outputs.version }}
             REVISION=${{ github.sha }}
           provenance: mode=max
           sbom: true
+      - name: Record the digest, and save the image that fits a release's 2 GiB
+        env:
+          IMAGE: ${{ steps.base.outputs.repository }}${{ matrix.suffix }}@${{ steps.build.outputs.digest }}
+          TARGET: ${{ matrix.target }}
+          VERSION: ${{ steps.base.outputs.version }}
+        run: |
+          mkdir dist
+          echo "$IMAGE" > "dist/$TARGET.digest"
+          if [ "$TARGET" = runtime ]; then
+            docker run --rm "$IMAGE" zarathustra.cli --version | grep --fixed-strings "$VERSION"
+            docker tag "$IMAGE" "zarathustra:$VERSION"
+            docker save "zarathustra:$VERSION" | gzip --no-name > "dist/zarathustra-image-$VERSION.tar.gz"
+          fi
+      - uses: actions/upload-artifact@v5
+        with: {name: "dist-${{ matrix.target }}", path: dist, if-no-files-found: error}
+
+  draft:
+    needs: images
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: write # this job runs none of the repository's code
+    steps:
+      - uses: actions/download-artifact@v6
+        with: {pattern: dist-*, path: dist, merge-multiple: true}
+      - uses: actions/download-artifact@v6
+        with: {name: notes}
+      - name: Write the checksums
+        run: |
+          cd dist
+          cat runtime.digest evaluator.digest > images.txt
+          rm runtime.digest evaluator.digest
+          sha256sum -- * > SHA256SUMS
+      - name: Draft the release
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes-file notes.md dist/*

@@ -14,7 +14,7 @@ Complete files are validated in the same way as operators do. Rejected files are
 import asyncio
 from collections.abc import Awaitable, Callable, Collection
 from contextlib import suppress
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from typing import Final
 
 from aiohttp import web
@@ -33,6 +33,7 @@ from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.model_file import validate_submission
 from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
 from zarathustra.formats.parameters import compute_max_parameters_bytes
+from zarathustra.runtime.denylist import DenylistFile
 from zarathustra.runtime.rate_limits.per_client import RateLimiter, is_proxy, name_client
 from zarathustra.runtime.uploads.receiver import (
     FindBlock,
@@ -90,10 +91,11 @@ class Caller:
 
 @dataclass(frozen=True)
 class OwnStore:
-    """An operator's store: a reader of its blocks, and a callback for each file that an upload adds to it."""
+    """An operator's store: a reader of its blocks, a callback for each uploaded file, and its denylist."""
 
     find_block: FindBlock
     on_stored: Callable[[BlockId], Awaitable[None]]
+    denylist: DenylistFile = field(default_factory=DenylistFile)
 
 
 class UploadService:
@@ -137,6 +139,7 @@ class UploadService:
     async def on_project(self, request: web.Request) -> web.Response:
         """Tell a client, before it pays a bond, whether an upload would be accepted and what the size limit is."""
         caller = await self._admit(request)
+        await self._refuse_newcomer_if_listed(caller)
         max_bytes = compute_max_parameters_bytes(await self._fetch_architecture(caller.project))
         length = validate_length(parse_length(request), max_bytes)
         if caller.model_in_turn is None:
@@ -191,6 +194,13 @@ class UploadService:
             parse_metadata(content)
             cid = await self._writer.add(content, is_pinned=False)
         return await self._respond(cid)
+
+    async def _refuse_newcomer_if_listed(self, caller: Caller) -> None:
+        """Keep new bonds out of a continuous project that is taken down. A competition's entrants must still claim."""
+        if self._store is None or caller.project_id not in (denylist := self._store.denylist.read()).projects:
+            return
+        if not (self._competitions and await self._competitions.fetch_is_competition(caller.project_id)):
+            denylist.validate_project(caller.project_id)
 
     async def _admit(self, request: web.Request, *, has_deadline: bool = False) -> Caller:
         """Rate-limit a request and look up its project. Raises Invalid(NOT_FOUND) unless the project is served here."""
@@ -310,9 +320,9 @@ def build_middleware(metrics: Metrics) -> Middleware:
         except (Invalid, Retry) as error:
             refusals.labels(reason=error.reason.code).inc()
             status = find_status(error) if isinstance(error, Invalid) else 503
-            response = _problem_response(describe_problem(error.reason, status, error.message))
+            response = build_problem_response(describe_problem(error.reason, status, error.message))
         except web.HTTPException as error:
-            response = _problem_response(describe_routing_error(error, request.method))
+            response = build_problem_response(describe_routing_error(error, request.method))
             response.headers.update(list_allowed(error))
         if request.path.startswith((API, "/ipfs/")) and not response.prepared:
             response.headers["Access-Control-Allow-Origin"] = "*"  # portal pages upload here; there are no logins
@@ -321,6 +331,6 @@ def build_middleware(metrics: Metrics) -> Middleware:
     return handle_errors
 
 
-def _problem_response(problem: Problem) -> web.Response:
+def build_problem_response(problem: Problem) -> web.Response:
     headers = {"Cache-Control": "no-store"} | ({"Retry-After": "1"} if problem.status in (429, 503) else {})
     return web.json_response(asdict(problem), status=problem.status, content_type=PROBLEM_TYPE, headers=headers)

@@ -82,7 +82,9 @@ async def run_gateway(settings: Settings, runtime: Runtime, clients: Clients, jo
             quotas,
             competitions=Competitions(rpc, deployment, own),
             owners=settings.owners,
-            store=OwnStore(replicator.site.inventory.store.find_block, replicator.note_stored),
+            store=OwnStore(
+                replicator.site.inventory.store.find_block, replicator.note_stored, replicator.site.denylist
+            ),
         )
         projects = FileUploads(replicator, uploads.receiver, writer, quotas)
         limits = {"download_bytes": settings.download_bytes, "traffic_bytes": settings.traffic_bytes}
@@ -99,6 +101,8 @@ async def run_gateway(settings: Settings, runtime: Runtime, clients: Clients, jo
 
 async def run_upload_service(settings: Settings, runtime: Runtime, clients: Clients, jobs: Mapping[str, Job]) -> None:
     """Accept uploads into the store, and pin those that the chain names."""
+    if settings.denylist_file:
+        runtime.log.warning("DENYLIST_FILE is ignored, because a plain upload service serves no files")
     rpc, deployment, artefacts, writer = clients.rpc, clients.deployment, clients.artefacts, clients.writer
     market, competitions = MarketReader(rpc, deployment), Competitions(rpc, deployment, artefacts)
     quotas = build_quotas(settings)

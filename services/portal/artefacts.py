@@ -30,6 +30,7 @@ from services.portal.tokens import fetch_token
 from zarathustra.chain.token_reader import TokenReader
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.reasons import Reason
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_REPORT_BYTES
 from zarathustra.formats.measures import Ceilings, describe_evaluator
 from zarathustra.formats.metadata import MAX_BYTES, parse_metadata
@@ -183,10 +184,13 @@ class FileFetcher:
         self._announce = announce
         self._failures: dict[Wanted, Failures] = {}  # bounded, because each entry cost somebody a transaction
 
-    async def run(self, stop: asyncio.Event) -> None:
-        """Fetch missing files until stopped."""
+    async def run(self, stop: asyncio.Event, apply_denylist: Callable[[], Awaitable[bool]]) -> None:
+        """Fetch missing files until stopped. The denylist is applied between batches, so that none can undo it."""
         while not stop.is_set():
             try:
+                if await apply_denylist():
+                    self._failures.clear()
+                    self._announce()
                 await self.fetch_missing()
             except Retry as error:
                 self._runtime.log.warning("Files of projects wait", reason=error.reason.code, error=str(error))
@@ -223,10 +227,10 @@ class FileFetcher:
         try:
             async with asyncio.timeout(FILE_SECONDS):
                 return msgspec.json.encode(await self._finders[wanted.kind](wanted.cid))
-        except Invalid as error:
-            self._runtime.log.info("File refused", **wanted._asdict(), reason=error.reason.code)
-            return b"null"
-        except (Retry, TimeoutError):
+        except (Invalid, Retry, TimeoutError) as error:
+            if isinstance(error, Invalid) and error.reason is not Reason.TAKEN_DOWN:  # a takedown can be undone
+                self._runtime.log.info("File refused", **wanted._asdict(), reason=error.reason.code)
+                return b"null"
             tries = self._failures[wanted].tries
             delay = Backoff(PATIENCE_SECONDS, MAX_DELAY_SECONDS).compute_delay(tries + 1)
             self._failures[wanted] = Failures(tries + 1, asyncio.get_running_loop().time() + delay)

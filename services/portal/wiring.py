@@ -28,6 +28,7 @@ from services.portal.projection.follow import TOPICS, Follower, read_offsets
 from services.portal.projection.tables import USAGE
 from services.portal.relayers import Relayers
 from services.portal.settings import Settings
+from services.portal.takedown import AllowedFiles, Takedowns
 from zarathustra.bus.kafka.batches import skip_short_records
 from zarathustra.bus.kafka.member import KafkaConsumer
 from zarathustra.bus.port import Consumer
@@ -36,6 +37,7 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.token_reader import TokenReader
 from zarathustra.core.types import ZERO_ADDRESS
+from zarathustra.runtime.denylist import DenylistFile
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
 from zarathustra.runtime.probes import probe_bus, run_probe_loop
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
@@ -103,6 +105,10 @@ def build_portal(
         bodies.clear()  # first, because clients reload as soon as they are notified
         feed.announce()
 
+    denylist = DenylistFile(settings.denylist_file)
+    artefacts = AllowedFiles(artefacts, denylist)
+    runner = Runner(artefacts)
+    takedowns = Takedowns(denylist, database, runner.clear)
     follower = Follower(consumer, database, deployment, runtime, announce=announce)
     tokens = None if rpc is None else TokenReader(rpc, settings.tokens)
     finders: dict[str, Find] = {**build_finders(artefacts, tokens), USAGE: partial(fetch_usage, artefacts)}
@@ -130,17 +136,20 @@ def build_portal(
     endpoints = [*ENDPOINTS, restaking.build_endpoint(), *build_account_endpoints(deployment), health]
     endpoints += build_standing_endpoints(relayers)
     answers = [*build_api(database, bodies, endpoints), *pages.build_routes()]
-    data_pages = DataPages(database, pages.renderer, Runner(artefacts), name_reader, downloads.on_file)
+    data_pages = DataPages(database, pages.renderer, runner, name_reader, downloads.on_file)
     files = [*data_pages.build_routes(), *downloads.build_routes(), *gateways]
     return Portal(
         jobs={
             "follow": lambda: follower.run(runtime.stop),
-            "files": lambda: keeper.run(runtime.stop),
+            "files": lambda: keeper.run(runtime.stop, takedowns.apply),
             "agreement": lambda: agreement.run(runtime.stop),
             "restaking": restaking.run,
             "relayers": relayers.run,
             "probes": lambda: run_probe_loop({"bus": probe_bus(consumer)}, runtime),
         },
         routes=[*take_turns(answers, name_reader), web.get("/v1/events", on_events), *files],
-        middlewares=build_middlewares(lambda request: rate_limiter.take(name_reader(request)), pages.show_problem),
+        middlewares=[
+            *build_middlewares(lambda request: rate_limiter.take(name_reader(request)), pages.show_problem),
+            takedowns.build_middleware(),
+        ],
     )

@@ -111,18 +111,18 @@ class Api:
 
     async def on_payment(self, request: web.Request) -> web.Response:
         message = await _read_json(messages.PaymentRequest, request)
-        await self._relayer.payments.accept(await self._fetch(request), message)
+        await self._relayer.payments.accept(await self._fetch_unlisted(request), message)
         return await self.on_offer(request)
 
     async def on_choice(self, request: web.Request) -> web.Response:
         message = await _read_json(messages.ChoiceRequest, request)
-        await self._relayer.registrations.accept_choice(await self._fetch(request), message)
+        await self._relayer.registrations.accept_choice(await self._fetch_unlisted(request), message)
         return _respond({})
 
     async def on_registration(self, request: web.Request) -> web.Response:
         message = await _read_json(messages.RegistrationRequest, request)
         return _respond(
-            await self._relayer.registrations.accept(await self._fetch(request), message, self._name(request))
+            await self._relayer.registrations.accept(await self._fetch_unlisted(request), message, self._name(request))
         )
 
     async def on_status(self, request: web.Request) -> web.Response:
@@ -135,21 +135,26 @@ class Api:
         return _respond(AccountStatus(entries, snapshot.params.token, nonce, *withdrawal))
 
     async def on_labels(self, request: web.Request) -> web.Response:
-        await self._relayer.leaderboards.put_labels(await self._fetch(request), partial(self._receive, request))
+        await self._relayer.leaderboards.put_labels(
+            await self._fetch_unlisted(request), partial(self._receive, request)
+        )
         return _respond({})
 
     async def on_predictions(self, request: web.Request) -> web.Response:
         message, receive = _read_header(messages.PredictionsRequest, request), partial(self._receive, request)
         return _respond(
-            await self._relayer.leaderboards.accept(await self._fetch(request), message, receive, self._name(request))
+            await self._relayer.leaderboards.accept(
+                await self._fetch_unlisted(request), message, receive, self._name(request)
+            )
         )
 
     async def on_download(self, request: web.Request) -> web.StreamResponse:
         account = _parse_account(request) if "account" in request.match_info else None
-        snapshot = await self._fetch(request)
+        snapshot = await self._fetch_unlisted(request)
         async with self._hold_transfer(request):
             content = self._relayer.leaderboards.read_published(snapshot, account)
             self._client_bytes.take(self._name(request), len(content))
+            await self._relayer.takedowns.validate_file(content)
             response = web.StreamResponse(headers={**CORS, "Content-Length": str(len(content))})
             await response.prepare(request)
             try:
@@ -164,10 +169,12 @@ class Api:
         async def build(snapshot: Snapshot) -> object:
             return self._relayer.leaderboards.get_board(snapshot)
 
-        return await self._respond_cached("board", await self._fetch(request), build)
+        return await self._respond_cached("board", await self._fetch_unlisted(request), build)
 
     async def on_ranking(self, request: web.Request) -> web.Response:
-        return await self._respond_cached("ranking", await self._fetch(request), self._relayer.rankings.fetch_ranking)
+        return await self._respond_cached(
+            "ranking", await self._fetch_unlisted(request), self._relayer.rankings.fetch_ranking
+        )
 
     async def on_claim(self, request: web.Request) -> web.Response:
         message = _read_header(messages.ClaimRequest, request)
@@ -189,12 +196,12 @@ class Api:
 
     async def on_score(self, request: web.Request) -> web.Response:
         message = await _read_json(messages.ScoreRequest, request)
-        await self._relayer.rankings.accept(await self._fetch(request), message, self._name(request))
+        await self._relayer.rankings.accept(await self._fetch_unlisted(request), message, self._name(request))
         return _respond({})
 
     async def on_code(self, request: web.Request) -> web.Response:
         message = await _read_json(messages.CodeRequest, request)
-        await self._relayer.rankings.accept_code(await self._fetch(request), message, self._name(request))
+        await self._relayer.rankings.accept_code(await self._fetch_unlisted(request), message, self._name(request))
         return _respond({})
 
     async def on_withdrawal(self, request: web.Request) -> web.Response:
@@ -232,6 +239,12 @@ class Api:
         if not (text.isascii() and text.isdigit() and len(text) <= len(str(MAX_PROJECT))):
             raise Invalid(Reason.NOT_FOUND, "the project id must be a number")
         return await self._context.chain.fetch(ProjectId(int(text)))
+
+    async def _fetch_unlisted(self, request: web.Request) -> Snapshot:
+        """Fetch a competition unless it is taken down. No route that a registered entry needs to win may use this."""
+        snapshot = await self._fetch(request)
+        self._relayer.takedowns.validate_project(snapshot.project_id)
+        return snapshot
 
     async def _respond_cached(
         self, name: str, snapshot: Snapshot, build: Callable[[Snapshot], Awaitable[object]]

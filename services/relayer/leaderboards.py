@@ -116,6 +116,14 @@ class Leaderboards:
             raise Invalid(Reason.WRONG_PHASE, "labels and predictions are published when the test set is released")
         return self._database.read_file(snapshot.project_id, LABELS if account is None else _name_file(account))
 
+    def delete_files(self, project_id: ProjectId) -> None:
+        """Delete a competition's labels and predictions. The scores stay, because they order the models' scoring."""
+        with self._database.transaction():
+            statement = "DELETE FROM files WHERE project = ? AND (name = ? OR name LIKE 'predictions/%')"
+            self._database.write(statement, project_id, LABELS)
+            self._database.write("UPDATE competitions SET split_rows = 0 WHERE project = ?", project_id)
+        self._splits.pop(project_id, None)
+
     def _require_rows(self, project_id: ProjectId) -> int:
         if not (rows := self.count_rows(project_id)):
             raise Invalid(Reason.NOT_FOUND, "this relayer does not have the labels of the competition's leaderboard")

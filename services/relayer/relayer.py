@@ -23,6 +23,7 @@ from services.relayer.registrations import Registrations
 from services.relayer.reminders import Reminders
 from services.relayer.scoring import Scorer
 from services.relayer.subscriptions import SendMail, Subscriptions
+from services.relayer.takedown import TAKEN_DOWN, Takedowns
 from services.relayer.withdrawals import Withdrawals
 from zarathustra.core.errors import Retry
 from zarathustra.core.formatting.amounts import ETH
@@ -62,6 +63,7 @@ class Relayer:
         self.withdrawals = Withdrawals(context, self.models, self.bonds)
         self.names = DisplayNames(context)
         self.subscriptions = Subscriptions(context, webhooks, send_mail)
+        self.takedowns = Takedowns(context, self.leaderboards)
         self.steps: dict[str, Step] = {
             "registrations": self.registrations.step,
             "scoring": Scorer(context, self.models, self.bookings, evaluate).step,
@@ -70,12 +72,15 @@ class Relayer:
             "withdrawals": self.withdrawals.step,
             "reminders": Reminders(context, self.models, self.rankings, self.subscriptions, self.withdrawals).step,
             "messages": self.subscriptions.step,
+            "takedowns": self.takedowns.step,
             "gauges": _Gauges(context, self.bonds).step,
         }
 
     async def fetch_offer(self, snapshot: Snapshot) -> Offer:
         """Return what a new entrant would get in a competition now."""
         no_entries = self.registrations.find_objection(snapshot, await self.context.wallet.fetch_funds())
+        if self.takedowns.is_listed(snapshot.project_id):
+            no_entries = TAKEN_DOWN
         no_bonds = await self.bonds.find_refusal(snapshot)
         return Offer(
             registers=not no_entries,

@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
+from pathlib import Path
 from typing import Any
 
 from services.gateway.files.inventory import Inventory
@@ -24,6 +25,7 @@ from zarathustra.core.retention import Tier
 from zarathustra.core.types import ZERO32, BlockNumber, Cid, Micro, OperatorId, ProjectId, SubmissionIndex, TaskId, Wei
 from zarathustra.gateways.client import Response
 from zarathustra.gateways.directory import Directory, Peer
+from zarathustra.runtime.denylist import DenylistFile
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.store.block_requests import BlockRequest, Failure
 from zarathustra.store.cid import BlockId, Codec, parse_cid
@@ -242,6 +244,8 @@ async def run_replicator(
     unpaid_bytes: int = 4 * MIB,
     fallbacks: tuple[FindBlock, ...] = (),
     quota: int = 1 << 40,
+    denylist: Path | None = None,
+    poll_seconds: float = 5,
 ) -> AsyncIterator[Replicator]:
     """Run a gateway's replicator. Budgets that are not given are 1 GiB."""
 
@@ -253,11 +257,10 @@ async def run_replicator(
     inventory = Inventory(store, 1, runtime.metrics)
     unpaid = UnpaidUploads(inventory, unpaid_bytes, lambda: now_ms() // 1_000)
     budgets = {**dict.fromkeys(Tier, 1 << 30), **(budgets or {})}
-    replicator = Replicator(
-        Site(catalog, inventory, unpaid, Sources(peers, [*map(FakeEndpoint, fallbacks)]), budgets, validate_room),
-        runtime,
-    )
-    running = asyncio.create_task(replicator.run(poll_seconds=5))
+    sources = Sources(peers, [*map(FakeEndpoint, fallbacks)])
+    site = Site(catalog, inventory, unpaid, sources, budgets, validate_room, DenylistFile(denylist))
+    replicator = Replicator(site, runtime)
+    running = asyncio.create_task(replicator.run(poll_seconds))
     try:
         await asyncio.sleep(LATENCY_S)
         yield replicator

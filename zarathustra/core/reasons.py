@@ -354,6 +354,12 @@ class Reason(Enum):
         "nothing of that name",
         "The service that was asked knows no such page, project, submission, task or operator.",
     )
+    TAKEN_DOWN = _service(
+        "taken_down",
+        "taken down",
+        "Whoever runs this server has put the project or file on its denylist. If you have already entered, "
+        "`zarathustra submission resume` still works.",
+    )
     TOO_MANY_REQUESTS = _service(
         "too_many_requests", "share used up", "This address asked too often or sent too much; wait, and try again."
     )

@@ -46,6 +46,15 @@ class Evictor:
             async with self._unpaid.changing:
                 await self._evict(root, now_s)
 
+    async def remove(self, roots: Collection[BlockId], *, with_unpaid: Collection[BlockId]) -> None:
+        """Unpin files at once. A new project may share one, so its upload stays unless it is in `with_unpaid`."""
+        for root in filter(self._inventory.is_pinned, roots):
+            self._note_turn()
+            async with self._unpaid.changing:
+                if root in with_unpaid or root not in self._unpaid.uploads:
+                    await self._inventory.unpin(root, is_forced=True)
+                    self._unpaid.uploads.pop(root, None)
+
     async def _evict(self, root: BlockId, now_s: int) -> None:
         label = self._inventory.get_label(root) or ""
         if leaving := _LABEL.fullmatch(label):

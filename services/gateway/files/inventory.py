@@ -69,9 +69,13 @@ class Inventory:
         """Set the files that may be served: those that the chain names."""
         self._public = roots
 
+    def get_roots(self, block_id: BlockId) -> Collection[BlockId]:
+        """Return the complete files that contain a block."""
+        return self._roots.get(block_id, ())
+
     def list_public_roots(self, block_id: BlockId) -> list[BlockId]:
         """Return the complete public files that contain a block. A block of no such file must not be served."""
-        return [root for root in self._roots.get(block_id, ()) if root in self._public]
+        return [root for root in self.get_roots(block_id) if root in self._public]
 
     async def load_pins(self) -> None:
         """Read all pins again, and forget the files whose pins have vanished, as they do when a store is replaced."""
@@ -117,9 +121,10 @@ class Inventory:
             self._pins[root] = held
         return True
 
-    async def unpin(self, root: BlockId) -> None:
-        """Remove the gateway's own pin. The file is served until the store's garbage collection deletes it."""
-        if self._is_ours((await self.store.fetch_pins(root)).get(root, "")):
+    async def unpin(self, root: BlockId, *, is_forced: bool = False) -> None:
+        """Remove the gateway's own pin, and if forced, also that of the operator's performer or validator."""
+        name = (await self.store.fetch_pins(root)).get(root, "")
+        if self._is_ours(name) or (is_forced and name.startswith(EXPIRING)):
             await self.store.unpin(root)
             self._evicted.inc()
         self._pins.pop(root, None)

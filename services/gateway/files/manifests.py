@@ -70,6 +70,10 @@ class Manifest:
     def roots(self) -> set[BlockId]:
         return {*self.owners, *self.test_set, *self.list_files(self.models)}
 
+    def exclude(self, roots: frozenset[BlockId]) -> "Manifest":
+        """Return a copy in which these files are not to be kept."""
+        return replace(self, invalid=self.invalid | (roots & self.roots)) if roots else self
+
     def list_files(self, indices: Iterable[SubmissionIndex]) -> list[BlockId]:
         """Return the files of some of the project's submissions."""
         return [root for index in indices for root in self.models[index]]

@@ -49,9 +49,13 @@ class OwnFiles:
         return reader.content()
 
     async def _pull(self, root: BlockId, max_bytes: int) -> PullState:
+        if root in self._replicator.takedown.removed:
+            return PullState.UNAVAILABLE
         state = await self._replicator.downloads.pull(root, max_bytes=max_bytes, seconds=WAIT_SECONDS)
         if state is PullState.STORED:
             await self._replicator.note_stored(root)
         if state is PullState.ABSENT and not self._replicator.is_current:
             return PullState.UNAVAILABLE  # the file's holders may have joined in blocks that our RPC node lacks
+        if state is PullState.ABSENT and root in self._replicator.takedown.listed:
+            return PullState.UNAVAILABLE  # we may have deleted the only copy
         return state

@@ -21,11 +21,12 @@ from aiohttp import web
 
 from services.gateway.files.names import NAMES_PATH
 from services.gateway.files.replication import Replicator
-from services.gateway.handlers import parse_project_id
+from services.gateway.handlers import build_problem_response, parse_project_id
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.rate_limits.fair_semaphore import FairSemaphore
 from zarathustra.runtime.rate_limits.per_client import RateLimiter, name_client, name_site
+from zarathustra.runtime.web.problems import describe_problem
 from zarathustra.runtime.web.raw_blocks import build_block_response, wants_raw_block
 from zarathustra.store.cid import BlockId, parse_cid
 from zarathustra.store.fetch import PROBE_CID
@@ -37,6 +38,7 @@ MAX_SENDING: Final = 128  # blocks of at most 2 MiB; stops slow readers from fil
 SEND_SECONDS: Final = 600.0
 MIN_CHARGE_BYTES: Final = 16 << 10  # so that the byte limits also limit the number of tiny responses
 EVERYBODY: Final = "all"
+TAKEN_DOWN: Final = "the gateway has taken this file down"
 
 
 class Sending:
@@ -91,10 +93,14 @@ class PublicFiles:
         async with self._take_turn(request, is_urgent=is_urgent):
             file = await inventory.add(root) if inventory.is_pinned(root) else inventory.files.get(root)
             may_have = file is not None or is_urgent or not is_informed
-            if not may_have or await self._find_block(root, [root] if file else []) is None:
-                raise Invalid(Reason.NOT_FOUND, "the gateway does not hold this file")
-        if file is not None:
+            has_root = may_have and await self._find_block(root, [root] if file else []) is not None
+        if has_root and file is not None:
             return web.json_response({"bytes": file.size, "public": inventory.is_public(root)})
+        if root in self._replicator.takedown.listed:
+            # Peers of all releases count only the reason `not_found`, whereas entrants upload again after any 404.
+            return build_problem_response(describe_problem(Reason.TAKEN_DOWN, HTTPStatus.NOT_FOUND, TAKEN_DOWN))
+        if not has_root:
+            raise Invalid(Reason.NOT_FOUND, "the gateway does not hold this file")
         if not is_urgent:  # it may be whole, and named in a block that we have not seen
             raise Retry(Reason.UNAVAILABLE, "the gateway is behind the chain")
         return web.json_response({}, status=HTTPStatus.PARTIAL_CONTENT)
@@ -116,6 +122,9 @@ class PublicFiles:
         block = b"" if cid == PROBE_CID else await self._find_public_block(request, parse_cid(cid))
         if block is not None:
             return await self._send(request, block)
+        block_id = parse_cid(cid)
+        if not self._replicator.takedown.listed.isdisjoint([block_id, *self._inventory.get_roots(block_id)]):
+            raise Invalid(Reason.TAKEN_DOWN, TAKEN_DOWN)  # IPFS clients take any 404 or 410 for absence
         if "only-if-cached" in request.headers.get("Cache-Control", ""):
             return web.Response(status=HTTPStatus.PRECONDITION_FAILED)
         raise Invalid(Reason.NOT_FOUND, "the gateway does not serve this block")

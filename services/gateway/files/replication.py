@@ -5,7 +5,7 @@ import heapq
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Final
 
@@ -16,6 +16,7 @@ from services.gateway.files.inventory import COMPETITION, KEPT, Inventory
 from services.gateway.files.manifests import Manifest, Surveyor
 from services.gateway.files.planning import RESERVED_BYTES, Applicant, Layout, plan_layout
 from services.gateway.files.sources import Sources
+from services.gateway.files.takedown import Takedown, plan_takedown
 from services.gateway.files.unpaid import UnpaidUploads
 from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Retry
@@ -23,6 +24,7 @@ from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.retention import Tier
 from zarathustra.core.types import BlockNumber, ProjectId
+from zarathustra.runtime.denylist import Denylist, DenylistFile
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.store.cid import BlockId
 from zarathustra.store.pulls import PullState
@@ -55,6 +57,7 @@ class Site:
     sources: Sources
     budgets: Mapping[Tier, int]
     validate_room: Callable[[int], Awaitable[None]]
+    denylist: DenylistFile = field(default_factory=DenylistFile)
 
 
 class Replicator:
@@ -63,15 +66,17 @@ class Replicator:
     def __init__(self, site: Site, runtime: Runtime) -> None:
         self.site = site
         self.layout = Layout()
+        self.takedown = Takedown()
         self.is_ready = False  # until then, the gateway must not say that it lacks a file
         self.downloads = Downloads(
             site.inventory,
             site.sources,
             runtime.metrics,
-            is_urgent=lambda root: root in self.layout.urgent,
+            is_urgent=lambda root: root in self.layout.urgent and root not in self.takedown.removed,
             is_late=self._is_late,
         )
         self._runtime = runtime
+        self._denylist = Denylist()
         self._surveyor = Surveyor(site.inventory)
         self._evictor = Evictor(site.inventory, site.unpaid, partial(runtime.note_turn, CONDITION))
         self._manifests: dict[ProjectId, Manifest] = {}
@@ -173,6 +178,8 @@ class Replicator:
         self._has_read_chain = True
 
     async def _run_pass(self) -> None:
+        if (denylist := self.site.denylist.read()) != self._denylist:
+            self._denylist, self._pins_loaded_at = denylist, None  # the validator may have pinned a listed file
         if self._pins_loaded_at is None or get_time() - self._pins_loaded_at >= RELOAD_SECONDS:
             await self.site.inventory.load_pins()
             if not self.is_ready:
@@ -220,6 +227,7 @@ class Replicator:
         self._is_restored |= is_informed
         await self._pin_kept()
         if is_informed:
+            await self._evictor.remove(self.takedown.removed, with_unpaid=self._denylist.files)
             await self._evictor.evict(self.layout, self.site.catalog.head_time_s)
         self._planned_at, self._next_plan = head, get_time() + len(self.layout.named) * PAUSE_PER_FILE
 
@@ -227,10 +235,11 @@ class Replicator:
         site = self.site
         admitted = self.layout.admitted if self._is_restored else self._restore_admitted()
         promised = {root for root, upload in site.unpaid.uploads.items() if upload.is_for_competition}
+        takedown = await asyncio.to_thread(plan_takedown, self._denylist, self._manifests, head)
         applicants = [
             Applicant(
                 project_id,
-                manifest,
+                manifest.exclude(takedown.removed),
                 site.catalog.weigh_fee(manifest.history),
                 admitted.get(project_id, ()),
                 overdraft=0 if promised.isdisjoint(manifest.owners) else site.unpaid.budget,
@@ -242,7 +251,8 @@ class Replicator:
         for root in unexplained:
             self._runtime.note_turn(CONDITION)
             await site.inventory.add(root)
-        site.inventory.publish({*self.layout.named, *unexplained})
+        self.takedown = takedown
+        site.inventory.publish({*self.layout.named, *unexplained} - takedown.removed)
         self._unexplained.set(len(unexplained))
         self.is_ready = True
         self._runtime.health.fulfil(CONDITION)
@@ -355,5 +365,7 @@ class Replicator:
         missing.set_function(lambda: len(self._missing))
         unknown = metrics.gauge("unknown_projects", "Unfinished projects whose CIDs no node or peer has supplied.")
         unknown.set_function(lambda: site.catalog.unknown)
+        delayed = metrics.gauge("delayed_takedowns", "Denylisted files that stay because a bond may depend on them.")
+        delayed.set_function(lambda: len(self.takedown.listed) - len(self.takedown.removed))
         self._unexplained = metrics.gauge("unexplained_pins", "Files that stay because their project is not known.")
         self._unkept = metrics.counter("full_store_skips", "Times that a file fit the budgets, but not the store.")

@@ -4,11 +4,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from zarathustra.core.retention import Tier
+from zarathustra.runtime.denylist import DenylistSettings
 from zarathustra.runtime.settings import setting
 
 
 @dataclass(frozen=True, kw_only=True)
-class FileSettings:
+class FileSettings(DenylistSettings):
     """Settings for files. The default budgets add up to 26 GiB, which leaves room in a store of 32 GiB."""
 
     ipfs_api_url: str = setting("the operator's own IPFS node or content store, `http://host:port`")

@@ -55,7 +55,10 @@ class FileUploads:
         if not is_named:
             await self._validate_room(request, client, file.size)
         async with self._receiver.receive(file) as content:
-            if is_named and parse_cid(await identify(file, content)) != announced:
+            cid = await identify(file, content)
+            if not is_named:
+                self._site.denylist.read().validate_file(cid)
+            elif parse_cid(cid) != announced:
                 raise Invalid(Reason.CID_MISMATCH, "the body is not the file that `cid` names")
             root = parse_cid(await self._writer.add(content, is_pinned=False))
         del content  # the next large file may be in memory by now

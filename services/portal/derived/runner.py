@@ -73,6 +73,11 @@ class Runner:
         self._previews = SingleFlightCache[_Request, bytes | Refusal](MAX_PREVIEWS)
         self._files = SingleFlightCache[_Request, bytes | Refusal](MAX_FILES)
 
+    def clear(self) -> None:
+        """Drop all cached results."""
+        self._previews.clear()
+        self._files.clear()
+
     async def compute(
         self, output: Output, project: Project, *, client: str, recovered: bytes = b""
     ) -> bytes | Refusal:

@@ -189,6 +189,10 @@ relayed = Table(
     Column("document", LargeBinary, nullable=False),  # MessagePack
 )
 
+# The projects on the denylist. Lists leave them out, and no query returns their metadata.
+hidden = Table(f"{PREFIX}hidden", tables, Column("project_id", BigInteger, primary_key=True, autoincrement=False))
+IS_SHOWN: Final = projects.c.project_id.not_in(select(hidden.c.project_id))
+
 # The table `files` caches data about files by CID, and about tokens by address. Reorgs cannot affect it. Its kinds:
 METADATA: Final = "metadata"
 ARCHITECTURE: Final = "architecture"

@@ -10,7 +10,7 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.reads.queries import Part, read_project, read_units, select_projects
 from services.portal.projection.reads.search import join_searched_text
-from services.portal.projection.tables import AMOUNT_DIGITS, projects, state
+from services.portal.projection.tables import AMOUNT_DIGITS, IS_SHOWN, projects, state
 from services.portal.schemas import Page, Paid, Project
 from services.portal.tokens import COIN
 from zarathustra.core.project import ProjectStatus
@@ -61,7 +61,7 @@ async def read_open(connection: AsyncConnection) -> Sequence[Project]:
     query = select_projects().where(
         projects.c.status == ProjectStatus.OPEN.name, projects.c.reward > NOTHING, projects.c.open_until > newest
     )
-    rows = (await connection.execute(query.order_by(*order).limit(MAX_OFFERS))).mappings()
+    rows = (await connection.execute(query.where(IS_SHOWN).order_by(*order).limit(MAX_OFFERS))).mappings()
     return [read_project(row) for row in rows]
 
 
@@ -72,7 +72,7 @@ async def list_others(connection: AsyncConnection, limit: int) -> Sequence[Proje
         projects.c.status != ProjectStatus.OPEN.name, projects.c.reward == NOTHING, projects.c.open_until <= newest
     )
     rows = await connection.execute(
-        select_projects().where(is_over).order_by(projects.c.project_id.desc()).limit(limit)
+        select_projects().where(IS_SHOWN, is_over).order_by(projects.c.project_id.desc()).limit(limit)
     )
     return [read_project(row) for row in rows.mappings()]
 

@@ -35,6 +35,7 @@ from services.portal.projection.tables import (
     BOUND,
     CLAIM_RANKING,
     DATA_FILES,
+    IS_SHOWN,
     METADATA,
     NAMES,
     PREPROCESSING,
@@ -113,7 +114,7 @@ class Part:
 async def list_projects(connection: AsyncConnection, part: Part, *conditions: ColumnElement[bool]) -> Page[Project]:
     """Return the projects that meet all conditions, the newest first."""
     place = part.parse(1)
-    query = select_projects().where(*conditions).order_by(projects.c.project_id.desc()).limit(part.limit + 1)
+    query = select_projects().where(IS_SHOWN, *conditions).order_by(projects.c.project_id.desc()).limit(part.limit + 1)
     if place:
         query = query.where(projects.c.project_id < place[0])
     found = [read_project(row) for row in (await connection.execute(query)).mappings()]
@@ -356,7 +357,8 @@ def select_projects() -> Any:
     cids |= {PUBLISHED: projects.c.published_metadata_cid, METADATA: projects.c.metadata_cid}
     for name, file in joined.items():
         kind = METADATA if name == PUBLISHED else name
-        source = source.join(file, and_(file.c.kind == kind, file.c.cid == cids[name]), isouter=True)
+        is_allowed = IS_SHOWN if kind == METADATA else true()
+        source = source.join(file, and_(file.c.kind == kind, file.c.cid == cids[name], is_allowed), isouter=True)
         query = query.add_columns(file.c.document.label(name))
     return query.select_from(source)
 

@@ -8,7 +8,7 @@ from sqlalchemy import ColumnElement, RowMapping, or_, select
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.reads.queries import read_project, select_projects
-from services.portal.projection.tables import facts, projects
+from services.portal.projection.tables import IS_SHOWN, facts, projects
 from services.portal.schemas import About, Project
 from zarathustra.store.cid import BlockId
 
@@ -80,7 +80,7 @@ async def _scan(connection: AsyncConnection, *documents: str) -> AsyncIterator[R
     """Yield the `id` and the named documents of projects. SQL cannot case-fold the JSON that the tables store."""
     everything = select_projects()
     columns = (projects.c.project_id.label("id"), *(everything.selected_columns[name] for name in documents))
-    query = everything.with_only_columns(*columns).order_by(projects.c.project_id.desc()).limit(BATCH)
+    query = everything.with_only_columns(*columns).where(IS_SHOWN).order_by(projects.c.project_id.desc()).limit(BATCH)
     batch = query
     for _ in range(MAX_SEARCHED // BATCH):
         rows = (await connection.execute(batch)).mappings().all()

@@ -1,0 +1,94 @@
+"""The denylist: a text file of the projects and files that a gateway, a relayer and a portal take down."""
+
+import re
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.runtime.settings import setting
+from zarathustra.store.cid import BlockId
+from zarathustra.store.node import find_block_id
+from zarathustra.telemetry.log import get_logger
+
+_PROJECT: Final = re.compile(r"project\s+([0-9]{1,18})", re.IGNORECASE)
+_FILE: Final = re.compile(r"file\s+(?:ipfs://)?(\S+)", re.IGNORECASE)
+
+
+@dataclass(frozen=True, kw_only=True)
+class DenylistSettings:
+    denylist_file: Path | None = setting(
+        "lines of `project ID` and `file CID` to take down; changes apply without a restart", default=None
+    )
+
+
+@dataclass(frozen=True)
+class Denylist:
+    """The listed projects and files. `bad_lines` has the numbers of the lines that name neither."""
+
+    projects: frozenset[int] = frozenset()
+    files: frozenset[BlockId] = frozenset()
+    bad_lines: tuple[int, ...] = ()
+
+    def has_file(self, cid: str) -> bool:
+        """Return whether a file is listed, under any spelling of its CID."""
+        return bool(self.files) and find_block_id(cid) in self.files
+
+    def validate_file(self, cid: str) -> None:
+        if self.has_file(cid):
+            raise Invalid(Reason.TAKEN_DOWN, "this server has taken the file down")
+
+    def validate_project(self, project_id: int) -> None:
+        if project_id in self.projects:
+            raise Invalid(Reason.TAKEN_DOWN, "this server has taken the project down")
+
+
+def parse_denylist(text: str) -> Denylist:
+    projects, files, bad_lines = set(), set(), []
+    for number, line in enumerate(text.splitlines(), 1):
+        entry = line.partition("#")[0].strip()
+        if project := _PROJECT.fullmatch(entry):
+            projects.add(int(project[1]))
+        elif (file := _FILE.fullmatch(entry)) and (root := find_block_id(file[1])):
+            files.add(root)
+        elif entry:
+            bad_lines.append(number)
+    return Denylist(frozenset(projects), frozenset(files), tuple(bad_lines))
+
+
+class DenylistFile:
+    """A denylist that follows its file. A typo is only logged, because a service that exits can cost bonds."""
+
+    def __init__(self, path: Path | None = None) -> None:
+        """Raise Invalid(BAD_SETTING) if the file cannot be read. Without a path, the list is empty."""
+        self._path = path
+        self._log = get_logger(component="denylist")
+        self._denylist = Denylist()
+        self._version: tuple[int, ...] | None = None
+        try:
+            self._reload()
+        except OSError as error:
+            raise Invalid(Reason.BAD_SETTING, f"DENYLIST_FILE cannot be read: {error}") from error
+
+    def read(self) -> Denylist:
+        """Return the current list, or the last one while the file is unreadable. An unchanged file costs one `stat`."""
+        try:
+            self._reload()
+        except OSError as error:
+            if self._version is not None:
+                self._log.error("Denylist cannot be read, so its last version applies", error=str(error))
+            self._version = None
+        return self._denylist
+
+    def _reload(self) -> None:
+        if self._path is None:
+            return
+        status = self._path.stat()
+        if (version := (status.st_ino, status.st_ctime_ns, status.st_size)) == self._version:
+            return
+        found = parse_denylist(self._path.read_text("utf-8-sig", "replace"))
+        self._denylist, self._version = found, version
+        self._log.info("Denylist loaded", projects=len(found.projects), files=len(found.files))
+        if found.bad_lines:
+            self._log.error("Denylist lines are ignored: write `project ID` or `file CID`", lines=found.bad_lines)

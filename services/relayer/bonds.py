@@ -22,6 +22,7 @@ from zarathustra.core.types import Address, ProjectId, Wei
 
 LOSS_SECONDS: Final = 30 * DAY  # a loss counts against the limit for this long, so an exploit cannot simply repeat
 AMOUNTS: Final = ("reserved", "staked", "lost", "fees")
+FROM_RESERVE: Final = (Purpose.PRIZE, Purpose.DUTY)
 TOO_LARGE: Final = "this competition's bond is too large for the relayer"
 AT_LIMIT: Final = "the relayer has reached its limit of bonds at risk"
 SHORT_OF_GAS: Final = "the relayer has too little ETH for gas"
@@ -113,13 +114,29 @@ class Bonds:
             return
         funds = await wallet.fetch_funds()
         reserve = compute_essential_cost(price=funds.price, max_price=wallet.max_price)
-        kept = sum(max(0, reserve - wallet.sum_costs(one.project, Purpose.PRIZE, Purpose.DUTY)) for one in others)
-        cost, spent = gas * funds.price // 2, wallet.sum_costs(own.project, *Purpose)
+        cost, spent = gas * funds.price // 2, wallet.sum_costs(own.project, *FROM_RESERVE)
         if own.token == COIN:
             cost, spent = cost + fee, spent + own.fees
-        lacks_ether = spent + cost > reserve and funds.balance - cost < self._sum_promised(COIN) + kept
+        lacks_ether = spent + cost > reserve and cost > self._compute_unreserved(funds, others)
         if lacks_ether or (fee and await wallet.fetch_balance(own.token) - fee < self._sum_promised(own.token)):
             raise Retry(Reason.LOW_BALANCE, "the rest of the relayer's balance is promised to other competitions")
+
+    def require_unreserved_gas(self, funds: Funds, minimum: int) -> int:
+        """Return the gas that registrations can use. Raises Retry(LOW_BALANCE) if it is below `minimum`.
+
+        They leave even their own competition's reserve alone, because no entry is paid without it.
+        """
+        loans = [one for one in self._list_recent() if one.reserved]
+        if (gas := self._compute_unreserved(funds, loans) // max(1, funds.price)) < minimum:
+            raise Retry(Reason.LOW_BALANCE, "the rest of the relayer's balance is reserved for claims")
+        return gas
+
+    def _compute_unreserved(self, funds: Funds, loans: Collection[Loan]) -> int:
+        """Return the balance without the promised bonds and the rest of these competitions' gas reserves."""
+        reserve = compute_essential_cost(price=funds.price, max_price=self._wallet.max_price)
+        # Whatever its claims have cost, a competition needs half of its reserve for the reveal and the payout.
+        kept = sum(max(reserve // 2, reserve - self._wallet.sum_costs(one.project, *FROM_RESERVE)) for one in loans)
+        return funds.balance - self._sum_promised(COIN) - kept
 
     def find_objection(self, snapshot: Snapshot) -> str:
         """Return why the relayer's terms rule out a competition's models, or an empty string if they do not."""

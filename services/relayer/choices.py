@@ -139,10 +139,11 @@ class Choices:
         """Send a choice. Return why the contract does not take it, or an empty string."""
         if snapshot.phase is not Phase.REGISTRATION:
             return "the deadline has passed"
-        await bonds.require_affordable(snapshot, GAS["choose"])
         project_id, wallet, choice = snapshot.project_id, self._context.wallet, request.choice
         holdout = require_holdout(self._context.chain.deployment, project_id)
-        purpose = wallet.choose_purpose(project_id, GAS["choose"] * (await wallet.fetch_funds()).price)
+        funds = await wallet.fetch_funds()
+        bonds.require_unreserved_gas(funds, GAS["choose"])
+        purpose = wallet.choose_purpose(project_id, GAS["choose"] * funds.price)
         signed = request.account, choice.commitments, choice.sequence, request.signature
         try:
             await wallet.send(

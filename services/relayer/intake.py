@@ -53,7 +53,7 @@ class Intake:
         )
 
     async def accept(self, snapshot: Snapshot, request: ClaimRequest, receive: Receive, client: str) -> Entry:
-        """Store a registered model with its salt and signed claim. It replaces an unscored encrypted copy."""
+        """Store a registered model with its salt and signed claim."""
         cid, salt = request.parameters_cid, request.salt
         commitment = self._context.digests.commitment(snapshot.project_id, request.account, cid, salt)
         model = replace(self._build(snapshot, request, commitment, request.signature, client), cid=cid, salt=salt)
@@ -119,7 +119,10 @@ class Intake:
     def _update_known(self, model: Model) -> bool:
         """Apply a repeated upload's terms, and return True, if the relayer does not need the file again."""
         known = self._models.find(*model.key)
-        if known is None or known.problem or (known.is_encrypted and known.gain is None):
+        if known is None or known.problem:
+            return False
+        # After the release, any other relayer can send the decrypted model. That must not cancel the booked copy.
+        if known.is_encrypted and known.gain is None and known.is_early == model.is_early:
             return False
         if model.min_gain < known.min_gain:
             self._models.update(known, min_gain=model.min_gain, signature=model.signature)

@@ -64,7 +64,7 @@ class Models:
         known = self.find(*model.key)
         if known is None or known.problem or known.file != model.file:
             return False
-        terms = {name: vars(model)[name] for name in ("min_gain", "signature", "is_private", "is_early")}
+        terms = {name: vars(model)[name] for name in ("min_gain", "signature", "is_private")}
         self.update(known, rowid=self._database.read_value("SELECT max(rowid) + 1 FROM models"), **terms)
         return True
 

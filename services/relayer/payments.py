@@ -1,5 +1,8 @@
 """Quotes the price of a competition, and credits the owner's transfer to it."""
 
+from dataclasses import replace
+from typing import Final
+
 from services.relayer.bonds import TOO_LARGE, Bonds
 from services.relayer.bookings import Bookings
 from services.relayer.competitions import Snapshot
@@ -9,6 +12,8 @@ from services.relayer.wallet import TOO_EXPENSIVE
 from zarathustra.core.formatting.amounts import ETH, parse_amount
 from zarathustra.relaying.messages import PaymentRequest, QuoteRequest, build_payment_memo, require_signer
 from zarathustra.relaying.responses import Quote
+
+GAS_PRICE_TOLERANCE: Final = 2  # gas may get this many times more expensive between a quote and its payment
 
 
 class Payments:
@@ -50,19 +55,21 @@ class Payments:
         project_id, transaction = snapshot.project_id, request.transaction_hash
         digest = self._context.digests.payment(project_id, transaction, request.entrants, request.model_bytes)
         require_signer(request.account, digest, request.signature)
-        amount = await self._context.wallet.fetch_received(transaction, request.account, build_payment_memo(project_id))
+        wallet = self._context.wallet
+        amount, gas_price = await wallet.fetch_received(transaction, request.account, build_payment_memo(project_id))
+        gas_price = min(gas_price, await wallet.fetch_gas_price()) // GAS_PRICE_TOLERANCE
         if not self._database.read("SELECT 1 FROM payments WHERE transaction_hash = ?", transaction):
-            self._record(snapshot, request, amount)
+            self._record(snapshot, request, amount, gas_price)
         await self._bonds.reserve(snapshot)
 
-    def _record(self, snapshot: Snapshot, request: PaymentRequest, amount: int) -> None:
+    def _record(self, snapshot: Snapshot, request: PaymentRequest, amount: int, gas_price: int) -> None:
         if objection := self._terms.find_objection(snapshot.project, snapshot.competition):
             raise decline(objection)
         project_id, params = snapshot.project_id, snapshot.params
         size = request.entrants, request.model_bytes, snapshot.competition.slots > 0
-        needs = self._estimate(
-            QuoteRequest(snapshot.project.owner, params.token, params.max_reward, params.bond, *size)
-        )
+        wanted = QuoteRequest(snapshot.project.owner, params.token, params.max_reward, params.bond, *size)
+        first, full = (self._estimate(one).compute_price(gas_price) for one in (replace(wanted, entrants=1), wanted))
+        needs = self._estimate(replace(wanted, entrants=max(1, wanted.count_covered(amount, first=first, full=full))))
         if amount < needs.fee:
             raise decline(f"the transfer does not cover the relayer's fee of {ETH.format(needs.fee)} for this size")
         earlier = self._database.read_value("SELECT sum(reserved_bytes) FROM payments WHERE project = ?", project_id)

@@ -178,9 +178,7 @@ class Registrations:
         """Register a batch, or its oldest entries if a rise in the gas price has left too little for all."""
         project_id, wallet = snapshot.project_id, self._context.wallet
         funds = await wallet.fetch_funds()
-        while len(rows) > 1 and compute_gas(len(rows)) * funds.price > self._bonds.compute_spare_ether(funds):
-            rows = rows[: len(rows) // 2]
-        await self._bonds.require_affordable(snapshot, compute_gas(len(rows)))
+        rows = rows[: (self._bonds.require_unreserved_gas(funds, compute_gas(1)) - BATCH_GAS) // ENTRY_GAS]
         holdout = require_holdout(self._context.chain.deployment, project_id)
         arguments = project_id, [row["account"] for row in rows], [row["commitment"] for row in rows]
         purpose = wallet.choose_purpose(project_id, compute_gas(len(rows)) * funds.price)

@@ -21,6 +21,7 @@ from zarathustra.chain.sending.pool import AccountView
 from zarathustra.chain.sending.transactions import NO_VALUE, Intent, Sender, Transaction
 from zarathustra.chain.tokens import TokenContract, build_approval, fetch_token_balance
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.formatting.amounts import ETH
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, Wei
 from zarathustra.runtime.lifecycle import Runtime
@@ -111,8 +112,8 @@ class Wallet:
         """Return what a unit of gas costs now."""
         return Wei(await self._rpc.call("eth_gasPrice", parse=parse_quantity))
 
-    async def fetch_received(self, transaction_hash: bytes, sender: Address, memo: bytes) -> Wei:
-        """Return the ETH that a transaction paid us. Raises Retry until it is mined, and Invalid if it is another's."""
+    async def fetch_received(self, transaction_hash: bytes, sender: Address, memo: bytes) -> tuple[Wei, int]:
+        """Return a transfer's ETH and gas price. Raises Retry until it is mined, and Invalid if it is another's."""
         name = format_data(transaction_hash)
         if (receipt := await self._rpc.call("eth_getTransactionReceipt", name)) is None:
             raise Retry(Reason.RPC_ERROR, "the relayer's node has not seen the payment yet")
@@ -122,7 +123,7 @@ class Wallet:
             raise Invalid(Reason.BAD_ARGUMENT, "the transaction is not a transfer from this account to the relayer")
         if parse_data(parse_field(transaction, "input")) != memo:
             raise Invalid(Reason.BAD_ARGUMENT, f"the transfer is for something else: its data is not {memo.decode()!r}")
-        return Wei(parse_quantity(parse_field(transaction, "value")))
+        return Wei(parse_quantity(parse_field(transaction, "value"))), _parse_gas_price(receipt)
 
     @property
     def is_over_budget(self) -> bool:
@@ -203,6 +204,9 @@ class Wallet:
                 await self._correct_charge(order, receipt)
         self._sent.labels(function=function).inc()
         self._runtime.log.info("Transaction mined", function=function, project_id=project_id, gas=receipt.gas_used)
+        if 0 < (paid := self._database.sum_payments(project_id)) < (spent := self.sum_costs(project_id, *Purpose)):
+            amounts = {"paid": ETH.format(paid), "spent": ETH.format(spent)}
+            self._runtime.log.warning("Gas has cost more than the owner paid", project_id=project_id, **amounts)
         return receipt
 
     async def _charge(self, intent: Intent) -> None:

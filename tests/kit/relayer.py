@@ -16,6 +16,7 @@ from services.relayer.relayer import Relayer
 from services.relayer.settings import Settings
 from services.relayer.subscriptions import SendMail
 from services.relayer.wiring import Clients, open_relayer
+from tests.kit.chain.anvil import mine
 from tests.kit.chain.competition import PRIZE_ARTEFACTS, Contest
 from tests.kit.chain.market import ETHER, SALT, Verdict
 from tests.kit.scoring.holdout import build_rows
@@ -226,6 +227,14 @@ async def reach_turn(running: RunningRelayer, contest: Contest, entrant: FreeEnt
     await entrant.leave_model()
     await running.work()
     await contest.end_claims()
+
+
+async def let_task_expire(contest: Contest) -> None:
+    market = contest.market
+    task, sender = await market.open_task(), market.task_sender(3)
+    await mine(market.rpc, task.deadline - task.seed_block)
+    await sender.expire_task(task.task_id)
+    await sender.advance(contest.project_id, 1)
 
 
 async def finish(running: RunningRelayer, contest: Contest) -> None:

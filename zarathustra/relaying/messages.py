@@ -48,6 +48,12 @@ class QuoteRequest:
     model_bytes: int = DEFAULT_MODEL_BYTES
     is_invited: bool = False
 
+    def count_covered(self, amount: int, *, first: int, full: int) -> int:
+        """Return how many of the entrants an amount pays for, given the prices for the first one and for all."""
+        if amount >= full:
+            return self.entrants
+        return 0 if amount < first else 1 + (amount - first) * (self.entrants - 1) // (full - first)
+
 
 @dataclass(frozen=True)
 class PaymentRequest:

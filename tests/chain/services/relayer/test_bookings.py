@@ -7,8 +7,8 @@ import pytest_asyncio
 from safetensors.numpy import save
 
 from tests.kit.chain.competition import PRIZE_TERMS, Contest
-from tests.kit.chain.market import ACCOUNTS, OWNER
-from tests.kit.relayer import add_release_key, register_all, release_with_real_check, run_relayer
+from tests.kit.chain.market import ACCOUNTS, ETHER, OWNER
+from tests.kit.relayer import RELAYER, add_release_key, register_all, release_with_real_check, run_relayer
 from tests.kit.scoring.open_models import build_parabola, build_prices, build_stump, open_architecture
 from zarathustra.chain.sending.transactions import Transaction
 from zarathustra.core.errors import Invalid
@@ -71,3 +71,21 @@ async def test_payment_reserves_time_that_other_competitions_cannot_book(contest
             await third.leave_model()
         for entrant in await register_all(running, contest, [MODEL] * 3):
             assert (await entrant.leave_encrypted()).state is EntryState.HELD
+
+
+async def test_payment_of_the_fee_alone_does_not_reserve_time_for_a_crowd(contest):
+    async with run_relayer(contest) as running:
+        paid = await contest.market.owner.send(Transaction(RELAYER, build_payment_memo(1), 11 * ETHER // 1_000))
+        owner, crowd = await running.sign_in(ACCOUNTS[OWNER]), replace(REQUEST, entrants=2_000, model_bytes=1)
+        await owner.report_payment(1, paid.receipt.transaction_hash, crowd)
+        assert running.relayer.bookings.list_booked()[1] < 3_600
+
+
+async def test_second_relayer_cannot_cancel_a_booking_by_sending_the_decrypted_model(contest):
+    async with run_relayer(contest) as running:
+        [entrant] = await register_all(running, contest, [MODEL])
+        await entrant.leave_encrypted()
+        booked = running.relayer.bookings.list_booked()
+        await release_with_real_check(contest)
+        await entrant.leave_model()  # its only signature is the claim's, which every relayer has
+        assert running.relayer.bookings.list_booked() == booked != {}

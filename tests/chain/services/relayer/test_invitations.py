@@ -7,8 +7,8 @@ import pytest
 
 from tests.kit.chain.anvil import mine
 from tests.kit.chain.competition import BAD, BEST, ENTRANTS, GOOD, PRIZE_TERMS
-from tests.kit.chain.market import ACCOUNTS, OWNER
-from tests.kit.relayer import LABELS, FreeEntrant, add_release_key, release_with_real_check, run_relayer
+from tests.kit.chain.market import ACCOUNTS, ETHER, OWNER
+from tests.kit.relayer import LABELS, RELAYER, FreeEntrant, add_release_key, release_with_real_check, run_relayer
 from tests.kit.signing.join_codes import create_join_code
 from zarathustra.core.competition import Choice
 from zarathustra.core.errors import Invalid
@@ -110,3 +110,13 @@ async def test_class_gets_a_checked_ranking_without_a_claim_despite_a_reorg_and_
         await running.work()
         assert [running.list_messages(one.address)["Result"]["place"] for one in entrants] == [2, 1, None]
         assert (await bad.fetch_entry()).state is EntryState.SCORED
+
+
+async def test_queued_choice_does_not_spend_the_gas_for_the_claim(prepared):
+    contest = await prepared.publish(INVITED)
+    async with run_relayer(contest) as running:
+        await choose(entrant := FreeEntrant(await running.sign_in(ENTRANTS[0]), 1, BEST), 1, code=1)
+        for gas, state in ((ETHER // 10, EntryState.QUEUED), (ETHER, EntryState.REGISTERED)):
+            await contest.market.rpc.call("anvil_setBalance", "0x" + RELAYER.hex(), hex(INVITED.bond + gas))
+            await running.work()
+            assert (await entrant.fetch_entry()).state is state

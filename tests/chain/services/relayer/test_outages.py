@@ -3,24 +3,15 @@
 import pytest
 
 from services.relayer.wallet import Wallet
-from tests.kit.chain.anvil import mine
-from tests.kit.chain.competition import BEST, PRIZE_TERMS, Contest
+from tests.kit.chain.competition import BEST, PRIZE_TERMS
 from tests.kit.chain.market import OPERATOR_KEYS
 from tests.kit.effects import Killed
-from tests.kit.relayer import reach_turn, register_all, run_relayer
+from tests.kit.relayer import let_task_expire, reach_turn, register_all, run_relayer
 from zarathustra.core.competition import Phase
 from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.relaying.responses import EntryState
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
-
-
-async def let_task_expire(contest: Contest) -> None:
-    market = contest.market
-    task, sender = await market.open_task(), market.task_sender(3)
-    await mine(market.rpc, task.deadline - task.seed_block)
-    await sender.expire_task(task.task_id)
-    await sender.advance(contest.project_id, 1)
 
 
 async def test_relayer_prolongs_its_turn_while_no_task_can_open(contest):

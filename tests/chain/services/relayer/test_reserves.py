@@ -3,9 +3,22 @@
 import pytest
 
 from services.relayer.bonds import SHORT_OF_GAS
-from tests.kit.chain.competition import BEST, GOOD, PRIZE_TERMS, Contest
+from services.relayer.policy import Purpose
+from tests.kit.chain.competition import BEST, ENTRANTS, GOOD, PRIZE_TERMS, Contest
 from tests.kit.chain.market import ETHER
-from tests.kit.relayer import RELAYER, fetch_balance, register_all, release_with_real_check, run_relayer
+from tests.kit.relayer import (
+    FUNDS,
+    RELAYER,
+    FreeEntrant,
+    RunningRelayer,
+    fetch_balance,
+    let_task_expire,
+    reach_turn,
+    register_all,
+    release_with_real_check,
+    run_relayer,
+    win_prize,
+)
 from tests.kit.scoring.artefacts import square_parameters
 from zarathustra.core.errors import Invalid
 from zarathustra.relaying.responses import EntryState
@@ -14,6 +27,7 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 BOND = PRIZE_TERMS.bond
 GAS_FUNDS = 33 * ETHER // 100
+RESERVE = 15_625 * ETHER // 100_000  # for one competition's gas
 
 
 async def set_balance(contest: Contest, amount: int) -> None:
@@ -23,6 +37,12 @@ async def set_balance(contest: Contest, amount: int) -> None:
 async def make_gas_expensive(contest: Contest) -> None:
     await contest.market.rpc.call("anvil_setNextBlockBaseFeePerGas", hex(100 * 10**9))
     await contest.market.rpc.call("evm_mine")
+
+
+def record_spending(running: RunningRelayer, contest: Contest, purpose: Purpose = Purpose.PRIZE) -> None:
+    """Record that a competition has spent more than its reserve, over a day ago."""
+    values = 1_000 + contest.project_id, purpose, contest.project_id, GAS_FUNDS // 10**9
+    running.relayer.context.database.write("INSERT INTO gas VALUES (?, 0, ?, ?, ?)", *values)
 
 
 async def test_ascending_models_at_100_gwei_leave_another_competition_its_bond_and_gas(prepared):
@@ -76,10 +96,62 @@ async def test_competition_that_has_burned_its_reserve_cannot_claim_with_another
     burned, other = [await prepared.publish(PRIZE_TERMS) for _ in range(2)]
     async with run_relayer(prepared) as running:
         entrants = [(await register_all(running, contest, [BEST]))[0] for contest in (burned, other)]
-        running.relayer.context.database.write("INSERT INTO gas VALUES (99, 0, 'prize', 1, ?)", GAS_FUNDS // 10**9)
-        await set_balance(prepared, 2 * BOND + ETHER // 10)
+        record_spending(running, burned)
+        record_spending(running, other, Purpose.PREPAID)  # registrations are not paid from the reserve
+        await set_balance(prepared, 2 * BOND + ETHER // 20)
         for contest, entrant in zip((burned, other), entrants, strict=True):
             await release_with_real_check(contest)
             await entrant.leave_model()
         await running.work()
         assert [(await one.fetch_entry()).state for one in entrants] == [EntryState.DECLINED, EntryState.CLAIMED]
+
+
+async def test_registrations_that_were_queued_before_a_gas_spike_leave_the_reserve(contest):
+    async with run_relayer(contest) as running:
+        account = await running.sign_in(ENTRANTS[0])
+        for number in range(8):
+            await account.register(1, bytes([number + 1]) * 32)
+        await set_balance(contest, BOND + RESERVE + ETHER // 50)
+        for _ in range(6):
+            await make_gas_expensive(contest)
+            await running.relayer.registrations.step()
+        assert await fetch_balance(contest, RELAYER) >= BOND + RESERVE
+        entries = (await running.client.fetch_status(1, account.account)).entries
+        assert (entries[0].state, entries[-1].state) == (EntryState.REGISTERED, EntryState.QUEUED)
+        with pytest.raises(Invalid, match="too little ETH"):
+            await FreeEntrant(account, 1, BEST).register()
+        await set_balance(contest, FUNDS)
+        await running.work()
+        assert (await contest.reader.holdout.fetch_entry(1, account.account, entries[-1].commitment)).registered_at
+
+
+async def test_extension_leaves_another_competition_gas_to_finish_whatever_that_has_spent(prepared):
+    stalled = await prepared.publish(PRIZE_TERMS)
+    async with run_relayer(prepared) as running:
+        [entrant] = await register_all(running, stalled, [BEST])
+        await reach_turn(running, stalled, entrant)
+        await register_all(running, other := await prepared.publish(PRIZE_TERMS), [BEST])
+        for _ in range(4):
+            await let_task_expire(stalled)
+        for contest in (stalled, other):
+            record_spending(running, contest)
+        prepaid = []
+        for gas in (RESERVE // 4, RESERVE):
+            await set_balance(prepared, BOND + PRIZE_TERMS.fee + gas)
+            await running.work()
+            prepaid.append(await stalled.reader.market.fetch_prepaid_tasks(1, (await stalled.fetch()).index))
+    assert prepaid == [0, 1]
+
+
+async def test_only_the_first_transfer_of_a_prize_may_use_anothers_reserve(contest):
+    async with run_relayer(contest) as running:
+        [entrant] = await register_all(running, contest, [BEST])
+        await win_prize(running, contest, entrant)
+        await register_all(running, await contest.publish(PRIZE_TERMS), [BEST])
+        await entrant.account.withdraw(1, payee := b"w" * 20, now=2**33)
+        record_spending(running, contest)
+        await set_balance(contest, BOND + RESERVE)
+        for earlier in (1, 0):
+            running.relayer.context.database.write("UPDATE withdrawals SET transactions = ?", earlier)
+            await running.work()
+            assert (await fetch_balance(contest, payee) == 0) == bool(earlier)

@@ -127,18 +127,18 @@ async def test_relayer_is_paid_once_despite_interruptions(host: Host, tmp_path: 
     await host.run("pay-relayers", "1", "--yes")
     assert (await host.relayer.client.fetch_offer(1)).paid == await host.fetch_paid() == price > 0
 
-    await host.contest.market.rpc.call("anvil_setNextBlockBaseFeePerGas", hex(15 * 10**9))
+    await host.contest.market.rpc.call("anvil_setNextBlockBaseFeePerGas", hex(45 * 10**9))
     await host.contest.market.rpc.call("evm_mine")
     printed = await host.run("publish", "credit", "--yes")
     assert re.search("may not be free .* add --max-relayer-price .* published project 2", " ".join(printed.split()))
     assert await host.fetch_paid() == price
     await host.run(*shlex.split(re.search("for free entry +zarathustra project (.*)", printed)[1]), "--yes")
     assert (await host.relayer.client.fetch_offer(2)).paid == await host.fetch_paid() - price > 0
-    top_up = partial(
-        open_api(tmp_path, "owner").project(1).pay_relayers, entrants=50, max_relayer_price="1 ETH", top_up=True
-    )
+    await host.contest.market.rpc.call("anvil_setNextBlockBaseFeePerGas", hex(15 * 10**9))
+    await host.contest.market.rpc.call("evm_mine")
+    top_up = partial(open_api(tmp_path, "owner").project(1).pay_relayers, entrants=50, top_up=True)
     assert await asyncio.to_thread(top_up) == [host.relayer.url]
-    assert (await host.relayer.client.fetch_offer(1)).paid > price
+    assert (await host.relayer.client.fetch_offer(1)).paid == price + 10**17  # the default limit
 
 
 async def test_class_is_created_paid_for_and_joined_from_python(host: Host, tmp_path: Path) -> None:

@@ -99,6 +99,7 @@ async def _pay(
             return
         transfer = Transaction(quote.address, build_payment_memo(project_id), quote.price, max_gas=MAX_TRANSFER_GAS)
         mined = await client.sender.send_once(transfer, journal)
+        request = replace(request, entrants=quote.entrants or request.entrants)
     report = partial(relayer.report_payment, project_id, mined.receipt.transaction_hash, request)
     offer = await retry(report, notify, seconds=REPORT_SECONDS)
     if not (offer.paid and offer.lends):

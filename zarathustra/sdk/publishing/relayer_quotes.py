@@ -54,18 +54,24 @@ class RelayerBudget:
 
 @dataclass(frozen=True)
 class RelayerQuote:
-    """A relayer's price in wei. The owner pays it unless there is a `problem`, or it `is_paid` already."""
+    """A relayer's price in wei. The owner pays it unless there is a `problem`, or it `is_paid` already.
+
+    `min_price` is its price for one entrant. `entrants` is set if `price` has been cut, and covers only that many.
+    """
 
     url: str
     address: Address = ZERO_ADDRESS
     price: Wei = Wei(0)
     problem: str = ""
     is_paid: bool = False
+    min_price: Wei | None = None
+    entrants: int | None = None
 
     def describe(self) -> str:
         if self.is_paid:
             return f"{self.url} is paid already" + (f"; it gave no new quote: {self.problem}" if self.problem else "")
         price = f" asks {format_ether(self.price)}" if self.price or not self.problem else ""
+        price += f" for {self.entrants:,} of the entrants" if self.entrants else ""
         return self.url + price + (f"; not paid: {self.problem}" if self.problem else "")
 
 
@@ -102,11 +108,17 @@ class FreeEntryPlan:
 
     def _describe_outcome(self) -> str:
         if self.accepted:
-            size = f"{self.request.entrants:,}{' more' * self.is_top_up} entrants at today's gas price"
+            entrants = max(quote.entrants or self.request.entrants for quote in self.accepted)
+            size = f"{entrants:,}{' more' * self.is_top_up} entrants at today's gas price"
             cost = f", for about {size}. You pay {format_ether(self.cost)}, which is not refunded" if self.cost else ""
             risk = " There is no second relayer to take over if this one fails." * (len(self.accepted) == 1)
             if len({quote.address for quote in self.accepted}) < len(self.accepted):
                 risk = " Two relayers name the same account: the network file lists one twice, or one of them lies."
+            if entrants < self.request.entrants:
+                risk += (
+                    " Further entrants depend on the relayers' daily budgets, unless you raise --max-relayer-price"
+                    " or run `project pay-relayers --top-up` later."
+                )
             return f"Entry is free to the end{cost}.{risk}"
         loss = "need ETH for gas, and the bond to claim" if self.request.prize else "need ETH for gas, and get no rank"
         if not self.quotes:
@@ -142,10 +154,11 @@ async def _fetch_quote(relayer: RelayerClient, request: QuoteRequest, project_id
         if (await relayer.fetch_info()).protocol < PROTOCOL:
             return RelayerQuote(relayer.url, problem="it runs release 0.4.0, and takes no payment or encrypted model")
         quote = await relayer.fetch_quote(request)
+        smallest = await relayer.fetch_quote(replace(request, entrants=1))
         is_paid = project_id is not None and (await relayer.fetch_offer(project_id)).paid > 0
     except ZarathustraError as error:
         return RelayerQuote(relayer.url, problem=error.message or error.reason.code)
-    return RelayerQuote(relayer.url, quote.address, Wei(max(0, quote.price)), is_paid=is_paid)
+    return RelayerQuote(relayer.url, quote.address, Wei(max(0, quote.price)), is_paid=is_paid, min_price=smallest.price)
 
 
 def choose_relayers(
@@ -156,7 +169,8 @@ def choose_relayers(
     A quote's address and `is_paid` are the relayer's own word, so they have no effect on another relayer's turn.
     """
     plan = FreeEntryPlan(request, (), budget.is_top_up, budget.compute_limit(request))
-    for quote in quotes:
+    for asked in quotes:
+        quote = _cut_to_limit(request, asked, plan.limit) if budget.max_price is None else asked
         problems = {
             "two others are enough": len(plan.accepted) >= PAID_RELAYERS,
             f"the limit is {format_ether(plan.limit)}": quote.price > plan.limit,
@@ -166,3 +180,10 @@ def choose_relayers(
         problem = next((text for text, applies in problems.items() if applies and not is_paid), "")
         plan = replace(plan, quotes=(*plan.quotes, replace(quote, problem=quote.problem or problem, is_paid=is_paid)))
     return plan
+
+
+def _cut_to_limit(request: QuoteRequest, quote: RelayerQuote, limit: Wei) -> RelayerQuote:
+    """Buy as many entrants as the limit covers. Even one reserves the bond and the gas for the winner's claim."""
+    if quote.min_price is None or not 0 <= quote.min_price <= limit < quote.price:
+        return quote
+    return replace(quote, price=limit, entrants=request.count_covered(limit, first=quote.min_price, full=quote.price))

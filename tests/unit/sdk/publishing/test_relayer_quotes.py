@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from services.relayer.policy import estimate_needs
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import ZERO_ADDRESS
 from zarathustra.relaying.messages import QuoteRequest
@@ -31,6 +32,19 @@ def test_limit_follows_a_small_prize_in_ether_or_the_owner() -> None:
     assert choose(3, prize=0).cost == choose(3, prize=5, token=b"t" * 20).cost == 3 * CENT
     assert choose(30, max_price="0.3 ETH").cost == 30 * CENT
     assert "may not be free" in choose(1, max_price="0").describe()
+
+
+@pytest.mark.parametrize(("gwei", "entrants"), [(1, 100), (5, 55), (10, 23), (20, 7), (30, 1), (35, 0)])
+def test_default_limit_buys_fewer_entrants_when_gas_is_expensive(gwei: int, entrants: int) -> None:
+    first, full = (
+        estimate_needs(one, service_fee=CENT, fee_per_gib=CENT // 10).compute_price(gwei * 10**9)
+        for one in (replace(REQUEST, entrants=1), REQUEST)
+    )
+    plan = choose_relayers(REQUEST, [RelayerQuote("a", price=full, min_price=first)], RelayerBudget(), funds=99 * CENT)
+
+    assert plan.cost <= 10 * CENT
+    assert (f"for about {entrants} entrants" if entrants else "no relayer is paid") in plan.describe()
+    assert ("Further entrants" in plan.describe()) == (0 < entrants < 100)
 
 
 def test_relayers_get_only_what_the_account_can_spare() -> None:

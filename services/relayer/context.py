@@ -19,11 +19,16 @@ from zarathustra.core.types import ProjectId
 from zarathustra.relaying.messages import Digests
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.rate_limits.per_client import RateLimiter
+from zarathustra.runtime.uploads.manifest import Manifest
+from zarathustra.runtime.uploads.spool import Lease
 
 MAX_CONCURRENT: Final = 16  # competitions that one job attends to at a time
 
 Receive = Callable[[int], AbstractAsyncContextManager[bytes]]
 """Reads a request's body of at most this many bytes. Call it only after the request is authenticated."""
+Reserve = Callable[[Manifest], Lease]
+ReceiveModel = Callable[[int, Reserve], AbstractAsyncContextManager[bytes]]
+"""The same for a model, whose storage is reserved when its manifest arrives."""
 
 
 @dataclass(frozen=True)
@@ -97,7 +102,12 @@ class DailyQuota:
 
     def take(self, client: str, amount: int = 1) -> None:
         """Count a request. Raises Invalid(RELAYER_DECLINED) beyond the limit."""
+        self.validate(client, amount)
+        self._limiter.take(client, amount)
+
+    def validate(self, client: str, amount: int) -> None:
+        """Raise Invalid(RELAYER_DECLINED) unless a client has this much left."""
         try:
-            self._limiter.take(client, amount)
+            self._limiter.validate(client, amount)
         except Invalid as error:
             raise decline(self._message) from error

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from services.relayer.policy import Usage, compute_room, decline
+from services.relayer.reservations import Reservations
 from services.relayer.schema import AFTER_UPGRADE, BEFORE_UPGRADE, SCHEMA, VERSION
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -28,6 +29,7 @@ class Database:
         """Open or create the database. `identity` names the key and the deployment. Raises Invalid(BAD_SETTING)."""
         self._max_stored_bytes = max_stored_bytes
         self._folder = folder
+        self.reservations = Reservations()
         try:
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
             (folder / FILE_NAME).touch(mode=0o600)
@@ -133,6 +135,10 @@ class Database:
         usages = {project: Usage(stored, reserved) for project, stored, reserved in rows}
         reusable = self.read_value("PRAGMA freelist_count") * self.read_value("PRAGMA page_size")
         free = shutil.disk_usage(self._folder).free + reusable - (0 if is_claim else SPARE_BYTES)
+        for one in self.reservations.list_active():
+            stored, reserved = usages.get(one.project, Usage(0, 0))
+            usages[one.project] = Usage(stored + one.manifest.size, reserved)
+            free -= 2 * one.manifest.size  # for its blocks, and for their copy in the database
         # Early files stop at half of the limit, so that they cannot crowd out the models that arrive after the release.
         limit = self._max_stored_bytes if is_claim else self._max_stored_bytes // 2
         return compute_room(usages.pop(project_id, Usage(0, 0)), usages.values(), limit=limit, free=free)

@@ -11,6 +11,7 @@ from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
 from services.relayer.competitions import Snapshot
+from services.relayer.context import Reserve
 from services.relayer.intake import QUOTA_BYTES
 from services.relayer.relayer import Relayer
 from zarathustra.core.bounded_dict import BoundedDict
@@ -24,9 +25,10 @@ from zarathustra.relaying.responses import PROTOCOL, AccountStatus, RelayerInfo
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
 from zarathustra.runtime.uploads.manifest import UPLOADS_PATH
 from zarathustra.runtime.uploads.receiver import Receiver, build_upload_routes, read_announcement
-from zarathustra.runtime.uploads.spool import Priority, Spool
+from zarathustra.runtime.uploads.spool import Lease, Priority, Spool
 from zarathustra.runtime.web.body import find_status, read_within
 from zarathustra.runtime.web.problems import PROBLEM_TYPE, describe_problem, describe_routing_error, list_allowed
+from zarathustra.store.unixfs import CHUNK_BYTES
 
 T = TypeVar("T")
 
@@ -178,14 +180,14 @@ class Api:
 
     async def on_claim(self, request: web.Request) -> web.Response:
         message = _read_header(messages.ClaimRequest, request)
-        receive = partial(self._receive, request, priority=Priority.ENTRANT)
+        receive = partial(self._receive, request)
         return _respond(
             await self._relayer.intake.accept(await self._fetch(request), message, receive, self._name(request))
         )
 
     async def on_encrypted(self, request: web.Request) -> web.Response:
         message = _read_header(messages.EncryptedRequest, request)
-        receive = partial(self._receive, request, priority=Priority.ENTRANT)
+        receive = partial(self._receive, request)
         snapshot = await self._fetch(request)
         return _respond(await self._relayer.intake.accept_encrypted(snapshot, message, receive, self._name(request)))
 
@@ -266,13 +268,16 @@ class Api:
 
     @asynccontextmanager
     async def _receive(
-        self, request: web.Request, max_bytes: int, priority: Priority = Priority.ANONYMOUS
+        self, request: web.Request, max_bytes: int, reserve: Reserve | None = None
     ) -> AsyncIterator[bytes]:
         """Receive a file of at most `max_bytes`, whole or block by block."""
         file = await read_announcement(request, default_size=max_bytes)
         if file.size > max_bytes:
             raise Invalid(Reason.OVERSIZE, f"the file is larger than this competition allows: {max_bytes:,} bytes")
-        async with self.receiver.receive(file, priority) as content:
+        lease = reserve(file.manifest) if reserve and file.manifest else None
+        if reserve and file.size <= CHUNK_BYTES:
+            lease = Lease("one block")  # each needs a connection, and those are limited
+        async with self.receiver.receive(file, Priority.ENTRANT if reserve else Priority.ANONYMOUS, lease) as content:
             yield content
 
 

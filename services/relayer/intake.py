@@ -2,6 +2,7 @@
 
 import asyncio
 from dataclasses import replace
+from functools import partial
 from hashlib import sha256
 from math import ceil
 from typing import Final
@@ -9,11 +10,12 @@ from typing import Final
 from services.relayer.bonds import Bonds
 from services.relayer.bookings import Bookings
 from services.relayer.competitions import Snapshot
-from services.relayer.context import Context, DailyQuota, Receive
+from services.relayer.context import Context, DailyQuota, ReceiveModel
 from services.relayer.model import ACCEPTING, REPLACED, Model, describe_model
 from services.relayer.models import Models
 from services.relayer.policy import ENCRYPTED_PER_ACCOUNT, decline
 from services.relayer.registrations import Registrations
+from services.relayer.reservations import Reservation
 from zarathustra.core.errors import Invalid
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
@@ -27,11 +29,14 @@ from zarathustra.formats.release_key import OVERHEAD_BYTES
 from zarathustra.relaying.messages import ClaimRequest, EncryptedRequest, require_signer
 from zarathustra.relaying.responses import Entry
 from zarathustra.runtime.rate_limits.per_client import name_site
+from zarathustra.runtime.uploads.manifest import Manifest
+from zarathustra.runtime.uploads.spool import Lease
 from zarathustra.store.unixfs import compute_cid
 
 SENDER_BYTES: Final = 3  # too few to recover an IP address from
 QUOTA_BYTES: Final = 8 << 20  # a larger early model counts as several, so that one IP address cannot fill the disk
 QUOTA_SECONDS: Final = 60  # so does a slower one
+WRONG_FILE: Final = "the file is not the entry that was registered"
 
 
 class Intake:
@@ -52,7 +57,7 @@ class Intake:
             context.settings.entries_per_client, f"models of {QUOTA_BYTES >> 20} MiB and {QUOTA_SECONDS} seconds"
         )
 
-    async def accept(self, snapshot: Snapshot, request: ClaimRequest, receive: Receive, client: str) -> Entry:
+    async def accept(self, snapshot: Snapshot, request: ClaimRequest, receive: ReceiveModel, client: str) -> Entry:
         """Store a registered model with its salt and signed claim."""
         cid, salt = request.parameters_cid, request.salt
         commitment = self._context.digests.commitment(snapshot.project_id, request.account, cid, salt)
@@ -60,15 +65,16 @@ class Intake:
         if self._update_known(model):
             return self._describe(snapshot, model)
         architecture = await self._admit(snapshot, model)
-        async with receive(compute_max_parameters_bytes(architecture)) as content:
+        reserve = partial(self._reserve, snapshot, model, set(), client)
+        async with receive(compute_max_parameters_bytes(architecture), reserve) as content:
             # The reveal names this CID, so any other file, or another spelling of the CID, would lose the bond.
             if await asyncio.to_thread(compute_cid, content) != cid:
-                raise Invalid(Reason.CID_MISMATCH, "the file is not the entry that was registered")
+                raise Invalid(Reason.CID_MISMATCH, WRONG_FILE)
             await asyncio.to_thread(validate_submission, architecture, content)
             return await self._store(snapshot, model, content, client)
 
     async def accept_encrypted(
-        self, snapshot: Snapshot, request: EncryptedRequest, receive: Receive, client: str
+        self, snapshot: Snapshot, request: EncryptedRequest, receive: ReceiveModel, client: str
     ) -> Entry:
         """Store a registered model that is encrypted to the release key. Only its size can be checked for now."""
         account, commitment, file_hash = request.account, request.commitment, request.file_hash
@@ -86,7 +92,9 @@ class Intake:
         await self._save_public_key(snapshot)
         if self._models.renew(model):
             return self._describe(snapshot, model)
-        async with receive(compute_max_parameters_bytes(architecture) + OVERHEAD_BYTES) as content:
+        chosen = await self._registrations.choices.fetch_chosen(snapshot, account)
+        reserve = partial(self._reserve, snapshot, model, chosen, client)
+        async with receive(compute_max_parameters_bytes(architecture) + OVERHEAD_BYTES, reserve) as content:
             if (await asyncio.to_thread(sha256, content)).digest() != file_hash:
                 raise Invalid(Reason.BAD_SIGNATURE, "the file's SHA-256 is not the signed file_hash")
             if len(content) <= OVERHEAD_BYTES:
@@ -158,6 +166,30 @@ class Intake:
                 raise Invalid(Reason.BAD_TERMS, "the competition was published without a release key")
             self._database.write("INSERT OR IGNORE INTO release_keys VALUES (?, ?, NULL)", snapshot.project_id, key)
 
+    def _reserve(self, snapshot: Snapshot, model: Model, chosen: set[bytes], client: str, manifest: Manifest) -> Lease:
+        """Reserve storage for an announced model, or raise Invalid before its first block is sent."""
+        if model.cid and manifest.root.cid != model.cid:
+            raise Invalid(Reason.CID_MISMATCH, WRONG_FILE)
+        reservations, quota = self._database.reservations, snapshot.name_quota(model.account, client)
+        if known := reservations.find(model.key):
+            if known.manifest == manifest:
+                return known.lease
+            known.lease.end()
+        others, sender = reservations.list_active(), name_site(quota)
+        # A manifest is cheap to send, so it must not hold more storage than its sender could fill today.
+        pending = sum(ceil(one.manifest.size / QUOTA_BYTES) for one in others if one.sender == sender)
+        self._quota.validate(quota, pending + (ceil(manifest.size / QUOTA_BYTES) if model.is_early else 1))
+        is_only = all((one.project, one.account) != model.key[:2] for one in others)  # two cannot replace one file
+        self._validate_room(model, manifest.size, self._find_replaced(model, chosen) if is_only else None)
+        lease = Lease(str(model.key))
+        reservations.add(Reservation(*model.key, sender, manifest, lease))
+        return lease
+
+    def _validate_room(self, model: Model, size: int, replaced: Model | None) -> None:
+        files = [one.file for one in (replaced, self._models.find(*model.key)) if one]
+        growth = size - sum(self._database.measure_file(model.project, name) for name in files)
+        self._database.validate_room(model.project, growth, is_claim=not model.is_early)
+
     async def _store(self, snapshot: Snapshot, model: Model, content: bytes, client: str) -> Entry:
         model = replace(model, seconds=await self._bookings.estimate_seconds(snapshot, model, content))
         chosen = await self._registrations.choices.fetch_chosen(snapshot, model.account)
@@ -165,9 +197,10 @@ class Intake:
             return self._describe(snapshot, model)
         self._validate_limits(model)
         replaced = self._find_replaced(model, chosen)
-        files = [one.file for one in (replaced, self._models.find(*model.key)) if one]
-        growth = len(content) - sum(self._database.measure_file(model.project, name) for name in files)
-        self._database.validate_room(model.project, growth, is_claim=not model.is_early)
+        if reservation := self._database.reservations.find(model.key):
+            reservation.lease.end()
+        if reservation is None or reservation.manifest.size < len(content):
+            self._validate_room(model, len(content), replaced)
         self._bookings.validate(snapshot, model, replaced)
         units = ceil(max(len(content) / QUOTA_BYTES, model.seconds / QUOTA_SECONDS)) if model.is_early else 1
         self._quota.take(snapshot.name_quota(model.account, client), units)

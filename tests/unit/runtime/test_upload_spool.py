@@ -10,7 +10,7 @@ import pytest
 from tests.kit.simulated_time import simulate
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.runtime.uploads.manifest import compute_manifest, parse_manifest
-from zarathustra.runtime.uploads.spool import IDLE_SECONDS, MAX_UPLOADS, PartialUpload, Priority, Spool
+from zarathustra.runtime.uploads.spool import IDLE_SECONDS, MAX_UPLOADS, Lease, PartialUpload, Priority, Spool
 from zarathustra.store.unixfs import CHUNK_BYTES, LINKS_PER_NODE, compute_cid
 
 
@@ -96,3 +96,19 @@ async def test_concurrent_copies_of_a_block_count_against_their_upload() -> None
     small = await fill(spool, "small", 1)
     await asyncio.gather(*(spool.write(small, 0, iter_pieces(b"x")) for _ in range(5)), return_exceptions=True)
     assert list(spool.uploads) == ["honest"]
+
+
+def test_lease_protects_a_slow_upload_until_it_is_idle() -> None:
+    async def run() -> None:
+        spool, lease = Spool(max_bytes=CHUNK_BYTES), Lease("entry")
+        upload = spool.add(PartialUpload("slow", "slow", Priority.ENTRANT, 9 * CHUNK_BYTES, lease=lease))
+        for index in range(3):
+            await asyncio.sleep(IDLE_SECONDS - 1)
+            await spool.write(upload, index, iter_pieces(b"x"))
+            spool.drop(await fill(spool, "other", 1, Priority.COMMITTED))
+        await asyncio.sleep(IDLE_SECONDS + 1)
+        await spool.write(upload, 3, iter_pieces(b"x"))
+        await fill(spool, "other", 1, Priority.COMMITTED)
+        assert list(spool.uploads) == ["other"]
+
+    simulate(run())

@@ -24,7 +24,7 @@ from zarathustra.runtime.uploads.manifest import (
     Manifest,
     parse_manifest,
 )
-from zarathustra.runtime.uploads.spool import PartialUpload, Priority, Spool
+from zarathustra.runtime.uploads.spool import Lease, PartialUpload, Priority, Spool
 from zarathustra.runtime.web.body import read_within
 from zarathustra.store.cid import BlockId
 from zarathustra.store.downloader import read_blocks
@@ -126,13 +126,17 @@ class Receiver:
         return web.json_response({})
 
     @asynccontextmanager
-    async def receive(self, file: IncomingFile, priority: Priority = Priority.ANONYMOUS) -> AsyncIterator[bytes]:
+    async def receive(
+        self, file: IncomingFile, priority: Priority = Priority.ANONYMOUS, lease: Lease | None = None
+    ) -> AsyncIterator[bytes]:
         """Yield the content of an admitted file, or end the request with a list of the blocks that are missing.
 
-        If the caller fails for a temporary reason, the blocks are kept for another try.
+        If the caller fails for a temporary reason, the blocks are kept for another try. No other upload can displace
+        one with a `lease`.
         """
         request, manifest, client = file.request, file.manifest, name_client(file.request, self._address_header)
-        scope = "" if priority is Priority.COMMITTED else request.path  # a path has many spellings
+        route = "" if priority is Priority.COMMITTED else request.path  # a path has many spellings
+        scope = lease.name if lease else route
         name = f"{scope} {priority} ".encode() + (manifest.encode() if manifest else secrets.token_bytes())
         key = sha256(name + self._secret).hexdigest()
         if key not in self._spool.uploads:
@@ -143,7 +147,7 @@ class Receiver:
                         return
             if priority is not Priority.COMMITTED:
                 self._client_bytes.validate(client, file.size)
-        upload = self._spool.add(PartialUpload(key, name_site(client), priority, file.size, manifest))
+        upload = self._spool.add(PartialUpload(key, name_site(client), priority, file.size, manifest, lease))
         receiving = self._receive_blocks(upload, manifest, client) if manifest else self._receive_body(upload, request)
         async with receiving as whole:
             yield whole

@@ -12,6 +12,7 @@ from collections.abc import AsyncIterable
 from dataclasses import dataclass, field
 from enum import IntEnum
 from functools import cached_property
+from math import inf
 from pathlib import Path
 from tempfile import TemporaryFile
 from typing import Final
@@ -21,8 +22,9 @@ from zarathustra.core.reasons import Reason
 from zarathustra.runtime.uploads.manifest import Manifest
 from zarathustra.store.blocks import translate_disk_full_errors
 from zarathustra.store.unixfs import CHUNK_BYTES
+from zarathustra.system.loop_clock import get_time
 
-MAX_BYTES: Final = 4 << 30  # stops unfinished uploads from filling the disk
+MAX_BYTES: Final = 4 << 30  # stops unfinished uploads without a lease from filling the disk
 MAX_UPLOADS: Final = 1_024  # stops manifests, of up to 37 KB each, from filling the memory
 IDLE_SECONDS: Final = 900.0  # without a new block; the upload is then the first to be evicted
 KEEP_SECONDS: Final = 86_400.0
@@ -37,6 +39,25 @@ class Priority(IntEnum):
 
 
 @dataclass(eq=False)
+class Lease:
+    """Space that a service has reserved for one upload, on top of the shared space. It ends if the upload is idle."""
+
+    name: str
+    renewed_at: float = field(default_factory=get_time)
+
+    @property
+    def is_active(self) -> bool:
+        return get_time() - self.renewed_at < IDLE_SECONDS
+
+    def renew(self) -> None:
+        if self.is_active:  # otherwise its space may be promised to another upload by now
+            self.renewed_at = get_time()
+
+    def end(self) -> None:
+        self.renewed_at = -inf
+
+
+@dataclass(eq=False)
 class PartialUpload:
     """An unfinished upload. One that arrives in a single request has no manifest."""
 
@@ -45,6 +66,7 @@ class PartialUpload:
     priority: Priority
     size: int  # as announced
     manifest: Manifest | None = None
+    lease: Lease | None = None
     blocks: dict[int, tuple[int, int]] = field(default_factory=dict)  # the offset in the spool and length, by index
     offsets: set[int] = field(default_factory=set)  # also of the blocks that are still arriving
     active_at: float = 0.0
@@ -70,14 +92,15 @@ class Spool:
 
     def add(self, upload: PartialUpload) -> PartialUpload:
         """Start an upload, or return the one that already has its key. Only blocks that arrive take space."""
-        upload.active_at = now = asyncio.get_running_loop().time()
+        upload.active_at = now = get_time()
         for expired in [one for one in self.uploads.values() if now - one.active_at > KEEP_SECONDS]:
             self.drop(expired)
-        client, upload = upload.client, self.uploads.setdefault(upload.key, upload)
-        upload.is_shared |= client != upload.client
-        if len(self.uploads) > MAX_UPLOADS:
+        announced, upload = upload, self.uploads.setdefault(upload.key, upload)
+        upload.is_shared |= announced.client != upload.client
+        upload.lease = announced.lease
+        if len(evictable := self._list_evictable()) > MAX_UPLOADS:
             # One free entry is enough to announce any number of files, so it gives no priority here.
-            self._evict(dict.fromkeys(self.uploads.values(), 1), floor=Priority.ENTRANT)
+            self._evict(dict.fromkeys(evictable, 1), floor=Priority.ENTRANT)
         self._require(upload)
         return upload
 
@@ -92,7 +115,9 @@ class Spool:
                         raise Retry(Reason.STORE_FULL, "the disk for uploads is full")
                 length += len(piece)
             if index not in upload.blocks:
-                upload.blocks[index], upload.active_at = (offset, length), asyncio.get_running_loop().time()
+                upload.blocks[index], upload.active_at = (offset, length), get_time()
+                if upload.lease:
+                    upload.lease.renew()
         finally:
             if upload.blocks.get(index) != (offset, length) and offset in upload.offsets:
                 upload.offsets.remove(offset)
@@ -110,6 +135,8 @@ class Spool:
         """Free an upload's space. Safe to repeat."""
         if self.uploads.get(upload.key) is upload:
             del self.uploads[upload.key]
+            if upload.lease:
+                upload.lease.end()
             self._free += upload.offsets
             upload.offsets.clear()
             if self._end and len(self._free) * CHUNK_BYTES == self._end:
@@ -119,14 +146,18 @@ class Spool:
     def _allocate(self, upload: PartialUpload) -> int:
         self._require(upload)
         if not self._free and self._end >= self._max_bytes:
-            holders = (one for one in self.uploads.values() if one.offsets or one is upload)
-            self._evict({one: max(one.size, len(one.offsets) * CHUNK_BYTES) for one in holders}, upload)
-            self._require(upload)
+            holders = [one for one in self._list_evictable() if one.offsets or one is upload]
+            if sum(len(one.offsets) for one in holders) * CHUNK_BYTES >= self._max_bytes:
+                self._evict({one: max(one.size, len(one.offsets) * CHUNK_BYTES) for one in holders}, upload)
+                self._require(upload)
         if not self._free:
             self._free.append(self._end)
             self._end += CHUNK_BYTES
         upload.offsets.add(offset := self._free.pop())
         return offset
+
+    def _list_evictable(self) -> list[PartialUpload]:
+        return [one for one in self.uploads.values() if not (one.lease and one.lease.is_active)]
 
     def _evict(
         self,
@@ -136,7 +167,7 @@ class Spool:
         floor: Priority = Priority.ANONYMOUS,
     ) -> None:
         """Drop an idle upload or else, within the lowest priority, the least advanced one of the heaviest client."""
-        now, totals = asyncio.get_running_loop().time(), Counter[tuple[str, Priority]]()
+        now, totals = get_time(), Counter[tuple[str, Priority]]()
         for upload, weight in weights.items():
             totals[upload.client, upload.priority] += weight
 

@@ -1,19 +1,37 @@
-"""Runs the relayer as a real process, and kills it with SIGKILL while each of its transactions is pending."""
+"""Runs the relayer with its production wiring, and kills its process while each of its transactions is pending."""
 
 import asyncio
 import os
 import sys
+from contextlib import asynccontextmanager, closing, suppress
+from dataclasses import replace
 from pathlib import Path
 
+from services.relayer import wiring
 from tests.kit.chain.anvil import mine
 from tests.kit.chain.competition import BEST, Contest
-from tests.kit.relayer import RELAYER, RELAYER_KEY, FreeEntrant, fetch_balance, release_with_real_check, run_relayer
-from tests.kit.waiting import until
+from tests.kit.relayer import (
+    RELAYER,
+    RELAYER_KEY,
+    FreeEntrant,
+    build_settings,
+    fetch_balance,
+    register_all,
+    release_with_real_check,
+    run_relayer,
+)
+from tests.kit.waiting import until, within
 from zarathustra.chain.deployments.deployment import dump_record
 from zarathustra.core.types import ZERO_ADDRESS, Address
 from zarathustra.relaying.responses import EntryState, WithdrawalState
+from zarathustra.runtime.http import serve_http
+from zarathustra.runtime.lifecycle import Runtime
+from zarathustra.runtime.settings import Secret
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
+from zarathustra.store.cid import parse_cid
+from zarathustra.store.partial_files import PartialFile
+from zarathustra.store.unixfs import compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -99,3 +117,43 @@ async def test_process_that_is_killed_during_each_transaction_pays_the_winner_an
     assert await count_transactions(contest, "latest") == 5
     assert await fetch_balance(contest, PAYEE) > 0
     assert not [secret for secret in (PASSWORD, RELAYER_KEY.reveal().hex()) if secret in log.read_text()]
+
+
+async def test_restarted_relayer_resumes_its_downloads_and_closes_idle_connections(contest, anvil, monkeypatch):
+    @asynccontextmanager
+    async def note_port(*arguments, **options):
+        async with serve_http(*arguments, **options) as number:
+            port.set_result(number)
+            yield number
+
+    monkeypatch.setattr("zarathustra.runtime.lifecycle.serve_http", note_port)
+    monkeypatch.setattr(wiring, "compute_max_connections", lambda: 1)
+    files, runtime, port = write_settings(contest, anvil.url), Runtime("relayer"), asyncio.Future[int]()
+    settings = build_settings(
+        contest,
+        eth_rpc_urls=Secret(anvil.url),
+        deployment_file=Path(files["DEPLOYMENT_FILE"]),
+        relayer_key_file=Path(files["RELAYER_KEY_FILE"]),
+        relayer_key_password=Secret(PASSWORD),
+        evaluator_address=files["EVALUATOR_ADDRESS"],
+        http_listen=files["HTTP_LISTEN"],
+        poll_seconds=60,
+    )
+    async with run_relayer(contest) as running:
+        [entrant] = await register_all(running, contest, [BEST])
+    for block in (contest.artefacts.architecture, contest.artefacts.evaluator):  # no gateway serves them
+        root = parse_cid(compute_cid(block))
+        PartialFile(settings.data_dir / "downloads", root).put_block(root, block)
+
+    async with asyncio.TaskGroup() as tasks:
+        tasks.create_task(wiring.start(settings, runtime))
+        idle, writer = await asyncio.open_connection("127.0.0.1", await within(port))
+        with closing(writer):
+            writer.write(b"HEAD /v1/relayer HTTP/1.1\r\nHost: test\r\n\r\n")
+            await within(idle.readuntil(b"\r\n\r\n"))
+            account = replace(entrant.account, client=replace(running.client, url=f"http://127.0.0.1:{port.result()}"))
+            assert (await replace(entrant, account=account).leave_model()).state is EntryState.HELD
+            with suppress(ConnectionError):
+                writer.write(b"HEAD /v1/relayer HTTP/1.1\r\nHost: test\r\n\r\n")
+                assert await within(idle.read(1)) == b""
+        runtime.stop.set()

@@ -17,6 +17,7 @@ from services.relayer.policy import Purpose, decline
 from services.relayer.wallet import DAY, GAS
 from zarathustra.chain.contracts import COIN
 from zarathustra.chain.holdout import require_holdout
+from zarathustra.core.backoff import Backoff
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -44,7 +45,7 @@ class Transfer(NamedTuple):
 def schedule_transfer(result: Transfer, transactions: int, now: int, *, is_closed: bool) -> int | None:
     """Return the chain's time from which a delivery is checked again, or None if it is finished."""
     if result.was_sent and transactions >= PROMPT_TRANSFERS:
-        return now + (DAY << (transactions - PROMPT_TRANSFERS))
+        return now + int(Backoff(DAY).compute_delay(transactions - PROMPT_TRANSFERS + 1))
     if not is_closed:
         return 0
     return now + IDLE_SECONDS if result.should_retry or result.was_sent else None

@@ -12,6 +12,7 @@ from typing import Final
 
 from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.core.backoff import Backoff
 from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.entrant import Stage, is_relayer_late
 from zarathustra.core.errors import Retry, ZarathustraError
@@ -55,7 +56,7 @@ class Relay:
         self._asked_about: object = None
         self._sent_at = -inf
         self._next_request = 0.0
-        self._pause = POLL_SECONDS
+        self._requests = 0
 
     @property
     def choice(self) -> RelayerChoice:
@@ -131,8 +132,9 @@ class Relay:
         now = asyncio.get_running_loop().time()
         if subject == self._asked_about and now < self._next_request:
             return False
-        self._pause = min(MAX_PAUSE_SECONDS, 1.5 * self._pause) if subject == self._asked_about else POLL_SECONDS
-        self._asked_about, self._next_request = subject, now + self._pause
+        self._requests = self._requests + 1 if subject == self._asked_about else 1
+        pause = Backoff(POLL_SECONDS, MAX_PAUSE_SECONDS, factor=1.5).compute_delay(self._requests)
+        self._asked_about, self._next_request = subject, now + pause
         return True
 
     async def _update_holders(self, leaver: Leaver, position: Position) -> None:

@@ -16,6 +16,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.relaying.responses import EntryState
 from zarathustra.runtime.uploads.spool import Spool
 from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
+from zarathustra.telemetry.progress import watch_transfers
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -36,10 +37,12 @@ async def test_interrupted_upload_keeps_its_blocks_and_its_storage(prepared, mon
     monkeypatch.setattr("zarathustra.runtime.uploads.spool.MAX_UPLOADS", 0)  # as if a flood held the shared space
     contest, resumed = await publish_for(prepared, MODEL), asyncio.Event()
     slow, fast = Uplink(cuts=[CHUNK_BYTES + 10_000], resumed=resumed), Uplink()
+    progress = set[int]()
     async with run_relayer(contest, **limits) as running:
         first, rival, last = await register_all(running, contest, [MODEL] * 3)
         async with connect(first, slow) as first, connect(last, fast) as last, asyncio.TaskGroup() as tasks:
-            upload = tasks.create_task(first.leave_encrypted())
+            with watch_transfers(lambda transfer: progress.add(transfer.done)):
+                upload = tasks.create_task(first.leave_encrypted())
             await until(lambda: not slow.cuts)
             await rival.leave_encrypted(bytes(200))
             await rival.leave_model()
@@ -50,5 +53,6 @@ async def test_interrupted_upload_keeps_its_blocks_and_its_storage(prepared, mon
             assert fast.sent < CHUNK_BYTES
             resumed.set()
         assert upload.result().state is EntryState.HELD
+        assert min(progress - {0}) < len(MODEL) <= max(progress)
         assert slow.sent < len(MODEL) + CHUNK_BYTES
         assert not running.relayer.context.database.reservations.list_active()

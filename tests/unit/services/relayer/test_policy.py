@@ -16,6 +16,7 @@ from services.relayer.policy import (
     estimate_needs,
     find_budget_objection,
 )
+from services.relayer.withdrawals import Transfer, schedule_transfer
 from tests.kit.chain.projects import build_params
 from tests.kit.scoring.artefacts import SQUARE
 from tests.kit.scoring.holdout import holdout_evaluator
@@ -23,6 +24,7 @@ from zarathustra.core.competition import NO_COMPETITION, Claim, ClaimStatus, Det
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import ETH
 from zarathustra.relaying.messages import QuoteRequest
+from zarathustra.relaying.responses import WithdrawalState
 
 OWNER = b"\x01" * 20
 TERMS = Terms({ETH.address: TokenLimits(ETH, max_bonds=100, min_prize=50)})
@@ -106,3 +108,8 @@ def test_competition_whose_scores_can_differ_gets_no_bond(architecture, evaluato
     require_exact(SQUARE, holdout_evaluator())
     with pytest.raises(Invalid, match="cannot score this competition exactly"):
         require_exact(architecture, evaluator)
+
+
+def test_transfer_that_keeps_costing_gas_waits_for_days():
+    failed = Transfer(WithdrawalState.FAILED, was_sent=True)
+    assert [schedule_transfer(failed, count, 0, is_closed=False) / 86_400 for count in range(1, 6)] == [0, 0, 1, 2, 4]

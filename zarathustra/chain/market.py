@@ -3,13 +3,15 @@
 import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import cached_property
 from typing import Any, Final, cast
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract
 from zarathustra.chain.calls import LATEST, ViewCall, fetch_head, fetch_view
 from zarathustra.chain.events.history import ChainHistory
-from zarathustra.chain.events.logs import HistoryPruned
+from zarathustra.chain.events.logs import HistoryPruned, LogFilter
+from zarathustra.chain.events.window import LogWindow
 from zarathustra.chain.gates import GateNamed, GateReader
 from zarathustra.chain.holdout import HoldoutReader
 from zarathustra.chain.nodes.rpc import Rpc
@@ -307,14 +309,22 @@ class MarketReader:
         limits = [await self._fetch_market_limits(market) for market in self._deployment.markets]
         head = await fetch_head(self._rpc)
         longest = max(one.max_dispute_blocks + one.resolve_blocks for one in limits) + RELEASE_MARGIN
-        first = BlockNumber(max(0, head.number - longest))
-        places = [(one.project_id, one.index) for one in await self._history.fetch_withheld_between(first, head.number)]
+        logs = await self._withheld_logs.fetch(max(self._deployment.deployed_at, head.number - longest), head)
+        places = [
+            (ProjectId(int.from_bytes(log.topics[1])), SubmissionIndex(int.from_bytes(log.topics[2]))) for log in logs
+        ]
         rewards = await asyncio.gather(*(self.fetch_withheld(*place) for place in places))
         return [
             WithheldRewardRef(*place, reward.until)
             for place, reward in zip(places, rewards, strict=True)
             if reward.status is not RewardStatus.NONE
         ]
+
+    @cached_property
+    def _withheld_logs(self) -> LogWindow:
+        markets = self._deployment.markets.values()
+        events = dict.fromkeys(market.abi.get_event("RewardWithheld").hash for market in markets)
+        return LogWindow(self._rpc, LogFilter(tuple(market.address for market in markets), tuple(events)))
 
     async def fetch_moved_projects(self, first: BlockNumber, last: BlockNumber) -> set[ProjectId]:
         """Return the projects whose submission queue changed in blocks `first` to `last`, and may need `advance`."""

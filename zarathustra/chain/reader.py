@@ -151,7 +151,7 @@ class ChainTaskReader:
 
     async def fetch_open_tasks(self) -> Sequence[TaskId]:
         """Return the ids of the open tasks, oldest first."""
-        return await self._open_tasks.fetch((await fetch_head(self._rpc)).number)
+        return await self._open_tasks.fetch(await fetch_head(self._rpc))
 
     async def fetch_posting(self, task: Task, vote: Vote) -> Posting | None:
         """Return the transaction that posted a certificate for exactly this vote, or None."""

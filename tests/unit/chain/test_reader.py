@@ -9,7 +9,8 @@ from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.chain.projects import OPENED_AT, TASK, build_params, store_project, store_submission, store_task
 from tests.kit.chain.tasks import name_task
 from zarathustra.chain import abi
-from zarathustra.chain.open_tasks import EXPIRY_MARGIN, REORG_DEPTH
+from zarathustra.chain.events.window import OVERLAP_BLOCKS, RECHECK_BLOCKS, REORG_DEPTH
+from zarathustra.chain.open_tasks import EXPIRY_MARGIN
 from zarathustra.chain.operator_set import HEADER_LENGTH
 from zarathustra.chain.reader import CACHE_DEPTH, ChainTaskReader, SealedSet
 from zarathustra.core.errors import Invalid, Retry
@@ -102,7 +103,7 @@ async def test_open_tasks_are_listed_in_order_without_final_or_old_ones() -> Non
     assert await ChainTaskReader(node.rpc, DEPLOYMENT).fetch_open_tasks() == [TASK, THIRD]
 
 
-async def test_repeated_task_scan_reads_new_blocks_and_the_reorg_window() -> None:
+async def test_repeated_task_scan_reads_only_the_newest_blocks() -> None:
     node = ContractNode(head=5_000)
     store_task(node, opened_at=BlockNumber(10))
     store_task(node, SECOND, opened_at=BlockNumber(node.head))
@@ -115,7 +116,30 @@ async def test_repeated_task_scan_reads_new_blocks_and_the_reorg_window() -> Non
     assert await reader.fetch_open_tasks() == []
     assert node.count_calls("eth_call") == 0  # no task is read
     first = [int(call.params[0]["fromBlock"], 16) for call in node.rpc.calls if "fromBlock" in str(call.params)]
-    assert min(first) == node.head - 1 - REORG_DEPTH
+    assert min(first) == node.head - OVERLAP_BLOCKS
+
+
+@pytest.mark.parametrize("blocks", [-1, 0, 1, 3])
+async def test_task_scan_follows_a_deep_reorg_at_once(blocks: int) -> None:
+    node = ContractNode(head=200)
+    store_task(node, opened_at=BlockNumber(node.head - REORG_DEPTH))
+    reader = ChainTaskReader(node.rpc, DEPLOYMENT)
+    assert await reader.fetch_open_tasks() == [TASK]
+    node.events.clear()
+    node.head += blocks
+    find_block, fork = node.rpc.answers["eth_getBlockByNumber"], dict.fromkeys(("hash", "parentHash"), "0x" + "f0" * 32)
+    node.rpc.answers["eth_getBlockByNumber"] = lambda *params: find_block(*params) | fork
+    assert await reader.fetch_open_tasks() == []
+
+
+async def test_task_whose_log_the_node_omitted_for_a_while_is_found() -> None:
+    node = ContractNode()
+    reader, start = ChainTaskReader(node.rpc, DEPLOYMENT), BlockNumber(node.head)
+    for _ in range(RECHECK_BLOCKS):
+        assert await reader.fetch_open_tasks() == []
+        node.head += 1
+    store_task(node, opened_at=start)
+    assert await reader.fetch_open_tasks() == [TASK]
 
 
 async def test_task_scan_requests_no_block_before_the_deployment() -> None:

@@ -18,7 +18,6 @@ from zarathustra.core.digests import cid_hash
 from zarathustra.core.errors import Retry
 from zarathustra.core.events import (
     ProjectCreated,
-    RewardWithheld,
     SubmissionCommitted,
     SubmissionRevealed,
     SubmissionSettled,
@@ -113,11 +112,6 @@ class ChainHistory:
         """Return a project's events of one type, from block `first` to the latest block."""
         market, last = self._deployment.get_market(project_id), (await fetch_head(self._rpc)).number
         return [fact async for fact in self._scan(market, fact_class, first, last, (_to_topic(project_id),))]
-
-    async def fetch_withheld_between(self, first: BlockNumber, last: BlockNumber) -> list[RewardWithheld]:
-        """Return the events of rewards that were withheld for the dispute period, in blocks `first` to `last`."""
-        markets = self._deployment.markets.values()
-        return [fact for market in markets async for fact in self._scan(market, RewardWithheld, first, last)]
 
     async def fetch_moved_between(self, first: BlockNumber, last: BlockNumber) -> set[ProjectId]:
         """Return the projects in which a submission was revealed, reopened or settled in blocks `first` to `last`."""

@@ -1,6 +1,6 @@
 """Builds and starts the gateway. Without `OPERATORS` it is a plain upload service, which has no peers."""
 
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial
 from typing import Final
@@ -16,6 +16,7 @@ from services.gateway.handlers import OwnStore, Quotas, UploadService, build_mid
 from services.gateway.pinning import NoSource, Pinner
 from services.gateway.records.wiring import open_exchange
 from services.gateway.settings import Settings
+from services.gateway.waking import build_waking_middleware
 from zarathustra.chain.deployments.deployment import load_record
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.market import MarketReader
@@ -55,15 +56,11 @@ async def start(settings: Settings, runtime: Runtime) -> None:
         Fetcher(list_endpoints(settings.ipfs_api_url)) as artefacts,
     ):
         clients = Clients(rpc, record.deployment, artefacts, Writer(settings.ipfs_api_url, source=NoSource()))
-        probes = {
-            "chain": Probe(ChainTaskReader(rpc, record.deployment).fetch_block_number, Reason.RPC_UNREACHABLE),
-            "store": Probe(artefacts.probe, Reason.UNAVAILABLE),
-        }
         run = run_gateway if settings.operators else run_upload_service
-        await run(settings, runtime, clients, {"probes": partial(run_probe_loop, probes, runtime)})
+        await run(settings, runtime, clients)
 
 
-async def run_gateway(settings: Settings, runtime: Runtime, clients: Clients, jobs: Mapping[str, Job]) -> None:
+async def run_gateway(settings: Settings, runtime: Runtime, clients: Clients) -> None:
     """Serve peers and users on the public port, and the operator's own services on the private one."""
     rpc, deployment, writer, header = clients.rpc, clients.deployment, clients.writer, settings.client_address_header
     async with (
@@ -89,17 +86,19 @@ async def run_gateway(settings: Settings, runtime: Runtime, clients: Clients, jo
         projects = FileUploads(replicator, uploads.receiver, writer, quotas)
         limits = {"download_bytes": settings.download_bytes, "traffic_bytes": settings.traffic_bytes}
         files = PublicFiles(replicator, header, **limits)
-        middlewares = [build_middleware(runtime.metrics)]
+        middlewares = [build_middleware(runtime.metrics), build_waking_middleware(exchange.clock, replicator)]
         public = web.Application(middlewares=middlewares, client_max_size=MAX_BODY_BYTES)
         public.add_routes([*uploads.build_routes(), *projects.build_routes(), *files.build_routes(), *exchange.routes])
-        replicate = partial(cancel_on_stop, partial(replicator.run, settings.poll_seconds), runtime.stop)
-        jobs = {**jobs, **exchange.jobs, "files": replicate}
+        replicate = partial(
+            cancel_on_stop, partial(replicator.run, settings.poll_seconds, exchange.clock), runtime.stop
+        )
+        jobs = {**exchange.jobs, "probes": build_probes(runtime, clients, exchange.clock.probe), "files": replicate}
         async with serve_http(public, settings.public_listen, max_connections=compute_max_connections()) as port:
             runtime.log.info("Public port opened", public_port=port)
             await serve(runtime, settings.http_listen, jobs, own.build_routes(), middlewares=middlewares)
 
 
-async def run_upload_service(settings: Settings, runtime: Runtime, clients: Clients, jobs: Mapping[str, Job]) -> None:
+async def run_upload_service(settings: Settings, runtime: Runtime, clients: Clients) -> None:
     """Accept uploads into the store, and pin those that the chain names."""
     if settings.denylist_file:
         runtime.log.warning("DENYLIST_FILE is ignored, because a plain upload service serves no files")
@@ -109,18 +108,29 @@ async def run_upload_service(settings: Settings, runtime: Runtime, clients: Clie
     uploads = UploadService(
         market.fetch_project, artefacts, writer, quotas, competitions=competitions, owners=settings.owners
     )
+    fetch_head = ChainTaskReader(rpc, deployment).fetch_block_number
     pinner = Pinner(
         EventSearch(rpc, deployment).find_named_files,
         writer,
         runtime,
-        fetch_head=ChainTaskReader(rpc, deployment).fetch_block_number,
+        fetch_head=fetch_head,
         fetch_project=market.fetch_stored_project,
         chain_id=deployment.chain_id,
         probe_store=artefacts.probe,
         first=deployment.deployed_at,
     )
-    jobs, middlewares = {**jobs, "pins": pinner.run}, [build_middleware(runtime.metrics)]
+    jobs = {"probes": build_probes(runtime, clients, fetch_head), "pins": pinner.run}
+    middlewares = [build_middleware(runtime.metrics)]
     await serve(runtime, settings.http_listen, jobs, uploads.build_routes(), middlewares=middlewares)
+
+
+def build_probes(runtime: Runtime, clients: Clients, probe_chain: Callable[[], Awaitable[object]]) -> Job:
+    """Build the job that checks the health of the RPC node and the store."""
+    probes = {
+        "chain": Probe(probe_chain, Reason.RPC_UNREACHABLE),
+        "store": Probe(clients.artefacts.probe, Reason.UNAVAILABLE),
+    }
+    return partial(run_probe_loop, probes, runtime)
 
 
 def build_quotas(settings: Settings) -> Quotas:

@@ -52,6 +52,11 @@ class CompetitionWatcher:
         self._refunding: dict[ProjectId, int] = {}  # the next claim to check, in polling order
         self._scanned: BlockNumber | None = None
 
+    @property
+    def has_backlog(self) -> bool:
+        """Whether one block is not enough to check all competitions and refunds."""
+        return len(self._watched) > MAX_POLLED or bool(self._refunding)
+
     async def discover(self, projects: Sequence[ProjectId], head: BlockNumber) -> None:
         """Start watching the competitions that were opened, got a claim or reached their deadline since the last call.
 

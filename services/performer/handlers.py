@@ -48,7 +48,7 @@ from zarathustra.operator.chain_state.view import ChainView
 from zarathustra.operator.input_store import InputStore, Market
 from zarathustra.operator.priority import Deprioritized
 from zarathustra.runtime.records import GetTimeMs, build_record, read_chain_event
-from zarathustra.runtime.stopping import pause
+from zarathustra.runtime.stopping import finishes_before, pause, watch
 from zarathustra.signing.signer import RecordSigner
 from zarathustra.store.pin_names import PinEnd
 from zarathustra.store.port import ArtefactWriter
@@ -132,6 +132,7 @@ class Performer:
         """
         match read_chain_event(delivery):
             case ChainEvent(fact=TaskOpened(task_id=task_id)):
+                await self._ports.clock.wake()
                 # If our RPC node is behind, this raises and the record is retried.
                 await self._fetch_project_and_fee(task_id)
                 self._start(task_id)
@@ -142,12 +143,17 @@ class Performer:
 
     async def sweep(self, stop: asyncio.Event, *, every_seconds: float) -> None:
         """Poll our RPC node for open tasks that Kafka did not report. When `stop` is set, cancel all tracking."""
+        clock = self._ports.clock
         try:
-            while not stop.is_set():
-                self._running = {task for task in self._running if not _is_done_or_raise(task)}
-                for task_id in await self._fetch_missing():
-                    self._start(task_id)
-                await pause(stop, every_seconds)
+            async with watch(stop) as stopping:
+                while not stop.is_set():
+                    head = clock.head
+                    self._running = {task for task in self._running if not _is_done_or_raise(task)}
+                    for task_id in await self._fetch_missing():
+                        self._start(task_id)
+                    await pause(stop, every_seconds)
+                    if clock.is_idle:
+                        await finishes_before(stopping, clock.wait_for_next(head))
         finally:
             for task in self._running:
                 task.cancel()
@@ -367,8 +373,11 @@ class Performer:
             tasks = await self._ports.reader.fetch_open_tasks()
         except Retry as error:
             self._failures.labels(reason=error.reason.code).inc()
+            self._ports.clock.request_head()
             return []
         known = [(task_id, self._origins.get(task_id)) for task_id in tasks]
+        if any(origin is None or not self._ports.owns(origin.project_id) for _, origin in known):
+            self._ports.clock.request_head()  # we may have to take over from another replica
         new = [task_id for task_id, origin in known if origin is None]
         wanted = [task_id for task_id, origin in known if origin is not None and self._is_missing(task_id, origin)]
         return [*wanted, *new[-MAX_NEW_TASKS:]]  # prefer the newest tasks, which have the most time left
@@ -384,6 +393,7 @@ class Performer:
         try:
             await self.perform(task_id)
         except (Retry, Invalid) as error:
+            self._ports.clock.request_head()
             self._note_failure(task_id, error.reason)
 
     def _note_failure(self, task_id: TaskId, reason: Reason) -> None:

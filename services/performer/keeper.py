@@ -135,6 +135,7 @@ class Keeper:
     async def run(self, stop: asyncio.Event, *, sweep_blocks: int) -> None:
         """Send due maintenance transactions at each block until `stop` is set. Do a full scan every `sweep_blocks`."""
         last_sweep = last_scan = BlockNumber(-sweep_blocks)
+        self._ports.clock.stay_awake()  # a replica that takes over may be idle
         async with watch(stop) as stopping:
             while await finishes_before(stopping, self._ports.clock.wait_for_next()):
                 head = self._ports.clock.head
@@ -145,8 +146,14 @@ class Keeper:
                     last_scan = head
                 await self._try_and_log(self._watch_competitions(head))
                 await self._try_and_log(self._send_due_calls(head))
+                if self._has_due_calls or last_scan != head:
+                    self._ports.clock.request_head()
         if self._ports.restaking is not None:
             self._ports.restaking.stand_by()
+
+    @property
+    def _has_due_calls(self) -> bool:
+        return bool(self._due or self._due_calls) or self._outdated_since is not None
 
     async def _try_and_log(self, work: Awaitable[None]) -> bool:
         """Await `work`, and return False if it failed. The failure is logged, and a later block tries again."""
@@ -176,6 +183,8 @@ class Keeper:
         if watcher is None:
             return
         polled = await watcher.poll(head)
+        if watcher.has_backlog:
+            self._ports.clock.request_head()
         for project_id in [one for one, competition in polled.items() if competition.phase is Phase.VERIFICATION]:
             self.poke(project_id)  # only `advance` ends a claim that is entered and never revealed
         for call in await watcher.find_due(polled):
@@ -189,7 +198,7 @@ class Keeper:
                 }
 
     async def _send_due_calls(self, head: BlockNumber) -> None:
-        if not self._due and not self._due_calls and self._outdated_since is None:
+        if not self._has_due_calls:
             return
         rank = await self._fetch_rank(head)
         ready = [key for key, call in self._due_calls.items() if head - call.since >= rank * RANK_BLOCKS]

@@ -36,6 +36,10 @@ class Settings(TaskServiceSettings):
     http_listen: str = setting("address of `/livez`, `/readyz` and `/metrics`", default="127.0.0.1:9101")
     node_api_listen: str = setting("address of EigenLayer's AVS Node API", default="127.0.0.1:9111")
 
+    @property
+    def watches_events(self) -> bool:
+        return True
+
     def list_contradictions(self) -> list[str]:
         """Return an error message for each invalid combination of settings. Called by `load_settings`."""
         has_half = self.keeper_key_file is not None and self.keeper_key_password is None

@@ -25,6 +25,7 @@ from zarathustra.core.retention import Tier
 from zarathustra.core.types import ZERO32, BlockNumber, Cid, Micro, OperatorId, ProjectId, SubmissionIndex, TaskId, Wei
 from zarathustra.gateways.client import Response
 from zarathustra.gateways.directory import Directory, Peer
+from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.runtime.denylist import DenylistFile
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.store.block_requests import BlockRequest, Failure
@@ -235,7 +236,7 @@ class FakeCatalog:
 
 
 @asynccontextmanager
-async def run_replicator(
+async def run_replicator(  # all but three are optional
     store: MemoryBlocks,
     catalog: FakeCatalog,
     peers: FakePeers,
@@ -246,6 +247,7 @@ async def run_replicator(
     quota: int = 1 << 40,
     denylist: Path | None = None,
     poll_seconds: float = 5,
+    clock: BlockClock | None = None,
 ) -> AsyncIterator[Replicator]:
     """Run a gateway's replicator. Budgets that are not given are 1 GiB."""
 
@@ -260,7 +262,8 @@ async def run_replicator(
     sources = Sources(peers, [*map(FakeEndpoint, fallbacks)])
     site = Site(catalog, inventory, unpaid, sources, budgets, validate_room, DenylistFile(denylist))
     replicator = Replicator(site, runtime)
-    running = asyncio.create_task(replicator.run(poll_seconds))
+    clock = clock or BlockClock(lambda: asyncio.sleep(0, catalog.head), poll_seconds=5)
+    running = asyncio.create_task(replicator.run(poll_seconds, clock))
     try:
         await asyncio.sleep(LATENCY_S)
         yield replicator

@@ -4,11 +4,13 @@ from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 from zarathustra.bus.lease import Lease
 from zarathustra.chain.deployments.deployment import load_record
+from zarathustra.chain.events.activity import fetch_has_events
 from zarathustra.chain.nodes.gathering import BatchingRpc
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.operator_sender import ChainTaskSender
@@ -41,11 +43,16 @@ class OperatorSettings(BusSettings):
     deployment_file: Path = setting("chain id, contract addresses and first block, JSON")
     operator_key_file: Path = setting("web3 v3 keystore of the operator's signing (ECDSA) key")
     operator_key_password: Secret = setting("password of that keystore")
-    poll_seconds: float = setting("interval between polls for the chain head; shorter when a block is due", default=2.0)
+    poll_seconds: float = setting("interval between polls for the chain head while the service has work", default=2.0)
     max_head_seconds: float = setting("time without a new block after which the service is not ready", default=300.0)
     retry_delay_ms: int = setting("delay before the first retry of a failed record", default=1_000)
     log_level: str = setting("minimum log level", default="INFO")
     trace_url: str | None = setting("collector for traces (OTLP), `http://host:4318/v1/traces`", default=None)
+
+    @property
+    def watches_events(self) -> bool:
+        """Whether the service finds its work on chain, and so must check for contract events while it is idle."""
+        return False
 
 
 @dataclass(frozen=True)
@@ -75,9 +82,10 @@ def build_chain(settings: OperatorSettings, runtime: Runtime, rpc: Rpc, deployme
     rpc = BatchingRpc(rpc)
     reader = ChainTaskReader(rpc, deployment)
     watch = HeadWatch(reader.fetch_block_number, runtime, max_seconds=settings.max_head_seconds)
-    clock = BlockClock(watch.fetch, poll_seconds=settings.poll_seconds)
+    check = partial(fetch_has_events, rpc, deployment) if settings.watches_events else None
+    clock = BlockClock(watch.fetch, poll_seconds=settings.poll_seconds, fetch_has_events=check)
     runtime.metrics.gauge("head_block", "Latest block number on the operator's RPC node").set_function(
-        lambda: clock.head
+        lambda: clock.latest
     )
     return OperatorChain(
         rpc=rpc,

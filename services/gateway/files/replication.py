@@ -24,6 +24,7 @@ from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.retention import Tier
 from zarathustra.core.types import BlockNumber, ProjectId
+from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.runtime.denylist import Denylist, DenylistFile
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.store.cid import BlockId
@@ -90,6 +91,8 @@ class Replicator:
         self._pulls: dict[BlockId, asyncio.Task[None]] = {}
         self._retries: dict[BlockId, tuple[int, float]] = {}  # a missing file's tries in a row, and its next attempt
         self._spent_turns = Counter[ProjectId]()
+        self.awake = asyncio.Event()  # cleared while the clock is idle, and so the catalog may be out of date
+        self.awake.set()
         self._woken = asyncio.Event()
         self._declare_metrics()
         runtime.health.wait_for(CONDITION, "starting")
@@ -104,17 +107,19 @@ class Replicator:
         """Whether the gateway has read a recent block."""
         return self._runtime.now_ms() // 1_000 - self.site.catalog.head_time_s < MAX_HEAD_SECONDS
 
-    async def run(self, poll_seconds: float) -> None:
+    async def run(self, poll_seconds: float, clock: BlockClock) -> None:
         """Replicate files until cancelled. Outages of the RPC node and the store are waited out."""
-        next_poll, has_read = 0.0, False
+        next_poll, has_read, is_resting = 0.0, False, False
         try:
             while True:
                 self._woken.clear()
                 self._runtime.note_turn(CONDITION)
                 if get_time() >= next_poll:
                     next_poll = get_time() + poll_seconds
-                    has_read = await self._try("Chain not read", self._read_chain)
-                self.site.unpaid.may_displace = has_read and self.is_informed
+                    is_resting = has_read and clock.is_idle and self.site.catalog.head >= clock.head
+                    has_read = is_resting or await self._try("Chain not read", self._read_chain)
+                self.site.unpaid.may_displace = has_read and not is_resting and self.is_informed
+                (self.awake.clear if is_resting else self.awake.set)()
                 if self._has_read_chain or self.site.catalog.projects:  # a checkpoint is enough to serve files
                     await self._try("Files not replicated", self._run_pass)
                 await asyncio.sleep(PASS_SECONDS)

@@ -48,9 +48,10 @@ class Peers:
                 await self.refresh()
             except Retry as error:
                 self._log.warning("Peers not read from the chain", reason=error.reason.code)
+                clock.request_head()
                 head = await clock.wait_for_next(head)
             else:
-                head = await clock.wait_for(head + REFRESH_BLOCKS)
+                head = await clock.wait_for(head + (1 if clock.is_idle else REFRESH_BLOCKS))
 
     async def refresh(self) -> None:
         """Read the directory from the chain. Raises Retry if no node responds."""

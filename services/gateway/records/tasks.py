@@ -56,7 +56,10 @@ class ActiveTasks:
                 await self.refresh(head)
             except Retry as error:
                 get_logger(component="gateway").warning("Open tasks not read", reason=error.reason.code)
+                clock.stay_awake()
             else:
+                if any(head - one.first_seen < REORG_BLOCKS for one in self._known.values()):
+                    clock.stay_awake()
                 for listener in listeners:
                     listener()
             head = await clock.wait_for_next(head)

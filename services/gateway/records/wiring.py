@@ -19,6 +19,7 @@ from services.gateway.records.tail import BrokerTail
 from services.gateway.records.tasks import ActiveTasks
 from zarathustra.bus.kafka.member import KafkaConsumer, KafkaProducer
 from zarathustra.bus.port import Consumer, Producer
+from zarathustra.chain.events.activity import fetch_has_events
 from zarathustra.chain.gateways import GatewaysReader
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
@@ -49,9 +50,10 @@ class Ports:
 
 @dataclass(frozen=True)
 class Exchange:
-    """The peers, with the public routes and the jobs that the gateway must run."""
+    """The peers and the block clock, with the public routes and the jobs that the gateway must run."""
 
     peers: Peers
+    clock: BlockClock
     routes: list[web.RouteDef] = field(default_factory=list)
     jobs: dict[str, Job] = field(default_factory=dict)
 
@@ -70,11 +72,12 @@ async def open_exchange(
     """Open the client for peers. `artefacts` and `writer` are the site's own store. Kafka need not be up yet."""
     domain = Domain(deployment.chain_id, deployment.attestation_center)
     reader, own = ChainTaskReader(rpc, deployment), frozenset(OperatorId(one) for one in settings.operators)
-    clock = BlockClock(reader.fetch_block_number, poll_seconds=settings.poll_seconds)
+    check = partial(fetch_has_events, rpc, deployment)
+    clock = BlockClock(reader.fetch_block_number, poll_seconds=settings.poll_seconds, fetch_has_events=check)
     fetch = partial(fetch_directory, reader, GatewaysReader(rpc, deployment).fetch_urls)
     async with GatewayClient(domain, networks=settings.parse_peer_networks()) as client:
         peers = Peers(fetch, client, own, runtime)
-        exchange = Exchange(peers, [build_handshake_route(Handshake(domain, own))])
+        exchange = Exchange(peers, clock, [build_handshake_route(Handshake(domain, own))])
         exchange.jobs["peer-clock"] = partial(clock.run, runtime.stop)
         exchange.jobs["peers"] = partial(cancel_on_stop, partial(peers.run, clock), runtime.stop)
         if settings.kafka_bootstrap_servers:

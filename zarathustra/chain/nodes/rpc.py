@@ -52,6 +52,7 @@ REDIRECTING_STATUSES: Final = frozenset({301, 302, 307, 308})
 LAGS_S: Final = (0.2, 0.4, 0.8, 1.6)  # retry delays for a block that only some nodes have yet
 FOLLOWING_S: Final = 5.0  # time for a new block to reach all of a provider's nodes
 HEADS_EVERY_S: Final = 15.0  # interval between comparisons of the endpoints' latest blocks
+UNUSED_INTERVALS: Final = 20  # comparisons that are skipped while no calls are made
 FIRST_HEADS_S: Final = 2.0  # how long the first call waits for the first comparison
 
 ObserveRequest = Callable[[str, str, float, bool], None]
@@ -103,7 +104,7 @@ class HttpRpc(Rpc):
     """JSON-RPC client with failover between HTTP endpoints. An async context manager, safe for concurrent use.
 
     If `chain_id` is given, endpoints that serve another chain are not used. If there are several endpoints, their
-    latest blocks are compared every `heads_every_s` seconds.
+    latest blocks are compared every `heads_every_s` seconds, and less often while no calls are made.
     """
 
     def __init__(
@@ -127,6 +128,7 @@ class HttpRpc(Rpc):
         self._http = HttpClient(Timeouts(total=timeout_s), guard=None, connections=MAX_CONNECTIONS, decompresses=True)
         self._watch: asyncio.Task[None] | None = None
         self._has_heads = asyncio.Event()
+        self._was_called = asyncio.Event()
         self._required, self._required_until = BlockNumber(0), 0.0
 
     async def __aenter__(self) -> Self:
@@ -186,6 +188,7 @@ class HttpRpc(Rpc):
 
     async def _call_with_failover(self, calls: Sequence[Call]) -> list[Any]:
         """Try each endpoint in order. If one is rate-limited, wait for it as long as the request timeout allows."""
+        self._was_called.set()
         await self._wait_for_heads()
         deadline = get_time() + self._timeout_s
         has_waited = False
@@ -233,6 +236,10 @@ class HttpRpc(Rpc):
             self._endpoints.demote_lagging(get_time())
             self._has_heads.set()
             await asyncio.sleep(self._heads_every_s)
+            self._was_called.clear()
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(UNUSED_INTERVALS * self._heads_every_s):
+                    await self._was_called.wait()
 
     async def _probe_head(self, endpoint: Endpoint) -> None:
         endpoint.head = None

@@ -66,6 +66,8 @@ class ChainView:
             self._remember_final(task)
         else:
             self._final.pop(task_id, None)  # a reorg reopened it
+            if self._clock.head < task.deadline:
+                await self._clock.wake()
         return task
 
     async def fetch_operators(self, version: SetVersion) -> OperatorSet:
@@ -84,6 +86,7 @@ class ChainView:
 
         During an RPC outage, the last known sets are used. Raises Retry if none are known.
         """
+        await self._clock.wake()  # a record has arrived, which must not be judged at an old head
         try:
             self._listed = await self._read_once_per_block(("listed",), self._fetch_recent_operators)
         except Retry:

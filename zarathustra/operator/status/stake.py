@@ -13,6 +13,7 @@ from zarathustra.runtime.stopping import pause
 from zarathustra.telemetry.avs_labels import AVS_NAME, QUORUM_NAME, QUORUM_NUMBER
 
 PAUSE_S: Final = 60.0
+IDLE_PAUSES: Final = 10  # between reads while the service is idle
 
 
 async def watch_stake(
@@ -38,4 +39,7 @@ async def watch_stake(
             known = stake
         except (Retry, Invalid) as error:  # retried at the next poll; a metric must not stop the service
             runtime.log.warning("Stake not read", reason=error.reason.code, error=str(error))
-        await pause(runtime.stop, pause_s)
+        for _ in range(IDLE_PAUSES):
+            await pause(runtime.stop, pause_s)
+            if not chain.clock.is_idle:
+                break

@@ -156,7 +156,7 @@ async def hold_competition(
     progress.say(f"prize: {prize.describe(token, project.measure, estimate)}")
     with progress.step("Competition: five entrants register models of three libraries; the deadline passes"):
         absent, *_, cheat = await asyncio.gather(
-            _leave(clients[LIGHTGBM], tickets[LIGHTGBM], project_id, plan.models[LIGHTGBM]),
+            leave_entry(clients[LIGHTGBM], tickets[LIGHTGBM], project_id, plan.models[LIGHTGBM]),
             *(register(clients[name], tickets[name], project_id, plan.models[name]) for name in paying),
         )
         await wait_for_project_open(reader, project_id)
@@ -171,7 +171,7 @@ async def hold_competition(
         )
     with progress.step("Competition: the prize reaches the absent winner's wallet; the owner predicts new rows"):
         stages = {name: position.stage for name, position in zip(paying, positions, strict=True)}
-        stages[LIGHTGBM], reward = await _wait_for_prize(reader, absent)
+        stages[LIGHTGBM], reward = await wait_for_prize(reader, absent)
         standings = await _fetch_standings(stores or [reader.network.ipfs_api_url], plan, stages)
         accuracies = await _measure_accuracies(reader, project_id, plan)
     progress.say(f"the winner earned {token.format(reward)}")
@@ -187,13 +187,13 @@ async def _choose_terms(reader: Reader, terms: Terms) -> Terms:
     return replace(terms, deadline=deadline, seed_delay=2, dispute_blocks=3)
 
 
-async def _leave(client: Client, tickets: TicketFolder, project_id: ProjectId, model: bytes) -> Ticket:
+async def leave_entry(client: Client, tickets: TicketFolder, project_id: ProjectId, model: bytes) -> Ticket:
     """Enter as `submission submit --pay-to WALLET` does."""
     options = EntryOptions().encrypt_for(WALLET)
     return (await enter_competition(client, tickets, project_id, model, options, log_notice)).ticket
 
 
-async def _wait_for_prize(reader: Reader, ticket: Ticket) -> tuple[Stage, Wei]:
+async def wait_for_prize(reader: Reader, ticket: Ticket) -> tuple[Stage, Wei]:
     """Watch an entry without acting for it, and return its final stage and what has reached its wallet."""
     while True:
         stage, balance = (await fetch_position(reader, [ticket])).stage, await reader.market.fetch_balance(WALLET)

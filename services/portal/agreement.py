@@ -15,7 +15,7 @@ from zarathustra.core.types import BlockNumber
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
 
-PAUSE_SECONDS: Final = 10.0
+PAUSE_SECONDS: Final = 10.0  # for each contract call, so that the requests per day do not grow with the network
 MAX_TOLD: Final = 10  # differences in one log line
 
 
@@ -43,15 +43,16 @@ class Agreement:
     async def run(self, stop: asyncio.Event) -> None:
         """Keep comparing until the service stops."""
         while not stop.is_set():
+            calls = 1
             if self._rpc is not None and self._runtime.health.is_ready:
                 try:
-                    await self.compare(self._rpc)
+                    calls = await self.compare(self._rpc)
                 except Retry as error:
                     self._runtime.log.info("Comparison waits", reason=error.reason.code, error=str(error))
-            await pause(stop, PAUSE_SECONDS)
+            await pause(stop, PAUSE_SECONDS * max(1, calls))
 
-    async def compare(self, rpc: Rpc) -> None:
-        """Compare one batch of submissions in the portal's database with the chain.
+    async def compare(self, rpc: Rpc) -> int:
+        """Compare one batch of submissions in the portal's database with the chain, and return the number of calls.
 
         If a difference is found, the next call checks the same batch again. Raises Retry if the database or RPC node
         fails.
@@ -59,7 +60,7 @@ class Agreement:
         async with self._database.write() as connection:  # the write lock keeps the snapshot consistent
             snapshot = await take_snapshot(connection, self._deployment, self._after)
         if snapshot is None:
-            return
+            return 0
         found = frozenset(await find_differences(rpc, snapshot))
         # An event and the indexer's checkpoint for its block can arrive in either order, so a difference counts only if
         # it is seen twice.
@@ -71,6 +72,7 @@ class Agreement:
         self.differences = lasting
         if not found:
             self.block, self._after = snapshot.block, snapshot.last
+        return len(snapshot.claims)
 
 
 async def find_differences(rpc: Rpc, snapshot: Snapshot) -> Sequence[str]:

@@ -37,6 +37,7 @@ from zarathustra.system.http_client import HttpClient
 Step = Callable[[], Awaitable[None]]
 
 MIN_PAUSE_SECONDS: Final = 0.01
+POLLS_BETWEEN: Final = {"gauges": 30}  # this step reads the chain even if no competition is running
 
 
 class Relayer:
@@ -107,13 +108,13 @@ class Relayer:
         return {name: partial(self._repeat, name, step) for name, step in self.steps.items()}
 
     async def _repeat(self, name: str, step: Step) -> None:
-        runtime = self.context.runtime
+        runtime, polls = self.context.runtime, POLLS_BETWEEN.get(name, 1)
         while not runtime.stop.is_set():
             try:
                 await step()
             except Retry as error:
                 runtime.log.warning("Step failed", step=name, error=str(error))
-            await pause(runtime.stop, max(MIN_PAUSE_SECONDS, self.context.settings.poll_seconds))
+            await pause(runtime.stop, max(MIN_PAUSE_SECONDS, polls * self.context.settings.poll_seconds))
 
 
 class _Gauges:

@@ -75,6 +75,7 @@ class ChainFollower:
         self._confirmations = confirmations
         self._checkpoint: Checkpoint | None = None
         self._saved: Checkpoint | None = None  # the last saved checkpoint; `_checkpoint` may be newer
+        self._caught_up_at: Header | None = None  # until the head changes, a poll costs one request
         self._markets = self._list_markets()  # the additional markets that the checkpoint covers
 
     @property
@@ -90,6 +91,7 @@ class ChainFollower:
                 Reason.BAD_SETTING, "the checkpoint belongs to another deployment", chain_id=checkpoint.chain_id
             )
         self._checkpoint = self._saved = checkpoint
+        self._caught_up_at = None
         self._markets = self._list_markets() if checkpoint is None else checkpoint.markets
 
     async def catch_up(self) -> bool:
@@ -99,19 +101,23 @@ class ChainFollower:
         block was reorged; the caller must then stop.
         """
         await self._publish_pending()
-        goal = await self._fetch_target_blocks()
+        head = await self._source.fetch_latest()
+        if head == self._caught_up_at:
+            return True
+        self._caught_up_at = None
+        goal = await self._fetch_target_blocks(head)
         view = await self._fetch_tracked_blocks(goal)
         await self._retract_orphans(view, goal)
         await self._rewind_for_new_markets()
         steps = await self._backfill(goal)
         is_done = await self._process_unfinalized(goal, MAX_STEPS - steps)
         await self._drop_finalized_blocks(goal)
+        self._caught_up_at = head if is_done else None
         return is_done
 
     # ---- finding the range to process
 
-    async def _fetch_target_blocks(self) -> Goal:
-        head = await self._source.fetch_latest()
+    async def _fetch_target_blocks(self, head: Header) -> Goal:
         if head.number < self._confirmations:
             raise Retry(Reason.RPC_ERROR, "the node has no block with enough confirmations yet")
 

@@ -3,7 +3,7 @@
     python -m benchmarks.operator_site
 
 One operator, a relayer and a portal run as real processes with their default polling, behind a provider with the
-throughput of Infura's free plan. Blocks take twelve seconds, so a run takes about 45 minutes.
+throughput of Infura's free plan. Blocks take twelve seconds, so a run takes about 35 minutes.
 """
 
 import asyncio
@@ -37,7 +37,7 @@ from zarathustra.telemetry.log import configure_logging
 
 BLOCK_SECONDS: Final = 12
 PERIOD_SECONDS: Final = 240  # for registrations, for claims, and for a turn
-IDLE_SECONDS: Final = 2 * QUIET_BLOCKS * BLOCK_SECONDS
+IDLE_SECONDS: Final = QUIET_BLOCKS * BLOCK_SECONDS  # one cycle of all periodic reads
 DAY: Final = 86_400
 MIB: Final = 1 << 20
 FREE_PLAN: Final = Limits(credits_per_second=500)

@@ -2,7 +2,6 @@
 
 import asyncio
 import shutil
-import signal
 from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack
 from dataclasses import replace
@@ -125,7 +124,6 @@ async def test_free_entrant_is_paid_and_the_winner_predicts_although_every_site_
         await second.broker.start()
         assert (await owner.reader.holdout.fetch_competition(project_id)).phase is Phase.CHECKING
         await create_all_topics(second.broker.bootstrap_servers, devnet.network.deployment, second.operators)
-        devnet.supervisor.send("aggregator-2", signal.SIGKILL)  # saves the wait for its own exit
         await start(devnet, stopped)
         await release_test_set(owner, project_id, plan.project.test_set, wait=True)
 

@@ -8,6 +8,7 @@ import {IAdministration} from "./interfaces/IAdministration.sol";
 import {IAttestationCenter} from "./interfaces/IAttestationCenter.sol";
 import {IAvsGovernance} from "./interfaces/IAvsGovernance.sol";
 import {IAvsGovernanceLogic} from "./interfaces/IAvsGovernanceLogic.sol";
+import {IDepositStop} from "./interfaces/IDepositStop.sol";
 import {IStakeSource} from "./interfaces/IStakeSource.sol";
 import {MAX_TASK_BLOCKS} from "./libraries/tasks/Attempts.sol";
 import {Backings} from "./libraries/operators/Backings.sol";
@@ -51,8 +52,10 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
     Cases.State private _cases;
     StakeCredits.State private _credits;
     bool public isRegistrationOpen;
+    bool public areDepositsStopped;
     IAvsGovernanceLogic public logic;
     mapping(address owner => bool) public isAdmitted;
+    mapping(address owner => bool) private _isFounder; // until it registers or is expelled
 
     modifier onlyRole(bytes32 role) {
         administration.requireRole(role, msg.sender);
@@ -69,14 +72,15 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
         _;
     }
 
-    /// @dev `attestationCenter_` need not be deployed yet.
+    /// @dev `attestationCenter_` need not be deployed yet. `founders` are the owners that are admitted from the start.
     constructor(
         IAdministration administration_,
         IAttestationCenter attestationCenter_,
         // slither-disable-next-line missing-zero-check Zero means ETH.
         address stakeToken_,
         Limits memory limits,
-        bool isRegistrationOpen_
+        bool isRegistrationOpen_,
+        address[] memory founders
     ) EIP712(Digests.DOMAIN_NAME, Digests.DOMAIN_VERSION) {
         // Otherwise a sealed set could have a total stake of zero.
         if (limits.minStake == 0) revert StakeTooSmall(0, 1);
@@ -90,6 +94,10 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
         unbondingBlocks = limits.unbondingBlocks;
         activationDelay = limits.activationDelay;
         isRegistrationOpen = isRegistrationOpen_;
+        for (uint256 i = 0; i < founders.length; ++i) {
+            _isFounder[founders[i]] = true;
+            _admit(founders[i]);
+        }
     }
 
     // ---- operator owners
@@ -97,19 +105,21 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
     /// @inheritdoc IAvsGovernance
     function registerOperator(Registration calldata registration) external payable nonReentrant returns (uint8 slot) {
         administration.requireRunning();
+        if (areDepositsStopped) revert DepositsStopped();
         address operator = registration.signingKey;
         if (operator == address(0) || registration.rewardsReceiver == address(0)) revert ZeroAddress();
         if (registration.stake < minStake) revert StakeTooSmall(registration.stake, minStake);
         _useAdmission();
         _operators.take(registration, _domainSeparatorV4(), attestationCenter);
         logic.beforeRegistered(operator, msg.sender, registration.stake);
-        slot = _operators.enter(registration, activationDelay, uint40(attestationCenter.settlementCount()));
+        slot = _enter(registration);
         Tokens.collect(stakeToken, registration.stake);
         logic.afterRegistered(operator, msg.sender, registration.stake);
     }
 
     /// @inheritdoc IAvsGovernance
     function increaseStake(address operator, uint96 amount) external payable nonReentrant {
+        if (areDepositsStopped) revert DepositsStopped();
         _operators.requireIn(operator);
         uint96 stake = _operators.increase(operator, amount, activationDelay);
         emit OperatorStakeIncreased(operator, amount, stake);
@@ -279,13 +289,13 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
 
     /// @inheritdoc IAvsGovernance
     function admit(address owner) external onlyRole(Roles.ADMISSION) {
-        isAdmitted[owner] = true;
-        emit OperatorAdmitted(owner);
+        _admit(owner);
     }
 
     /// @inheritdoc IAvsGovernance
     function expel(address owner) external onlyRole(Roles.ADMISSION) {
         isAdmitted[owner] = false;
+        _isFounder[owner] = false;
         emit OperatorExpelled(owner);
     }
 
@@ -315,7 +325,31 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
         emit StakeSourceChanged(address(next));
     }
 
+    /// @inheritdoc IDepositStop
+    function setDepositsStopped(bool isStopped) external onlyRole(Roles.GUARDIAN) {
+        areDepositsStopped = isStopped;
+        emit DepositsStoppedChanged(isStopped);
+    }
+
     // ---- private helpers
+
+    function _admit(address owner) private {
+        isAdmitted[owner] = true;
+        emit OperatorAdmitted(owner);
+    }
+
+    /// @dev The activation delay gives users notice of new voting power. No project is open before the first settlement,
+    ///      so founders skip the delay until then.
+    function _enter(Registration calldata registration) private returns (uint8 slot) {
+        uint40 settlements = uint40(attestationCenter.settlementCount());
+        uint64 delay = activationDelay;
+        if (settlements == 0 && _isFounder[msg.sender]) {
+            _isFounder[msg.sender] = false;
+            _sets.isDue = true;
+            delay = 0;
+        }
+        return _operators.enter(registration, delay, settlements);
+    }
 
     function _useAdmission() private {
         if (isRegistrationOpen) return;
@@ -383,6 +417,11 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
     /// @inheritdoc IAvsGovernance
     function getOperator(address operator) external view returns (Operator memory) {
         return _operators.view_(operator);
+    }
+
+    /// @inheritdoc IAvsGovernance
+    function operatorAt(uint8 slot) external view returns (address) {
+        return _operators.idOf(_operators.entries[slot].operator);
     }
 
     /// @inheritdoc IAvsGovernance

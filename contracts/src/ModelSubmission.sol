@@ -10,6 +10,7 @@ import {IAdministration} from "./interfaces/IAdministration.sol";
 import {IAttestationCenter} from "./interfaces/IAttestationCenter.sol";
 import {IAvsGovernance} from "./interfaces/IAvsGovernance.sol";
 import {IAvsLogic} from "./interfaces/IAvsLogic.sol";
+import {IDepositStop} from "./interfaces/IDepositStop.sol";
 import {IHoldout} from "./interfaces/IHoldout.sol";
 import {IModelSubmission} from "./interfaces/IModelSubmission.sol";
 import {Champions} from "./libraries/projects/Champions.sol";
@@ -22,6 +23,7 @@ import {ProjectRules} from "./libraries/projects/ProjectRules.sol";
 import {Projects} from "./libraries/projects/Projects.sol";
 import {Queue} from "./libraries/projects/Queue.sol";
 import {Rewards} from "./libraries/projects/Rewards.sol";
+import {Roles} from "./libraries/Roles.sol";
 import {Submissions} from "./libraries/projects/Submissions.sol";
 import {Tokens} from "./libraries/Tokens.sol";
 import {Wiring} from "./libraries/Wiring.sol";
@@ -92,7 +94,8 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         address treasury_,
         IHoldout holdout_,
         ProjectDesk desk,
-        Limits memory limits_
+        Limits memory limits_,
+        InitialToken[] memory tokens
     ) {
         if (treasury_ == address(0)) revert ZeroAddress();
         Wiring.validate(
@@ -109,6 +112,10 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         _desk = desk;
         _market.limits = limits_;
         _market.escrow.setToken(Tokens.COIN, limits_.coinMinFee);
+        for (uint256 i = 0; i < tokens.length; ++i) {
+            _market.escrow.setToken(tokens[i].token, tokens[i].minFee);
+            _market.escrow.setPrizeCap(tokens[i].token, tokens[i].prizeCap);
+        }
     }
 
     // ---- project owners (implemented in ProjectDesk)
@@ -231,7 +238,11 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         administration.requireRunning();
         ProjectEntry storage entry = _market.entryOf(projectId);
         // Holdout commits and reveals in one call. A copy could not win there, because registration has closed.
-        if (msg.sender != holdout) _committedAt = block.number;
+        // Its commits bring no new funds either: it already holds their bonds.
+        if (msg.sender != holdout) {
+            _market.escrow.requireDepositsOpen();
+            _committedAt = block.number;
+        }
         entry.requireUnseen(projectId, entry.project.submissionCount);
         index = entry.push(projectId, commitment, contributor, _market.limits);
         emit SubmissionCommitted(projectId, index, contributor, commitment);
@@ -343,6 +354,19 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         _callDesk(abi.encodeCall(ProjectDesk.setToken, (token, minFee)));
     }
 
+    /// @inheritdoc IModelSubmission
+    function setPrizeCap(address token, uint96 cap) external {
+        administration.requireRole(Roles.PARAMETERS, msg.sender);
+        _market.escrow.setPrizeCap(token, cap);
+    }
+
+    /// @inheritdoc IDepositStop
+    function setDepositsStopped(bool isStopped) external {
+        administration.requireRole(Roles.GUARDIAN, msg.sender);
+        _market.escrow.areDepositsStopped = isStopped;
+        emit DepositsStoppedChanged(isStopped);
+    }
+
     /// @dev Delegatecall ProjectDesk, which runs its code on this contract's storage.
     function _callDesk(bytes memory call) private returns (bytes memory) {
         return Address.functionDelegateCall(address(_desk), call);
@@ -353,6 +377,11 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
     /// @inheritdoc IModelSubmission
     function projectCount() external view returns (uint256) {
         return _market.projectCount;
+    }
+
+    /// @inheritdoc IModelSubmission
+    function metadataChangedAt(uint256 projectId) external view returns (uint40) {
+        return _market.entryOf(projectId).metadataChangedAt;
     }
 
     /// @inheritdoc IModelSubmission
@@ -448,6 +477,16 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
     /// @inheritdoc IModelSubmission
     function minFeeOf(address token) external view returns (uint96) {
         return _market.escrow.minFeeOf(token);
+    }
+
+    /// @inheritdoc IModelSubmission
+    function prizeCapOf(address token) external view returns (uint96) {
+        return _market.escrow.prizeCaps[token];
+    }
+
+    /// @inheritdoc IDepositStop
+    function areDepositsStopped() external view returns (bool) {
+        return _market.escrow.areDepositsStopped;
     }
 
     /// @inheritdoc IModelSubmission

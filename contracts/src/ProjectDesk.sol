@@ -88,6 +88,8 @@ contract ProjectDesk is ReentrancyGuardTransient {
 
     function _create(ProjectParams calldata params) private returns (uint256 projectId) {
         _administration.requireRunning();
+        _market.escrow.requireDepositsOpen();
+        _market.escrow.requireWithinCap(params.token, params.pool);
         (uint16 tokenId, uint96 minFee) = _market.escrow.requireToken(params.token);
         ProjectRules.validate(params, _market.limits, minFee);
         projectId = _market.limits.firstProject + ++_market.projectCount;
@@ -101,9 +103,13 @@ contract ProjectDesk is ReentrancyGuardTransient {
 
     function topUp(uint256 projectId, uint96 pool, uint96 budget) external payable nonReentrant {
         ProjectEntry storage entry = _market.entryOf(projectId);
+        address token = _market.tokenOf(entry.project);
+        // Without a budget, a running competition could neither repeat its check nor evaluate its winner.
+        if (pool != 0 || !entry.isCompetition()) _market.escrow.requireDepositsOpen();
         entry.topUp(projectId, pool, budget);
+        if (pool != 0) _market.escrow.requireWithinCap(token, entry.project.poolFree);
         emit IModelSubmission.ToppedUp(projectId, pool, budget);
-        _market.escrow.collect(_market.tokenOf(entry.project), uint256(pool) + budget);
+        _market.escrow.collect(token, uint256(pool) + budget);
     }
 
     function setMetadata(uint256 projectId, string calldata metadataCid) external {
@@ -111,6 +117,7 @@ contract ProjectDesk is ReentrancyGuardTransient {
             revert IModelSubmission.NotProjectOwner(msg.sender);
         }
         ProjectRules.validateCid(metadataCid);
+        _market.entries[projectId].metadataChangedAt = uint40(block.number);
         emit IModelSubmission.MetadataChanged(projectId, metadataCid);
     }
 

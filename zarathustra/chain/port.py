@@ -80,6 +80,10 @@ class Deployment:
         """The number of the newest market, in which new projects are created."""
         return max(self.markets)
 
+    def get_newest_market(self) -> Contract:
+        """Return the market in which new projects are created."""
+        return self.markets[self.newest_market]
+
     def get_market(self, project_id: ProjectId) -> Contract:
         """Return the market contract that holds a project. Raises Invalid(NOT_FOUND) if its market is unknown."""
         market = self.markets.get(market_of(project_id))

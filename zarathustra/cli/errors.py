@@ -35,6 +35,6 @@ def to_document(error: ZarathustraError) -> dict[str, Any]:
 
 
 def _list_explanations(error: ZarathustraError) -> list[str]:
-    # BAD_DATA's explanation is about a published project, but here the data is usually the user's own rows.
-    general = "" if error.reason is Reason.BAD_DATA else error.reason.long
+    # These explanations are about an operator's evaluation. In a command, the message itself names the cause.
+    general = "" if error.reason in (Reason.BAD_DATA, Reason.BAD_SCORE) else error.reason.long
     return [text for text in (general, explain_revert(error), *getattr(error, "__notes__", ())) if text]

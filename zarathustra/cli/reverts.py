@@ -11,6 +11,8 @@ MEANINGS: Final[Mapping[str, str]] = MappingProxyType(
         "AccessControlUnauthorizedAccount": "The account does not hold the role that this call needs.",
         "BadParameter": "The named parameter is outside the range that the contract allows.",
         "BadUrl": "A gateway's URL has at most 200 printable ASCII characters, and no spaces.",
+        "DepositsStopped": "The guardian has stopped deposits. Running competitions finish, and withdrawals work.",
+        "PoolAboveCap": "The reward pool would exceed the network's cap on prizes, which is the argument.",
         "DisputeTooLate": "The time to dispute this verdict, or to rule on the dispute, is over.",
         "KeyAlreadyRegistered": "This BLS key has been registered before. A key can be registered only once.",
         "MissingRole": "The account does not hold the role that this call needs.",

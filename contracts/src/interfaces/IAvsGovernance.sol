@@ -5,10 +5,11 @@ import {Backing, Offence, Operator, Registration, SealedSet} from "../types/Type
 import {IAdministration} from "./IAdministration.sol";
 import {IAttestationCenter} from "./IAttestationCenter.sol";
 import {IAvsGovernanceLogic} from "./IAvsGovernanceLogic.sol";
+import {IDepositStop} from "./IDepositStop.sol";
 import {IStakeSource} from "./IStakeSource.sol";
 
 /// @title The operator registry: registration, stake, slashing, and the sealed operator sets that tasks use.
-interface IAvsGovernance {
+interface IAvsGovernance is IDepositStop {
     /// @dev Limits that are fixed at deployment.
     struct Limits {
         uint96 minStake;
@@ -23,6 +24,7 @@ interface IAvsGovernance {
     /// @dev Consumes the caller's admission, unless registration is open. If the stake is in ETH, msg.value must equal
     ///      `stake`. With an ERC-20 token, the amount received must equal it. Each BLS key and signing address can be
     ///      registered only once. Reverts during a pause, and if the hook rejects the registration.
+    ///      Until the first task settles, a founder's first operator has no activation delay.
     function registerOperator(Registration calldata registration) external payable returns (uint8 slot);
 
     /// @notice Add to the stake of an ACTIVE or JAILED operator. Anyone may pay.
@@ -82,7 +84,7 @@ interface IAvsGovernance {
 
     /// @notice Snapshot the active operators as the next version of the operator set. Anyone may call, and pays the
     ///         gas.
-    /// @dev Possible once per epoch, and immediately after an operator has left.
+    /// @dev Possible once per epoch, and immediately after an operator has left or a founder has registered.
     function sealOperatorSet() external returns (uint32 version);
 
     /// @notice Pay the caller's credit in the stake token to `to`.
@@ -150,6 +152,9 @@ interface IAvsGovernance {
     function sealedSet(uint32 version) external view returns (SealedSet memory);
 
     function getOperator(address operator) external view returns (Operator memory);
+
+    /// @notice Return the operator that holds a slot, or zero if the slot is free.
+    function operatorAt(uint8 slot) external view returns (address operator);
 
     /// @notice Return the operator that uses or once used a signing address, or the address itself if there is none.
     function operatorOf(address signingKey) external view returns (address operator);

@@ -3,10 +3,11 @@ pragma solidity ^0.8.30;
 
 import {Need} from "../types/Market.sol";
 import {FeeShare, Outcome, Project, ProjectParams, Submission, Verdict, WithheldReward} from "../types/Types.sol";
+import {IDepositStop} from "./IDepositStop.sol";
 
 /// @title The market: manages projects and submissions, and holds their rewards, bonds and fees in escrow.
 /// @dev Each project has a queue of submissions. Its *head* is the first submission that is not final.
-interface IModelSubmission {
+interface IModelSubmission is IDepositStop {
     /// @dev Limits that are fixed at deployment.
     struct Limits {
         uint32 maxPending; // maximum length of a project's queue; each submission in it costs a bond
@@ -19,6 +20,13 @@ interface IModelSubmission {
         uint96 disputeBond; // in ETH
         uint96 coinMinFee; // the minimum fee of a project that pays in ETH
         uint40 firstProject; // offset of project ids: m · 2³² for market m of an AttestationCenter
+    }
+
+    /// @dev A token that the constructor sets up, as `setToken` and `setPrizeCap` would.
+    struct InitialToken {
+        address token;
+        uint96 minFee;
+        uint96 prizeCap;
     }
 
     // ---- project owners
@@ -184,11 +192,18 @@ interface IModelSubmission {
     ///      zero for a frozen one.
     function setToken(address token, uint96 minFee) external;
 
+    /// @notice Cap the reward pool of each project in this token, and with it every prize. Zero removes the cap.
+    /// @dev It applies to new projects and top-ups. Funds that are already in a pool are paid as usual.
+    function setPrizeCap(address token, uint96 cap) external;
+
     // ---- views
 
     function getProject(uint256 projectId) external view returns (Project memory);
 
     function projectCount() external view returns (uint256);
+
+    /// @notice Return the block of a project's latest `MetadataChanged`, or 0 if there is none. It saves a log scan.
+    function metadataChangedAt(uint256 projectId) external view returns (uint40);
 
     /// @notice Return a project's gate, or zero if it has none.
     function gateOf(uint256 projectId) external view returns (address);
@@ -238,6 +253,9 @@ interface IModelSubmission {
     /// @notice Return the minimum fee of a project in this token, or 0 if the token is not allowed.
     function minFeeOf(address token) external view returns (uint96);
 
+    /// @notice Return the cap on a project's reward pool in this token, or 0 if there is none.
+    function prizeCapOf(address token) external view returns (uint96);
+
     /// @notice Compute the commitment that `commit` expects, for contracts and for callers that do not use the SDK.
     function commitmentOf(uint256 projectId, address contributor, string calldata parametersCid, bytes32 salt)
         external
@@ -285,6 +303,7 @@ interface IModelSubmission {
     event Credited(address indexed account, address indexed token, uint256 amount);
     event Withdrawn(address indexed account, address indexed token, address to, uint256 amount);
     event TokenChanged(address indexed token, uint96 minFee);
+    event PrizeCapChanged(address indexed token, uint96 cap);
 
     error NotAvsLogic(address caller);
     error NotHoldout(address caller);
@@ -319,6 +338,7 @@ interface IModelSubmission {
     error BadCid();
     error BadParameter(string name);
     error TokenNotAllowed(address token);
+    error PoolAboveCap(uint96 cap);
     error NothingToWithdraw();
     error ZeroAddress();
     error NotDeployed(string name, address where);

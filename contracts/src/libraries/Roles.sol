@@ -5,6 +5,6 @@ pragma solidity ^0.8.30;
 library Roles {
     bytes32 internal constant ADMISSION = keccak256("ADMISSION_ROLE"); // admits, expels and ejects operators
     bytes32 internal constant PARAMETERS = keccak256("PARAMETERS_ROLE"); // sets parameters, tokens and the hook
-    bytes32 internal constant GUARDIAN = keccak256("GUARDIAN_ROLE"); // pauses
+    bytes32 internal constant GUARDIAN = keccak256("GUARDIAN_ROLE"); // pauses, and stops deposits
     bytes32 internal constant RESOLVER = keccak256("RESOLVER_ROLE"); // rules on disputes
 }

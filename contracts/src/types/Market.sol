@@ -23,6 +23,8 @@ struct Ledger {
     mapping(uint16 number => TokenTerms) tokens; // number 0 is ETH
     mapping(address token => uint16) numbers;
     uint16 tokenCount;
+    bool areDepositsStopped;
+    mapping(address token => uint96) prizeCaps; // zero means no cap
 }
 
 /// The stored form of a project. `Project` in `Types.sol` explains the fields. The owner, the creation block and
@@ -78,6 +80,7 @@ struct ProjectEntry {
     uint40 closedAt; // in Unix seconds, because block times differ between chains
     uint40 originalUntil; // `openUntil` as published, once an early close has overwritten it; otherwise zero
     uint32 overtakenBelow; // submissions with a lower index were committed before the champion last changed
+    uint40 metadataChangedAt; // a block number
     mapping(uint32 index => Extension) extensions;
     Guarantee guarantee;
     mapping(uint32 index => uint8) missedTasks; // counted only under a guarantee

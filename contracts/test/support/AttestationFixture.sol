@@ -56,6 +56,7 @@ abstract contract AttestationFixture is Headers {
     AttestationCenter internal center;
     RecordingMarket internal market;
     uint256 internal operatorCount;
+    address[] internal founders; // of the registries that are deployed next
 
     /// @dev Deploy the contracts with a recording market and open registration, but no operators.
     function deploy() internal {
@@ -89,7 +90,8 @@ abstract contract AttestationFixture is Headers {
             IAttestationCenter(center_),
             stakeToken,
             IAvsGovernance.Limits(MIN_STAKE, EPOCH_BLOCKS, UNBONDING_BLOCKS, ACTIVATION_DELAY),
-            isRegistrationOpen
+            isRegistrationOpen,
+            founders
         );
     }
 

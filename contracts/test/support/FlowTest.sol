@@ -33,6 +33,7 @@ abstract contract FlowTest is AttestationFixture {
 
     ModelSubmission internal submissions;
     Holdout internal holdout;
+    IModelSubmission.InitialToken[] internal initialTokens; // of the markets that are deployed next
     address internal projectOwner = makeAddress("project owner");
     address internal contributor = makeAddress("contributor");
 
@@ -46,7 +47,15 @@ abstract contract FlowTest is AttestationFixture {
         );
         ProjectDesk desk = new ProjectDesk(administration, center, treasury, address(holdout));
         submissions = new ModelSubmission(
-            administration, governance, center, address(avsLogic), treasury, holdout, desk, defaultLimits()
+            administration,
+            governance,
+            center,
+            address(avsLogic),
+            treasury,
+            holdout,
+            desk,
+            defaultLimits(),
+            initialTokens
         );
         assertEq(address(submissions), expected);
         vm.deal(projectOwner, 100 ether);

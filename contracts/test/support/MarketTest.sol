@@ -80,6 +80,7 @@ abstract contract MarketTest is Test {
     ModelSubmission internal market;
     Holdout internal holdout;
     ProjectDesk internal desk;
+    IModelSubmission.InitialToken[] internal initialTokens; // of the markets that are deployed next
     FakeAttestationCenter internal center;
     PlainToken internal token;
     address internal asset = COIN; // the token of the projects that the test creates
@@ -139,7 +140,9 @@ abstract contract MarketTest is Test {
     function deployMarket(IModelSubmission.Limits memory limits, uint64 unbonding) internal returns (ModelSubmission) {
         IAvsGovernance governance = wireMarket(unbonding);
         IAttestationCenter wired = IAttestationCenter(address(center));
-        return new ModelSubmission(administration, governance, wired, address(center), treasury, holdout, desk, limits);
+        return new ModelSubmission(
+            administration, governance, wired, address(center), treasury, holdout, desk, limits, initialTokens
+        );
     }
 
     /// @dev Wire the fakes and a new Holdout to the contract that this one deploys next. Return the fake of AvsGovernance.

@@ -305,7 +305,7 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
         public
         returns (AvsGovernance)
     {
-        return new AvsGovernance(administration, center, stakeToken, limits, isOpen);
+        return new AvsGovernance(administration, center, stakeToken, limits, isOpen, founders);
     }
 
     function close() private {

@@ -15,7 +15,7 @@ contract ModelSubmissionDeploymentTest is MarketTest {
         vm.expectEmit();
         emit IModelSubmission.TokenChanged(COIN, COIN_MIN_FEE);
         ModelSubmission deployed = new ModelSubmission(
-            administration, governance, wired, address(center), treasury, holdout, desk, defaultLimits()
+            administration, governance, wired, address(center), treasury, holdout, desk, defaultLimits(), initialTokens
         );
 
         assertEq(address(deployed.administration()), address(administration));
@@ -34,7 +34,15 @@ contract ModelSubmissionDeploymentTest is MarketTest {
         IAttestationCenter wired = IAttestationCenter(address(center));
         vm.expectRevert(IModelSubmission.ZeroAddress.selector);
         new ModelSubmission(
-            administration, governance, wired, address(center), address(0), holdout, desk, defaultLimits()
+            administration,
+            governance,
+            wired,
+            address(center),
+            address(0),
+            holdout,
+            desk,
+            defaultLimits(),
+            initialTokens
         );
     }
 
@@ -97,6 +105,8 @@ contract ModelSubmissionDeploymentTest is MarketTest {
         IAvsGovernance governance = wireMarket(unbonding);
         IAttestationCenter wired = IAttestationCenter(address(center));
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, name));
-        new ModelSubmission(administration, governance, wired, address(center), treasury, holdout, desk, limits);
+        new ModelSubmission(
+            administration, governance, wired, address(center), treasury, holdout, desk, limits, initialTokens
+        );
     }
 }

@@ -41,7 +41,7 @@ contract WiringTest is MarketTest {
         IModelSubmission.Limits memory limits = defaultLimits();
         limits.firstProject = 2 ** 32;
         new ModelSubmission(
-            administration, _governance(), _center(), address(avsLogic), treasury, holdout, desk, limits
+            administration, _governance(), _center(), address(avsLogic), treasury, holdout, desk, limits, initialTokens
         );
     }
 
@@ -57,7 +57,8 @@ contract WiringTest is MarketTest {
             treasury,
             holdout,
             desk,
-            defaultLimits()
+            defaultLimits(),
+            initialTokens
         );
         _expectNotDeployed("governance");
         new ModelSubmission(
@@ -68,7 +69,8 @@ contract WiringTest is MarketTest {
             treasury,
             holdout,
             desk,
-            defaultLimits()
+            defaultLimits(),
+            initialTokens
         );
         _expectNotDeployed("attestationCenter");
         new ModelSubmission(
@@ -79,10 +81,13 @@ contract WiringTest is MarketTest {
             treasury,
             holdout,
             desk,
-            defaultLimits()
+            defaultLimits(),
+            initialTokens
         );
         _expectNotDeployed("avsLogic");
-        new ModelSubmission(administration, _governance(), _center(), nobody, treasury, holdout, desk, defaultLimits());
+        new ModelSubmission(
+            administration, _governance(), _center(), nobody, treasury, holdout, desk, defaultLimits(), initialTokens
+        );
     }
 
     // ---- Administration
@@ -159,7 +164,8 @@ contract WiringTest is MarketTest {
             treasury,
             IHoldout(nobody),
             desk,
-            defaultLimits()
+            defaultLimits(),
+            initialTokens
         );
     }
 
@@ -203,7 +209,15 @@ contract WiringTest is MarketTest {
 
     function _deploy() private returns (ModelSubmission) {
         return new ModelSubmission(
-            administration, _governance(), _center(), address(avsLogic), treasury, holdout, desk, defaultLimits()
+            administration,
+            _governance(),
+            _center(),
+            address(avsLogic),
+            treasury,
+            holdout,
+            desk,
+            defaultLimits(),
+            initialTokens
         );
     }
 

@@ -499,3 +499,14 @@ def test_example_parameter_file_deploys_as_written(bare: Shell) -> None:
     example = (ROOT / "contracts" / "deployments" / "example.toml").read_text()
     ended = bare.run(*deploy_arguments(bare, "--chain-id", str(DEFAULT_CHAIN_ID), parameters=example))
     assert ended.status == 0, ended.err
+
+
+def test_founders_tokens_and_caps_need_no_timelock_operation(bare: Shell) -> None:
+    token = b"\x11" * 20
+    parameters = f'founders = ["{hex_of(STRANGER)}"]\ncoin_prize_cap = "7"{PARAMETERS_TOML}'
+    parameters += f'[[tokens]]\naddress = "0x{token.hex()}"\nmin_fee = "3"\nprize_cap = 9\n'
+    options = "--chain-id", str(DEFAULT_CHAIN_ID), "--network-out", str(bare.network)
+    assert bare.run(*deploy_arguments(bare, *options, parameters=parameters)).status == 0
+    assert bare.read("AvsGovernance", "isAdmitted", compute_address(STRANGER))
+    assert bare.read("ModelSubmission", "minFeeOf", token) == 3
+    assert [bare.read("ModelSubmission", "prizeCapOf", one) for one in (ZERO_ADDRESS, token)] == [7, 9]

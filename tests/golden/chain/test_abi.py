@@ -29,7 +29,8 @@ FOREIGN_EVENTS = {
 UNREAD_EVENTS = {
     "BackingRead", "BackingSlashed", "DataNamed", "LogicChanged", "LogicFailed", "MarketAdmitted",
     "OperatorBacked", "OperatorOwnerOffered", "ParametersChanged", "RegistrationOpened", "StakeCredited",
-    "SponsorChanged", "StakeSourceChanged", "StakeWithdrawn", "TokenChanged",
+    "SponsorChanged", "StakeSourceChanged", "StakeWithdrawn", "TokenChanged", "PrizeCapChanged",
+    "DepositsStoppedChanged",
 }  # fmt: skip
 EVENTS = {entry.name: entry for name in CONTRACTS for entry in load_abi(name).events.values()}
 

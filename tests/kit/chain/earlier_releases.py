@@ -1,6 +1,7 @@
 """Deploys the contracts of earlier releases. Existing networks still run them, but only tests deploy them."""
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Final
 
 from zarathustra.chain import abi
@@ -42,8 +43,11 @@ async def deploy_earlier(
 
 
 def _plan_steps(release: Release, deployer: Address, nonce: int, parameters: DeploymentParameters) -> tuple[Step, ...]:
-    if release is FOURTH:  # its constructors are those of the newest release
-        return plan_deployment(deployer, nonce, parameters).steps
+    if release is FOURTH:  # the newest release only appends constructor arguments
+        return tuple(
+            replace(step, arguments=step.arguments[: len(release.load_abi(step.contract).constructor_inputs)])
+            for step in plan_deployment(deployer, nonce, parameters).steps
+        )
     order = THIRD_ORDER if release is THIRD else ORDER
     addresses = {name: compute_contract_address(deployer, nonce + step) for step, name in enumerate(order)}
     list_arguments = {FIRST: list_first_arguments, SECOND: list_second_arguments, THIRD: list_third_arguments}[release]

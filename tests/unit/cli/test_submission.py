@@ -68,3 +68,7 @@ def test_json_list_includes_interrupted_submissions(
     words = [word for word in options if "password" not in word]
     ended = CliRunner().invoke(submission, ["list", "--json", *words])
     assert json.loads(ended.stdout)[0]["interrupted"]["ticket"] == str(path)
+
+
+def test_useless_model_is_not_blamed_on_the_metric() -> None:
+    assert describe_error(Invalid(Reason.BAD_SCORE, "no better than a constant")).endswith("than a constant")

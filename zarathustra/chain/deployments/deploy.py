@@ -1,15 +1,15 @@
 """Deploys all contracts. They refer to each other by addresses that are precomputed from the deployer's nonce."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
-from dataclasses import dataclass, replace
+from collections.abc import Awaitable, Callable, Iterable
+from dataclasses import astuple, dataclass, replace
 from typing import Final, TypeVar
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import encode_arguments, encode_call, load_abi
 from zarathustra.chain.codec import CodecError
 from zarathustra.chain.deployments.addresses import compute_contract_address
-from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters, TimelockParameters
+from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters, TimelockParameters, TokenParameters
 from zarathustra.chain.deployments.deployment import DeploymentRecord, MarketRecord
 from zarathustra.chain.deployments.releases import MARKET_CONTRACTS
 from zarathustra.chain.deployments.wiring import (
@@ -19,13 +19,15 @@ from zarathustra.chain.deployments.wiring import (
     validate_deployment,
     validate_new_deployment,
 )
+from zarathustra.chain.deposits import fetch_prize_cap
+from zarathustra.chain.governing.administration import fetch_min_fee
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Receipt
 from zarathustra.chain.sending.transactions import Sender, Transaction
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.project import FIRST_MARKET
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ZERO_ADDRESS, Address
+from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
 
 # The contracts are already paid for when we read them back, so retry while a node lags or restarts.
 READ_ATTEMPTS: Final = 30
@@ -134,7 +136,9 @@ async def add_gateways(
     return replace(record, gateways=deployed[abi.GATEWAYS])
 
 
-async def deploy_market(sender: Sender, rpc: Rpc, record: DeploymentRecord, number: int) -> DeploymentRecord:
+async def deploy_market(
+    sender: Sender, rpc: Rpc, record: DeploymentRecord, number: int, *, tokens: Iterable[Address] = ()
+) -> DeploymentRecord:
     """Deploy an additional market (the contracts that hold projects), and return the updated deployment record.
 
     The new market shares the deployment's operators and copies the first market's limits. It uses the newest contract
@@ -142,11 +146,14 @@ async def deploy_market(sender: Sender, rpc: Rpc, record: DeploymentRecord, numb
     from `administration.admit_market` is executed. The deploying key must send no other transaction meanwhile. Raises
     Invalid(BAD_SETTING | REVERTED | WRONG_DEPLOYMENT) for the same causes as `deploy`, and Invalid(EARLIER_CONTRACTS)
     if the deployment does not support several markets.
+
+    ETH and `tokens` keep the minimum fees and prize caps that they have in the newest market so far.
     """
     encode_call(record.get_contract(abi.ATTESTATION_CENTER).abi, "admitMarket", number, ZERO_ADDRESS)
     nonce = await sender.fetch_next_nonce()
     own = {name: compute_contract_address(sender.address, nonce + step) for step, name in enumerate(MARKET_CONTRACTS)}
-    arguments = _build_arguments(record.addresses | own, record.parameters, market=number)
+    parameters = replace(record.parameters, tokens=await _fetch_tokens(rpc, record, tokens), coin_prize_cap=Wei(0))
+    arguments = _build_arguments(record.addresses | own, parameters, market=number)
     blocks = []
     for step, name in enumerate(MARKET_CONTRACTS):
         mined = await sender.send(Transaction(None, build_creation_code(name, arguments[name])))
@@ -158,6 +165,17 @@ async def deploy_market(sender: Sender, rpc: Rpc, record: DeploymentRecord, numb
     extended = replace(record, markets=tuple(markets))
     await insist(lambda: validate_deployment(rpc, extended))
     return extended
+
+
+async def _fetch_tokens(rpc: Rpc, record: DeploymentRecord, tokens: Iterable[Address]) -> tuple[TokenParameters, ...]:
+    """Return the newest market's terms for ETH and `tokens`. If it forbids ETH, that gets its original minimum fee."""
+    market, found = record.deployment.get_newest_market(), []
+    for token in (ZERO_ADDRESS, *tokens):
+        min_fee = await fetch_min_fee(rpc, record, token)
+        if token == ZERO_ADDRESS:
+            min_fee = min_fee or record.parameters.coin_min_fee
+        found.append(TokenParameters(token, min_fee, await fetch_prize_cap(rpc, market, token)))
+    return tuple(found)
 
 
 async def insist(read: Callable[[], Awaitable[T]], *, pause_s: float = READ_PAUSE_S) -> T:
@@ -195,6 +213,11 @@ async def _require_nonce(sender: Sender, step: Step) -> None:
         )
 
 
+def _list_initial_tokens(parameters: DeploymentParameters) -> tuple[TokenParameters, ...]:
+    coin = TokenParameters(ZERO_ADDRESS, parameters.coin_min_fee, parameters.coin_prize_cap)
+    return (coin, *parameters.tokens) if coin.prize_cap else parameters.tokens
+
+
 def _build_arguments(
     addresses: dict[str, Address], parameters: DeploymentParameters, *, market: int = FIRST_MARKET
 ) -> dict[str, tuple[object, ...]]:
@@ -221,6 +244,7 @@ def _build_arguments(
                 parameters.activation_delay,
             ),
             parameters.is_registration_open,
+            parameters.founders,
         ),
         abi.AVS_LOGIC: (addresses[abi.ATTESTATION_CENTER], addresses[abi.MODEL_SUBMISSION]),
         abi.ATTESTATION_CENTER: (
@@ -264,5 +288,6 @@ def _build_arguments(
             addresses[abi.HOLDOUT],
             addresses[abi.PROJECT_DESK],
             build_market_limits(parameters, market=market),
+            tuple(map(astuple, _list_initial_tokens(parameters))),
         ),
     }

@@ -1,7 +1,7 @@
 """Deployment parameters: their defaults, validation, and TOML and JSON forms."""
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, field, fields
 from pathlib import Path
 from typing import Any, Final, TypeVar, get_type_hints
 
@@ -31,6 +31,15 @@ class TimelockParameters:
     def __post_init__(self) -> None:
         if not self.proposers or not self.executors:
             raise ValueError("a timelock without proposers or executors can never act")
+
+
+@dataclass(frozen=True)
+class TokenParameters:
+    """A token that projects may pay in from the start. Amounts are in its smallest unit."""
+
+    address: Address
+    min_fee: Wei
+    prize_cap: Wei = Wei(0)  # on each project's reward pool; zero means no cap
 
 
 @dataclass(frozen=True)
@@ -71,11 +80,16 @@ class DeploymentParameters:
     backstop_time_s: int = 365 * DAY_S  # the minimum time from the deadline to the project's end
     competition_attempt_blocks: int = 300
     competition_attempts: int = 24  # so a competition's task lasts a day
+    # The initial state, which administrators can change. Deployment files do not record it, so comparisons ignore it.
+    founders: tuple[Address, ...] = field(default=(), compare=False)  # operator owners that need not wait to join
+    tokens: tuple[TokenParameters, ...] = field(default=(), compare=False)
+    coin_prize_cap: Wei = field(default=Wei(0), compare=False)
 
 
 ACCOUNTS: Final = ("guardian", "resolver", "treasury")
+INITIAL_FIELDS: Final = ("founders", "tokens", "coin_prize_cap")
 PLAIN_FIELDS: Final = tuple(
-    field.name for field in fields(DeploymentParameters) if field.name not in {"admin", *ACCOUNTS}
+    item.name for item in fields(DeploymentParameters) if item.name not in {"admin", *ACCOUNTS, *INITIAL_FIELDS}
 )
 HOLDOUT_FIELDS: Final = ("release_delay_s", "claim_time_s", "turn_time_s")
 GUARANTEE_FIELDS: Final = (
@@ -130,7 +144,14 @@ def parse_parameters(document: Mapping[str, Any]) -> DeploymentParameters:
     if ("timelock" in rest) == ("admin" in rest):
         raise ValueError("set exactly one of the table `timelock` and the address `admin`")
     admin = _parse_timelock(rest.pop("timelock")) if "timelock" in rest else parse_account("admin", rest.pop("admin"))
-    parameters = DeploymentParameters(admin=admin, **accounts, **parse_plain_parameters(rest))
+    parameters = DeploymentParameters(
+        admin=admin,
+        founders=parse_addresses("founders", rest.pop("founders", [])),
+        tokens=_parse_tokens(rest.pop("tokens", [])),
+        coin_prize_cap=_parse_amount("coin_prize_cap", rest.pop("coin_prize_cap", 0)),
+        **accounts,
+        **parse_plain_parameters(rest),
+    )
     validate_parameters(parameters)
     return parameters
 
@@ -141,6 +162,9 @@ def validate_parameters(parameters: DeploymentParameters) -> None:
         "min_stake must be 1 or more": parameters.min_stake >= 1,
         f"unbonding_blocks must be {2 * MAX_TASK_BLOCKS} or more": parameters.unbonding_blocks >= 2 * MAX_TASK_BLOCKS,
         f"min_operators must be 1 to {MAX_OPERATORS}": 1 <= parameters.min_operators <= MAX_OPERATORS,
+        f"founders must be at most {MAX_OPERATORS} accounts": len(parameters.founders) <= MAX_OPERATORS,
+        "tokens names an address twice": len({token.address for token in parameters.tokens}) == len(parameters.tokens),
+        "a token's min_fee must be 1 or more": all(token.min_fee >= 1 for token in parameters.tokens),
         "turn_blocks must be 1 or more": parameters.turn_blocks >= 1,
         f"guilty_slash_bps must be at most {MAX_REJECTION_BPS}": parameters.guilty_slash_bps <= MAX_REJECTION_BPS,
         f"conflict_slash_bps must be at most {MAX_SLASH_BPS}": parameters.conflict_slash_bps <= MAX_SLASH_BPS,
@@ -213,6 +237,22 @@ def _parse_timelock(table: Any) -> TimelockParameters:
     )
 
 
+def _parse_tokens(tables: Any) -> tuple[TokenParameters, ...]:
+    if not isinstance(tables, list):
+        raise ValueError("tokens must be a list of tables: write [[tokens]] above each")
+    return tuple(map(_parse_token, tables))
+
+
+def _parse_token(table: Any) -> TokenParameters:
+    if not isinstance(table, Mapping) or table.keys() - {"prize_cap"} != {"address", "min_fee"}:
+        raise ValueError("each of tokens must have address and min_fee, and may have prize_cap")
+    return TokenParameters(
+        address=parse_account("a token's address", table["address"]),
+        min_fee=_parse_amount("min_fee", table["min_fee"]),
+        prize_cap=_parse_amount("prize_cap", table.get("prize_cap", 0)),
+    )
+
+
 def _dump_value(name: str, value: Any) -> Any:
     hint = _HINTS[name]
     if hint is Address:
@@ -228,6 +268,9 @@ def _parse_value(name: str, value: Any) -> Any:
         if not isinstance(value, bool):
             raise ValueError(f"{name} must be true or false; it is {value!r}")
         return value
-    if hint is Wei and isinstance(value, str) and value.isascii() and value.isdecimal():
-        return Wei(int(value))
-    return parse_count(name, value)
+    return _parse_amount(name, value) if hint is Wei else parse_count(name, value)
+
+
+def _parse_amount(name: str, value: Any) -> Wei:
+    is_digits = isinstance(value, str) and value.isascii() and value.isdecimal()
+    return Wei(int(value) if is_digits else parse_count(name, value))

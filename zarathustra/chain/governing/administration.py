@@ -16,6 +16,7 @@ from zarathustra.chain.calls import (
 )
 from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.deployments.roles import ANYONE, Role, fetch_has_roles
+from zarathustra.chain.deposits import fetch_is_stopped, fetch_prize_cap
 from zarathustra.chain.governing.timelock import TimelockCall
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import Rpc
@@ -24,6 +25,8 @@ from zarathustra.chain.stored import MarketLimits
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, OperatorId, TaskId, Wei
+
+STAKE: Final = "stake"  # what commands call AvsGovernance among the contracts that take deposits
 
 
 class Authority(Enum):
@@ -52,7 +55,7 @@ class Route(Enum):
 class AdminCall:
     """A privileged contract call, with the roles that authorize it.
 
-    `address` is set only for a contract that is not in the deployment file.
+    `address` is set if the name does not identify the contract in the deployment file.
     """
 
     contract: str
@@ -76,8 +79,15 @@ class AdminCall:
 def find_contract(record: DeploymentRecord, name: str) -> Contract:
     """Return a contract by name. For ModelSubmission it returns the newest market, where new projects are created."""
     if name == abi.MODEL_SUBMISSION:
-        return record.deployment.markets[record.deployment.newest_market]
+        return record.deployment.get_newest_market()
     return record.get_contract(name)
+
+
+def list_deposit_contracts(record: DeploymentRecord) -> dict[str, Contract]:
+    """Return the markets and AvsGovernance by display name. The newest market is first, because it takes the most."""
+    markets = record.deployment.markets
+    named = {f"market {number}": markets[number] for number in sorted(markets, reverse=True)}
+    return named | {STAKE: record.get_contract(abi.GOVERNANCE)}
 
 
 def admit(owner: Address) -> AdminCall:
@@ -121,6 +131,16 @@ def set_token(token: Address, min_fee: Wei) -> AdminCall:
     A minimum of zero means that new projects cannot use that currency.
     """
     return AdminCall(abi.MODEL_SUBMISSION, "setToken", (token, min_fee), Authority.PARAMETERS)
+
+
+def set_prize_cap(token: Address, cap: Wei) -> AdminCall:
+    """Build the call that caps each project's reward pool in an ERC-20 token or ETH. Zero removes the cap."""
+    return AdminCall(abi.MODEL_SUBMISSION, "setPrizeCap", (token, cap), Authority.PARAMETERS)
+
+
+def set_deposits_stopped(contract: Contract, *, is_stopped: bool) -> AdminCall:
+    """Build the call that stops or resumes deposits into a market or into AvsGovernance."""
+    return AdminCall(contract.abi.name, "setDepositsStopped", (is_stopped,), Authority.PAUSE, contract.address)
 
 
 def admit_market(number: int, avs_logic: Address) -> AdminCall:
@@ -214,10 +234,12 @@ class Settings:
     limits: MarketLimits
     coin_min_fee: Wei
     admin_delay_s: int
+    coin_prize_cap: Wei = Wei(0)
+    stopped_deposits: tuple[str, ...] = ()  # names from `list_deposit_contracts`
 
 
 async def fetch_settings(rpc: Rpc, record: DeploymentRecord) -> Settings:
-    """Read all on-chain parameters from the same block."""
+    """Read the current on-chain parameters."""
     administration, governance, center, market = (
         find_contract(record, name)
         for name in (abi.ADMINISTRATION, abi.GOVERNANCE, abi.ATTESTATION_CENTER, abi.MODEL_SUBMISSION)
@@ -233,6 +255,7 @@ async def fetch_settings(rpc: Rpc, record: DeploymentRecord) -> Settings:
     ]
     head = await fetch_head(rpc)
     answers = await fetch_views(rpc, head.block_hash, views)
+    stopped = [name for name, one in list_deposit_contracts(record).items() if await fetch_is_stopped(rpc, one)]
     return Settings(
         is_paused=views[0].parse(answers[0])[0],
         paused_until=views[1].parse(answers[1])[0],
@@ -241,6 +264,8 @@ async def fetch_settings(rpc: Rpc, record: DeploymentRecord) -> Settings:
         limits=views[4].parse_struct(answers[4], MarketLimits),
         coin_min_fee=Wei(views[5].parse(answers[5])[0]),
         admin_delay_s=views[6].parse(answers[6])[0],
+        coin_prize_cap=await fetch_prize_cap(rpc, market, ZERO_ADDRESS),
+        stopped_deposits=tuple(stopped),
     )
 
 

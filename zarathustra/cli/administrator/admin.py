@@ -15,6 +15,7 @@ from zarathustra.cli.administrator.calls import (
     unpause,
 )
 from zarathustra.cli.administrator.deploy import deploy
+from zarathustra.cli.administrator.deposits import resume_deposits, stop_deposits
 from zarathustra.cli.administrator.gateways import deploy_gateways
 from zarathustra.cli.administrator.markets import admit as admit_market
 from zarathustra.cli.administrator.markets import deploy as deploy_market
@@ -50,6 +51,8 @@ for command in (
     deploy_gateways,
     deploy_market,
     admit_market,
+    stop_deposits,
+    resume_deposits,
     pause,
     unpause,
     resolve,

@@ -33,13 +33,16 @@ def deploy(network: NetworkFile, account: Account, number: int, out: Path, as_js
     Existing projects continue in their own markets. The new market supports hidden test sets, even if the older ones do
     not. Your account pays for four transactions and gets no role. Operators then restart their services with the new
     file's deployment. After `zarathustra admin admit-market`, everybody else can use the new file.
+
+    ETH and the network file's tokens keep their minimum fees and prize caps.
     """
     if number in [market.number for market in network.record.markets]:
         raise Invalid(Reason.BAD_SETTING, "the network file already has a market with this number", number=number)
 
     async def check_chain_and_deploy(administrator: Administrator) -> DeploymentRecord:
         await validate_chain(administrator.rpc)
-        return await deploy_market(administrator.sender, administrator.rpc, network.record, number)
+        tokens = network.tokens.values()
+        return await deploy_market(administrator.sender, administrator.rpc, network.record, number, tokens=tokens)
 
     with reserve_file(out) as write:
         record = administrate(network, account, check_chain_and_deploy)

@@ -7,11 +7,13 @@ from typing import Any
 
 import click
 
+from zarathustra.chain.deposits import fetch_prize_cap
 from zarathustra.chain.governing.administration import (
     Settings,
     fetch_min_fee,
     fetch_settings,
     set_center_parameters,
+    set_prize_cap,
     set_token,
 )
 from zarathustra.chain.nodes.quantities import format_data
@@ -32,19 +34,22 @@ def params() -> None:
 
 
 @params.command()
-@click.option("--token", "tokens", type=ADDRESS, multiple=True, help="Also show this ERC-20 token's minimum fee.")
+@click.option("--token", "tokens", type=ADDRESS, multiple=True, help="Also show this ERC-20 token's limits.")
 @json_option
 @network_file_option
 def show(network: NetworkFile, tokens: tuple[Address, ...], as_json: bool) -> None:
     """Show the current on-chain parameters."""
 
-    async def fetch_settings_and_fees(rpc: Rpc) -> tuple[Settings, dict[str, Wei]]:
+    async def fetch_settings_and_fees(rpc: Rpc) -> tuple[Settings, dict[str, Wei], dict[str, Wei]]:
         fees = {format_data(token): await fetch_min_fee(rpc, network.record, token) for token in tokens}
-        return await fetch_settings(rpc, network.record), fees
+        market = network.record.deployment.get_newest_market()
+        caps = {format_data(token): await fetch_prize_cap(rpc, market, token) for token in tokens}
+        return await fetch_settings(rpc, network.record), fees, caps
 
-    settings, fees = read_verified(network, fetch_settings_and_fees)
-    document = {"settings": settings, "token_min_fees": fees}
-    echo_command_result(document, describe_settings(settings, fees), as_json=as_json)
+    settings, fees, caps = read_verified(network, fetch_settings_and_fees)
+    document = {"settings": settings, "token_min_fees": fees, "token_prize_caps": caps}
+    rows = describe_settings(settings, fees) | {f"prize cap of {token}": cap or "none" for token, cap in caps.items()}
+    echo_command_result(document, rows, as_json=as_json)
 
 
 @params.command("set")
@@ -87,8 +92,22 @@ def set_token_command(token: Address, min_fee: int, **options: Any) -> None:
 
     The zero address means ETH. Never allow a token that rebases, charges a fee on transfers, or can freeze the market's
     balance, because credits might then be impossible to pay. Requires the PARAMETERS role.
+
+    Keep the minimum fees of all tokens at the same value: their ratio is the exchange rate at which fees cover gas.
     """
     make_call(set_token(token, Wei(min_fee)), **options)
+
+
+@params.command("set-prize-cap")
+@click.argument("token", type=ADDRESS)
+@click.argument("cap", type=StrictIntRange(0, 2**96 - 1))
+@call_options
+def set_prize_cap_command(token: Address, cap: int, **options: Any) -> None:
+    """Cap the reward pool of each project that pays in TOKEN, in its smallest unit. A CAP of 0 removes the cap.
+
+    The zero address means ETH. Prizes that are already published are paid in full. Requires the PARAMETERS role.
+    """
+    make_call(set_prize_cap(token, Wei(cap)), **options)
 
 
 def describe_settings(settings: Settings, token_min_fees: Mapping[str, Wei]) -> dict[str, object]:
@@ -96,6 +115,7 @@ def describe_settings(settings: Settings, token_min_fees: Mapping[str, Wei]) -> 
     limits = settings.limits
     return {
         "paused": f"until {format_time(settings.paused_until)}" if settings.is_paused else "no",
+        "deposits": f"stopped: {', '.join(settings.stopped_deposits)}" if settings.stopped_deposits else "open",
         "registration": "open to anyone" if settings.is_registration_open else "admitted accounts only",
         "admin delay": str(timedelta(seconds=settings.admin_delay_s)),
         **_describe_fields(settings.center),
@@ -106,6 +126,7 @@ def describe_settings(settings: Settings, token_min_fees: Mapping[str, Wei]) -> 
         },
         "dispute bond": format_ether(limits.dispute_bond),
         "min fee": format_ether(settings.coin_min_fee),
+        "prize cap": format_ether(settings.coin_prize_cap) if settings.coin_prize_cap else "none",
         **{f"min fee of {token}": fee or "not allowed" for token, fee in token_min_fees.items()},
     }
 

@@ -39,8 +39,7 @@ async def prepare_payment(
     await validate_chain(client.reader.rpc)
     if token == COIN:
         return amount
-    deployment = client.reader.deployment
-    payee = to or deployment.markets[deployment.newest_market].address
+    payee = to or client.reader.deployment.get_newest_market().address
     held = TokenContract(client.reader.rpc, client.sender, token)
     await _validate_balance(client, held, token, amount)
     if await held.fetch_allowance(payee) >= amount:

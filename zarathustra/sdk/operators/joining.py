@@ -10,7 +10,7 @@ from zarathustra.chain.contracts import COIN
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.deployments.wiring import validate_deployment
-from zarathustra.chain.governing.administration import fetch_settings
+from zarathustra.chain.governing.administration import STAKE, fetch_settings
 from zarathustra.chain.sending.pool import AccountView
 from zarathustra.chain.standing import fetch_standing
 from zarathustra.chain.stored import OperatorStatus
@@ -98,6 +98,8 @@ async def fetch_obstacles(reader: Reader, record: DeploymentRecord, owner: Addre
 async def _fetch_registration_blockers(reader: Reader, record: DeploymentRecord, owner: Address) -> dict[str, str]:
     settings = await fetch_settings(reader.rpc, record)
     closures = {"pause": "wait until the network is no longer paused"} if settings.is_paused else {}
+    if STAKE in settings.stopped_deposits:
+        closures["deposits"] = "wait until the guardian resumes deposits"
     admitted = ViewCall(reader.deployment.get_contract(abi.GOVERNANCE), "isAdmitted", (owner,))
     if not settings.is_registration_open and not admitted.parse(await fetch_view(reader.rpc, admitted))[0]:
         closures["admission"] = f"ask the administrators to run `zarathustra admin admit {format_address(owner)}`"

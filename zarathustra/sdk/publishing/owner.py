@@ -8,7 +8,9 @@ from math import prod
 import numpy as np
 from safetensors.numpy import load
 
+from zarathustra.chain.deposits import validate_deposits_open, validate_pool
 from zarathustra.chain.port import Receipt
+from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
@@ -47,7 +49,7 @@ from zarathustra.sdk.competitions.network_rules import (
     fit_margin,
 )
 from zarathustra.sdk.evaluation.rare_data import validate_integers
-from zarathustra.sdk.network.client import Client
+from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.storing import store_named_files, storing_files
 from zarathustra.sdk.projects.definition import Artefacts, Terms
@@ -162,6 +164,13 @@ def validate_engine(artefacts: Artefacts, terms: Terms, network: Network) -> Non
         raise Invalid(Reason.BAD_TERMS, f"tolerance: must be at least {CUDA_TOLERANCE} for the engine {CUDA}")
 
 
+async def validate_deposit(reader: Reader, terms: Terms) -> None:
+    """Raise Invalid if the guardian has stopped deposits, or if a new project's pool exceeds the network's cap."""
+    market = reader.deployment.get_newest_market()
+    await validate_deposits_open(reader.rpc, market)
+    await validate_pool(reader.rpc, market, await reader.tokens.fetch(terms.token), terms.pool)
+
+
 async def publish_project(
     client: Client, artefacts: Artefacts, terms: Terms, *, payment: Payment | None = None, test_set: bytes = b""
 ) -> ProjectId:
@@ -183,7 +192,9 @@ async def publish_project(
     validate_level(artefacts.evaluator, terms)
     validate_engine(artefacts, terms, client.reader.network)
     await client.reader.market.validate_newest_market()
-    await validate_token(client, terms.token)
+    if not await _is_paid(client, payment):
+        await validate_token(client, terms.token)
+        await validate_deposit(client.reader, terms)
     if test_set or is_competition(artefacts, terms):
         return await _publish_competition(client, artefacts, terms, payment, test_set)
     if terms.gate != ZERO_ADDRESS:
@@ -297,11 +308,16 @@ async def top_up(
     """Add funds to a project's reward pool and evaluation budget.
 
     With a `payment` journal, repeating an interrupted call does not pay twice. Raises Invalid if the account cannot
-    pay.
+    pay, if the pool would exceed the network's cap, or during a deposit stop, which exempts a competition's budget.
     """
     if payment is not None and (mined := await client.sender.find_mined(payment)):
         return mined.receipt
-    project = await client.reader.market.fetch_stored_project(project_id)
-    market = client.reader.deployment.get_market(project_id)
+    reader = client.reader
+    project = await reader.market.fetch_stored_project(project_id)
+    market, holdout = reader.deployment.get_market(project_id), reader.deployment.find_holdout(project_id)
+    if pool or holdout is None or (await reader.holdout.fetch_competition(project_id)).phase is Phase.NONE:
+        await validate_deposits_open(reader.rpc, market)
+    if pool:
+        await validate_pool(reader.rpc, market, await reader.tokens.fetch(project.token), project.pool_free + pool)
     value = await prepare_payment(client, project.token, Wei(pool + budget), to=market.address)
     return await client.market.top_up(project_id, pool=pool, budget=budget, value=value, journal=payment)

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from zarathustra.chain.block_time import fetch_block_seconds
+from zarathustra.chain.deposits import validate_deposits_open
 from zarathustra.chain.sending.flights import SentElsewhere
 from zarathustra.chain.sending.wallet import WalletSender
 from zarathustra.chain.stored import StoredSubmission
@@ -143,6 +144,7 @@ async def _validate_entry(client: Client, project_id: ProjectId, length: int) ->
         project = await client.reader.market.fetch_stored_project(project_id)
         validate_upload(length, project.reveal_blocks, await fetch_block_seconds(client.reader.rpc))
     market = client.reader.deployment.get_market(project_id)
+    await validate_deposits_open(client.reader.rpc, market)
     value = await prepare_payment(client, quote.token, quote.payment, to=market.address)
     await client.market.validate_commit(project_id, value=value)
 

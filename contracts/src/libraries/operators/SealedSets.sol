@@ -16,7 +16,7 @@ library SealedSets {
 
     struct State {
         uint32 latest; // versions are counted from 1; 0 before the first seal
-        bool isDue; // set when an operator leaves or loses external stake: the next seal need not wait for the epoch
+        bool isDue; // the next seal need not wait: a founder joined, or an operator left or lost external stake
     }
 
     /// @notice Seal the active operators as the next version.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.30;
 
+import {IDepositStop} from "../../interfaces/IDepositStop.sol";
 import {IModelSubmission} from "../../interfaces/IModelSubmission.sol";
 import {Ledger, TokenTerms} from "../../types/Market.sol";
 import {Tokens} from "../Tokens.sol";
@@ -29,6 +30,22 @@ library Escrow {
         self.owed[token] -= amount;
         emit IModelSubmission.Withdrawn(account, token, to, amount);
         Tokens.pay(token, to, amount);
+    }
+
+    // ---- limits on deposits
+
+    function setPrizeCap(Ledger storage self, address token, uint96 cap) internal {
+        self.prizeCaps[token] = cap;
+        emit IModelSubmission.PrizeCapChanged(token, cap);
+    }
+
+    function requireWithinCap(Ledger storage self, address token, uint96 pool) internal view {
+        uint96 cap = self.prizeCaps[token];
+        if (cap != 0 && pool > cap) revert IModelSubmission.PoolAboveCap(cap);
+    }
+
+    function requireDepositsOpen(Ledger storage self) internal view {
+        if (self.areDepositsStopped) revert IDepositStop.DepositsStopped();
     }
 
     // ---- tokens

@@ -66,6 +66,12 @@ def test_amount_can_be_a_number_or_a_string(amount: Any) -> None:
         ({"resolver": address(0)}, "resolver must not be the zero address"),
         ({"timelock": ...}, "exactly one of"),
         ({"admin": address(9)}, "exactly one of"),
+        ({"founders": [address(5), address(5)]}, "founders names an address twice"),
+        ({"coin_prize_cap": "1 ETH"}, "coin_prize_cap must be a whole number"),
+        ({"tokens": {"address": address(5), "min_fee": 1}}, "tokens must be a list of tables"),
+        ({"tokens": [{"address": address(5), "min_fee": 1, "cap": 1}]}, "may have prize_cap"),
+        ({"tokens": [{"address": address(5), "min_fee": 0}]}, "min_fee must be 1 or more"),
+        ({"tokens": [{"address": address(5), "min_fee": 1}] * 2}, "tokens names an address twice"),
         ({"timelock": 5}, "timelock must have exactly"),
         ({"timelock": build_timelock(more=1)}, "timelock must have exactly"),
         ({"timelock": build_timelock(proposers=[])}, "without proposers or executors"),
@@ -149,7 +155,7 @@ def test_example_file_has_every_parameter_with_its_default() -> None:
             assert getattr(parameters, field.name) == field.default, field.name
     assert parameters.admin.delay_s == TimelockParameters((b"",), (b"",)).delay_s  # type: ignore[arg-type]
     names = tomllib.loads(EXAMPLE.read_text()).keys()
-    assert names == {*PLAIN_FIELDS, "guardian", "resolver", "treasury", "timelock"}
+    assert names == {*PLAIN_FIELDS, "guardian", "resolver", "treasury", "timelock", "founders", "coin_prize_cap"}
 
 
 def test_example_file_explains_every_parameter() -> None:

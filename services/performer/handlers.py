@@ -37,7 +37,7 @@ from zarathustra.core.task import (
     next_look,
     performer_of,
 )
-from zarathustra.core.types import Attempt, BlockNumber, Cid, Evaluation, ProjectId, Seed, TaskId, Topic
+from zarathustra.core.types import Address, Attempt, BlockNumber, Cid, Evaluation, ProjectId, Seed, TaskId, Topic, Wei
 from zarathustra.operator.assessment import Assess, Assessment, give_up, is_withheld
 from zarathustra.operator.cancellation import run_while_open
 from zarathustra.operator.chain_state.announced_tasks import fetch_announced_task
@@ -83,6 +83,7 @@ class Ports:
     tracer: Tracer = SILENT
     takes_unfinished: bool = True  # whether the contracts accept the result code UNFINISHED
     has_gateway: bool = False  # whether the operator's gateway decides which files are kept
+    note_fee: Callable[[ProjectId, Address, Wei], None] = lambda *_: None  # reports an open task's token and fee
 
 
 @dataclass(frozen=True)
@@ -220,6 +221,7 @@ class Performer:
         )
         if not pays_enough and task_id not in self._origins and ports.owns(project_id):
             self._note_failure(task_id, Reason.LOW_FEE)
+        ports.note_fee(project_id, project.token, project.fee)
         self._origins[task_id] = origin
         return origin
 

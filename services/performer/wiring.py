@@ -5,6 +5,7 @@ from contextlib import contextmanager
 from functools import partial
 
 from services.performer.competitions import CompetitionWatcher
+from services.performer.fee_watch import FeeWatch
 from services.performer.formats import require_enabled
 from services.performer.handlers import Performer, Ports
 from services.performer.keeper import Keeper, KeeperPorts
@@ -12,6 +13,7 @@ from services.performer.pins import release_pins
 from services.performer.restaking import RestakingWatcher
 from services.performer.settings import Settings
 from services.performer.web_api import build_routes
+from zarathustra.chain.gas_quotes import fetch_gas_quote
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.sealing import SealReader
 from zarathustra.core.digests import Domain
@@ -47,6 +49,10 @@ def build_jobs(settings: Settings, runtime: Runtime, parts: Parts, signer: Ecdsa
     """Build the service's background jobs from the open chain, Kafka and IPFS clients in `parts`."""
     keeper = build_keeper(settings, runtime, parts, signer)
     may_lack_exact = not parts.chain.deployment.release.has_exact_operators
+    fees = FeeWatch(
+        lambda project, token: fetch_gas_quote(parts.chain.rpc, parts.chain.deployment.get_market(project), token),
+        runtime.metrics,
+    )
     performer = Performer(
         Ports(
             reader=parts.chain.reader,
@@ -66,6 +72,7 @@ def build_jobs(settings: Settings, runtime: Runtime, parts: Parts, signer: Ecdsa
             tracer=runtime.tracer,
             takes_unfinished=parts.chain.deployment.release.takes_unfinished,
             has_gateway=settings.gateway_url is not None,
+            note_fee=fees.note_task,
         ),
         runtime.metrics,
     )
@@ -74,6 +81,7 @@ def build_jobs(settings: Settings, runtime: Runtime, parts: Parts, signer: Ecdsa
     jobs = build_task_jobs(runtime, parts)
     jobs["map-loop"] = lambda: run_loop(runtime.stop)
     jobs["sweep"] = lambda: performer.sweep(runtime.stop, every_seconds=settings.sweep_seconds)
+    jobs["fee-watch"] = lambda: fees.run(runtime.stop, every_seconds=settings.sweep_seconds)
     jobs["pins"] = lambda: release_pins(parts.writer, parts.chain.clock, parts.chain.deployment.chain_id, runtime.stop)
     if keeper is not None:
         jobs["keeper"] = lambda: parts.bus.candidate.run(

@@ -101,6 +101,7 @@ HISTORIES: Mapping[str, History] = {
         {'zarathustra_performer_failures_total{instance="a", reason="low_fee"}': "0+9x90"},
     ),
     "KeeperFails": History({f'{KEEPER}"no_funds"}}': "0+1x90"}, {f'{KEEPER}"no_effect"}}': "0+1x90"}),
+    "GasExceedsFee": count("zarathustra_performer_fee_warnings_total", JOB),
     "SlashPending": count(
         "zarathustra_performer_keeper_pending_slashes", 'call="slashBacking"', many="1x90", few="0x80 1x10"
     ),

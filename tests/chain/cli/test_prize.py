@@ -137,3 +137,28 @@ async def test_owner_offers_usdc_and_learns_that_the_win_may_be_luck(owner: Owne
     assert (await owner.run("list")).endswith("WON log loss 0.4900 5,000 USDC 1")
     assert json.loads(await owner.run("show 1 --json"))["token"]["decimals"] == 6
     assert "closed project 1" in await owner.run("close 1")
+
+
+async def test_fee_follows_the_gas_price_and_limits_are_reported_before_any_payment(owner: Owner) -> None:
+    market = owner.contest.market
+    contract = SendingContract(market.owner, market.deployment.get_contract(MODEL_SUBMISSION))
+
+    async def set_gas_price(gwei: int) -> None:
+        await market.rpc.call("anvil_setNextBlockBaseFeePerGas", hex((gwei - 1) * 10**9))  # the tip is 1 gwei
+        await market.rpc.call("evm_mine")
+
+    await contract.send("setPrizeCap", owner.token, 5_000 * USDC)
+    assert "reward pools at 5,000 USDC, and yours is 5,001 USDC" in await owner.run(INIT, "--prize", "5001 USDC")
+    await set_gas_price(10)
+    quote = "47.75 USDC: covers the operators' gas up to 19.1 gwei"
+    assert f"{quote} (now 10 gwei)" in await owner.run(INIT, "--prize", "5000 USDC")
+    await set_gas_price(30)
+    published = await owner.run("publish credit --yes")
+    assert f"{quote} (now 30 gwei)" in published
+    assert 'Set fee = "150 USDC" in terms.toml' in published
+
+    await contract.send("setDepositsStopped", True)
+    nonce = await market.owner.fetch_next_nonce()
+    for command in ("check credit", "publish credit --yes", "top-up 1 --pool 1USDC"):
+        assert "deposits are stopped" in await owner.run(command)
+    assert await market.owner.fetch_next_nonce() == nonce

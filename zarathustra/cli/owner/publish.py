@@ -20,6 +20,7 @@ from zarathustra.formats.metadata import parse_metadata
 from zarathustra.sdk.competitions.closing import describe_cancel_period
 from zarathustra.sdk.evaluation.preflight import open_jailed
 from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.fees import describe_coverage
 from zarathustra.sdk.projects.quotes import quote_project
 from zarathustra.sdk.publishing.check_report import describe_competition
 from zarathustra.sdk.publishing.folders import (
@@ -122,6 +123,10 @@ def _show_offer(steps: Steps, project: LocalProject) -> None:
     if terms.pool:
         steps.add("pool", f"{terms.currency.format(terms.pool)}: pays rewards")
     steps.add("budget", f"{terms.currency.format(terms.budget)}: pays evaluations", budget=terms.budget)
+    if gas := project.gas:
+        text = f"{terms.currency.format(terms.fee)}: {describe_coverage(terms.fee, gas)}"
+        steps.add("fee", wrap(text, indent=INDENT))
+        steps.note(fee=terms.fee, gas_price=gas.price, covered_gas_price=gas.compute_break_even(terms.fee))
 
 
 def _show_next_steps(steps: Steps, project: LocalProject, project_id: ProjectId, competition: Competition) -> None:

@@ -16,6 +16,7 @@ from zarathustra.core.competition import MAX_SLOTS
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import ETH, Token, format_ether
 from zarathustra.core.formatting.rows import format_rows
+from zarathustra.core.gas_costs import GasQuote
 from zarathustra.core.promotion import mean_score
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, Wei
@@ -39,13 +40,12 @@ from zarathustra.sdk.network.config import LEGACY_ENGINES
 from zarathustra.sdk.projects.defaults import choose_fee, compute_scoring_work, count_attempt_blocks
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.documents import encode_document
+from zarathustra.sdk.projects.fees import check_fees, check_gas, compute_fee, describe_coverage
 from zarathustra.sdk.projects.guarantees import (
     FULL_GAIN,
     GUARANTEED,
     MIN_FULL_GAIN,
     GuaranteedPrize,
-    check_fees,
-    compute_fee,
     compute_loss,
     derive_prize,
 )
@@ -104,7 +104,7 @@ class Options:
     of the winning model: by default Apache-2.0, or the last round's.
 
     With `is_invited`, entrants need a join code, and `entries` of their models count. Without a `prize`, that is a
-    class, which pays nothing. `secrets` are random by default.
+    class, which pays nothing. `secrets` are random by default. `gas` is the network's gas price, if known.
     """
 
     deadline: int
@@ -141,6 +141,7 @@ class Options:
     entries: int = 1
     secrets: Secrets | None = None
     progress: Progress = lambda _step: None
+    gas: GasQuote | None = None
 
     def __post_init__(self) -> None:
         rules = (
@@ -325,14 +326,16 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     measure = describe_evaluator(evaluator, preprocessing, parts.architecture)
     baseline, margins = _estimate_baseline(validation, measure), _estimate_margins(validation, hidden.rows)
     provable = _estimate_provable_gain(validation, margins, measure)
+    fee = _choose_fee(parts, options)
     if options.prize is not None:
         options.progress("estimating what luck can gain")
         estimate = partial(estimate_luck, parts.architecture, parts.baseline, evaluator, test_set, base=parts.base)
-        prize, terms, warnings = _offer_prize(parts, options, measure, baseline, estimate)
+        prize, terms, warnings = _offer_prize(options, measure, baseline, estimate, fee)
     elif options.is_invited:
-        prize, terms, warnings = _offer_no_prize(parts, options)
+        prize, terms, warnings = _offer_no_prize(options, fee)
     else:
-        prize, terms, warnings = _offer_proven_gain(parts, options, measure, baseline, provable)
+        prize, terms, warnings = _offer_proven_gain(parts, options, measure, baseline, provable, fee)
+    warnings += check_gas(fee, options.token, options.gas)
     if choose_prize(measure, baseline).full_gain == MIN_FULL_GAIN:
         warnings.append("The baseline is almost perfect, so there is little to win. Does an input leak the target?")
 
@@ -345,6 +348,8 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     if prize != NOTHING:
         licensed = "code" if measure.is_predictions else "model"
         rules["licence"] = f"{json.loads(metadata)['licence']}, for the winning {licensed}"
+    if options.gas:
+        rules["fee"] = f"{options.token.format(fee)}: {describe_coverage(fee, options.gas)}"
     return Draft(
         Artefacts(*files, parts.base, preprocessing, inputs, parts.attachments),
         test_set,
@@ -412,7 +417,7 @@ def _complete_metadata(metadata: bytes, options: Options, secrets: Secrets, *, b
 
 
 def _offer_prize(
-    parts: Parts, options: Options, measure: Measure, baseline: Micro, estimate: Callable[..., Micro]
+    options: Options, measure: Measure, baseline: Micro, estimate: Callable[..., Micro], fee: Wei
 ) -> Offer:
     """Return the owner's prize with its guaranteed share and margin, the `terms.toml` that offers it, and warnings."""
     token, shares = options.token, {"guaranteed": options.guaranteed, "full_gain": options.full_gain}
@@ -422,7 +427,6 @@ def _offer_prize(
     # Invited entrants cannot flood, so the largest margin would mostly stop honest ones.
     margin = choose_margin(luck, loss, lambda: luck if options.is_invited else estimate(rarity=MEDIAN_DEVIATIONS))
     prize = derive_prize(amount, baseline_loss=loss, margin=margin, **exact)
-    fee = _compute_fee(parts, options, amount)
     terms = write_prize_terms(amount, token, measure, baseline=baseline, deadline=options.deadline, fee=fee, **shares)
     terms += write_entry_rules(margin=prize.min_gain, invited_entries=options.invited_entries)
     warnings = check_fees(amount, fee, token)
@@ -433,23 +437,28 @@ def _offer_prize(
     return prize, terms, warnings
 
 
-def _offer_no_prize(parts: Parts, options: Options) -> Offer:
-    terms = write_class_terms(deadline=options.deadline, fee=_compute_fee(parts, options, NOTHING.amount))
+def _offer_no_prize(options: Options, fee: Wei) -> Offer:
+    terms = write_class_terms(deadline=options.deadline, fee=fee)
     return NOTHING, terms + write_entry_rules(invited_entries=options.invited_entries), []
 
 
-def _compute_fee(parts: Parts, options: Options, prize: Wei) -> Wei:
-    work = compute_scoring_work(parts.architecture, samples=_count_samples(parts), rounds=BLOCKS)
-    return compute_fee(prize, work=work, min_fee=options.min_fee)
+def _choose_fee(parts: Parts, options: Options) -> Wei:
+    samples = _count_samples(parts)
+    if options.prize is None and not options.is_invited:
+        return choose_fee(parts.architecture, samples=samples, rounds=BLOCKS, is_competition=True)
+    prize = NOTHING.amount if options.prize is None else options.token.parse(options.prize)
+    work = compute_scoring_work(parts.architecture, samples=samples, rounds=BLOCKS)
+    return compute_fee(prize, work=work, min_fee=options.min_fee, gas=options.gas)
 
 
-def _offer_proven_gain(parts: Parts, options: Options, measure: Measure, baseline: Micro, margin: Micro) -> Offer:
+def _offer_proven_gain(
+    parts: Parts, options: Options, measure: Measure, baseline: Micro, margin: Micro, fee: Wei
+) -> Offer:
     """Return the default prize for a proven gain, the `terms.toml` that offers it, and warnings."""
     prize, samples = choose_prize(measure, baseline), _count_samples(parts)
     blocks = count_attempt_blocks(
         parts.architecture, samples=samples, rounds=BLOCKS, block_seconds=options.block_seconds
     )
-    fee = choose_fee(parts.architecture, samples=samples, rounds=BLOCKS, is_competition=True)
     terms = write_terms(prize, measure, baseline=baseline, deadline=options.deadline, attempt_blocks=blocks, fee=fee)
     if prize.full_gain == MIN_FULL_GAIN or margin + prize.min_gain <= 2 * prize.full_gain:
         return prize, terms, []

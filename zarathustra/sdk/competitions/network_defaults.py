@@ -5,8 +5,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS, fetch_block_seconds
+from zarathustra.chain.deposits import validate_pool
+from zarathustra.chain.gas_quotes import fetch_gas_quote
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.formatting.amounts import ETH, Token
+from zarathustra.core.formatting.amounts import ETH
 from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, Wei
@@ -29,7 +31,7 @@ async def adapt_options(options: Options, network: Network | None, connect: Open
     """Fill in a competition's options from the network: its engines, formats and block time, and the prize's token.
 
     If the network does not support open architectures and the owner gave no model, a fixed architecture is chosen.
-    Raises Invalid if the prize is not an amount of a token that the network allows.
+    Raises Invalid if the prize is not an amount of a token that the network allows, or exceeds the network's cap.
     """
     needs_fixed = network is not None and not has_open_architectures(network) and options.model is None
     return replace(
@@ -43,31 +45,34 @@ async def adapt_options(options: Options, network: Network | None, connect: Open
 
 async def _resolve_prize(options: Options, network: Network | None, connect: OpenReader) -> Options:
     if options.prize is None:
-        min_fee = await _find_min_fee(ETH, network, connect) if options.is_invited else None
-        return replace(options, min_fee=min_fee or options.min_fee)
+        return await _add_prices(options, Wei(0), network, connect) if options.is_invited else options
     try:
         token, amount = await resolve_amount(options.prize, network, connect)
     except Invalid as error:
         raise Invalid(error.reason, f"--prize: {error.message}", **error.details) from error
     if not amount:
         raise Invalid(Reason.BAD_TERMS, "--prize must be more than 0. For a class, use --invited without --prize")
-    min_fee = await _find_min_fee(token, network, connect)
-    if min_fee == 0:
-        raise Invalid(Reason.BAD_TERMS, f"--prize: this network does not allow projects that pay in {token.symbol}")
-    return replace(options, prize=token.format(amount, grouped=False), token=token, min_fee=min_fee or options.min_fee)
+    options = replace(options, prize=token.format(amount, grouped=False), token=token)
+    return await _add_prices(options, amount, network, connect)
 
 
-async def _find_min_fee(token: Token, network: Network | None, connect: OpenReader) -> Wei | None:
-    """Return the network's minimum fee. Only for ETH, which has a default, it is None if no node responds."""
+async def _add_prices(options: Options, prize: Wei, network: Network | None, connect: OpenReader) -> Options:
+    """Validate the prize, and add the network's minimum fee and gas price. ETH has defaults if no node responds."""
     if network is None:
-        return None
+        return options
+    token, market = options.token, network.deployment.get_newest_market()
     try:
         async with connect(network) as reader:
-            return await reader.market.fetch_min_fee(token.address)
+            min_fee = await reader.market.fetch_min_fee(token.address)
+            await validate_pool(reader.rpc, market, token, prize)
+            gas = await fetch_gas_quote(reader.rpc, market, token.address)
     except Retry:
         if token != ETH:
             raise
-        return None
+        return options
+    if prize and not min_fee:
+        raise Invalid(Reason.BAD_TERMS, f"--prize: this network does not allow projects that pay in {token.symbol}")
+    return replace(options, min_fee=min_fee or options.min_fee, gas=gas)
 
 
 async def measure_block_seconds(network: Network | None, connect: OpenReader = open_reader) -> float:

@@ -1,4 +1,4 @@
-"""A prize with a guaranteed part, and the bond, fee and budget that follow from it.
+"""A prize with a guaranteed part, and the bond that follows from it.
 
 The best model that beats the baseline by the margin wins min(prize, guaranteed + rate × gain).
 """
@@ -24,12 +24,6 @@ GUARANTEED: Final = 0.5  # the default share of the prize that any winner gets
 FULL_GAIN: Final = 0.1  # the default share of the baseline's loss that a model must remove to win everything
 MIN_FULL_GAIN: Final = 1_000  # millionths; a nearly perfect baseline must not make rounding errors worth the prize
 MAX_RATE_ERROR: Final = Fraction(1, 10)  # how much earlier the rounded rate may reach the whole prize
-PAID_EVALUATIONS: Final = 3  # the baseline, the check of the test set, and the winner
-FEES_SHARE: Final = Fraction(1, 10)  # of the prize; the paid evaluations should cost less
-# Fees are multiples of the network's minimum fee, which is the only price that the chain knows in every token. At its
-# default of 0.0001 ETH, one multiple pays for two models of this much work on 128 operators, about two core-hours.
-WORK_PER_MIN_FEE: Final = 1_000_000_000_000
-GAS_MIN_FEES: Final = 20  # for the certificate and the keepers' transactions: about a million gas at 2 gwei
 
 
 @dataclass(frozen=True)
@@ -100,23 +94,3 @@ def compute_loss(measure: Measure, score: int) -> Micro:
 def compute_min_bond(prize: Wei, fee: Wei) -> Wei:
     """Return the smallest bond that the contracts accept in a competition."""
     return Wei(max(prize // BOND_DIVISOR, 2 * fee))
-
-
-def compute_fee(prize: Wei, *, work: int, min_fee: Wei) -> Wei:
-    """Return the default fee: the operators' CPU time for `work`, and as much of their gas as the prize can bear."""
-    compute = max(1, ceil(work / WORK_PER_MIN_FEE))
-    if not prize:  # in a class, the operators' gas has no prize to be measured against
-        return Wei(min_fee * (compute + GAS_MIN_FEES))
-    affordable = ceil(prize * FEES_SHARE / (PAID_EVALUATIONS * min_fee)) - 1
-    return Wei(min_fee * max(compute, min(compute + GAS_MIN_FEES, affordable)))
-
-
-def check_fees(prize: Wei, fee: Wei, token: Token) -> list[str]:
-    """Return a warning if the evaluations that the owner pays for cost a tenth of the prize or more."""
-    cost = PAID_EVALUATIONS * fee
-    if not prize or cost < prize * FEES_SHARE:
-        return []
-    return [
-        f"The three evaluations that you pay for cost {token.format(cost)}, which is {cost / prize:.0%} of the prize. "
-        f"They cost less than a tenth of a prize above {token.format(int(cost / FEES_SHARE))}."
-    ]

@@ -25,7 +25,8 @@ from zarathustra.sdk.evaluation.preflight import (
 from zarathustra.sdk.evaluation.ranking import Reversal
 from zarathustra.sdk.projects.defaults import choose_fee
 from zarathustra.sdk.projects.definition import Terms
-from zarathustra.sdk.projects.guarantees import MIN_FULL_GAIN, build_prize, check_fees, compute_loss, find_prize
+from zarathustra.sdk.projects.fees import check_fees, describe_coverage
+from zarathustra.sdk.projects.guarantees import MIN_FULL_GAIN, build_prize, compute_loss, find_prize
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.publishing.folders import LocalProject
 from zarathustra.sdk.publishing.owner import check_engine_rounding
@@ -119,6 +120,7 @@ def _describe(report: CheckReport) -> dict[str, str]:
         **({"pool": f"{terms.currency.format(terms.pool)}: pays rewards"} if terms.pool else {}),
         "budget": f"{terms.currency.format(terms.budget)}: pays {terms.budget // terms.fee} evaluations",
         "fee": _describe_fee(project, tried),
+        **({"gas": f"the fee {describe_coverage(terms.fee, project.gas)}"} if project.gas else {}),
         **({"not checked": report.not_checked} if report.not_checked else {}),
     }
 
@@ -152,7 +154,7 @@ def _list_warnings(report: CheckReport) -> list[str]:
     """Return warnings about a competition: too little time, expensive fees, or estimates for another baseline."""
     project, terms, tried = report.project, report.project.terms, report.tried
     if not isinstance(tried, CompetitionPreflight):
-        return []
+        return project.warnings
     warnings = project.warnings + check_fees(terms.max_reward, terms.fee, terms.currency)
     if tried.needed_blocks > terms.attempt_blocks * terms.max_attempts:
         warnings.append(

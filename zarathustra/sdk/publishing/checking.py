@@ -29,7 +29,7 @@ from zarathustra.sdk.publishing.folders import (
     score_baseline,
     validate_amounts,
 )
-from zarathustra.sdk.publishing.owner import validate_engine
+from zarathustra.sdk.publishing.owner import validate_deposit, validate_engine
 
 ON_CHAIN: Final = "the minimum fee, the token, and the limits on attempt_blocks and dispute_blocks"
 
@@ -75,7 +75,9 @@ async def _check_network(
         try:
             async with connect(network) as reader:
                 await validate_competition(reader, project.artefacts, project.terms)
-                return await fit_to_network(reader, project), "", await fetch_block_seconds(reader.rpc)
+                fitted = await fit_to_network(reader, project)
+                await validate_deposit(reader, fitted.terms)
+                return fitted, "", await fetch_block_seconds(reader.rpc)
         except Retry as error:
             not_checked = f"{ON_CHAIN}: the RPC node did not answer ({error.reason.code})"
     if 0 < project.terms.deadline <= time.time():

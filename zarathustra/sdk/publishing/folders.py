@@ -7,10 +7,12 @@ from typing import Final
 
 from zarathustra.chain.block_time import fetch_block_seconds
 from zarathustra.chain.deployments.fitness import validate_chain
+from zarathustra.chain.gas_quotes import fetch_gas_quote
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.stored import MarketLimits
 from zarathustra.core.competition import Rules
 from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.gas_costs import GasQuote
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
@@ -41,11 +43,12 @@ from zarathustra.sdk.evaluation.preflight import (
 from zarathustra.sdk.files.user_files import read_file
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.projects.definition import Artefacts, Terms
+from zarathustra.sdk.projects.fees import check_gas
 from zarathustra.sdk.projects.folder import load_artefacts, load_terms, locate_leaderboard_labels, locate_test_set
 from zarathustra.sdk.projects.quotes import quote_project, validate_funds
 from zarathustra.sdk.projects.significance import validate_level
 from zarathustra.sdk.projects.terms import MAX_COUNT, validate_reward_rate, validate_terms
-from zarathustra.sdk.publishing.owner import check_artefacts, publish_project, validate_engine
+from zarathustra.sdk.publishing.owner import check_artefacts, publish_project, validate_deposit, validate_engine
 from zarathustra.sdk.publishing.relayer_payments import log_plan, send_payments
 from zarathustra.sdk.publishing.relayer_quotes import (
     FreeEntryPlan,
@@ -91,12 +94,14 @@ class LocalProject:
     rules: Rules | None = None
     leaderboard_labels: bytes = b""
     is_margin_dropped: bool = False
+    gas: GasQuote | None = None
 
     @property
     def warnings(self) -> list[str]:
-        """The protections that this competition would be published without."""
+        """The protections that this competition would be published without, and a fee that does not cover gas."""
         has_no_key = bool(self.test_set) and parse_metadata(self.artefacts.metadata).release_key is None
-        return [MARGIN_DROPPED] * self.is_margin_dropped + [NO_RELEASE_KEY] * has_no_key
+        low_fee = check_gas(self.terms.fee, self.terms.currency, self.gas)
+        return [MARGIN_DROPPED] * self.is_margin_dropped + [NO_RELEASE_KEY] * has_no_key + low_fee
 
     @property
     def measure(self) -> Measure:
@@ -230,7 +235,8 @@ async def fit_to_network(reader: Reader, project: LocalProject) -> LocalProject:
     terms = apply_rules(terms, rules)
     validate_amounts(project.artefacts, terms, limits, await reader.market.fetch_min_fee(terms.token))
     fitted = fit_margin(terms, reader.network)
-    return replace(project, terms=fitted, rules=rules, is_margin_dropped=fitted != terms)
+    gas = await fetch_gas_quote(reader.rpc, reader.deployment.get_newest_market(), terms.token)
+    return replace(project, terms=fitted, rules=rules, is_margin_dropped=fitted != terms, gas=gas)
 
 
 class _UnquotedString(str):
@@ -268,6 +274,7 @@ async def validate_unpaid(
     project must be finished even if the account is now empty or the deadline has passed.
     """
     await validate_competition(reader, project.artefacts, project.terms)
+    await validate_deposit(reader, project.terms)
     validate_funds(await quote_project(reader, account, project.terms))
     if project.test_set:
         await score_baseline(project, await fetch_block_seconds(reader.rpc))

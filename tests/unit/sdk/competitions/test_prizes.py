@@ -4,6 +4,7 @@ import json
 import random
 from dataclasses import replace
 from decimal import Decimal
+from fractions import Fraction
 from pathlib import Path
 
 import pytest
@@ -13,11 +14,13 @@ from tests.kit.tables import write_credit_table
 from zarathustra.cli.main import cli
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import ETH, WEI_PER_ETHER
+from zarathustra.core.gas_costs import GasQuote
 from zarathustra.formats.evaluators.holdout import has_plain_gain
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.sdk.competitions.creation import Draft, Options, build_competition
 from zarathustra.sdk.competitions.next_round import FinishedRound, init_next_round
-from zarathustra.sdk.projects.guarantees import check_fees, compute_fee, derive_prize
+from zarathustra.sdk.projects.fees import check_fees, check_gas, compute_fee
+from zarathustra.sdk.projects.guarantees import derive_prize
 from zarathustra.sdk.projects.quotes import compute_reward
 from zarathustra.sdk.projects.terms import parse_terms
 from zarathustra.sdk.publishing.checking import run_checks
@@ -149,3 +152,17 @@ def test_fee_covers_the_compute_and_stays_under_a_tenth_of_the_prize_if_it_can()
         fee, least = compute_fee(prize, work=seconds * 40 * 10**9, min_fee=MIN_FEE), MIN_FEE * -(-seconds // 25)
         assert least <= fee <= least + 20 * MIN_FEE
         assert (30 * fee >= prize) == (30 * least >= prize) == bool(check_fees(prize, fee, ETH))
+
+
+@pytest.mark.parametrize("min_fee", [MIN_FEE, 250_000])
+def test_fee_covers_gas_from_a_tenth_to_30_gwei_unless_the_prize_is_tiny(min_fee: int) -> None:
+    rng = random.Random(3)
+    for _ in range(2_000):
+        prize, price = min_fee * rng.randrange(10 ** rng.randrange(1, 7)), rng.randrange(10**8, 30 * 10**9)
+        gas = GasQuote(price, 2 * price, Fraction(min_fee, MIN_FEE))
+        fee = compute_fee(prize, work=1, min_fee=min_fee, gas=gas)
+        covered = gas.compute_break_even(fee)
+        assert (covered < price) == bool(check_gas(fee, ETH, gas))
+        assert covered >= price or 0 < prize < 6 * (gas.cost + min_fee)
+        assert covered >= 2 * price or 0 < prize < 30 * (gas.high_cost + min_fee)
+        assert 6 * fee < prize or fee == min_fee or not prize

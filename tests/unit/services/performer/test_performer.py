@@ -90,6 +90,7 @@ class Scene:
     artefacts: ArtefactStore
     evaluator: ModelEvaluator
     running: list["asyncio.Task[Any]"] = field(default_factory=list)
+    noted_fees: list[Wei] = field(default_factory=list)
 
     def open_site(
         self,
@@ -126,6 +127,7 @@ class Scene:
             send=send,
             get_time_ms=FakeClock().now_ms,
             owns=owns,
+            note_fee=lambda _project_id, _token, fee: self.noted_fees.append(fee),
         )
         return Site(keys, Performer(ports, metrics, places), metrics, node, producer, pinned)
 
@@ -546,6 +548,7 @@ async def test_task_that_pays_the_minimum_fee_for_its_token_gets_a_proposal(
     await scene.driver.mine()
     assert list_attempts(site) == [0]
     assert count(site.metrics, "failures_total", reason="low_fee") == 0
+    assert set(scene.noted_fees) == {FEE}
 
 
 @pytest.mark.parametrize("token", [COIN, TOKEN], ids=["coin", "token"])

@@ -231,6 +231,13 @@ groups:
         annotations:
           summary: "the keeper of {{ $labels.instance }} cannot send: {{ $labels.reason }}"
           runbook: docs/guides/runbooks.md#keeperfails
+      - alert: GasExceedsFee
+        expr: increase(zarathustra_performer_fee_warnings_total[1h]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} serves a task whose gas costs more than its fee"
+          runbook: docs/guides/runbooks.md#gasexceedsfee
       - alert: SlashPending
         expr: zarathustra_performer_keeper_pending_slashes > 0
         for: 30m

@@ -1,0 +1,27 @@
+"""Reads the current gas price, and values it in a project's token."""
+
+from fractions import Fraction
+
+from zarathustra.chain.abi import Contract
+from zarathustra.chain.calls import ViewCall, fetch_view
+from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.sending.pool import BASE_FEE_HEADROOM, AccountView
+from zarathustra.core.gas_costs import GasQuote
+from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
+
+
+async def fetch_gas_quote(rpc: Rpc, market: Contract, token: Address) -> GasQuote | None:
+    """Return the price of gas in a token, or None if the market does not allow both that token and ETH.
+
+    The contracts have no price oracle, so the ratio of the market's minimum fees serves as the exchange rate.
+    """
+    rate = Fraction(1)
+    if token != ZERO_ADDRESS:
+        views = [ViewCall(market, "minFeeOf", (one,)) for one in (token, ZERO_ADDRESS)]
+        in_token, in_wei = [view.parse(await fetch_view(rpc, view))[0] for view in views]
+        if not in_token or not in_wei:
+            return None
+        rate = Fraction(in_token, in_wei)
+    fees = await AccountView(rpc, market.address).fetch_fees()
+    base_fee = (fees.max_fee - fees.priority_fee) // BASE_FEE_HEADROOM
+    return GasQuote(Wei(base_fee + fees.priority_fee), Wei(2 * base_fee + fees.priority_fee), rate)

@@ -14,9 +14,9 @@ from tests.kit.waiting import until
 TAKEDOWN = "Take down a project or a file"
 
 
-def read_commands(heading: str) -> dict[str, str]:
+def read_commands(heading: str, guide: str = "maintenance.md") -> dict[str, str]:
     """Return a section's commands in order, each with the output that the page shows."""
-    page = (ROOT / "docs/guides/maintenance.md").read_text("utf-8")
+    page = (ROOT / "docs" / "guides" / guide).read_text("utf-8")
     section = page.split(f"# {heading}\n")[1].split("\n#")[0]
     text = "".join(map(dedent, re.findall(r"```console\n(.*?) *```", section, re.DOTALL))).replace("\\\n", "")
     return dict(re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", text, re.MULTILINE))

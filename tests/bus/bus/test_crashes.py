@@ -16,6 +16,7 @@ from devnet.parts.kafka import KafkaBroker
 from devnet.parts.ports import find_free_port
 from tests.kit.bus.buses import catalogue_of, unique_name
 from tests.kit.bus.records import fetching, numbered, values
+from tests.kit.runbooks import run_section
 from tests.kit.waiting import until
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import create_topics, fetch_broker_count
@@ -150,6 +151,17 @@ async def test_killed_broker_keeps_every_acknowledged_record(own_broker: KafkaBr
     found = await read_everything(own_broker.bootstrap_servers, topic, acknowledged)
     assert survivors <= set(found)
     assert set(found) == set(range(total))
+
+
+@pytest.mark.slow
+async def test_broker_restored_by_the_runbook_has_its_records(own_broker: KafkaBroker, tmp_path: Path) -> None:
+    topic, _, _ = await create_filled(own_broker.bootstrap_servers, 100)
+    await own_broker.kill()
+    run_section("Back up a data folder", tmp_path, DATA_DIR="log")
+    (tmp_path / "log").rename(tmp_path / "lost")
+    run_section("Restore a data folder", tmp_path, DATA_DIR="log")
+    await own_broker.start()
+    assert set(await read_everything(own_broker.bootstrap_servers, topic, set(range(100)))) == set(range(100))
 
 
 async def test_consumer_loop_survives_a_broker_restart(own_broker: KafkaBroker) -> None:

@@ -51,7 +51,7 @@ async def wait_for_pins(sites: list[GatewaySite], *files: bytes) -> None:
         await site.collect_garbage()
 
 
-async def test_entrant_wins_a_competition_that_every_gateway_has_taken_down(
+async def test_entrant_wins_a_competition_that_every_gateway_has_taken_down_and_restored(
     market: TestMarket, anvil: Anvil, tmp_path: Path
 ) -> None:
     network = NetworkFile((anvil.url,), "", market.record, (), PROCESSOR_ENGINES, formats=OPT_IN_FORMATS).network
@@ -73,6 +73,13 @@ async def test_entrant_wins_a_competition_that_every_gateway_has_taken_down(
         await confirm_takedown("GATEWAY", sites[0].url, CID=compute_cid(files.data))
         await wait_for_pins(sites, *inputs)
         assert (await sites[0].call("/v1/files", BEST))[0] == 451
+
+        for site in sites:  # all at once, so that no peer can refill a store
+            await site.stop()
+            run_section("Back up a data folder", tmp_path, DATA_DIR=f"store-{site.operator.hex()}")
+            run_section("Restore a data folder", tmp_path, DATA_DIR=f"restored-{site.operator.hex()}")
+        for site in sites:
+            await site.start("restored")
 
         await contest.warp((await contest.fetch()).release_from)
         await release_test_set(owner, 1, contest.test_set)

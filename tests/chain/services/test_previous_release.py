@@ -10,6 +10,7 @@ from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+import aiohttp
 import pytest
 
 from devnet.parts.anvil import Anvil
@@ -19,6 +20,7 @@ from tests.kit.chain.market import ACCOUNTS, OPERATOR_KEYS, OWNER, TestMarket, V
 from tests.kit.paths import ROOT
 from tests.kit.relayer import FUNDS, RELAYER, RELAYER_KEY
 from tests.kit.released_code import extract_release
+from tests.kit.runbooks import create_denylist, take_down
 from tests.kit.scoring.evaluator_service import wait_until_ready
 from tests.kit.store.stores import serve_store
 from tests.kit.uploads import build_large_model, prepare_for
@@ -36,6 +38,7 @@ from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, save_
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
+from zarathustra.store.pulls import PULLS_PATH
 from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
@@ -117,7 +120,7 @@ class Programs:
             yield address
 
     @asynccontextmanager
-    async def serve_gateway(self, operators: Sequence[OperatorId]) -> AsyncIterator[Fetcher]:
+    async def serve_gateway(self, operators: Sequence[OperatorId], **settings: str) -> AsyncIterator[Fetcher]:
         """Publish and run a gateway with an empty store, and yield a reader of that store."""
         market, public = self.contest.market, f"127.0.0.1:{find_free_port()}"
         for operator in operators:
@@ -125,7 +128,7 @@ class Programs:
         names = ",".join(f"0x{one.hex()}" for one in operators)
         async with (
             serve_store(self.contest.folder / names) as url,
-            self.serve("gateway", IPFS_API_URL=url, PUBLIC_LISTEN=public, OPERATORS=names),
+            self.serve("gateway", IPFS_API_URL=url, PUBLIC_LISTEN=public, OPERATORS=names, **settings),
             Fetcher(list_endpoints(url)) as store,
         ):
             yield store
@@ -161,6 +164,28 @@ async def test_client_and_peer_work_with_services_of_the_other_release(
         await reveal_and_download(client, contest)  # without the relayer, which would upload the model itself
         async with client.serve_gateway([last]) as store:
             await until(lambda: has_files(store, BASELINE, contest.test_set, MODEL))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("market", [FOURTH], ids=["0.4.0"], indirect=True)
+async def test_old_peer_does_not_take_a_takedown_for_absence(market: TestMarket, anvil: Anvil, tmp_path: Path) -> None:
+    async def pull(cid: str) -> str:
+        async with aiohttp.request("POST", f"http://{private}{PULLS_PATH}/{cid}?max_bytes=1") as response:
+            state = (await response.json())["state"]
+        return await pull(cid) if state == "pending" else state
+
+    async def is_unlisted_file_absent() -> bool:
+        return await pull(compute_cid(BASELINE)) == "absent"
+
+    contest = Contest(replace(market, record=await add_gateways(market.owner, market.rpc, market.record)), "", tmp_path)
+    old, new = (Programs(code, contest, anvil.url) for code in (extract_release(RELEASE, tmp_path / "old"), ROOT))
+    last, *others = (keys.operator_id for keys in OPERATOR_KEYS)
+    denylist, private = create_denylist(tmp_path), f"127.0.0.1:{find_free_port()}"
+    (tmp_path / "deployment.json").write_text(dump_record(contest.market.record))
+    take_down(tmp_path, CID=CID)
+    async with new.serve_gateway(others, DENYLIST_FILE=str(denylist)), old.serve_gateway([last], address=private):
+        await until(is_unlisted_file_absent)
+        assert await pull(CID) == "unavailable"
 
 
 def write_files(contest: Contest, rpc_url: str, relayer_url: str) -> None:

@@ -3,16 +3,15 @@
 Uploads whose CID never appears on chain are left to the store's garbage collection.
 """
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable
 from typing import Final
 
-from zarathustra.chain.events.logs import HistoryPruned
+from services.gateway.files.events import EventCursor
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import MetadataChanged, SubmissionRevealed
 from zarathustra.core.project_history import KEPT_BLOCKS
 from zarathustra.core.reasons import Reason
-from zarathustra.core.timeline import Seen
 from zarathustra.core.types import BlockNumber, ProjectId
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.runtime.lifecycle import Runtime
@@ -26,9 +25,7 @@ LATE_BLOCKS: Final = 128  # rescanned, as a reorg can move a reveal and an uploa
 # A briefly unavailable store looks like one that lacks the file. Missing files are therefore retried after 1, 2, 4, …
 # passes, for longer than a store keeps unpinned files.
 LAST_PASSES: Final = 1_024
-
-FindReveals = Callable[[BlockNumber], Awaitable[Sequence[Seen]]]
-"""Return the reveals and metadata changes from a block on. Raises Retry when no node answers."""
+GAP_PASSES: Final = 128  # between tries to read skipped blocks, in case the node has recovered
 
 FetchProject = Callable[[ProjectId], Awaitable[StoredProject]]
 # A project and a model's CID. A model can be in several projects, and is kept until the last one ends. For metadata,
@@ -45,11 +42,11 @@ class NoSource:
 
 
 class Pinner:
-    """Pins uploaded files once their CIDs appear on chain. It scans the whole chain once, then only recent blocks."""
+    """Pins uploaded files once their CIDs appear on chain. It scans four weeks once, then only recent blocks."""
 
     def __init__(
         self,
-        find_reveals: FindReveals,
+        events: EventCursor,
         writer: ArtefactWriter,
         runtime: Runtime,
         *,
@@ -57,17 +54,17 @@ class Pinner:
         fetch_project: FetchProject,
         chain_id: int,
         probe_store: Callable[[], Awaitable[None]],
-        first: BlockNumber,
     ) -> None:
-        """Start scanning at block `first`. `probe_store` must raise Retry if the store is unreachable."""
-        self._find_reveals = find_reveals
+        """`probe_store` must raise Retry if the store is unreachable."""
+        self._events = events
         self._writer = writer
         self._runtime = runtime
         self._fetch_head = fetch_head
         self._fetch_project = fetch_project
         self._chain_id = chain_id
         self._probe_store = probe_store
-        self._first = first
+        self._first = 0  # of the next scan
+        self._gap: int | None = None  # the first block that was skipped because the node lacked its logs
         self._done: set[Reveal] = set()  # bounded, as each entry costs a bond or a transaction
         self._missing: dict[Reveal, int] = {}  # with the pass in which each was first missing
         self._passes = 0
@@ -93,28 +90,32 @@ class Pinner:
         """
         await self._probe_store()  # otherwise every file would look missing
         head = await self._fetch_head()
-        facts = [seen.fact for seen in await self._find_unpruned(head)]
-        revealed: list[Reveal] = [(None, fact.metadata_cid) for fact in facts if isinstance(fact, MetadataChanged)]
-        revealed += [(fact.project_id, fact.parameters_cid) for fact in facts if isinstance(fact, SubmissionRevealed)]
         self._passes += 1
-        for reveal in dict.fromkeys([*revealed, *self._list_due()]):
-            if reveal not in self._done:
-                await self._pin(reveal)
-        self._first = BlockNumber(max(self._first, head - LATE_BLOCKS))
+        for reveal in self._list_due():
+            await self._pin(reveal)
+        if self._gap is not None and self._passes % GAP_PASSES == 0:
+            self._first, self._gap = self._gap, None
+        self._events.move_to(max(self._first, head - KEPT_BLOCKS))
+        while self._events.next <= head:
+            self._runtime.note_turn("pins")
+            await self._pin_next_range(head)
+            self._first = self._events.next
+        self._first = head - LATE_BLOCKS
         if head >= self._next_release:
             # Set first, so that a failure is not retried constantly.
             self._next_release = BlockNumber(head + RELEASE_BLOCKS)
             await self._writer.release(format_pin_name(self._chain_id, head))
 
-    async def _find_unpruned(self, head: BlockNumber) -> Sequence[Seen]:
-        """Return the reveals, without those in pruned blocks. Waiting for them would leave new models unpinned."""
-        while True:
-            try:
-                return await self._find_reveals(self._first)
-            except HistoryPruned:
-                if self._first >= head:
-                    raise
-                self._first = BlockNumber((self._first + head + 1) // 2)
+    async def _pin_next_range(self, head: BlockNumber) -> None:
+        first, found = self._events.next, await self._events.read(head)
+        if found is None and self._gap is None:
+            self._gap = first
+        facts = [fact for _, fact in found or ()]
+        revealed: list[Reveal] = [(None, fact.metadata_cid) for fact in facts if isinstance(fact, MetadataChanged)]
+        revealed += [(fact.project_id, fact.parameters_cid) for fact in facts if isinstance(fact, SubmissionRevealed)]
+        for reveal in dict.fromkeys(revealed):
+            if reveal not in self._done:
+                await self._pin(reveal)
 
     def _list_due(self) -> list[Reveal]:
         """Return the files that were missing from the store earlier and should be looked for again now.

@@ -8,6 +8,7 @@ from typing import Final
 from aiohttp import web
 
 from services.gateway.competitions import Competitions
+from services.gateway.files.events import EventCursor
 from services.gateway.files.private import OwnFiles
 from services.gateway.files.public import PublicFiles
 from services.gateway.files.uploads import FileUploads
@@ -18,7 +19,6 @@ from services.gateway.records.wiring import open_exchange
 from services.gateway.settings import Settings
 from services.gateway.waking import build_waking_middleware
 from zarathustra.chain.deployments.deployment import load_record
-from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
@@ -110,14 +110,13 @@ async def run_upload_service(settings: Settings, runtime: Runtime, clients: Clie
     )
     fetch_head = ChainTaskReader(rpc, deployment).fetch_block_number
     pinner = Pinner(
-        EventSearch(rpc, deployment).find_named_files,
+        EventCursor(rpc, deployment),
         writer,
         runtime,
         fetch_head=fetch_head,
         fetch_project=market.fetch_stored_project,
         chain_id=deployment.chain_id,
         probe_store=artefacts.probe,
-        first=deployment.deployed_at,
     )
     jobs = {"probes": build_probes(runtime, clients, fetch_head), "pins": pinner.run}
     middlewares = [build_middleware(runtime.metrics)]

@@ -50,6 +50,7 @@ class CompetitionWatcher:
         self._watched: dict[ProjectId, _ObservedPhase] = {}  # in polling order
         self._registering: dict[ProjectId, int] = {}  # not polled before their deadlines, in Unix seconds
         self._refunding: dict[ProjectId, int] = {}  # the next claim to check, in polling order
+        self._unfinished: set[ProjectId] = set()
         self._scanned: BlockNumber | None = None
 
     @property
@@ -60,20 +61,20 @@ class CompetitionWatcher:
     async def discover(self, projects: Sequence[ProjectId], head: BlockNumber) -> None:
         """Start watching the competitions that were opened, got a claim or reached their deadline since the last call.
 
-        The first call watches every project in `projects` that could be a competition, so no old event logs are needed.
+        Every project that is new among the unfinished `projects` is watched too, so no old event logs are needed.
         """
-        if self._scanned is None:
-            found = [one for one in reversed(projects) if market_of(one) in self._deployment.holdouts]
-        else:
+        new = [one for one in reversed(projects) if one not in self._unfinished]
+        found = [one for one in new if market_of(one) in self._deployment.holdouts]
+        if self._scanned is not None:
             first = BlockNumber(max(min(self._scanned, head) - REORG_BLOCKS, self._deployment.deployed_at))
-            found = await self._history.fetch_competitions_between(DISCOVERY_EVENTS, first, head)
+            found += await self._history.fetch_competitions_between(DISCOVERY_EVENTS, first, head)
         if self._registering:
             now_s = (await fetch_head(self._rpc)).timestamp_s
             found += [project_id for project_id, deadline in self._registering.items() if now_s >= deadline]
         for project_id in found:
             self._registering.pop(project_id, None)
             self._watched.setdefault(project_id, _ObservedPhase())
-        self._scanned = head
+        self._scanned, self._unfinished = head, set(projects)
 
     async def poll(self, head: BlockNumber) -> dict[ProjectId, Competition]:
         """Read the next MAX_POLLED competitions, and return those that may need a call."""

@@ -63,7 +63,7 @@ class Market(Protocol):
     Implemented by `chain.market.MarketReader`.
     """
 
-    async def fetch_project_ids(self) -> Sequence[ProjectId]: ...
+    async def fetch_unfinished_ids(self) -> Sequence[ProjectId]: ...
 
     async def fetch_latest_set_version(self) -> SetVersion: ...
 
@@ -299,7 +299,7 @@ class Keeper:
         if self._ports.restaking is not None:
             await self._try_and_log(self._plan_slashes(self._ports.restaking))
         await self._try_and_log(self._note_outdated_set(head))
-        projects = await self._ports.market.fetch_project_ids()
+        projects = await self._ports.market.fetch_unfinished_ids()
         if self._ports.competitions is not None:
             await self._try_and_log(self._ports.competitions.discover(projects, head))
         due = [one for one in projects if one not in self._polls or head >= self._polls[one].next_look]

@@ -4,6 +4,7 @@ from collections.abc import AsyncIterator, Iterator
 
 import pytest
 
+from tests.kit.chain.aged_node import AgedRpc
 from tests.kit.restaking import (
     ADMIN,
     EPOCH_BLOCKS,
@@ -20,7 +21,7 @@ from tests.kit.simnet.net import Simnet
 from tests.kit.simnet.projects import BETTER_PARAMETERS, FIRST, open_project
 from tests.kit.simnet.run import open_simnet
 from tests.kit.simnet.stage import Stage
-from zarathustra.chain.restaking.backings import BackingTracker
+from zarathustra.chain.restaking.backings import RECENT_BLOCKS, BackingTracker
 from zarathustra.chain.standing import fetch_standing
 from zarathustra.core.digests import evaluation_hash
 from zarathustra.core.outcomes import Outcome
@@ -127,6 +128,13 @@ async def test_keeper_slashes_conflicting_votes_in_eigenlayer(net: Simnet, folde
     assert [count_sent(net, call) for call in ("slashBacking", "redistribute", "readBacking")] == [1, 1, 0]
 
 
+async def test_restaked_operators_are_found_at_the_same_cost_on_an_old_chain(net: Simnet) -> None:
+    nodes = [AgedRpc(net.rpc, weeks * RECENT_BLOCKS) for weeks in (2, 52)]
+    for rpc in nodes:
+        assert [one.stake for one in (await BackingTracker(rpc, net.deployment).fetch()).operators] == [RESTAKED] * 3
+    assert nodes[0].calls == nodes[1].calls
+
+
 @pytest.mark.slow
 async def test_slash_waits_out_an_eigenlayer_pause_for_free_despite_restart_and_exit(
     net: Simnet, folder: Folder
@@ -137,6 +145,9 @@ async def test_slash_waits_out_an_eigenlayer_pause_for_free_despite_restart_and_
     await net.wait_blocks(2 * SWEEP_BLOCKS)
     assert net.services[KEEPERS[0]].count("keeper_pending_slashes", call="slashBacking") == 1
     assert count_sent(net, "slashBacking") == count_sent(net, "readBacking") == 0
+
+    tracker = BackingTracker(AgedRpc(net.rpc, RECENT_BLOCKS + 1_000), net.deployment)
+    assert [len((await tracker.fetch()).slashes) for _ in range(2)] == [0, 1]  # an old slash is found after the start
 
     for name in KEEPERS:
         await net.services[name].crash()

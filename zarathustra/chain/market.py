@@ -79,6 +79,7 @@ STORED_FIELDS: Final = (
 BASELINE_INDEX: Final = SubmissionIndex(0)
 # Extra blocks to search for withheld rewards, so that keepers still find them after their dispute period.
 RELEASE_MARGIN: Final = 10_000
+PROJECTS_PER_CALL: Final = 250  # at about 30,000 gas each, well within the gas that nodes allow a call
 LATE_CLAIM_TASKS: Final = 2  # a claim loses its bond with its last task, so its author is asked a task earlier
 
 
@@ -97,15 +98,26 @@ class MarketReader:
 
     async def fetch_project_ids(self) -> list[ProjectId]:
         """Return the ids of all projects in all markets, oldest first."""
-        counts = {
-            number: int(await self._fetch_value(market, "projectCount"))
-            for number, market in self._deployment.markets.items()
-        }
-        return [
-            ProjectId(number * PROJECTS_OF_MARKET + place)
-            for number, count in counts.items()
-            for place in range(1, count + 1)
-        ]
+        return [ProjectId(one) for market in self._deployment.markets for one in await self._fetch_id_range(market)]
+
+    async def fetch_unfinished_ids(self) -> list[ProjectId]:
+        """Return the projects that are open, or still hold a submission, funds or an entrant's bond, oldest first.
+
+        A market from before contracts 0.5.0 cannot tell, so all its projects are returned.
+        """
+        found = list[ProjectId]()
+        for market in self._deployment.markets:
+            ids, holdout = await self._fetch_id_range(market), self._deployment.holdouts.get(market)
+            if holdout is None or "unfinishedProjects" not in holdout.abi.functions:
+                found += map(ProjectId, ids)
+                continue
+            for first in ids[::PROJECTS_PER_CALL]:
+                found += await self._fetch_value(holdout, "unfinishedProjects", first, PROJECTS_PER_CALL)
+        return found
+
+    async def _fetch_id_range(self, market: int) -> range:
+        first = market * PROJECTS_OF_MARKET + 1
+        return range(first, first + await self._fetch_value(self._deployment.markets[market], "projectCount"))
 
     async def fetch_project(self, project_id: ProjectId, *, known: ProjectParams | None = None) -> Project:
         """Return a project's current state together with the parameters that its owner published.

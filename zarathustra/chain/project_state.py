@@ -51,6 +51,17 @@ class StateReader:
             ended_at=_find_end(project, competition.phase, self._block.number),
         )
 
+    async def fetch_active_blocks(self, project_id: ProjectId) -> list[range]:
+        """Return block ranges that contain every event which names one of a project's current files."""
+        market = self._deployment.get_market(project_id)
+        view, change = (ViewCall(market, name, (project_id,)) for name in ("getProject", "metadataChangedAt"))
+        project = view.parse_struct(await self._fetch(view), StoredProject)
+        is_settled = project.head == project.submission_count
+        if not is_settled or change.function not in market.abi.functions:
+            return [range(project.created_at, self._block.number + 1)]
+        (changed_at,) = change.parse(await self._fetch(change))
+        return [range(project.created_at, project.head_since + 1), range(changed_at, changed_at + 1)]
+
     async def _fetch_competition(self, project_id: ProjectId) -> Competition:
         holdout = self._deployment.find_holdout(project_id)
         if holdout is None:

@@ -11,10 +11,12 @@ from dataclasses import dataclass
 from typing import Any, Final, Protocol
 
 from services.gateway.files.checkpoint import Checkpoint, Checkpoints
-from services.gateway.files.events import OVERLAP_BLOCKS, EventCursor
+from services.gateway.files.events import EventCursor
+from services.gateway.files.first_scan import FirstScan
 from services.gateway.files.names import NameFinder
 from services.gateway.files.sources import PeerList
 from zarathustra.chain.calls import fetch_head, fetch_header
+from zarathustra.chain.events.window import OVERLAP_BLOCKS
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
@@ -87,6 +89,7 @@ class ChainCatalog:
         self._deployment = deployment
         self._market = MarketReader(rpc, deployment)
         self._events = EventCursor(rpc, deployment)
+        self._first_scan: FirstScan | None = FirstScan(rpc, deployment)
         self._checkpoints = Checkpoints(store, deployment)
         self._finder = NameFinder(self._market, peers)
         self._log = get_logger(component="gateway")
@@ -108,6 +111,7 @@ class ChainCatalog:
         """Continue from the checkpoint, if the store has one."""
         saved = self._saved = await self._checkpoints.load()
         if saved is not None:
+            self._first_scan = None
             self._header, self.head, self.projects = saved.head, saved.head.number, saved.projects
             self._histories, self._read_at = dict(saved.projects), dict(saved.read_at)
             self._events.seek(saved.head.number + 1 - OVERLAP_BLOCKS if saved.gap is None else saved.gap)
@@ -117,6 +121,8 @@ class ChainCatalog:
         """Read further blocks. A long history takes several calls, so that the caller can report that it is alive."""
         head = await fetch_head(self._rpc)
         await self._move_to(head)
+        if self._first_scan is not None and not await self._first_scan.plan(head):
+            return False
         if self._events.next <= head.number:
             await self._read_events(head.number)
         if self._events.next <= head.number:
@@ -125,6 +131,7 @@ class ChainCatalog:
             await self._read_states(head)
         if self._stale:
             return False
+        self._first_scan = None
         await self._search_names(head.number)
         await self._publish(head)
         await self._save(head)
@@ -153,6 +160,8 @@ class ChainCatalog:
         self._header = head
 
     async def _read_events(self, head: BlockNumber) -> None:
+        if self._first_scan is not None and (block := self._first_scan.skip(self._events.next)) > self._events.next:
+            self._events.move_to(block)
         first, facts = self._events.next, await self._events.read(head)
         if facts is None:
             self._note_gap(first)

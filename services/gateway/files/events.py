@@ -5,6 +5,7 @@ from typing import Any, Final
 
 from zarathustra.chain import abi
 from zarathustra.chain.events.logs import HistoryPruned, Log, LogFilter, Pace, scan_spans
+from zarathustra.chain.events.window import OVERLAP_BLOCKS
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.core import events
@@ -13,7 +14,6 @@ from zarathustra.core.project_history import DataNamed
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber
 
-OVERLAP_BLOCKS: Final = 4  # queried again, because some nodes announce a block before they have indexed its logs
 RECENT_BLOCKS: Final = 10  # no node prunes these, and every provider accepts such a range
 MAX_REFUSALS: Final = 3  # some nodes report pruned logs with an error of their own
 FACTS: Final[Mapping[str, type[Any]]] = {
@@ -48,8 +48,12 @@ class EventCursor:
 
     def seek(self, block: int) -> None:
         """Continue at another block."""
+        self._pace = Pace()  # errors for pruned blocks may have shrunk the range
+        self.move_to(block)
+
+    def move_to(self, block: int) -> None:
+        """Continue at another block, with the range size that the provider has accepted so far."""
         self.next = self._first = BlockNumber(max(block, self._deployed_at))
-        self._pace = Pace()
         self._seen: set[Log] = set()
 
     async def read(self, head: BlockNumber) -> list[tuple[BlockNumber, Any]] | None:

@@ -221,7 +221,7 @@ class FakeChain:
 
     # The part of MarketReader that the keeper uses
 
-    async def fetch_project_ids(self) -> list[ProjectId]:
+    async def fetch_unfinished_ids(self) -> list[ProjectId]:
         self._check_reachable()
         return [ProjectId(number) for number in range(1, self.project_count + 1)]
 

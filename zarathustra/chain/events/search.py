@@ -1,13 +1,13 @@
 """Searches contract events by submission, account or operator."""
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import AsyncIterator, Collection, Iterable, Sequence
 from itertools import takewhile
 from typing import Final, TypeVar
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract, decode_fact, decode_fact_of
-from zarathustra.chain.calls import build_header_call, fetch_head
-from zarathustra.chain.events.logs import Log, LogFilter, Pace, scan_spans
+from zarathustra.chain.calls import ViewCall, build_header_call, fetch_head, fetch_view
+from zarathustra.chain.events.logs import Log, LogFilter, Pace, Span, fetch_logs_between, scan_spans
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.core.digests import task_id
@@ -22,6 +22,7 @@ from zarathustra.core.events import (
     RewardWithheld,
     SubmissionCommitted,
     SubmissionReopened,
+    SubmissionSettled,
     TaskSubmitted,
 )
 from zarathustra.core.reasons import Reason
@@ -60,13 +61,17 @@ class EventSearch:
     async def find_of_submission(
         self, project_id: ProjectId, index: SubmissionIndex, first: BlockNumber
     ) -> Sequence[Seen]:
-        """Return the events of a submission and its tasks since block `first`, in chain order."""
+        """Return the events of a submission and its tasks from block `first` to its verdict, in chain order."""
         market = self._deployment.get_market(project_id)
-        logs = await self._scan(market, OF_SUBMISSION, first, (_to_topic(project_id), _to_topic(index)))
+        logs, last = list[Log](), None
+        async for span in self._iter_spans(market, OF_SUBMISSION, first, (_to_topic(project_id), _to_topic(index))):
+            logs, last = [*logs, *span.logs], span.last
+            if any(isinstance(self._decode(log), SubmissionSettled) for log in span.logs):
+                break
         reopened = sum(isinstance(self._decode(log), SubmissionReopened) for log in logs)
         for opening in range(max(len(OPENINGS), reopened + 1)):
             task = task_id(self._deployment.chain_id, market.address, project_id, index, opening)
-            logs += await self._scan(self._center, OF_TASK, first, (task,))
+            logs += await self._scan(self._center, OF_TASK, first, (task,), last=last)
         return await self._decode_with_timestamps(logs)
 
     async def find_claim(self, project_id: ProjectId, index: SubmissionIndex, first: BlockNumber) -> int | None:
@@ -74,9 +79,11 @@ class EventSearch:
         holdout = self._deployment.find_holdout(project_id)
         if holdout is None:
             return None
-        logs = await self._scan(holdout, ("ClaimEntered",), first, (_to_topic(project_id),))
-        entered = (_decode_as(ClaimEntered, holdout, log) for log in logs)
-        return next((fact.number for fact in entered if fact.index == index), None)
+        async for span in self._iter_spans(holdout, ("ClaimEntered",), first, (_to_topic(project_id),)):
+            for fact in (_decode_as(ClaimEntered, holdout, log) for log in span.logs):
+                if fact.index == index:
+                    return fact.number
+        return None
 
     async def find_registrations(self, project_id: ProjectId, author: Address, first: BlockNumber) -> list[bytes]:
         """Return the commitments that anybody has registered for an author in a competition since block `first`."""
@@ -101,16 +108,16 @@ class EventSearch:
         logs = await self._scan_markets(OF_SUBMISSION[:1], first, topics)
         return [fact for fact in map(self._decode, logs) if isinstance(fact, SubmissionCommitted)]
 
-    async def find_named_files(self, first: BlockNumber) -> Sequence[Seen]:
-        """Return the events that publish a file's CID, from block `first` on: model reveals and metadata changes."""
-        return await self._decode_with_timestamps(
-            await self._scan_markets(("SubmissionRevealed", "MetadataChanged"), first)
-        )
-
     async def find_metadata(self, project_id: ProjectId, first: BlockNumber) -> Cid | None:
         """Return the CID from a project's latest metadata change since block `first`, or None if there was none."""
         market = self._deployment.get_market(project_id)
-        logs = await self._scan(market, ("MetadataChanged",), first, (_to_topic(project_id),))
+        event, topics = market.abi.get_event("MetadataChanged"), (_to_topic(project_id),)
+        view, logs = ViewCall(market, "metadataChangedAt", (project_id,)), list[Log]()
+        if view.function not in market.abi.functions:  # before contracts 0.5.0
+            logs += await self._scan(market, (event.name,), first, topics)
+        elif block := view.parse(await fetch_view(self._rpc, view))[0]:
+            log_filter = LogFilter((market.address,), (event.hash,), topics)
+            logs += await fetch_logs_between(self._rpc, log_filter, block, block, expected=event.name)
         return Cid(_decode_as(MetadataChanged, market, logs[-1]).metadata_cid) if logs else None
 
     async def find_payments(self, account: Address, first: BlockNumber) -> Sequence[Seen]:
@@ -118,10 +125,11 @@ class EventSearch:
         topics = (account.rjust(WORD, b"\0"),)
         return await self._decode_with_timestamps(await self._scan_markets(OF_ACCOUNT, first, topics))
 
-    async def is_slashed(self, operator: OperatorId) -> bool:
-        """Return whether an operator was slashed since the deployment."""
+    async def is_slashed(self, operator: OperatorId, since: int = 0) -> bool:
+        """Return whether an operator was slashed in block `since` or later."""
+        first = BlockNumber(max(since, self._deployment.deployed_at))
         topics = (operator.rjust(WORD, b"\0"),)
-        return bool(await self._scan(self._governance, ("OperatorSlashed",), self._deployment.deployed_at, topics))
+        return bool(await self._scan(self._governance, ("OperatorSlashed",), first, topics))
 
     async def find_settled(self, first: BlockNumber, last: BlockNumber) -> Sequence[TaskSubmitted]:
         """Return the `TaskSubmitted` events, one for each approved evaluation, in blocks `first` to `last`."""
@@ -173,11 +181,21 @@ class EventSearch:
         last: BlockNumber | None = None,
     ) -> list[Log]:
         """Return a contract's logs of the named events, up to `last` or the latest block. Unknown names are ignored."""
+        return [log async for span in self._iter_spans(contract, events, first, topics, last) for log in span.logs]
+
+    async def _iter_spans(
+        self,
+        contract: Contract,
+        events: Collection[str],
+        first: BlockNumber,
+        topics: tuple[bytes | None, ...],
+        last: BlockNumber | None = None,
+    ) -> AsyncIterator[Span]:
         hashes = tuple(entry.hash for entry in contract.abi.events.values() if entry.name in events)
         log_filter = LogFilter((contract.address,), hashes, topics)
         last = (await fetch_head(self._rpc)).number if last is None else last
-        spans = scan_spans(self._rpc, log_filter, first, last, pace=self._pace)
-        return [log async for span in spans for log in span.logs]
+        async for span in scan_spans(self._rpc, log_filter, first, last, pace=self._pace):
+            yield span
 
     async def _decode_with_timestamps(self, logs: Iterable[Log]) -> Sequence[Seen]:
         ordered = sorted(logs, key=lambda log: (log.block_number, log.log_index))

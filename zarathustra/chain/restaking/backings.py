@@ -5,7 +5,8 @@ AvsGovernance never queries the source by itself. Somebody must call `readBackin
 """
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -17,14 +18,17 @@ from zarathustra.chain.nodes.answers import Refused
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.stored import OperatorRecord, OperatorStatus
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.core.reorgs import Header
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockHash, BlockNumber, Bps, OperatorId, Wei
 
 # Gas limits of calls that run the source's code, so that a source that burns gas cannot drain a keeper.
 READ_GAS: Final = 400_000
 SLASH_GAS: Final = 1_500_000
 PAUSED: Final = "0x840a48d5"  # the selector of EigenLayer's error `CurrentlyPaused()`
+EVENTS: Final = ("OperatorBacked", "BackingSlashed")
+RECENT_BLOCKS: Final = 50_400  # a week of 12 s blocks
 REORG_BLOCKS: Final = 128  # four epochs; Ethereum finalizes after two
 # Any staker can change a backing by one wei in every block. Smaller changes than this part of an operator's votes wait
 # until a seal is needed anyway, or keepers would pay for a reading and a seal each time.
@@ -116,12 +120,19 @@ class Backings:
 
 
 class BackingTracker:
-    """Tracks restaked funds and pending slashes. It reads logs, because no view function lists those slashes."""
+    """Tracks restaked funds and pending slashes. It reads logs, because no view function lists those slashes.
+
+    Keepers execute a slash within minutes, so the first call reads only RECENT_BLOCKS. Each further call also reads
+    one older range, in case the stake source has been failing for longer than that.
+    """
 
     def __init__(self, rpc: Rpc, deployment: Deployment) -> None:
         self._rpc = rpc
         self._governance = deployment.get_contract(abi.GOVERNANCE)
+        events = tuple(topic for topic, event in self._governance.abi.events.items() if event.name in EVENTS)
+        self._filter = LogFilter((self._governance.address,), events)
         self._next_block = deployment.deployed_at
+        self._skipped: range | None = None  # the old blocks that are still to be read
         self._pace = Pace()
         self._backed: set[OperatorId] = set()
         self._slashes: dict[PendingSlash, BlockNumber] = {}  # each with the last block in which it was seen pending
@@ -136,6 +147,8 @@ class BackingTracker:
         source, by_slot = await fetch_backings(self._rpc, self._governance, head.block_hash)
         if source == ZERO_ADDRESS and not any(backing.votes for backing in by_slot.values()):
             return Backings(head.number)
+        if "operatorAt" in self._governance.abi.functions:  # before contracts 0.5.0, only logs name the operators
+            await self._scan_old_logs(head, by_slot)
         await self._scan_new_logs(head.number)
         slashes = await self._check_slashes(head.number) if source != ZERO_ADDRESS else ()
         debtors = {slash.account for slash in slashes}
@@ -149,11 +162,26 @@ class BackingTracker:
         backed = [describe(operator, record) for operator, record in records.items() if record.slot in by_slot]
         return Backings(head.number, source, tuple(await asyncio.gather(*backed)), slashes)
 
+    async def _scan_old_logs(self, head: Header, slots: Iterable[int]) -> None:
+        """At first, skip the old blocks and read the operators from storage. Later, read one skipped range."""
+        if self._skipped is None:
+            views = [ViewCall(self._governance, "operatorAt", (slot,)) for slot in slots]
+            responses = await fetch_views(self._rpc, head.block_hash, views)
+            self._backed.update(view.parse(one)[0] for view, one in zip(views, responses, strict=True))
+            self._skipped = range(self._next_block, head.number - RECENT_BLOCKS)
+            self._next_block = BlockNumber(self._next_block + len(self._skipped))
+        elif blocks := self._skipped[-self._pace.length :]:
+            with suppress(Retry):  # a node without old logs must not stop the recent slashes
+                async for span in scan_spans(
+                    self._rpc, self._filter, BlockNumber(blocks[0]), BlockNumber(blocks[-1]), pace=Pace(len(blocks))
+                ):
+                    for log in span.logs:
+                        self._apply_log(log)
+                self._skipped = range(self._skipped.start, blocks.start)
+
     async def _scan_new_logs(self, head: BlockNumber) -> None:
         """Read the new logs. The last REORG_BLOCKS are read again each time."""
-        events = tuple(self._governance.abi.get_event(name).hash for name in ("OperatorBacked", "BackingSlashed"))
-        log_filter = LogFilter((self._governance.address,), events)
-        async for span in scan_spans(self._rpc, log_filter, self._next_block, head, pace=self._pace):
+        async for span in scan_spans(self._rpc, self._filter, self._next_block, head, pace=self._pace):
             for log in span.logs:
                 self._apply_log(log)
             self._next_block = BlockNumber(max(self._next_block, min(span.last + 1, head - REORG_BLOCKS)))

@@ -18,18 +18,18 @@ LOOKBACK_BLOCKS: Final = 7_200  # how far back to score tasks at startup: one da
 
 
 class Earnings:
-    """Updates the fee and performance metrics incrementally. The first read covers all fees since the deployment."""
+    """Updates the fee and performance metrics incrementally. Like any counter, the fees start at zero."""
 
     def __init__(self, chain: OperatorChain, search: EventSearch, operator_id: OperatorId, metrics: Metrics) -> None:
         self._reader = chain.reader
         self._search = search
         self._operator_id = operator_id
         self._claimed = 0
-        self._fees_from = chain.deployment.deployed_at
+        self._fees_from: BlockNumber | None = None
         self._tasks_from: BlockNumber | None = None
         self._has_signed = deque[bool](maxlen=SCORED_TASKS)
         self._fees = metrics.counter(
-            "eigen_fees_earned", "Fees that the operator claimed, in the token's smallest unit", ["avs_name", "token"]
+            "eigen_fees_earned", "Fees claimed since the start, in the token's smallest unit", ["avs_name", "token"]
         )
         self._score = metrics.gauge(
             "eigen_performance_score",
@@ -45,6 +45,8 @@ class Earnings:
         await self._read_fees(standing)
 
     async def _read_fees(self, standing: Standing) -> None:
+        if self._fees_from is None:
+            self._claimed, self._fees_from = standing.claimed, BlockNumber(standing.block + 1)
         if standing.claimed == self._claimed:
             return  # nothing new has been claimed in all markets
         for fee in await self._search.find_fees(standing.operator, self._fees_from, standing.block):

@@ -14,6 +14,7 @@ from zarathustra.telemetry.avs_labels import AVS_NAME, QUORUM_NAME, QUORUM_NUMBE
 
 PAUSE_S: Final = 60.0
 IDLE_PAUSES: Final = 10  # between reads while the service is idle
+SLASH_BLOCKS: Final = 50_400  # a week of 12 s blocks
 
 
 async def watch_stake(
@@ -25,8 +26,10 @@ async def watch_stake(
         "The operator's stake, in the smallest unit of its token",
         ["avs_name", "quorum_number", "quorum_name"],
     )
-    slashed = runtime.metrics.gauge("eigen_slashing_status", "1 if the operator was ever slashed, else 0", ["avs"])
-    search, known = EventSearch(chain.rpc, chain.deployment), None
+    slashed = runtime.metrics.gauge(
+        "eigen_slashing_status", "1 if the operator was slashed since a week before the start, else 0", ["avs"]
+    )
+    search, known, was_slashed = EventSearch(chain.rpc, chain.deployment), None, False
     earnings = Earnings(chain, search, operator_id, runtime.metrics)
     while not runtime.stop.is_set():
         try:
@@ -35,7 +38,8 @@ async def watch_stake(
             stakes.labels(avs_name=AVS_NAME, quorum_number=QUORUM_NUMBER, quorum_name=QUORUM_NAME).set(stake)
             await earnings.read(standing)
             if stake != known:  # a slash changes the stake, so search the events only then
-                slashed.labels(avs=AVS_NAME).set(await search.is_slashed(standing.operator))
+                was_slashed |= await search.is_slashed(standing.operator, standing.block - SLASH_BLOCKS)
+                slashed.labels(avs=AVS_NAME).set(was_slashed)
             known = stake
         except (Retry, Invalid) as error:  # retried at the next poll; a metric must not stop the service
             runtime.log.warning("Stake not read", reason=error.reason.code, error=str(error))

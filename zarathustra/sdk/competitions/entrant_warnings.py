@@ -163,7 +163,7 @@ async def find_missing_tickets(
         error = find_claim_without_ticket(folder, entries.claimed)
         return [error] if error else []
 
-    ids = [one for one in await reader.market.fetch_project_ids() if one not in attended]
+    ids = [one for one in await reader.market.fetch_unfinished_ids() if one not in attended]
     errors: list[Invalid] = []
     for first in range(0, len(ids), PROJECTS_AT_ONCE):
         for found in await asyncio.gather(*map(search, ids[first : first + PROJECTS_AT_ONCE])):

@@ -1,6 +1,7 @@
 """Reads a submission's progress and timeline, and lists an account's submissions."""
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final, TypeVar
 
@@ -94,7 +95,11 @@ async def list_submissions(
 ) -> Sequence[Entry]:
     """Return the submissions of an account in the order of their commits, of one project or of all."""
     search = EventSearch(reader.rpc, reader.deployment)
-    commits = await search.find_commits(contributor, reader.deployment.deployed_at)
+    first = reader.deployment.deployed_at
+    if project_id is not None:
+        with suppress(Invalid):  # an unknown project has no submissions
+            first = (await reader.market.fetch_stored_project(project_id)).created_at
+    commits = await search.find_commits(contributor, first)
     own = [fact for fact in commits if project_id in {None, fact.project_id}]
     return [await fetch_entry(reader, fact.project_id, fact.index) for fact in own]
 

@@ -9,13 +9,13 @@ import pytest
 import pytest_asyncio
 
 from devnet.example import load_artefacts
+from services.gateway.files.events import EventCursor
 from services.gateway.pinning import Pinner
 from tests.kit.chain.accounts import open_account, publish
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, TestMarket
 from tests.kit.drop_box import FREE, serve_drop_box
 from tests.kit.simnet.connections import OperatorStore
 from tests.kit.waiting import let_others_run
-from zarathustra.chain.events.search import EventSearch
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
@@ -46,14 +46,13 @@ class Place:
     def build_pinner(self) -> Pinner:
         reader = self.client.reader
         return Pinner(
-            EventSearch(reader.rpc, reader.deployment).find_named_files,
+            EventCursor(reader.rpc, reader.deployment),
             self.behind_box,
             Runtime("dropbox"),
             fetch_head=reader.tasks.fetch_block_number,
             fetch_project=reader.market.fetch_stored_project,
             chain_id=reader.deployment.chain_id,
             probe_store=let_others_run,
-            first=reader.deployment.deployed_at,
         )
 
     async def has(self, cid: Cid) -> bool:

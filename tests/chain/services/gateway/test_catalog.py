@@ -8,7 +8,6 @@ import pytest
 from devnet.parts.anvil import Anvil
 from services.gateway.files import catalog as catalog_module
 from services.gateway.files.catalog import ChainCatalog
-from services.gateway.files.events import OVERLAP_BLOCKS
 from tests.kit.chain.anvil import mine, reorganise
 from tests.kit.chain.holdout import DIGEST, GUARANTEED, open_competition
 from tests.kit.chain.hooked_rpc import HookedRpc
@@ -16,6 +15,7 @@ from tests.kit.chain.market import IMPROVED, TestMarket, Verdict, make_params
 from tests.kit.chain.pruned_node import Pruning, serve_pruned
 from tests.kit.gateway_files import FakePeers, MemoryBlocks
 from tests.kit.waiting import until
+from zarathustra.chain.events.window import OVERLAP_BLOCKS
 from zarathustra.chain.nodes.rpc import Call, HttpRpc, Rpc
 from zarathustra.core.errors import Retry
 

@@ -52,7 +52,7 @@ class Watch:
 
     async def find_due(self) -> list[HoldoutCall]:
         head = await self.market.tasks.fetch_block_number()
-        await self.watcher.discover(await self.market.reader.fetch_project_ids(), head)
+        await self.watcher.discover(await self.market.reader.fetch_unfinished_ids(), head)
         return await self.watcher.find_due(await self.watcher.poll(head))
 
     async def step(self) -> list[str]:

@@ -5,6 +5,7 @@ import pytest
 from tests.kit.chain.contract_node import BLOCK_S, ContractNode
 from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.derived import derive_bytes
+from zarathustra.chain import abi
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.core.digests import task_id
 from zarathustra.core.errors import Retry
@@ -82,22 +83,24 @@ async def test_history_of_a_twice_reopened_submission_includes_its_third_task() 
     assert (await search.find_of_submission(PROJECT, INDEX, FIRST))[-1].fact == approved
 
 
-async def test_file_search_raises_retry_if_an_event_block_is_missing() -> None:
-    node, search = make_search((20, SubmissionRevealed(PROJECT, INDEX, "bafk")))
+async def test_search_raises_retry_if_an_event_block_is_missing() -> None:
+    node, search = make_search((FIRST, MetadataChanged(PROJECT, "")), (20, SubmissionRevealed(PROJECT, INDEX, "bafk")))
     find_block = node.rpc.answers["eth_getBlockByNumber"]
-    node.rpc.answers["eth_getBlockByNumber"] = lambda name, full: (
-        None if name == hex(20) and node.count_calls("eth_getLogs") else find_block(name, full)
-    )
+    node.rpc.answers["eth_getBlockByNumber"] = lambda name, full: None if name == hex(20) else find_block(name, full)
     with pytest.raises(Retry, match="not its header"):
-        await search.find_named_files(FIRST)
+        await search.find_of_submission(PROJECT, INDEX, FIRST)
 
 
 async def test_find_metadata_returns_the_latest_change() -> None:
-    _, search = make_search(
+    node, search = make_search(
         (11, MetadataChanged(PROJECT, "first")),
         (12, MetadataChanged(PROJECT, "last")),
         (13, MetadataChanged(ProjectId(4), "of another")),
     )
+    for project_id, block in ((PROJECT, 12), (5, 0), (6, 14)):
+        node.put_view(abi.MODEL_SUBMISSION, "metadataChangedAt", project_id, value=block)
+    with pytest.raises(Retry, match="lacks MetadataChanged"):
+        await search.find_metadata(ProjectId(6), FIRST)
     assert await search.find_metadata(PROJECT, FIRST) == "last"
     assert await search.find_metadata(ProjectId(5), FIRST) is None
 

@@ -2,15 +2,12 @@
 
 from typing import Final
 
-import pytest
-
 from tests.kit.chain.contract_node import ContractNode
 from tests.kit.chain.deployment import DEPLOYMENT, DOMAIN
 from tests.kit.chain.projects import store_task
 from tests.kit.chain.tasks import name_task
 from tests.kit.metrics import count
 from zarathustra.chain.deployments.addresses import format_address
-from zarathustra.chain.events.logs import HistoryPruned
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.chain.standing import Standing
@@ -72,32 +69,22 @@ class Scene:
         return self.metrics.registry.get_sample_value("eigen_performance_score", {"avs_name": "zarathustra"})
 
 
-async def test_score_is_updated_even_if_the_node_has_pruned_old_blocks() -> None:
-    scene = Scene()
-    scene.settle(NOW, OUR_VOTE)
-    find_block = scene.node.rpc.answers["eth_getBlockByNumber"]
-    scene.node.rpc.answers["eth_getBlockByNumber"] = lambda name, full: (
-        None if name == "0x1" else find_block(name, full)
-    )
-    with pytest.raises(HistoryPruned):
-        await scene.read(NOW, claimed=2)
-    assert scene.score == 100
-
-
-async def test_each_fee_claim_since_deployment_is_counted_once() -> None:
+async def test_each_fee_claim_since_the_start_is_counted_once() -> None:
     scene = Scene()
     scene.claim(1, 5)
+    await scene.read(NOW - 1, claimed=1)
     scene.claim(NOW, 7)
     await scene.read(NOW, claimed=2)
-    assert scene.fees == 5 + 7
+    assert scene.fees == 7
     scene.claim(NOW + 1, 11)
     await scene.read(NOW + 1, claimed=3)
-    assert scene.fees == 5 + 7 + 11
+    assert scene.fees == 7 + 11
 
 
 async def test_claims_are_not_searched_for_if_the_contract_reports_none() -> None:
     scene = Scene()
-    scene.claim(1, 5)
+    await scene.read(NOW - 1)
+    scene.claim(NOW, 5)
     await scene.read(NOW, claimed=0)
     assert scene.fees == 0
 

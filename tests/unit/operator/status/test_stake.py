@@ -7,11 +7,10 @@ from tests.kit.chain.deployment import DEPLOYMENT, DOMAIN
 from tests.kit.metrics import count
 from tests.kit.waiting import until, within
 from zarathustra.chain import abi
-from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.chain.stored import OperatorRecord, OperatorStatus
-from zarathustra.core.events import Credited, FeesClaimed, OperatorSlashed
-from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, OperatorId, SetVersion, Slot, Wei
+from zarathustra.core.events import OperatorSlashed
+from zarathustra.core.types import Address, BlockNumber, OperatorId, SetVersion, Slot, Wei
 from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.operator.status.stake import watch_stake
 from zarathustra.operator.wiring import OperatorChain
@@ -46,7 +45,6 @@ async def test_stake_metrics_track_a_node_failure_and_a_slash() -> None:
         (abi.ATTESTATION_CENTER, "cursorOf", (US,), 1),
     ):
         node.put_view(contract, function, *arguments, value=value)
-    node.events += [(5, FeesClaimed(US, 0, 1)), (5, Credited(Address(US), ZERO_ADDRESS, Wei(3)))]
     put_stake(node, 9)
     await until(
         lambda: get("eigen_registered_stakes", avs_name="zarathustra", quorum_number="0", quorum_name="stake") == 9
@@ -59,7 +57,6 @@ async def test_stake_metrics_track_a_node_failure_and_a_slash() -> None:
         lambda: get("eigen_registered_stakes", avs_name="zarathustra", quorum_number="0", quorum_name="stake") == 7
     )
     await until(lambda: get("eigen_slashing_status", avs="zarathustra") == 1)
-    await until(lambda: get("eigen_fees_earned_total", avs_name="zarathustra", token=format_address(ZERO_ADDRESS)) == 3)
 
     runtime.stop.set()
     await within(watching)

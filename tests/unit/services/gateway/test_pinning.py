@@ -1,19 +1,22 @@
 """Tests for which revealed models the upload service pins, and when it retries."""
 
-from collections.abc import Sequence
 from dataclasses import dataclass, field
+from typing import Any
 
 import pytest
 
-from services.gateway.pinning import KEPT_BLOCKS, LAST_PASSES, LATE_BLOCKS, Pinner
+from services.gateway.files.events import EventCursor
+from services.gateway.pinning import GAP_PASSES, KEPT_BLOCKS, LAST_PASSES, LATE_BLOCKS, Pinner
+from tests.kit.chain.contract_node import build_log
+from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.chain.fake import build_stored_project
+from tests.kit.chain.fake_rpc import FakeRpc
 from zarathustra.chain.events.logs import PRUNED, HistoryPruned
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.errors import Retry
 from zarathustra.core.events import SubmissionRevealed
 from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
-from zarathustra.core.timeline import Seen
 from zarathustra.core.types import BlockNumber, Cid, ProjectId, SubmissionIndex
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.store.memory import MemoryStore
@@ -21,6 +24,7 @@ from zarathustra.store.pin_names import PinEnd
 
 DEPLOYED_AT, HEAD = BlockNumber(10), BlockNumber(1_000)
 PROJECT = ProjectId(1)
+BLOCK = {"hash": "0x" + "11" * 32, "logsBloom": "0x01"}
 
 
 @dataclass
@@ -35,15 +39,15 @@ class World:
     project_id: ProjectId = PROJECT  # the project of every reveal
 
     def build_pinner(self) -> Pinner:
+        rpc = FakeRpc({"eth_getBlockByNumber": lambda *_: BLOCK, "eth_getLogs": self.find_logs})
         return Pinner(
-            self.find_reveals,
+            EventCursor(rpc, DEPLOYMENT),
             self.store,
             Runtime("dropbox"),
             fetch_head=self.fetch_head,
             fetch_project=self.fetch_project,
             chain_id=1,
             probe_store=self.probe,
-            first=DEPLOYED_AT,
         )
 
     async def reveal(self, content: bytes, *, block: int) -> Cid:
@@ -51,11 +55,17 @@ class World:
         self.reveals.append((block, cid))
         return cid
 
-    async def find_reveals(self, first: BlockNumber) -> Sequence[Seen]:
+    def find_logs(self, query: dict[str, Any]) -> list[Any]:
+        if "blockHash" in query:
+            return ["another contract's log"]
+        first, last = int(query["fromBlock"], 16), int(query["toBlock"], 16)
         if first < self.oldest_log:
             raise HistoryPruned(PRUNED)
-        found = [cid for block, cid in self.reveals if block >= first]
-        return [Seen(SubmissionRevealed(self.project_id, SubmissionIndex(1), cid)) for cid in found]
+        return [
+            build_log(SubmissionRevealed(self.project_id, SubmissionIndex(1), cid), block)
+            for block, cid in self.reveals
+            if first <= block <= last
+        ]
 
     async def fetch_head(self) -> BlockNumber:
         return self.head
@@ -156,4 +166,14 @@ async def test_new_model_is_pinned_on_a_node_without_old_logs() -> None:
     world = World(oldest_log=HEAD - 100)
     revealed = await world.reveal(b"revealed", block=HEAD - 10)
     await world.build_pinner().pin_revealed()
+    assert world.store.is_pinned(revealed)
+
+
+async def test_skipped_reveal_is_pinned_once_the_node_has_its_log() -> None:
+    world = World(oldest_log=HEAD - 200)
+    revealed, pinner = await world.reveal(b"revealed", block=DEPLOYED_AT), world.build_pinner()
+    await pinner.pin_revealed()
+    world.oldest_log = 0
+    for _ in range(GAP_PASSES):
+        await pinner.pin_revealed()
     assert world.store.is_pinned(revealed)

@@ -1,0 +1,103 @@
+"""Starts and commands make as many RPC requests on an old network as on a young one."""
+
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
+from pathlib import Path
+
+from services.gateway.files.catalog import ChainCatalog
+from services.gateway.files.events import EventCursor
+from services.gateway.pinning import Pinner
+from services.performer.competitions import CompetitionWatcher
+from tests.kit.chain.accounts import open_account
+from tests.kit.chain.aged_node import AgedRpc
+from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, TestMarket, Verdict, make_params
+from tests.kit.gateway_files import FakePeers, MemoryBlocks
+from tests.kit.waiting import let_others_run
+from zarathustra.chain.deployments.wiring import validate_deployment
+from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
+from zarathustra.runtime.lifecycle import Runtime
+from zarathustra.sdk.accounts.credits import find_credited_tokens
+from zarathustra.sdk.competitions.entrant_warnings import find_missing_tickets
+from zarathustra.sdk.projects.listing import fetch_listing, list_projects
+from zarathustra.sdk.submissions.progress import fetch_progress
+from zarathustra.sdk.submissions.tickets import TicketFolder
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+YOUNG, OLD = 250_000, 2_600_000  # five weeks, which fill the longest window of recent blocks, and a year
+PROJECT = ProjectId(1)
+
+
+async def finish_project(market: TestMarket) -> None:
+    project_id = await market.owner_market.create_project(make_params())
+    await market.certify(Verdict())
+    await market.commit_and_reveal(project_id, "bafkmodel")
+    await market.certify(IMPROVED)
+    await market.owner_market.close_project(project_id)
+    await market.owner_market.withdraw_escrow(project_id)
+    await market.owner_market.set_metadata(project_id, "bafkedited")
+
+
+async def start_gateway(market: TestMarket, store: MemoryBlocks) -> ChainCatalog:
+    catalog = ChainCatalog(market.rpc, market.deployment, store, FakePeers())
+    await catalog.restore()
+    while not await catalog.refresh():
+        pass
+    return catalog
+
+
+async def find_competitions(market: TestMarket, head: BlockNumber) -> None:
+    watcher = CompetitionWatcher(market.rpc, market.deployment, market.task_sender().holdout)
+    await watcher.discover(await market.reader.fetch_unfinished_ids(), head)
+    await watcher.poll(head)
+
+
+async def count_requests(market: TestMarket, head: int, tickets: TicketFolder) -> dict[str, int]:
+    rpc, store = AgedRpc(market.rpc, head), MemoryBlocks()
+    market = replace(market, rpc=rpc)
+    client = open_account(market, ACCOUNTS[CONTRIBUTOR])
+    pinner = Pinner(
+        EventCursor(rpc, market.deployment),
+        market.artefacts,
+        Runtime("gateway"),
+        fetch_head=market.tasks.fetch_block_number,
+        fetch_project=market.reader.fetch_stored_project,
+        chain_id=1,
+        probe_store=let_others_run,
+    )
+    await start_gateway(market, store)
+    actions: dict[str, Callable[[], Awaitable[object]]] = {
+        "every start": lambda: validate_deployment(rpc, market.record),
+        "open tasks": market.tasks.fetch_open_tasks,
+        "keeper's rewards": market.reader.fetch_withheld_rewards,
+        "keeper's competitions": lambda: find_competitions(market, BlockNumber(head)),
+        "gateway's restart": lambda: start_gateway(market, store),
+        "upload service": pinner.pin_revealed,
+        "account show": lambda: find_credited_tokens(client.reader, client.address),
+        "project list": lambda: list_projects(open_account(market, ACCOUNTS[CONTRIBUTOR]).reader, limit=1),
+        "project show": lambda: fetch_listing(client.reader, PROJECT),
+        "submission status": lambda: fetch_progress(client.reader, PROJECT, SubmissionIndex(1)),
+        "submission resume": lambda: find_missing_tickets(client.reader, tickets, client.address, print),
+    }
+    counts = {}
+    for name, action in actions.items():
+        rpc.calls = 0
+        await action()
+        counts[name] = rpc.calls
+    return counts
+
+
+async def test_requests_grow_with_neither_blocks_nor_finished_projects(market: TestMarket, tmp_path: Path) -> None:
+    await finish_project(market)
+    young = await count_requests(market, YOUNG, TicketFolder(tmp_path))
+    await finish_project(market)
+    assert await count_requests(market, OLD, TicketFolder(tmp_path)) == young
+    assert all(young.values())
+
+
+async def test_new_gateway_finds_all_files_without_reading_the_blocks_between_projects(market: TestMarket) -> None:
+    await finish_project(market)
+    complete, nodes = await start_gateway(market, MemoryBlocks()), [AgedRpc(market.rpc, head) for head in (YOUNG, OLD)]
+    for rpc in nodes:
+        assert (await start_gateway(replace(market, rpc=rpc), MemoryBlocks())).projects == complete.projects
+    assert nodes[0].calls == nodes[1].calls

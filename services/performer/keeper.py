@@ -416,6 +416,8 @@ class Keeper:
 
     async def _fetch_current_operators(self) -> tuple[Operator, ...]:
         version = await self._ports.market.fetch_latest_set_version()
+        if version == 0:  # a new network, whose first set we have yet to seal
+            return ()
         return (await self._ports.reader.fetch_operator_set(version)).operators
 
     def _note_failure(self, error: ZarathustraError) -> None:

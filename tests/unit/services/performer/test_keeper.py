@@ -400,6 +400,17 @@ async def test_only_one_keeper_seals_a_changed_operator_set(scene: Scene, coming
     assert count(sites[-1].metrics, "keeper_transactions_total", call="sealOperatorSet") == 1
 
 
+async def test_first_operator_set_of_a_new_network_is_sealed(scene: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def fetch_version() -> int:
+        return scene.chain.operators.version if scene.chain.operators.operators == scene.chain.coming else 0
+
+    monkeypatch.setattr(scene.chain, "fetch_latest_set_version", fetch_version)
+    scene.chain.coming = (FIRST, HALVED, THIRD)
+    site = await scene.start(scene.get_in_turn(), sweep_blocks=1)
+    await scene.driver.mine(3)
+    assert site.sender.seals == 1
+
+
 async def test_operator_set_is_sealed_only_once_the_seal_is_due(scene: Scene) -> None:
     scene.chain.coming = None
     site = await scene.start(STRANGER, sweep_blocks=1)

@@ -82,7 +82,11 @@ class Relayers:
     ) -> None:
         urls = zip(settings.public_relayer_urls, settings.relayer_urls or settings.public_relayer_urls, strict=True)
         self._relayers = [
-            _Relayer(position, public.rstrip("/"), RelayerClient(url, deployment, True, TIMEOUT_SECONDS))
+            _Relayer(
+                position,
+                public.rstrip("/"),
+                RelayerClient(url, deployment, True, TIMEOUT_SECONDS, is_internal=url != public),
+            )
             for position, (public, url) in enumerate(urls)
         ]
         self._database = database

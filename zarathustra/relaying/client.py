@@ -72,6 +72,7 @@ class RelayerClient:
     deployment: Deployment
     may_be_local: bool = False
     timeout_seconds: float = TIMEOUT_SECONDS
+    is_internal: bool = False  # the URL is an internal one from our own settings, so it may lead to a private address
 
     async def fetch_info(self) -> RelayerInfo:
         """Return the relayer's address and its competitions. Raises Invalid(RELAYER_DECLINED) on another chain."""
@@ -161,7 +162,7 @@ class RelayerClient:
         seconds = self.timeout_seconds + compute_body_seconds(len(body)) + downloaded / BYTES_PER_SECOND
         path, headers = f"/v1/{path}", {MESSAGE_HEADER: header} if header else {}
         timeouts = Timeouts(stall=max(STALL_SECONDS, self.timeout_seconds))
-        async with HttpClient(timeouts, guard=AddressGuard(self.may_be_local)) as http:
+        async with HttpClient(timeouts, guard=None if self.is_internal else AddressGuard(self.may_be_local)) as http:
             send = partial(self._send, http, max_bytes)
             try:
                 response = await upload_blocks(partial(send, "POST"), path, body, headers=headers)

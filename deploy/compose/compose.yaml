@@ -1,6 +1,7 @@
 # An operator's compose project. Its profiles can be combined:
 #   operator    your operator on an existing network; first fill in .env (docs/guides/operator.md)
 #   site        its own Kafka broker, content store and gateway; leave it out on a shared Kafka cluster
+#   tls         a proxy with a certificate for GATEWAY_DOMAIN, in front of that gateway
 #   relayer     a relayer, which lets people enter competitions for free (docs/guides/relayer.md)
 #   monitoring  Prometheus and Grafana
 #   torch       builds the 4 GB image for the engines `cpu` and `cuda`; select it with EVALUATOR_IMAGE
@@ -393,7 +394,7 @@ services:
     profiles: [site]
     depends_on: {topics: {condition: service_completed_successfully}, store: {condition: service_started}}
     command: [services.gateway]
-    networks: [default]
+    networks: [default, web]
     environment:
       HTTP_LISTEN: "0.0.0.0:9100"
       PUBLIC_LISTEN: "0.0.0.0:9108"
@@ -404,6 +405,21 @@ services:
     volumes:
       - "${KEYS:-./keys}/gateway:/run/zarathustra:ro,z" # it faces the internet, so it never sees a key
       - uploads:/var/lib/zarathustra
+
+  proxy: # obtains and renews its certificate by itself
+    profiles: [tls]
+    image: caddy:2.11.2
+    read_only: true
+    cap_drop: [ALL]
+    cap_add: [NET_BIND_SERVICE]
+    security_opt: ["no-new-privileges:true"]
+    tmpfs: [/config]
+    restart: unless-stopped
+    logging: *logs
+    command: [caddy, reverse-proxy, "--from=${GATEWAY_DOMAIN:-}", "--to=gateway:9108"]
+    networks: [web]
+    ports: ["80:80", "443:443"]
+    volumes: ["certificates:/data"]
 
   # ---- relayer. Its networks reach neither Kafka nor an operator's services.
 
@@ -460,6 +476,7 @@ services:
 networks:
   default:
   scoring: {internal: true} # the evaluators' only network, with no route to the outside
+  web:
   relaying:
   relayer-scoring: {internal: true}
 
@@ -478,4 +495,5 @@ volumes:
   relayer: # entrants' unrevealed models: never delete it during a competition
   votes: # your validator's slashing-protection database: never delete it
   table:
+  certificates:
   prometheus:

@@ -1,4 +1,4 @@
-"""Builds and starts the gateway. Without `OPERATORS` it is a plain upload service, which has no peers."""
+"""Builds and starts the gateway. Without `OPERATORS` or `MIRROR` it is a plain upload service, which has no peers."""
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
@@ -56,7 +56,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
         Fetcher(list_endpoints(settings.ipfs_api_url)) as artefacts,
     ):
         clients = Clients(rpc, record.deployment, artefacts, Writer(settings.ipfs_api_url, source=NoSource()))
-        run = run_gateway if settings.operators else run_upload_service
+        run = run_gateway if settings.operators or settings.mirror else run_upload_service
         await run(settings, runtime, clients)
 
 

@@ -1,6 +1,5 @@
 """File downloads: a project's files, instructions, calendar and badge, the network file, and verdicts' receipts."""
 
-import json
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Final
@@ -11,6 +10,7 @@ from yarl import URL
 from services.portal.api.cache import SingleFlightCache
 from services.portal.api.endpoints import read_request
 from services.portal.api.responses import BINARY, HEADERS, JSON, build_cache_headers, is_known, respond
+from services.portal.network_file import load_published_file
 from services.portal.pages.badge import draw_badge
 from services.portal.pages.brief import Briefs
 from services.portal.pages.schedule import write_calendar
@@ -19,8 +19,7 @@ from services.portal.projection.reads import queries
 from services.portal.projection.reads.story import VerdictLocation, find_verdict
 from services.portal.schemas import Project
 from services.portal.settings import Settings
-from zarathustra.chain.deployments.addresses import format_address
-from zarathustra.chain.deployments.deployment import DeploymentRecord, to_document
+from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.nodes.headers import fetch_seed_header
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
@@ -30,7 +29,6 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, SubmissionIndex
-from zarathustra.formats.architecture import CPU, EXACT, FLOAT32
 from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_REPORT_BYTES
 from zarathustra.formats.metadata import MAX_BYTES, Metadata, parse_metadata, restore_terms
@@ -79,6 +77,7 @@ class Downloads:
         self._artefacts = artefacts
         self._settings = settings
         self._record = record
+        self._network_file = load_published_file(settings, record)
         self._rpc = rpc
         self._places = ConcurrencyLimiter(MAX_FILES)
         self._new_receipts = RateLimiter(NEW_RECEIPTS)
@@ -100,22 +99,9 @@ class Downloads:
 
     async def on_network(self, request: web.Request) -> web.Response:
         """Serve the network file for `zarathustra config init`."""
-        if not self.has_network:
+        if self._network_file is None:
             raise Invalid(Reason.NOT_FOUND, "this portal has no public endpoints; ask an operator for the network file")
-        document = {
-            "rpc_urls": self._settings.public_rpc_urls,
-            "ipfs_gateway_urls": self._settings.public_gateway_urls,
-            "engines": [FLOAT32, EXACT, CPU],
-            "deployment": to_document(self._record) if self._record else {},
-        }
-        optional = {
-            "formats": self._settings.public_formats,
-            "upload_url": self._settings.public_upload_url,
-            "relayers": self._settings.public_relayer_urls,
-            "tokens": {symbol: format_address(address) for symbol, address in self._settings.tokens.items()},
-        }
-        document |= {name: value for name, value in optional.items() if value}
-        return respond(request, (json.dumps(document, indent=2) + "\n").encode(), JSON)
+        return respond(request, self._network_file, JSON)
 
     @property
     def settings(self) -> Settings:
@@ -134,8 +120,7 @@ class Downloads:
     @property
     def has_network(self) -> bool:
         """Whether the portal has the public endpoints that the network file needs."""
-        chosen = self._settings
-        return self._record is not None and bool(chosen.public_rpc_urls and chosen.public_gateway_urls)
+        return self._network_file is not None
 
     async def on_brief(self, request: web.Request) -> web.Response:
         """Serve the instructions for entering a model, as Markdown."""

@@ -28,6 +28,11 @@ class Settings(DenylistSettings, BusSettings):
     public_url: str | None = setting(
         "public URL of the portal, `https://…`; default: the host of each request", default=None
     )
+    network_file: Path | None = setting(
+        "network file to publish unchanged, so it must contain no secret; it replaces the `PUBLIC_…` settings for RPC "
+        "URLs, gateways, uploads, relayers, formats and tokens",
+        default=None,
+    )
     public_rpc_urls: tuple[str, ...] = setting(
         "RPC URLs that are published to visitors, so they must contain no secret", default=()
     )
@@ -39,7 +44,8 @@ class Settings(DenylistSettings, BusSettings):
         "relayers for the network file and for wallet users; the portal shows their leaderboards and names", default=()
     )
     relayer_urls: tuple[str, ...] = setting(
-        "internal URLs of the same relayers, in the same order; default: the public ones", default=()
+        "internal URLs of the same relayers, or of the first ones in `NETWORK_FILE`; default: the public ones",
+        default=(),
     )
     public_formats: tuple[str, ...] = setting("formats that operators have enabled, for the network file", default=())
     public_tokens: tuple[str, ...] = setting(
@@ -65,7 +71,7 @@ class Settings(DenylistSettings, BusSettings):
 
     def list_contradictions(self) -> list[str]:
         """Return an error message if PUBLIC_TOKENS is malformed, or the two lists of relayers do not match."""
-        if self.relayer_urls and len(self.relayer_urls) != len(self.public_relayer_urls):
+        if self.relayer_urls and not self.network_file and len(self.relayer_urls) != len(self.public_relayer_urls):
             return ["RELAYER_URLS must have one URL for each of PUBLIC_RELAYER_URLS"]
         with suppress(ValueError):
             tokens = self.tokens

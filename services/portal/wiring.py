@@ -22,6 +22,7 @@ from services.portal.downloads import Downloads
 from services.portal.gateways import GatewayList
 from services.portal.handlers import Pages
 from services.portal.model_usage import fetch_usage
+from services.portal.network_file import apply_network_file
 from services.portal.pages.data import DataPages
 from services.portal.projection.database import Database, open_database
 from services.portal.projection.follow import TOPICS, Follower, read_offsets
@@ -63,6 +64,7 @@ class Portal:
 async def start(settings: Settings, runtime: Runtime) -> None:
     """Connect to Kafka, the database, IPFS and the chain, and serve until stopped."""
     record = load_record(settings.deployment_file)
+    settings = apply_network_file(settings, record)
     nodes = open_nodes(settings.eth_rpc_urls, record, runtime.metrics) if settings.eth_rpc_urls else nullcontext()
     async with (
         nodes as rpc,

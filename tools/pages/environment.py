@@ -22,6 +22,9 @@ KEYS=./keys
 
 # the local address of the gateway's public port, for your reverse proxy
 #GATEWAY_PORT=127.0.0.1:9108
+
+# with the profile `tls`, the domain name for which Compose runs that proxy itself
+#GATEWAY_DOMAIN=
 """
 
 

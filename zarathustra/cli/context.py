@@ -328,4 +328,6 @@ def _require_path_option(context: click.Context, parameter: click.Parameter, val
 
 def _build_missing_option_error(context: click.Context, parameter: click.Parameter) -> click.UsageError:
     message = f"pass {parameter.opts[0]}, set {parameter.envvar}, or run `zarathustra config init`"
+    if parameter.name == "network":
+        message += " with --network and the website's URL"
     return click.MissingParameter(message, context, parameter)

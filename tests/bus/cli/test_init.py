@@ -94,4 +94,8 @@ async def test_repeated_init_lists_missing_steps_then_prompts_and_pays_once(
     lines = {*(tmp_path / "keys" / "compose.env").read_text().split()}
     assert {"COMPOSE_PROFILES='operator,site'", "KAFKA_BOOTSTRAP_SERVERS='broker:9092'"} <= lines
     assert f"OPERATORS='{own['operator']}'" in lines
-    assert {path.name for path in (tmp_path / "keys" / "gateway").glob("*")} == {"deployment.json", "eth-rpc-urls"}
+    assert {path.name for path in (tmp_path / "keys" / "gateway").glob("*")} == {
+        "deployment.json",
+        "denylist.txt",
+        "eth-rpc-urls",
+    }

@@ -19,6 +19,7 @@ from zarathustra.sdk.operators.compose import GATEWAY_FOLDER, SITE_ADDRESSES
 COMPOSE = ROOT / "deploy" / "compose"
 CONTAINERS: dict[str, Any] = yaml.safe_load((COMPOSE / "compose.yaml").read_text())["services"]
 DEMO: dict[str, Any] = yaml.safe_load((ROOT / "compose.yaml").read_text().replace("!reset ", ""))
+WEBSITE: dict[str, Any] = yaml.safe_load((COMPOSE / "compose.website.yaml").read_text())["services"]
 JOBS = {"image", "torch-image", "founding", "topics"}
 BROKERS = ("kafka", "kafka-2", "kafka-3", "broker")
 SITE_SERVICES = ("performer", "validator", "aggregator", "gateway")
@@ -77,7 +78,13 @@ def test_each_image_is_built_by_one_service() -> None:
 
 
 @pytest.mark.parametrize(
-    "file", ["deploy/compose/compose.yaml", "deploy/docker/Dockerfile", "docs/guides/test-networks.md"]
+    "file",
+    [
+        "deploy/compose/compose.yaml",
+        "deploy/docker/Dockerfile",
+        "docs/guides/test-networks.md",
+        "docs/guides/open-a-network.md",
+    ],
 )
 def test_default_image_tag_is_the_version(file: str) -> None:
     assert set(re.findall(r"(?:zarathustra(?:-evaluator)?:|VERSION=)(\d[\w.]*)", (ROOT / file).read_text())) == {
@@ -157,3 +164,30 @@ def test_prometheus_scrapes_every_service() -> None:
     configuration = yaml.safe_load((COMPOSE / "prometheus.yaml").read_text())
     (names,) = (job["dns_sd_configs"][0]["names"] for job in configuration["scrape_configs"])
     assert sorted(names) == sorted(OWN)
+
+
+@pytest.mark.parametrize("container", ["portal", "indexer", "mirror", "store", "relayer", "relayer-evaluator"])
+def test_website_container_is_unprivileged_and_has_exactly_its_services_settings(container: str) -> None:
+    settings = SERVICES[WEBSITE[container]["command"][0].removeprefix("services.")]
+    required = {field.name.upper() for field in dataclasses.fields(settings) if field.default is dataclasses.MISSING}
+    given = WEBSITE[container]["environment"].keys()
+    assert required <= given | {name.removesuffix("_FILE") for name in given}
+    assert given <= list_variables(settings) | {"TMPDIR"}
+    shared = ("read_only", "cap_drop", "security_opt", "restart", "logging", "healthcheck")
+    assert [WEBSITE[container][key] for key in shared] == [CONTAINERS["store"][key] for key in shared]
+
+
+def test_website_publishes_only_its_proxy_and_shows_its_key_only_to_the_relayer() -> None:
+    assert [name for name, one in WEBSITE.items() if "ports" in one] == ["proxy"]
+    assert [name for name, one in WEBSITE.items() if "./relayer:" in str(one.get("volumes"))] == ["relayer"]
+
+
+@pytest.mark.parametrize("container", ["proxy", "broker"])
+def test_website_and_operators_use_the_same_third_party_images(container: str) -> None:
+    assert WEBSITE[container]["image"] == CONTAINERS[container]["image"]
+
+
+def test_no_two_services_share_a_default_port() -> None:
+    fields = (field for settings in SERVICES.values() for field in dataclasses.fields(settings))
+    addresses = [field.default for field in fields if field.name.endswith("listen") and field.default]
+    assert sorted(addresses) == sorted(set(addresses))

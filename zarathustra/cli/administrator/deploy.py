@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +15,7 @@ from zarathustra.chain.deployments.deploy import Step
 from zarathustra.chain.deployments.deploy_parameters import load_parameters
 from zarathustra.chain.deployments.deployment import DeploymentRecord, dump_record, to_document
 from zarathustra.chain.port import Receipt
-from zarathustra.chain.restaking.deploy import load_adapter_parameters
+from zarathustra.chain.restaking.deploy import AdapterParameters, load_adapter_parameters
 from zarathustra.cli.administrator.adapter import install_adapter
 from zarathustra.cli.administrator.results import format_holders
 from zarathustra.cli.context import (
@@ -33,6 +34,8 @@ from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.administration.deployer import deploy_contracts
 from zarathustra.sdk.files.user_files import WriteFile, reserve_file
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, dump_network
+from zarathustra.sdk.network.published import may_hold_secret
+from zarathustra.signing.keys import EcdsaSecretKey
 
 Write = Callable[[DeploymentRecord], None]
 
@@ -72,7 +75,10 @@ class Outputs:
             if write_network is not None:
                 engines = self.engines or PROCESSOR_ENGINES
                 file = NetworkFile(self.rpc_urls, self.ipfs_api_url or "", record, engines=engines)
-                write_network(dump_network(replace(file, formats=self.formats, upload_url=self.upload_url)))
+                formats = self.formats or OPT_IN_FORMATS
+                write_network(dump_network(replace(file, formats=formats, upload_url=self.upload_url)))
+                if any(map(may_hold_secret, self.rpc_urls)):
+                    click.echo(f"Do not publish {self.network}: its RPC URL seems to hold an API key.", err=True)
 
         return write
 
@@ -94,7 +100,7 @@ class Outputs:
     "formats",
     type=click.Choice(OPT_IN_FORMATS),
     multiple=True,
-    help="A format that all operators have enabled in FORMATS, for the network file. Can be repeated.",
+    help="A format that all operators have enabled in FORMATS, for the network file. Can be repeated. Default: all.",
 )
 @click.option(
     "--engine",
@@ -115,7 +121,8 @@ def deploy(parameters: Path, account: Account, chain_id: int, force: bool, as_js
     block numbers suit the protocol. Your account pays for eight or nine transactions and gets no role; do not use it
     for anything else meanwhile. If the command fails before it writes the file, run it again from the start.
 
-    If PARAMETERS has an [eigenlayer] table, the command continues like `zarathustra admin deploy-adapter`.
+    If PARAMETERS has an [eigenlayer] table, the command continues like `zarathustra admin deploy-adapter`. To open a
+    public network with a website, use `zarathustra network create` instead.
     """
     outputs = Outputs(
         deployment=options["out"],
@@ -129,29 +136,42 @@ def deploy(parameters: Path, account: Account, chain_id: int, force: bool, as_js
     chosen, eigenlayer = load_parameters(parameters), load_adapter_parameters(parameters)
     key = account.unlock()
 
-    def print_step(step: Step, receipt: Receipt) -> None:
-        line = (
-            f"{step.contract:<22}{format_address(step.address)}  block {receipt.block_number}  {receipt.gas_used} gas"
-        )
-        click.echo(line, err=as_json)
-
     with ExitStack() as stack:
         write = outputs.reserve(stack, is_overwriting=force)
         work = deploy_contracts(
-            outputs.rpc_urls, key, chosen, chain_id=chain_id, on_step=print_step, eigenlayer=eigenlayer
+            outputs.rpc_urls,
+            key,
+            chosen,
+            chain_id=chain_id,
+            on_step=partial(echo_step, as_json=as_json),
+            eigenlayer=eigenlayer,
         )
         record = asyncio.run(work)
-        _save_or_print_record(record, write)
+        save_or_print_record(record, write)
 
     document, rows = to_document(record), describe_deployment(record) | {"written to": outputs.deployment}
     if eigenlayer is not None:
-        try:
-            installed, more_rows = install_adapter(NetworkFile(outputs.rpc_urls, "", record), key, eigenlayer)
-        except ZarathustraError:
-            click.echo(f"{outputs.deployment} is written. Continue with `zarathustra admin deploy-adapter`.", err=True)
-            raise
+        network = NetworkFile(outputs.rpc_urls, "", record)
+        installed, more_rows = finish_with_adapter(network, key, eigenlayer, outputs.deployment)
         document, rows = document | {"eigenlayer": installed}, rows | more_rows
     echo_command_result(document, rows, as_json=as_json)
+
+
+def echo_step(step: Step, receipt: Receipt, *, as_json: bool) -> None:
+    """Print a contract that has been deployed."""
+    line = f"{step.contract:<22}{format_address(step.address)}  block {receipt.block_number}  {receipt.gas_used} gas"
+    click.echo(line, err=as_json)
+
+
+def finish_with_adapter(
+    network: NetworkFile, key: EcdsaSecretKey, chosen: AdapterParameters, written: Path
+) -> tuple[dict[str, object], dict[str, object]]:
+    """Call `install_adapter` for a new deployment, and say how to continue if that fails."""
+    try:
+        return install_adapter(network, key, chosen)
+    except ZarathustraError:
+        click.echo(f"{written} is written. Continue with `zarathustra admin deploy-adapter`.", err=True)
+        raise
 
 
 def describe_deployment(record: DeploymentRecord) -> dict[str, object]:
@@ -164,7 +184,7 @@ def describe_deployment(record: DeploymentRecord) -> dict[str, object]:
     }
 
 
-def _save_or_print_record(record: DeploymentRecord, write: Write) -> None:
+def save_or_print_record(record: DeploymentRecord, write: Write) -> None:
     """Write the deployment file. If that fails, print it instead, because the contracts are already paid for."""
     try:
         write(record)

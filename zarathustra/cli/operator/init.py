@@ -15,26 +15,28 @@ import click
 
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.deployments.deploy import insist
 from zarathustra.chain.sending.flights import Transaction
 from zarathustra.chain.standing import fetch_standing
+from zarathustra.chain.stored import OperatorStatus
 from zarathustra.cli import start
 from zarathustra.cli.context import AMOUNT, FILE, FOLDER, PASSWORD_FILE, Account, Steps, json_option
 from zarathustra.cli.extras import require_package
+from zarathustra.cli.hosting import image_option, parse_domain
 from zarathustra.cli.operator.restaking import build_document, describe_restaking, restake_option
 from zarathustra.cli.operator.stake import parse_stake, read_stake_token, run_with_account
 from zarathustra.cli.paying import open_payment, paying_once
-from zarathustra.cli.reader.config import find_or_create_profile
+from zarathustra.cli.reader.config import NETWORK_SOURCE, adopt_network, find_or_create_profile
 from zarathustra.cli.running import read
-from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.formatting.amounts import Token, format_ether
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Topic, Wei
 from zarathustra.runtime.bus_settings import BusSettings
 from zarathustra.runtime.settings import PREFIX, load_settings
-from zarathustra.runtime.version import VERSION
 from zarathustra.sdk.files.user_files import write_file
 from zarathustra.sdk.network.client import Client, Reader
-from zarathustra.sdk.network.config import NetworkFile, load_network_file
+from zarathustra.sdk.network.config import NetworkFile, save_network
 from zarathustra.sdk.operators.compose import ENV_FILE, Compose
 from zarathustra.sdk.operators.joining import Costs, add_restaking, fetch_costs, fetch_obstacles, register_keys
 from zarathustra.sdk.operators.key_folder import KeyFolder, create_keys
@@ -53,18 +55,24 @@ def _parse_overrides(_context: click.Context, _parameter: click.Parameter, texts
     return {name: value for name, _, value in (text.partition("=") for text in texts)}
 
 
-def _parse_image(_context: click.Context, _parameter: click.Parameter, text: str) -> tuple[str, str]:
-    if not (found := re.fullmatch(r"((?:[\w.:-]+/)*[a-z0-9._-]+)(?::([\w.-]+))?", text)):
-        raise click.BadParameter("expected REPOSITORY or REPOSITORY:TAG")
-    return found[1], found[2] or VERSION
-
-
 @click.command()
-@click.argument("folder", type=FOLDER)
+@click.argument("folder", type=FOLDER, default="my-operator")
 @click.option(
-    "--for", "platform", type=click.Choice(["compose", "kubernetes"]), required=True, help="Where the services run."
+    "--for",
+    "platform",
+    type=click.Choice(["compose", "kubernetes"]),
+    default="compose",
+    show_default=True,
+    help="Where the services run.",
 )
-@click.option("--network", envvar="ZARATHUSTRA_NETWORK", type=FILE, help="The network file.")
+@click.option(
+    "--network",
+    envvar="ZARATHUSTRA_NETWORK",
+    type=NETWORK_SOURCE,
+    metavar="URL|FILE",
+    help="The network's website or its file.",
+)
+@click.option("--domain", callback=parse_domain, help="Your gateway's domain name. Compose then also runs a TLS proxy.")
 @click.option(
     "--kafka",
     help="Shared brokers, host:port, comma-separated. Default: KAFKA_BOOTSTRAP_SERVERS, or a broker of your own.",
@@ -78,13 +86,7 @@ def _parse_image(_context: click.Context, _parameter: click.Parameter, text: str
     show_default=True,
     help="Gas money for the signing account and the keeper's account, each.",
 )
-@click.option(
-    "--image",
-    default="zarathustra",
-    callback=_parse_image,
-    show_default=True,
-    help="The container image, with an optional tag.",
-)
+@image_option
 @click.option("--namespace", default="zarathustra", show_default=True, help="The Kubernetes namespace.")
 @click.option(
     "--set",
@@ -103,7 +105,8 @@ def init(folder: Path, wait: bool, yes: bool, as_json: bool, **options: Any) -> 
     """Set up an operator in FOLDER: keys, gas, registration, and the files for compose or Helm.
 
     It lists what is missing, asks before it pays or copies keys to a cluster, and prints the command that starts the
-    services. It is safe to run again: finished steps are skipped, and keys are never overwritten.
+    services. It is safe to run again: finished steps are skipped, and keys are never overwritten. FOLDER is
+    my-operator by default.
 
     The operator gets its own Kafka broker, store and gateway. With --kafka, it joins a shared cluster instead, with the
     login in the KAFKA_… variables of docs/reference/settings.md.
@@ -261,12 +264,14 @@ class Setup:
     def show_next_steps(self) -> None:
         async def describe(reader: Reader) -> tuple[str, str]:
             standing = await fetch_standing(reader.rpc, reader.deployment, self.keys.operator_id)
+            if standing.record.status is OperatorStatus.NONE:
+                raise Retry(Reason.RPC_ERROR, "the RPC node does not show the registration yet")
             stake = self.token.format(standing.record.stake)
             if await fetch_operator_set_entry(reader, standing):
                 return stake, f"in operator set {standing.set_version}"
             return stake, f"from the first operator set sealed after block {standing.record.active_from}"
 
-        stake, votes = read(self.network.network, describe)
+        stake, votes = read(self.network.network, lambda reader: insist(lambda: describe(reader)))
         self.steps.add("registered", f"with {stake}")
         self.steps.add("votes", votes)
         if self.percent is not None:
@@ -274,7 +279,9 @@ class Setup:
         run, check = self.platform.list_commands(start.FOLDER / "deploy")
         self.steps.add("start it with", shlex.join(run), start=run)
         if self.bus is None:
-            publish = ["zarathustra", "operator", "set-gateway", str(self.keys.path), "https://YOUR-GATEWAY"]
+            domain = self.platform.domain if isinstance(self.platform, Compose) else None
+            url = f"https://{domain or 'YOUR-GATEWAY'}"
+            publish = ["zarathustra", "operator", "set-gateway", str(self.keys.path), url]
             self.steps.add("publish it with", shlex.join(publish), publish=publish)
         self.steps.add("check it with", shlex.join(check), check=check)
         self.steps.finish()
@@ -292,17 +299,25 @@ class Setup:
 
 def _open_setup(folder: Path, steps: Steps, options: Mapping[str, Any]) -> Setup:
     """Load or create the owner's account and the operator's keys, and collect the command's options."""
-    network_file, account = find_or_create_profile(options["network"], options["key_file"], options["password_file"])
-    network = load_network_file(network_file)
+    network, account = find_or_create_profile(options["network"], options["key_file"], options["password_file"])
     token = read_stake_token(network)
     stake = network.record.parameters.min_stake if options["stake"] is None else parse_stake(options["stake"], token)
     bus = _load_shared_bus(network, options)
+    is_compose = options["platform"] == "compose"
+    if options["domain"] and not (is_compose and bus is None):
+        raise click.UsageError("--domain is for a gateway of your own under Compose, not for Kubernetes or --kafka")
     keys = _open_keys(folder, steps)
+    if isinstance(options["network"], NetworkFile) and not adopt_network(network):
+        save_network(network, saved := folder / "network.json")
+        steps.add("your profile", f"keeps its other network: pass --network {saved} to later commands")
     steps.add("account", f"{format_address(account.address)} (owns the stake)", account=account.address)
     steps.add("its keystore", f"{account.key_file} (back it up)")
     (repository, tag), namespace = options["image"], options["namespace"]
-    is_compose = options["platform"] == "compose"
-    platform = Compose(keys, repository, tag) if is_compose else Kubernetes(keys, repository, tag, namespace)
+    platform = (
+        Compose(keys, repository, tag, options["domain"])
+        if is_compose
+        else Kubernetes(keys, repository, tag, namespace)
+    )
     if bus is None:
         settings = build_site_settings(network, keys.operator_id, platform.site_addresses, options["overrides"])
     else:

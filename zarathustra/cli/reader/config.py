@@ -1,8 +1,10 @@
 """`zarathustra config` and `zarathustra network`: profiles that save a network and a key."""
 
+import asyncio
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from typing import Any, Final
 
 import click
 
@@ -11,6 +13,7 @@ from zarathustra.cli.context import (
     FILE,
     PASSWORD_FILE,
     Account,
+    PlainFileType,
     account_options,
     ask_password,
     echo_command_result,
@@ -19,6 +22,7 @@ from zarathustra.cli.context import (
     json_option,
     load_context_profile,
 )
+from zarathustra.cli.lazy import LazyCommands
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.accounts.profiles import (
@@ -35,9 +39,26 @@ from zarathustra.sdk.accounts.profiles import (
     validate_name,
 )
 from zarathustra.sdk.accounts.system_keyring import save_password
-from zarathustra.sdk.network.config import load_network_file
+from zarathustra.sdk.network.config import NetworkFile, load_network_file
+from zarathustra.sdk.network.published import fetch_network_file
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import find_address, load_ecdsa_keystore, read_address, save_ecdsa_keystore
+
+
+class NetworkSourceType(PlainFileType):
+    """The path of a network file, or the URL of a website, whose network file is then downloaded."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        if isinstance(value, str) and "://" in value and not (ctx and ctx.resilient_parsing):
+            return asyncio.run(fetch_network_file(value))
+        try:
+            return super().convert(value, param, ctx)
+        except click.BadParameter as error:
+            self.fail(f"{error.message.rstrip('.')}. A website's URL starts with https://", param, ctx)
+
+
+NETWORK_SOURCE: Final = NetworkSourceType(exists=True, dir_okay=False)
+NetworkSource = Path | NetworkFile
 
 
 @click.group()
@@ -47,38 +68,77 @@ def config() -> None:
 
 @config.command()
 @click.argument("name", default=DEFAULT_NAME)
-@click.option("--network", type=FILE, required=True, help="The network file. The profile stores a copy.")
+@click.option(
+    "--network",
+    type=NETWORK_SOURCE,
+    metavar="URL|FILE",
+    help="The network's website or its file. The profile stores a copy.",
+)
 @click.option("--key-file", type=FILE, help="Your web3 v3 keystore. If omitted, a new key is generated.")
 @click.option(
     "--password-file", type=PASSWORD_FILE, help="A file with the key's password. If omitted, you are prompted."
 )
 @json_option
-def init(name: str, network: Path, key_file: Path | None, password_file: Path | None, as_json: bool) -> None:
-    """Save a network and a key as the profile NAME, and make it the active profile."""
+def init(
+    name: str, network: NetworkSource | None, key_file: Path | None, password_file: Path | None, as_json: bool
+) -> None:
+    """Save a network and a key as the profile NAME, and make it the active profile.
+
+    Without --network, it only sets up the key, as the founders of a new network must.
+    """
     profile, path = _write_profile(name, network, key_file, password_file)
     _echo_profile(name, profile, path, as_json=as_json)
 
 
 def find_or_create_profile(
-    network: Path | None, key_file: Path | None, password_file: Path | None
-) -> tuple[Path, Account]:
+    network: NetworkSource | None, key_file: Path | None, password_file: Path | None
+) -> tuple[NetworkFile, Account]:
     """Return the network file and the account. If no key is configured, create a profile as `config init` does."""
-    context = click.get_current_context()
-    profile = load_context_profile(context).override(key_file=key_file, password_file=password_file)
+    profile = load_context_profile(click.get_current_context()).override(key_file=key_file, password_file=password_file)
     if (network := network or profile.network) is None:
-        raise click.UsageError("pass the network file with --network")
+        raise click.UsageError("pass the network file with --network, or the URL of the network's website")
     if profile.key_file is not None:
-        return network, Account(profile.key_file, profile.password_file, profile.shared_password_file)
-    name = context.find_root().params.get("profile") or load_config(find_folder()).use
-    _write_profile(name, network, None, profile.password_file)
+        return _load_source(network), Account(profile.key_file, profile.password_file, profile.shared_password_file)
+    _write_profile(_get_profile_name(), network, None, profile.password_file)
     return find_or_create_profile(network, None, password_file)
 
 
-def _write_profile(name: str, network: Path, key_file: Path | None, password_file: Path | None) -> tuple[Profile, Path]:
+def adopt_network(source: NetworkSource) -> bool:
+    """Save a network in the profile in use, unless that has one. Return whether commands now default to this one."""
+    if current := load_context_profile(click.get_current_context()).network:
+        return (
+            current.is_file()
+            and load_network_file(current).network.deployment == _load_source(source).network.deployment
+        )
+    folder, name = find_folder(), _get_profile_name()
+    kept = add_network(folder, name, source)
+
+    def set_network(found: Config) -> Config:
+        profile = replace(found.profiles.get(name, Profile()), network=kept)
+        return replace(found, profiles={**found.profiles, name: profile})
+
+    change_config(folder, set_network)
+    return True
+
+
+def _load_source(source: NetworkSource) -> NetworkFile:
+    return source if isinstance(source, NetworkFile) else load_network_file(source)
+
+
+def _get_profile_name() -> str:
+    return click.get_current_context().find_root().params.get("profile") or load_config(find_folder()).use
+
+
+def _write_profile(
+    name: str, network: NetworkSource | None, key_file: Path | None, password_file: Path | None
+) -> tuple[Profile, Path]:
     folder = find_folder()
-    load_network_file(network)  # validate it before prompting for a password
-    key = key_file.absolute() if key_file else _create_key(folder, name, password_file)
-    profile = Profile(add_network(folder, name, network), key, password_file and password_file.absolute())
+    file = _load_source(network) if network else None  # validate it before prompting for a password
+    kept = Profile() if file else load_config(folder).profiles.get(name, Profile())
+    key = key_file.absolute() if key_file else kept.key_file or _create_key(folder, name, password_file)
+    profile = kept.override(key_file=key, password_file=password_file and password_file.absolute())
+    if file:
+        profile = replace(profile, network=add_network(folder, name, file))
     path = change_config(folder, lambda found: replace(found, use=name, profiles={**found.profiles, name: profile}))
     return profile, path
 
@@ -122,23 +182,27 @@ def keep_password_command(account: Account, as_json: bool) -> None:
     echo_command_result({"address": address}, {"kept": f"the password of {format_address(address)}"}, as_json=as_json)
 
 
-@click.group()
+@click.group(commands=LazyCommands({"create": "zarathustra.cli.administrator.create:create"}))
 def network() -> None:
-    """Add and list networks."""
+    """Join, list and create networks."""
 
 
 @network.command()
 @click.argument("name")
-@click.argument("file", type=FILE)
+@click.argument("file", type=NETWORK_SOURCE, metavar="URL|FILE")
 @json_option
-def add(name: str, file: Path, as_json: bool) -> None:
-    """Validate the network file FILE, and save it as the profile NAME with your current key."""
+def add(name: str, file: NetworkSource, as_json: bool) -> None:
+    """Save a network, from its website's URL or its file, as the profile NAME with your current key.
+
+    Your first network becomes the active profile. Switch to a later one with `zarathustra config use NAME`.
+    """
     folder = find_folder()
     kept = add_network(folder, name, file)
 
     def add_profile(found: Config) -> Config:
-        profile = replace(found.profiles.get(found.use, Profile()), network=kept)
-        return replace(found, profiles={**found.profiles, name: profile})
+        active = found.profiles.get(found.use, Profile())
+        profiles = {**found.profiles, name: replace(active, network=kept)}
+        return replace(found, use=found.use if active.network else name, profiles=profiles)
 
     path = change_config(folder, add_profile)
     _echo_profile(name, load_config(folder).profiles[name], path, as_json=as_json)

@@ -26,7 +26,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.unknown_keys import find_intended_key, find_unknown_entries, restore_unknown_entries
 from zarathustra.sdk.accounts.system_keyring import find_password
 from zarathustra.sdk.files.user_files import read_file, reserve_file
-from zarathustra.sdk.network.config import dump_network, load_network_file
+from zarathustra.sdk.network.config import NetworkFile, dump_network, load_network_file
 from zarathustra.signing.keystore import find_address, load_ecdsa_keystore
 from zarathustra.system.atomic_files import lock_folder
 
@@ -190,13 +190,13 @@ def change_config(folder: Path, change: Callable[[Config], Config]) -> Path:
         return save_config(folder, change(load_config(folder)))
 
 
-def add_network(folder: Path, name: str, source: Path) -> Path:
+def add_network(folder: Path, name: str, source: Path | NetworkFile) -> Path:
     """Validate a network file, copy it into the configuration folder as `name`, and return the copy's path.
 
     Raises Invalid(BAD_SETTING) if the name or the file is invalid, or the copy cannot be written.
     """
     validate_name(name)
-    text = dump_network(load_network_file(source))
+    text = dump_network(source if isinstance(source, NetworkFile) else load_network_file(source))
     _create_private_folder(folder / "networks")
     with reserve_file(folder / "networks" / f"{name}.json", is_overwriting=True) as write:
         write(text)

@@ -1,8 +1,8 @@
 """Reads and writes the network file, which lists a network's RPC nodes, IPFS endpoints and contract addresses.
 
-The file comes from an operator, and contains no secret. If its deployment has the contract Gateways, files go through
-the gateways that operators publish there, and no IPFS address is needed. `ipfs_api_url` is the user's own IPFS node,
-which also stores what the user publishes. `ipfs_gateway_urls` are further sources for downloads.
+The file comes from a website or an operator, and contains no secret. If its deployment has the contract Gateways, files
+go through the gateways that operators publish there, and no IPFS address is needed. `ipfs_api_url` is the user's own
+IPFS node, which also stores what the user publishes. `ipfs_gateway_urls` are further sources for downloads.
 
 `engines` are the scoring engines that the network's operators run. `formats` are the newer artefact formats that they
 have enabled, such as `evaluator/2`. `upload_url` is the operators' upload service, which accepts winning models and
@@ -125,8 +125,8 @@ def load_network_file(path: Path) -> NetworkFile:
         raise Invalid(Reason.BAD_SETTING, "cannot read the network file", path=path, cause=error) from error
 
 
-def parse_network_file(text: str, folder: Path) -> NetworkFile:
-    """Parse a network file, resolving paths against `folder`.
+def parse_network_file(text: str, folder: Path | None) -> NetworkFile:
+    """Parse a network file, resolving paths against `folder`. A downloaded file has no folder.
 
     Raises ValueError if it is malformed, and Invalid if the deployment file that it refers to cannot be loaded.
     """
@@ -174,11 +174,13 @@ def _to_document(file: NetworkFile) -> dict[str, Any]:
     }
 
 
-def _parse_deployment(value: Any, folder: Path) -> DeploymentRecord:
+def _parse_deployment(value: Any, folder: Path | None) -> DeploymentRecord:
     """Parse the `deployment` field, which is an inline document or a path relative to the network file."""
-    if isinstance(value, str):
-        return load_record(folder / value)
-    return parse_document(value)
+    if not isinstance(value, str):
+        return parse_document(value)
+    if folder is None:
+        raise ValueError("a published network file must contain its deployment, not a path")
+    return load_record(folder / value)
 
 
 def _parse_engines(value: Any) -> tuple[str, ...]:

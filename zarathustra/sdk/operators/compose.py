@@ -15,6 +15,7 @@ ENV_FILE: Final = "compose.env"
 MOUNT: Final = "/run/zarathustra"
 IMAGE_UID: Final = 10001
 GATEWAY_FOLDER: Final = "gateway"  # the gateway faces the internet, so it mounts only this folder, which has no keys
+DENYLIST: Final = "denylist.txt"
 SITE_ADDRESSES: Final = {
     "KAFKA_BOOTSTRAP_SERVERS": "broker:9092",
     "IPFS_API_URL": "http://store:9100",
@@ -30,6 +31,7 @@ class Compose:
     keys: KeyFolder
     repository: str
     tag: str
+    domain: str | None = None  # of the gateway, if Compose also runs its TLS proxy
 
     @property
     def file(self) -> Path:
@@ -51,9 +53,9 @@ class Compose:
             folder.mkdir(mode=0o700, exist_ok=True)
             for name, content in {**contents, "deployment.json": settings.deployment.encode()}.items():
                 replace_file(folder / name, content, mode=PRIVATE)
-        if sys.platform != "win32" and os.getuid() == 0:
-            for path in (self.keys.path, *self.keys.path.iterdir(), *self.keys.path.glob(f"{GATEWAY_FOLDER}/*")):
-                os.chown(path, IMAGE_UID, -1, follow_symlinks=False)
+        if settings.has_site:
+            (self.keys.path / GATEWAY_FOLDER / DENYLIST).touch()
+        give_to_containers(self.keys.path, *self.keys.path.glob(GATEWAY_FOLDER))
 
     def format_file(self, settings: ServiceSettings) -> str:
         """Return the content of the Compose env file. It has no secrets, only the paths of their files."""
@@ -61,7 +63,7 @@ class Compose:
             "COMPOSE_PROFILES": "operator,site" if settings.has_site else "operator",
             "ENV_FILE": str(self.file.absolute()),
             "KEYS": str(self.keys.path.absolute()),
-            "KEYS_UID": str(_find_uid()),
+            "KEYS_UID": str(find_uid()),
             "RUNTIME_IMAGE": f"{self.repository}:{self.tag}",
             "EVALUATOR_IMAGE": f"{settings.get_evaluator_repository(self.repository)}:{self.tag}",
             "NETWORK_ENGINES": ",".join(settings.engines),
@@ -71,10 +73,14 @@ class Compose:
                 for name in settings.files
             },
         }
+        if settings.has_site:
+            variables.setdefault("DENYLIST_FILE", f"{MOUNT}/{DENYLIST}")
+        if self.domain:
+            variables |= {"COMPOSE_PROFILES": "operator,site,tls", "GATEWAY_DOMAIN": self.domain}
         if self.keys.keeper_file.exists():
             variables["KEEPER_KEY_FILE"] = f"{MOUNT}/{self.keys.keeper_file.name}"
             variables["KEEPER_KEY_PASSWORD_FILE"] = f"{MOUNT}/{self.keys.password_file.name}"
-        return HEADER + "".join(f"{name}={_quote(value)}\n" for name, value in variables.items())
+        return HEADER + format_variables(variables)
 
     def list_commands(self, deploy: Path) -> tuple[list[str], list[str]]:
         """Return the commands that start and check the operator. `deploy` is the repository's `deploy` folder."""
@@ -83,7 +89,19 @@ class Compose:
         return [*compose, "up", "--detach", "--no-build"], [*compose, "exec", "performer", *doctor]
 
 
-def _find_uid() -> int:
+def format_variables(variables: Mapping[str, str]) -> str:
+    """Format variables as the lines of a Compose env file."""
+    return "".join(f"{name}={_quote(value)}\n" for name, value in variables.items())
+
+
+def give_to_containers(*folders: Path) -> None:
+    """If we are root, make the containers' user the owner of these folders and their files."""
+    if sys.platform != "win32" and os.getuid() == 0:
+        for path in (path for folder in folders for path in (folder, *folder.iterdir())):
+            os.chown(path, IMAGE_UID, -1, follow_symlinks=False)
+
+
+def find_uid() -> int:
     """Return the uid for the containers: the keys' owner, who alone can read them, unless that is root."""
     return (0 if sys.platform == "win32" else os.getuid()) or IMAGE_UID
 

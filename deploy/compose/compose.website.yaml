@@ -1,0 +1,159 @@
+# A network's website: the portal and a relayer, behind a TLS proxy. `zarathustra network create` copies this file into
+# the website's folder, beside its settings and keys (docs/guides/open-a-network.md). There, run:
+#
+#   docker compose up -d
+
+x-logs: &logs {driver: json-file, options: {max-size: 20m, max-file: "5"}} # Docker's default fills the disk
+
+x-own: &own # our containers: no privileges, and read-only except for /tmp and volumes
+  image: ${RUNTIME_IMAGE:?}
+  user: "${KEYS_UID:?}:10001" # the owner of the folders that are mounted
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+  tmpfs: [/tmp]
+  restart: unless-stopped
+  stop_grace_period: 30s
+  logging: *logs
+  healthcheck:
+    test:
+      - CMD
+      - python
+      - -ISc
+      - import urllib.request; urllib.request.urlopen("http://127.0.0.1:9100/readyz", timeout=10)
+    interval: 30s
+    start_period: 5m
+    start_interval: 5s
+
+x-public: &public ./public:/run/public:ro,z # z: lets containers read it under SELinux
+x-private: &private ./private:/run/private:ro,z
+x-topics: &topics {topics: {condition: service_completed_successfully}}
+
+x-chain: &chain
+  HTTP_LISTEN: "0.0.0.0:9100"
+  ETH_RPC_URLS_FILE: /run/private/rpc-urls
+  DEPLOYMENT_FILE: /run/public/deployment.json
+
+services:
+  proxy:
+    image: caddy:2.11.2
+    read_only: true
+    cap_drop: [ALL]
+    cap_add: [NET_BIND_SERVICE]
+    security_opt: ["no-new-privileges:true"]
+    tmpfs: [/config]
+    restart: unless-stopped
+    logging: *logs
+    command: [caddy, run, --config, /run/Caddyfile]
+    environment: {DOMAIN: "${DOMAIN:?}"}
+    networks: [web]
+    ports: ["80:80", "443:443"]
+    volumes: ["./Caddyfile:/run/Caddyfile:ro,z", "certificates:/data"]
+
+  portal:
+    <<: *own
+    depends_on: *topics
+    command: [services.portal]
+    env_file: [portal.env]
+    environment:
+      <<: *chain
+      KAFKA_BOOTSTRAP_SERVERS: broker:9092
+      IPFS_API_URL: http://store:9100
+      DATABASE_URL: sqlite:////var/lib/zarathustra/portal.sqlite
+      NETWORK_FILE: /run/public/network.json
+      DENYLIST_FILE: /run/private/denylist.txt
+      PUBLIC_URL: https://${DOMAIN}
+      RELAYER_URLS: http://relayer:9100
+      CLIENT_ADDRESS_HEADER: X-Forwarded-For
+    networks: [default, web]
+    volumes: [*public, *private, "portal:/var/lib/zarathustra"]
+
+  indexer:
+    <<: *own
+    depends_on: *topics
+    command: [services.indexer]
+    environment: {<<: *chain, KAFKA_BOOTSTRAP_SERVERS: "broker:9092"}
+    volumes: [*public, *private]
+
+  mirror: # copies projects' files and operators' votes from their gateways, for the portal
+    <<: *own
+    depends_on: *topics
+    command: [services.gateway]
+    environment:
+      <<: *chain
+      MIRROR: "true"
+      KAFKA_BOOTSTRAP_SERVERS: broker:9092
+      IPFS_API_URL: http://store:9100
+      DENYLIST_FILE: /run/private/denylist.txt
+      TMPDIR: /var/lib/zarathustra # /tmp is in memory
+    volumes: [*public, *private, "mirror:/var/lib/zarathustra"]
+
+  store:
+    <<: *own
+    command: [services.store]
+    environment: {HTTP_LISTEN: "0.0.0.0:9100", DATA_DIR: /var/lib/zarathustra/store}
+    volumes: ["store:/var/lib/zarathustra"]
+
+  broker:
+    image: apache/kafka:4.3.1
+    restart: unless-stopped
+    logging: *logs
+    environment:
+      KAFKA_NODE_ID: "1"
+      KAFKA_PROCESS_ROLES: broker,controller
+      KAFKA_CONTROLLER_QUORUM_VOTERS: 1@localhost:9093
+      KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
+      KAFKA_LISTENERS: PLAINTEXT://:9092,CONTROLLER://:9093
+      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://broker:9092
+      KAFKA_LOG_DIRS: /var/lib/kafka/data
+      KAFKA_HEAP_OPTS: -Xms128m -Xmx512m
+      KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: "1"
+      KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR: "1"
+      KAFKA_TRANSACTION_STATE_LOG_MIN_ISR: "1"
+      KAFKA_AUTO_CREATE_TOPICS_ENABLE: "false"
+    volumes: ["broker:/var/lib/kafka/data"]
+
+  topics: # runs once, at each `up`
+    <<: *own
+    restart: on-failure:3
+    healthcheck: {disable: true}
+    depends_on: [broker]
+    entrypoint: [timeout, "600", sh, -c, 'until python -m "$$@"; do sleep 5; done', sh] # while the broker starts
+    command: [zarathustra.cli, topics, --profile=single]
+    environment: {KAFKA_BOOTSTRAP_SERVERS: "broker:9092"}
+
+  relayer:
+    <<: *own
+    depends_on: [relayer-evaluator]
+    command: [services.relayer]
+    env_file: [relayer.env]
+    environment:
+      <<: *chain
+      RELAYER_KEY_FILE: /run/relayer/key.json
+      RELAYER_KEY_PASSWORD_FILE: /run/relayer/password
+      DATA_DIR: /var/lib/zarathustra/data
+      EVALUATOR_ADDRESS: tcp:relayer-evaluator:9100
+      DENYLIST_FILE: /run/private/denylist.txt
+      PUBLIC_URL: https://${DOMAIN}/relayer
+      CLIENT_ADDRESS_HEADER: X-Forwarded-For
+    networks: [web, scoring]
+    volumes: [*public, *private, "./relayer:/run/relayer:ro,z", "relayer:/var/lib/zarathustra"]
+
+  relayer-evaluator: # runs untrusted models, so it mounts nothing
+    <<: *own
+    command: [services.evaluator]
+    environment: {HTTP_LISTEN: "0.0.0.0:9100"}
+    networks: [scoring]
+
+networks:
+  default: # the broker and the store have no logins, so the proxy and the relayer stay out
+  web:
+  scoring: {internal: true}
+
+volumes:
+  certificates:
+  portal:
+  mirror:
+  store:
+  broker:
+  relayer: # entrants' unrevealed models: never delete it during a competition

@@ -1,0 +1,57 @@
+"""Tests of downloading a website's network file."""
+
+import json
+from dataclasses import replace
+
+import pytest
+from aiohttp import test_utils, web
+
+from tests.kit.chain.deployment import build_record
+from zarathustra.core.errors import Invalid
+from zarathustra.sdk.network.config import MAX_NETWORK_BYTES, NetworkFile, dump_network
+from zarathustra.sdk.network.published import fetch_network_file, parse_secure_url, validate_remote_endpoints
+
+FILE = NetworkFile(("https://rpc.example",), "https://ipfs.example", build_record())
+
+
+async def fetch(text: str, path: str = "") -> NetworkFile:
+    async def respond(_request: web.Request) -> web.Response:
+        return web.Response(text=text)
+
+    app = web.Application()
+    app.router.add_get("/network.json", respond)
+    async with test_utils.TestServer(app) as server:
+        return await fetch_network_file(f"http://127.0.0.1:{server.port}{path}")
+
+
+@pytest.mark.parametrize("path", ["", "/", "/network.json"])
+async def test_file_is_found_from_the_websites_url_or_its_own(path: str) -> None:
+    assert await fetch(dump_network(FILE), path) == FILE
+
+
+@pytest.mark.parametrize(
+    "text, path, cause",
+    [
+        ("<html>", "", "no valid network file"),
+        (json.dumps({"rpc_urls": ["https://rpc.example"], "deployment": "deployment.json"}), "", "not a path"),
+        (" " * (MAX_NETWORK_BYTES + 1), "", "larger than"),
+        (dump_network(FILE), "/projects/1", "home page"),
+    ],
+    ids=["html", "path", "large", "other page"],
+)
+async def test_unusable_response_is_refused_with_its_cause(text: str, path: str, cause: str) -> None:
+    with pytest.raises(Invalid, match=cause):
+        await fetch(text, path)
+
+
+@pytest.mark.parametrize("url", ["http://ml.example", "ftp://ml.example", "https://", "https://[]@", "https://a:b"])
+def test_url_without_tls_or_a_host_is_refused(url: str) -> None:
+    with pytest.raises(Invalid, match="the URL"):
+        parse_secure_url(url, "the URL")
+
+
+@pytest.mark.parametrize("changes", [{"ipfs_api_url": "http://127.0.0.1:5001"}, {"rpc_urls": ("http://node.example",)}])
+def test_remote_file_may_name_only_remote_tls_endpoints(changes: dict) -> None:
+    validate_remote_endpoints(FILE)
+    with pytest.raises(Invalid, match="network file"):
+        validate_remote_endpoints(replace(FILE, **changes))

@@ -1,0 +1,145 @@
+"""Chooses the parameters and the public network file of a new network, and checks them before any gas is spent."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.deployments.deploy_parameters import (
+    ACCOUNTS,
+    DeploymentParameters,
+    TimelockParameters,
+    TokenParameters,
+    parse_parameters,
+)
+from zarathustra.chain.deployments.deployment import DeploymentRecord
+from zarathustra.chain.nodes.rpc import HttpRpc, validate_chain_id
+from zarathustra.chain.public_chains import MAINNET, USDC, PublicChain
+from zarathustra.chain.sending.pool import AccountView
+from zarathustra.chain.token_reader import TokenReader
+from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.amounts import format_ether
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
+from zarathustra.formats.architecture import EXACT, FLOAT32
+from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.sdk.network.config import NetworkFile
+from zarathustra.sdk.network.published import may_hold_secret, parse_secure_url
+
+DEPLOYMENT_GAS: Final = 45_000_000  # an upper bound for all contracts
+MILLIETHER: Final = 10**15
+USDC_DECIMALS: Final = 6
+USDC_MIN_FEE: Final = Wei(300_000)  # gas quotes take it to be worth `coin_min_fee`, so this means 3,000 USDC per ETH
+RELAYER_PATH: Final = "/relayer"  # as in deploy/compose/Caddyfile
+TEST_TIMELOCK_S: Final = 300
+TEST_PRESET: Final = {
+    "admin_delay_s": TEST_TIMELOCK_S,
+    "min_stake": 10**16,
+    "dispute_bond": 10**15,
+    "epoch_blocks": 25,
+    "activation_delay": 25,
+    "min_dispute_blocks": 25,
+    "cancel_time_s": 300,
+    "release_delay_s": 1_200,  # still longer than finality takes
+    "claim_time_s": 900,
+    "turn_time_s": 3_600,
+}
+
+
+@dataclass(frozen=True, kw_only=True)
+class Founding:
+    """A founder's choices for a new network. Raises Invalid(BAD_SETTING) if they are unsafe."""
+
+    domain: str
+    chain: PublicChain
+    founder: Address
+    operators: tuple[Address, ...]  # the accounts that will own their stakes
+    public_rpc_urls: tuple[str, ...]
+    usdc: Address | None
+    has_test_preset: bool = False
+
+    def __post_init__(self) -> None:
+        if self.has_test_preset and self.chain == MAINNET:
+            raise Invalid(Reason.BAD_SETTING, "the test preset's delays are too short to protect money on mainnet")
+        if self.chain == MAINNET and self.usdc != MAINNET.usdc:
+            raise Invalid(Reason.BAD_SETTING, "on mainnet, only Circle's token can be called USDC: leave out --usdc")
+        for url in self.public_rpc_urls:
+            parse_secure_url(url, "--public-rpc-url")
+            if may_hold_secret(url):
+                advice = "pass a keyless endpoint there, and your own with --rpc-url-file"
+                raise Invalid(Reason.BAD_SETTING, f"--public-rpc-url is published, but seems to hold a key: {advice}")
+
+    @property
+    def url(self) -> str:
+        return f"https://{self.domain}"
+
+    def build_parameters(self, overrides: Mapping[str, Any]) -> DeploymentParameters:
+        """Combine the preset with the content of a parameters file. The founder gets every role that it does not name.
+
+        Raises Invalid(BAD_SETTING) for a wrong parameter, or if the operators are too few to evaluate a task.
+        """
+        if self.operators and overrides.get("founders"):
+            raise Invalid(Reason.BAD_SETTING, "name the founding operators with --operator or in the file, not both")
+        document = {**self._build_defaults(has_timelock="admin" not in overrides), **overrides}
+        if self.operators:
+            document["founders"] = [*map(format_address, self.operators)]
+        try:
+            parameters = parse_parameters(document)
+        except ValueError as error:
+            raise Invalid(Reason.BAD_SETTING, f"cannot use the network's parameters: {error}") from error
+        if len(parameters.founders) < parameters.min_operators:
+            count = f"a task needs {parameters.min_operators} operators, and you named {len(parameters.founders)}"
+            raise Invalid(Reason.BAD_SETTING, f"{count}: pass each one's account with --operator")
+        if self.usdc is None or self.usdc in (token.address for token in parameters.tokens):
+            return parameters
+        if parameters.coin_prize_cap:
+            advice = f"add {format_address(self.usdc)} to `tokens`, with its prize_cap"
+            raise Invalid(Reason.BAD_SETTING, f"prizes are capped in ETH but not in USDC: {advice}")
+        return replace(parameters, tokens=(*parameters.tokens, TokenParameters(self.usdc, USDC_MIN_FEE)))
+
+    def build_network_file(self, record: DeploymentRecord) -> NetworkFile:
+        """Build the file that the website publishes. It lists every format, and the engines that need no PyTorch."""
+        return NetworkFile(
+            rpc_urls=self.public_rpc_urls,
+            ipfs_api_url="",
+            record=record,
+            engines=(FLOAT32, EXACT),
+            formats=OPT_IN_FORMATS,
+            tokens={USDC: self.usdc} if self.usdc else {},
+            relayers=(self.url + RELAYER_PATH,),
+        )
+
+    def _build_defaults(self, *, has_timelock: bool) -> dict[str, Any]:
+        founder = format_address(self.founder)
+        delay = TEST_TIMELOCK_S if self.has_test_preset else TimelockParameters.delay_s
+        timelock = {"delay_s": delay, "proposers": [founder], "executors": [format_address(ZERO_ADDRESS)]}
+        return {
+            **dict.fromkeys(ACCOUNTS, founder),
+            **({"timelock": timelock} if has_timelock else {}),
+            **(TEST_PRESET if self.has_test_preset else {}),
+        }
+
+
+async def check_founding(founding: Founding, rpc_urls: Sequence[str]) -> Wei:
+    """Check every RPC endpoint, USDC and the founder's balance, and return the most that the deployment should cost.
+
+    Raises Invalid(BAD_SETTING | LOW_BALANCE), or Retry if an endpoint does not respond.
+    """
+    chain = founding.chain
+    for url in dict.fromkeys((*founding.public_rpc_urls, *rpc_urls)):
+        async with HttpRpc([url]) as rpc:
+            await validate_chain_id(rpc, chain.chain_id)
+    async with HttpRpc(rpc_urls, chain_id=chain.chain_id) as rpc:
+        if founding.usdc and (await TokenReader(rpc, {USDC: founding.usdc}).find(USDC)).decimals != USDC_DECIMALS:
+            address = format_address(founding.usdc)
+            raise Invalid(Reason.BAD_SETTING, f"{address} is not a token with USDC's six decimals on {chain.name}")
+        account = AccountView(rpc, founding.founder)
+        cost = _round_up((await account.fetch_fees()).max_fee * DEPLOYMENT_GAS)
+        if (short := cost - await account.fetch_balance()) > 0:
+            advice = f"send {format_ether(_round_up(short))} to {format_address(founding.founder)} on {chain.name}"
+            raise Invalid(Reason.LOW_BALANCE, f"the deployment can cost {format_ether(cost)}: {advice}")
+    return cost
+
+
+def _round_up(amount: int) -> Wei:
+    return Wei(-(-amount // MILLIETHER) * MILLIETHER)

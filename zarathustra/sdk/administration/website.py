@@ -1,0 +1,85 @@
+"""The Docker Compose project that runs a network's website: the portal, a relayer and a TLS proxy."""
+
+import secrets
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.deployments.deployment import DeploymentRecord, dump_record
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address
+from zarathustra.sdk.accounts.profiles import read_password_file
+from zarathustra.sdk.administration.founding import Founding
+from zarathustra.sdk.network.config import dump_network
+from zarathustra.sdk.network.published import FILE_NAME
+from zarathustra.sdk.operators.compose import DENYLIST, find_uid, format_variables, give_to_containers
+from zarathustra.signing.keys import EcdsaSecretKey
+from zarathustra.signing.keystore import KeystoreCost, read_address, save_ecdsa_keystore
+from zarathustra.system.atomic_files import PRIVATE, SHARED, create_file, replace_file
+
+TEMPLATES: Final = {"compose.yaml": "compose.website.yaml", "Caddyfile": "Caddyfile"}
+MOUNTED: Final = ("public", "private", "relayer")
+USDC_BONDS: Final = 2_000  # as in the relayer's default MAX_BONDS
+SETTINGS_HEADER: Final = "# Settings of the {}, from docs/reference/settings.md. `docker compose up -d` applies them.\n"
+
+
+@dataclass(frozen=True)
+class WebsiteFolder:
+    """A website's folder. Only the files in `public` may be published."""
+
+    path: Path
+
+    @property
+    def network_file(self) -> Path:
+        return self.path / "public" / FILE_NAME
+
+    @property
+    def relayer_address(self) -> Address:
+        return read_address(self._relayer_key)
+
+    @property
+    def _relayer_key(self) -> Path:
+        return self.path / "relayer" / "key.json"
+
+    def validate_unused(self) -> None:
+        """Raise Invalid(FILE_EXISTS) unless the folder is new, empty, or left by a deployment that failed."""
+        if self.network_file.exists():
+            raise Invalid(Reason.FILE_EXISTS, "this folder already has a network: move it away first", path=self.path)
+        if self.path.exists() and any(self.path.iterdir()) and not self._relayer_key.exists():
+            raise Invalid(Reason.FILE_EXISTS, "the website's folder is not empty", path=self.path)
+
+    def prepare(self, templates: Path, rpc_urls: Sequence[str]) -> None:
+        """Write the files that do not depend on the contracts, so that an unwritable folder costs no gas."""
+        for name in MOUNTED:
+            (self.path / name).mkdir(mode=0o755 if name == "public" else 0o700, parents=True, exist_ok=True)
+        if not self._relayer_key.exists():
+            password = self._relayer_key.with_name("password")
+            create_file(password, secrets.token_hex(32).encode(), mode=PRIVATE)
+            cost = KeystoreCost.DEVELOPMENT  # 256 random bits need no stretching
+            save_ecdsa_keystore(self._relayer_key, EcdsaSecretKey.generate(), read_password_file(password), cost=cost)
+        for name, template in TEMPLATES.items():
+            self._write(name, (templates / template).read_text(encoding="utf-8"))
+        (self.path / "Caddyfile").chmod(0o644)  # Caddy runs as another user, whatever our umask is
+        self._write(".gitignore", "/private\n/relayer\n/*.env\n")
+        self._write("private/rpc-urls", ",".join(rpc_urls), mode=PRIVATE)
+        self._write(f"private/{DENYLIST}", "")
+
+    def finish(self, founding: Founding, record: DeploymentRecord, *, image: str) -> None:
+        """Write the network file and the settings, once the contracts are deployed."""
+        self._write(f"public/{FILE_NAME}", dump_network(founding.build_network_file(record)))
+        self._write("public/deployment.json", dump_record(record))
+        project = f"zarathustra-{record.deployment.attestation_center.hex()[:8]}"  # a new network needs new volumes
+        compose = {"COMPOSE_PROJECT_NAME": project, "DOMAIN": founding.domain, "RUNTIME_IMAGE": image}
+        self._write(".env", format_variables({**compose, "KEYS_UID": str(find_uid())}))
+        settings = {"portal": {"PUBLIC_EXPLORER_URL": founding.chain.explorer_url}, "relayer": {}}
+        if founding.usdc and founding.usdc != founding.chain.usdc:
+            settings["relayer"] = {"MAX_BONDS": f"ETH=1,{format_address(founding.usdc)}={USDC_BONDS}"}
+        for service, variables in settings.items():
+            self._write(f"{service}.env", SETTINGS_HEADER.format(service) + format_variables(variables), mode=PRIVATE)
+        give_to_containers(*(self.path / name for name in MOUNTED))
+
+    def _write(self, name: str, text: str, *, mode: int = SHARED) -> None:
+        replace_file(self.path / name, text.encode(), mode=mode)

@@ -1,0 +1,74 @@
+"""The network file that a website publishes: its download, and the check that it holds no API key."""
+
+import re
+from typing import Final
+
+from yarl import URL
+
+from zarathustra.core.config_files import decode_text
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.sdk.network.config import MAX_NETWORK_BYTES, NetworkFile, parse_network_file
+from zarathustra.store.endpoints import is_loopback
+from zarathustra.system.http_client import TRANSIENT_STATUSES, HttpClient, HttpError, Timeouts
+
+FILE_NAME: Final = "network.json"
+TIMEOUT_SECONDS: Final = 30.0
+_API_KEY: Final = re.compile(r"[\w-]{20,}")  # providers' keys have 21 to 64 characters
+
+
+async def fetch_network_file(website: str) -> NetworkFile:
+    """Download the network file from a website's URL, or from the file's own URL.
+
+    Raises Retry(UNAVAILABLE) if the website is down, and Invalid(BAD_SETTING) if it serves no usable file.
+    """
+    url = parse_secure_url(website, "the website's URL")
+    url = url if url.suffix == ".json" else url / FILE_NAME
+    try:
+        file = parse_network_file(decode_text(await _download(url)), None)
+    except ValueError as error:
+        cause = ascii(str(error))[1:-1][:200]
+        raise Invalid(Reason.BAD_SETTING, "the website serves no valid network file", url=url, cause=cause) from error
+    if not is_loopback(url.host or ""):
+        validate_remote_endpoints(file)
+    return file
+
+
+def validate_remote_endpoints(file: NetworkFile) -> None:
+    """Raise Invalid(BAD_SETTING) if a file from another machine would send requests to local or plain HTTP servers."""
+    endpoints = (*file.rpc_urls, file.ipfs_api_url, *file.ipfs_gateway_urls, file.upload_url, *file.relayers)
+    for endpoint in filter(None, endpoints):
+        if is_loopback(parse_secure_url(endpoint, "each URL in a website's network file").host or ""):
+            raise Invalid(Reason.BAD_SETTING, "the website's network file names a server on your own machine")
+
+
+def parse_secure_url(text: str, name: str) -> URL:
+    """Parse an HTTPS or loopback URL. The Invalid(BAD_SETTING) has only its `name`, as a URL can hold a secret."""
+    try:
+        url = URL(text)
+        if url.host and (url.scheme == "https" or (url.scheme == "http" and is_loopback(url.host))):
+            return url
+    except (ValueError, IndexError) as error:
+        raise Invalid(Reason.BAD_SETTING, f"{name} is malformed") from error
+    raise Invalid(Reason.BAD_SETTING, f"{name} must start with https:// and a host name")
+
+
+def may_hold_secret(url: str) -> bool:
+    """Whether an RPC URL has a login, a query, or a path that looks like an API key."""
+    parsed = URL(url)
+    return bool(parsed.user or parsed.password or parsed.query_string or _API_KEY.search(parsed.path))
+
+
+async def _download(url: URL) -> bytes:
+    try:
+        async with HttpClient(Timeouts(total=TIMEOUT_SECONDS), guard=None) as http:
+            response = await http.request("GET", url, max_bytes=MAX_NETWORK_BYTES, tries=3)
+    except HttpError as error:
+        kind, reason = (Retry, Reason.UNAVAILABLE) if error.is_transient else (Invalid, Reason.BAD_SETTING)
+        raise kind(reason, "cannot download the network file", url=url, cause=error.cause) from error
+    if response.status in TRANSIENT_STATUSES:
+        raise Retry(Reason.UNAVAILABLE, "the website is not ready", url=url, status=response.status)
+    if not response.is_success:
+        advice = "pass the URL of the website's home page, as a browser shows it"
+        raise Invalid(Reason.BAD_SETTING, f"there is no network file at {url}: {advice}", status=response.status)
+    return response.body

@@ -74,6 +74,7 @@ NIGHTLY_NETWORK_TESTS = {
     "slow-e2e": ["e2e"],
     "examples": ["e2e/devnet/test_examples.py"],
     "pretrained": ["e2e/devnet/test_pretrained.py"],
+    "rehearsal": ["e2e/deploy/test_rehearsal.py"],
     "kubernetes": ["k8s"],
 }
 

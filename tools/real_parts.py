@@ -2,7 +2,8 @@
 
     geth       ◀ the Go module proxy     the chain adapters, and the demo, on the code that most of Ethereum runs
     promtool   ◀ Debian                  the alerts, on histories
-    the others ◀ conda-forge             the stores on Kubo; the chart on a Kubernetes API server, with Prometheus
+    the others ◀ conda-forge             the stores on Kubo; the chart on a Kubernetes API server, with Prometheus;
+                                         the rehearsal behind Caddy
 
 `make nightly` runs it first. Each program lands in `.cache/real-parts`, once. One that a variable names already is left
 alone, and one that cannot be had costs only its own tests: they say that they were skipped.
@@ -69,12 +70,20 @@ def install_promtool(folder: Path) -> Path:
 
 
 def install_kubernetes(folder: Path) -> Path:
-    """Install all the conda-forge programs, and return their folder."""
-    conda = folder / "conda"
-    if not (conda / "bin" / "kube-apiserver").exists():
+    """Install the conda-forge programs that the chart's tests need, and return their folder."""
+    return _install_conda(folder / "conda", CONDA, "kube-apiserver")
+
+
+def install_web_programs(folder: Path) -> Path:
+    """Install Caddy and Docker Compose from conda-forge, and return their folder."""
+    return _install_conda(folder / "web", ("caddy", "docker-compose"), "caddy")
+
+
+def _install_conda(prefix: Path, packages: Sequence[str], program: str) -> Path:
+    if not (prefix / "bin" / program).exists():
         channel = ("--channel", "conda-forge", "--override-channels")
-        run("micromamba", "create", "--yes", "--prefix", str(conda), *channel, *CONDA)
-    return conda / "bin"
+        run("micromamba", "create", "--yes", "--prefix", str(prefix), *channel, *packages)
+    return prefix / "bin"
 
 
 def install_kubo(folder: Path) -> Path:
@@ -87,6 +96,7 @@ PARTS: Final[Mapping[str, Callable[[Path], Path]]] = {
     "PROMTOOL": install_promtool,
     "KUBERNETES_PROGRAMS": install_kubernetes,
     "KUBO": install_kubo,
+    "WEB_PROGRAMS": install_web_programs,
 }
 
 

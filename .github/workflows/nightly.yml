@@ -69,3 +69,8 @@ jobs:
         run: |
           eval "$(.venv/bin/python -m tools.real_parts)"
           sudo --preserve-env=KUBERNETES_PROGRAMS .venv/bin/python -m pytest -q -m slow tests/k8s
+      - name: Rehearse a launch; only root may create its network namespaces
+        if: matrix.part == 'rehearsal'
+        run: |
+          eval "$(.venv/bin/python -m tools.real_parts)"
+          sudo --preserve-env=WEB_PROGRAMS .venv/bin/python -m pytest -q -m slow tests/e2e/deploy

@@ -143,7 +143,7 @@ class Provider:
             return {"result": hex(head)}
         if method == "eth_getLogs":
             return await self._fetch_logs(params[0], head)
-        if head < self._head:
+        if head < self._head or method == "eth_getBlockByNumber":  # a block may have been mined meanwhile
             params = [hex(head) if one == "latest" else one for one in params]
         if method in ("eth_getBlockByNumber", "eth_getBlockByHash"):
             return {"result": self._present_block((await self._forward(method, *params)).get("result"), head)}

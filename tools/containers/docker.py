@@ -41,7 +41,7 @@ def start_docker(node: Node) -> None:
 def list_stand_ins() -> dict[str, str]:
     """Return the image that each stage of stand_ins/Dockerfile replaces."""
     repositories = {"anvil": "foundry-rs/foundry", "kafka": "apache/kafka", "kubo": "ipfs/kubo"}
-    repositories["prometheus"] = "prom/prometheus"
+    repositories |= {"prometheus": "prom/prometheus", "caddy": "caddy"}
     images = {target: _find_image(name, "deploy/compose/compose.yaml") for target, name in repositories.items()}
     return {**images, "pause": PAUSE_IMAGE}
 
@@ -70,6 +70,6 @@ def _collect_programs() -> Path:
     for jar in (ROOT / ".cache" / "kafka").rglob("*.jar"):
         shutil.copy2(jar, context / "kafka" / "libs")
     anvil = run(sys.executable, "-m", "devnet.parts.anvil_program").strip().removeprefix("anvil: ")
-    for program in (anvil, PROGRAMS / "ipfs", PROGRAMS / "prometheus"):
+    for program in (anvil, PROGRAMS / "ipfs", PROGRAMS / "prometheus", PROGRAMS / "caddy"):
         shutil.copy2(program, context)
     return context

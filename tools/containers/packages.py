@@ -16,7 +16,7 @@ WHEELS: Final = WORK / "wheels"
 
 CONDA_PACKAGES: Final = (
     *(f"kubernetes-{name}" for name in ("server", "node", "client", "helm")),
-    *("docker-cli", "etcd", "coredns", "kubo", "prometheus"),
+    *("docker-cli", "etcd", "coredns", "kubo", "prometheus", "caddy"),
 )
 NODE_PACKAGES: Final = (
     "docker.io,docker-buildx,docker-compose,containernetworking-plugins,tini,iptables,iproute2,procps,conntrack,python3"
@@ -28,7 +28,7 @@ def fetch_packages() -> None:
     (WORK / "debs").mkdir(parents=True, exist_ok=True)
     _bootstrap_debian("trixie", NODE_PACKAGES, NODE_ROOT)
     _bootstrap_debian("bookworm", "python3-venv,netbase", BASE_ROOT)
-    if not PROGRAMS.exists():
+    if not (PROGRAMS / "caddy").exists():
         channel = ("--channel=conda-forge", "--override-channels")
         run("micromamba", "create", "--yes", "--quiet", f"--prefix={PROGRAMS.parent}", *channel, *CONDA_PACKAGES)
     # The virtual environment has no pip.

@@ -25,6 +25,7 @@ from sklearn.metrics import roc_auc_score
 
 from tests.kit.demo import START_SECONDS, start_demo, wait_until_gone
 from tests.kit.forked_cli import fork_command
+from tests.kit.pages import SCRIPT, find_missing
 from tests.kit.paths import ROOT
 from tests.kit.terminal import STEP_SECONDS, run_command, run_network, skip_waiting
 from tests.kit.waiting import until
@@ -35,7 +36,6 @@ from zarathustra.sdk.network.client import Reader
 
 PAGE = (ROOT / "docs" / "tutorial.md").read_text(encoding="utf-8")
 COMMAND = re.compile(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ |```).*\n)*)", re.MULTILINE)
-SCRIPT = re.compile(r"^```python\n# Save as (\S+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 CELL = re.compile(r"^```python\n(.*?)^```$.*?^```text\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 CODE = "https://example.org/delays/tree/3f2a9c1"
@@ -151,17 +151,6 @@ async def test_second_devnet_uses_other_ports_and_leaves_no_process_if_killed(ne
     assert files[0]["rpc_urls"] != files[1]["rpc_urls"]
     assert files[0]["relayers"] != files[1]["relayers"]
     assert [file.keys() & {"ipfs_api_url", "upload_url"} for file in files] == [set(), {"ipfs_api_url", "upload_url"}]
-
-
-def mask(output: str) -> str:
-    """Return output without whitespace, and with a placeholder for each number except amounts of money."""
-    return re.sub(r"\s+", "", re.sub(r"0x\w+|\d[\d,.]*+(?!\s+(?:ETH|USDC))", "#", output))
-
-
-def find_missing(shown: str, printed: str) -> list[str]:
-    """Return the passages on the page that were not printed. The page marks omissions with an ellipsis."""
-    print(printed)  # noqa: T201
-    return [passage for passage in shown.split("…") if mask(passage) not in mask(printed)]
 
 
 async def run_cell(code: str, names: dict[str, object]) -> str:

@@ -22,11 +22,12 @@ def test_skipped_programs_are_reported_when_there_is_no_installer(
 
 def test_previously_installed_programs_are_reused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
-    for program in ("geth", "debian/usr/bin/promtool", "conda/bin/kube-apiserver"):
+    for program in ("geth", "debian/usr/bin/promtool", "conda/bin/kube-apiserver", "web/bin/caddy"):
         (tmp_path / program).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / program).touch()
     assert install_parts({"KUBO": "here"}, tmp_path) == {
         "DEVNET_GETH": str(tmp_path / "geth"),
         "PROMTOOL": str(tmp_path / "debian/usr/bin/promtool"),
         "KUBERNETES_PROGRAMS": str(tmp_path / "conda/bin"),
+        "WEB_PROGRAMS": str(tmp_path / "web/bin"),
     }

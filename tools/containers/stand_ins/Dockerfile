@@ -22,6 +22,10 @@ ENV IPFS_PATH=/data/ipfs IPFS_TELEMETRY=off
 VOLUME /data/ipfs
 ENTRYPOINT ["start_ipfs"]
 
+FROM ${BASE} AS caddy
+COPY caddy /usr/local/bin/
+ENV XDG_CONFIG_HOME=/config XDG_DATA_HOME=/data
+
 FROM ${BASE} AS prometheus
 COPY prometheus /usr/local/bin/
 RUN install -d -o 65534 /prometheus

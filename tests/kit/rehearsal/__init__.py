@@ -1,0 +1,1 @@
+"""The rehearsal of a public launch, which tests/README.md describes."""

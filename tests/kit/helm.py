@@ -13,6 +13,7 @@ CHART = ROOT / "deploy" / "k8s" / "charts" / "zarathustra"
 PROGRAMS = ROOT / ".cache" / "kubernetes" / "bin"  # `make prepare` installs them
 OPERATOR = CHART / "values-operator.yaml"
 TESTNET = CHART / "values-testnet.yaml"
+WEBSITE = (CHART / "values-website.yaml", CHART / "ci" / "website" / "domain.yaml")
 
 Object = Mapping[str, Any]
 
@@ -69,4 +70,5 @@ def find_unrestricted(pod: Object) -> list[str]:
         "readOnlyRootFilesystem": True,
         "capabilities": {"drop": ["ALL"]},
     }
-    return wrong + [each["name"] for each in list_containers(pod) if each.get("securityContext") != expected]
+    allowed = expected, expected | {"capabilities": {"drop": ["ALL"], "add": ["NET_BIND_SERVICE"]}}
+    return wrong + [each["name"] for each in list_containers(pod) if each.get("securityContext") not in allowed]

@@ -13,6 +13,7 @@ from tests.kit.helm import (
     OPERATOR,
     PROGRAMS,
     TESTNET,
+    WEBSITE,
     HelmError,
     Object,
     find,
@@ -31,6 +32,7 @@ from zarathustra.runtime.settings import list_variables
 
 TOGGLES = sorted((CHART / "ci").glob("*.yaml"))
 CASES = {"operator": (OPERATOR,), "testnet": (TESTNET,), **{file.stem: (OPERATOR, file) for file in TOGGLES}}
+CASES["website"] = WEBSITE
 KUBERNETES = ("1.27", "1.37")  # the oldest supported version, and the newest with schemas
 CUSTOM = frozenset({"ServiceMonitor", "PrometheusRule", "ScaledObject"})  # from optional CRDs
 RELEASED_VALUES = """
@@ -86,7 +88,7 @@ def test_values_reused_from_the_first_release_keep_its_user(tmp_path: Path) -> N
     assert {pod["securityContext"]["fsGroup"] for _, pod in list_pods(render(OPERATOR, values))} == {10001}
 
 
-@pytest.mark.parametrize("name", ["KAFKA_SASL_TOKEN_FILE", "KAFKA_SSL_CERT_FILE", "SIGNER_CA_FILE"])
+@pytest.mark.parametrize("name", ["KAFKA_SASL_TOKEN_FILE", "KAFKA_SSL_CERT_FILE", "SIGNER_CA_FILE", "DENYLIST_FILE"])
 def test_rotated_credential_file_is_read_from_the_secret_mount(tmp_path: Path, name: str) -> None:
     values = tmp_path / "values.yaml"
     values.write_text(f"settings: {{{name}: {{secret: renewed, key: file}}}}")
@@ -271,6 +273,7 @@ def test_relayer_has_its_own_evaluator_and_cannot_reach_the_broker(
     ("values", "expected"),
     [
         ("services: {gateway: {enabled: false}}", "kafka.enabled needs services.gateway.enabled"),
+        ("website: {enabled: true, domain: 'https://a.org'}", "(?s)without https.*a certificate.*portal.enabled"),
         (
             "{settings: {OPERATORS: ''}, services: {gateway: {replicas: 2}}}",
             "(?s)needs the setting OPERATORS.*runs once",

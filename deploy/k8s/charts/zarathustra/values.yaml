@@ -1,5 +1,6 @@
-# The services of one operator are the default. `values-operator.yaml` says what you must add, `values-testnet.yaml`
-# starts a whole network. Every value is checked: `helm template` names all that is missing or contradictory at once.
+# The services of one operator are the default. `values-operator.yaml` says what you must add, `values-website.yaml`
+# runs a network's portal and relayer, and `values-testnet.yaml` starts a whole network.
+# Every value is checked: `helm template` names all that is missing or contradictory at once.
 
 # ---- images
 
@@ -67,7 +68,7 @@ serviceDefaults:
 services:
   indexer: {enabled: false} # only for a portal or a notifier on the same broker
   notifier: {enabled: false} # for people who want webhooks
-  portal: # pages and an API for readers; give it an Ingress of your own
+  portal: # pages and an API for readers; `website` exposes it
     enabled: false
     disk: {size: 1Gi}
     settings:
@@ -78,7 +79,7 @@ services:
     enabled: false
     settings: {CLIENT_ADDRESS_HEADER: X-Forwarded-For}
     resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1536Mi}} # the largest artefact has 256 MiB
-  relayer: # pays the gas and bonds of competitions' entrants (docs/guides/relayer.md); give it an Ingress
+  relayer: # pays the gas and bonds of competitions' entrants (docs/guides/relayer.md); `website` exposes it
     enabled: false
     disk: {setting: DATA_DIR, file: data, size: 24Gi} # entrants' unrevealed models: never delete it during a competition
     settings: {CLIENT_ADDRESS_HEADER: X-Forwarded-For}
@@ -123,6 +124,15 @@ storageClassName: "" # of all disks; empty: the cluster's default
 terminationGracePeriodSeconds: 30 # a service drains for 8 seconds
 
 # ---- the cluster
+
+website: # an Ingress with TLS, for the portal at / and the relayer at /relayer
+  enabled: false
+  domain: ""
+  issuer: "" # a ClusterIssuer of cert-manager, which obtains the certificate
+  tlsSecret: "" # or the Secret with your own certificate
+  ingressClassName: "" # empty: the cluster's default
+  annotations: {}
+  proxyImage: "caddy:2.11.2"
 
 networkPolicy:
   enabled: true

@@ -5,7 +5,7 @@
 {{- range (include "zarathustra.workloads" . | fromJson).list }}
   {{- if eq .service "gateway" }}
     {{- $hasGateway = true }}
-    {{- if not .settings.OPERATORS }}
+    {{- if not (or .settings.OPERATORS (eq (toString .settings.MIRROR) "true")) }}
       - gateway needs the setting OPERATORS: the signing addresses of the operators that publish its URL
     {{- end }}
     {{- if or (gt (int .spec.replicas) 1) .spec.autoscaling }}
@@ -18,6 +18,19 @@
 {{- end }}
 {{- if and (.Values.kafka | default dict).enabled (not $hasGateway) }}
   - kafka.enabled needs services.gateway.enabled: otherwise no record reaches the other operators
+{{- end }}
+{{- if (.Values.website | default dict).enabled }}{{ include "zarathustra.wrongWebsite" . }}{{ end }}
+{{- end }}
+
+{{- define "zarathustra.wrongWebsite" -}}
+{{- if not (regexMatch "^([a-z0-9]([a-z0-9-]*[a-z0-9])?[.])+[a-z][a-z0-9-]*$" .Values.website.domain) }}
+  - website.domain must be a lower-case domain name without https://, such as ml.example.org
+{{- end }}
+{{- if not (or .Values.website.issuer .Values.website.tlsSecret) }}
+  - website needs a certificate: set website.issuer (cert-manager) or website.tlsSecret
+{{- end }}
+{{- if not .Values.services.portal.enabled }}
+  - website needs services.portal.enabled: see values-website.yaml
 {{- end }}
 {{- end }}
 

@@ -66,9 +66,9 @@ From values to workloads:
 {{ eq . "relayer-evaluator" | ternary "evaluator" . }}
 {{- end }}
 
-{{- /* A setting's file path in its pod. Renewable credentials are read per connection, and track their Secret. */ -}}
+{{- /* A setting's file path in its pod. Renewable credentials and the denylist are reread, and track their source. */ -}}
 {{- define "zarathustra.file" -}}
-/run/{{ ternary "sources" "zarathustra" (regexMatch "^(KAFKA_SASL_TOKEN|KAFKA_SSL_[A-Z]+|SIGNER_[A-Z]+)_FILE$" .) }}/{{ . }}
+/run/{{ ternary "sources" "zarathustra" (regexMatch "^(KAFKA_SASL_TOKEN|KAFKA_SSL_[A-Z]+|SIGNER_[A-Z]+|DENYLIST)_FILE$" .) }}/{{ . }}
 {{- end }}
 
 {{- /* The settings of a workload as environment; dict "root" $ "workload" …. Files appear only as paths. */ -}}

@@ -71,7 +71,7 @@ spec:
             matchExpressions:
               - key: app.kubernetes.io/component
                 operator: NotIn
-                values: [relayer, relayer-evaluator, evaluator, store, dropbox]
+                values: [relayer, relayer-evaluator, evaluator, store, dropbox, proxy]
       ports: [{port: 9092}]
 {{- end }}
 ---

@@ -1,9 +1,9 @@
-{{- /* Creates the topics on an operator's own broker. Each revision has its own Job, because a Job cannot be changed. */ -}}
+{{- /* Creates the topics on the release's own broker. Each revision has its own Job, because a Job cannot be changed. */ -}}
 {{- $root := . }}
 {{- range (include "zarathustra.workloads" . | fromJson).list }}
 {{- if and (eq .service "gateway") ($root.Values.kafka | default dict).enabled (not $root.Values.testnet.enabled) }}
 {{- $part := dict "root" $root "name" "topics" }}
-{{- $settings := dict "OPERATORS" .settings.OPERATORS "KAFKA_BOOTSTRAP_SERVERS" (printf "%s-kafka:9092" $root.Release.Name) }}
+{{- $settings := dict "OPERATORS" (.settings.OPERATORS | default "") "KAFKA_BOOTSTRAP_SERVERS" (printf "%s-kafka:9092" $root.Release.Name) }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -26,9 +26,13 @@ spec:
           command: [sh, -c]
           args: # the broker starts at the same time
             - |
+              {{- if .settings.OPERATORS }}
               for operator in `echo "$OPERATORS" | tr , ' '`; do
                 until python -m zarathustra.cli topics --profile=single --group=notifier --operator="$operator"; do sleep 5; done
               done
+              {{- else }}
+              until python -m zarathustra.cli topics --profile=single --group=notifier; do sleep 5; done
+              {{- end }}
           env: {{- include "zarathustra.environment" (dict "root" $root "workload" (dict "service" "gateway" "settings" $settings)) | trim | nindent 12 }}
           {{- include "zarathustra.containerSecurity" $root | nindent 10 }}
           resources: {{- toYaml $root.Values.serviceDefaults.resources | nindent 12 }}

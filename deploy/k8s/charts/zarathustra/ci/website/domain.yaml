@@ -1,0 +1,1 @@
+website: {domain: ml.example.org, issuer: letsencrypt}

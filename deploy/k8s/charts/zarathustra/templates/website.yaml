@@ -1,0 +1,128 @@
+{{- /*
+The website's Ingress, and a proxy behind it with the routes of deploy/compose/Caddyfile. The Ingress API can neither
+strip a prefix nor block a path, except with annotations that differ for each controller.
+*/ -}}
+{{- define "zarathustra.caddyfile" -}}
+{
+	admin off
+	persist_config off
+	grace_period 10s
+}
+
+# Services read the header's last entry, which must stay the one that the Ingress added.
+(client) {
+	header_up X-Forwarded-For {header.X-Forwarded-For}
+}
+
+:8080 {
+	bind {$LISTEN}
+	@internal path /metrics /livez /readyz
+	handle @internal {
+		respond 404
+	}
+	handle /relayer/v1/* {
+		uri strip_prefix /relayer
+		reverse_proxy {{ .Release.Name }}-relayer:9100 {
+			import client
+		}
+	}
+	handle {
+		reverse_proxy {{ .Release.Name }}-portal:9100 {
+			import client
+		}
+	}
+}
+{{- end }}
+
+{{- $website := .Values.website | default dict }}
+{{- if $website.enabled }}
+{{- $part := dict "root" . "name" "proxy" }}
+{{- $name := include "zarathustra.name" $part }}
+{{- $labels := include "zarathustra.labels" $part }}
+{{- $selector := include "zarathustra.selector" $part }}
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- $labels | nindent 4 }}
+  {{- with merge dict ($website.annotations | default dict) (empty $website.issuer | ternary dict (dict "cert-manager.io/cluster-issuer" $website.issuer)) }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  {{- with $website.ingressClassName }}
+  ingressClassName: {{ . }}
+  {{- end }}
+  tls:
+    - hosts: [{{ $website.domain | quote }}]
+      secretName: {{ $website.tlsSecret | default (printf "%s-tls" .Release.Name) }}
+  rules:
+    - host: {{ $website.domain | quote }}
+      http:
+        paths:
+          - {path: /, pathType: Prefix, backend: {service: {name: {{ $name }}, port: {name: public}}}}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}
+  labels: {{- $labels | nindent 4 }}
+spec:
+  selector: {{- $selector | nindent 4 }}
+  ports: [{name: public, port: 8080, targetPort: public}]
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+  labels: {{- $labels | nindent 4 }}
+data:
+  Caddyfile: {{ include "zarathustra.caddyfile" . | toJson }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $name }}
+  labels: {{- $labels | nindent 4 }}
+spec:
+  selector:
+    matchLabels: {{- $selector | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- $selector | nindent 8 }}
+      annotations: {checksum/caddyfile: {{ include "zarathustra.caddyfile" . | sha256sum | quote }}}
+    spec:
+      automountServiceAccountToken: false
+      {{- include "zarathustra.podCommon" . | nindent 6 }}
+      containers:
+        - name: proxy
+          image: {{ $website.proxyImage }}
+          imagePullPolicy: {{ .Values.imagePullPolicy }}
+          command: [caddy, run, --config, /run/proxy/Caddyfile]
+          env: [{name: LISTEN, value: {{ .Values.listen | quote }}}, {name: XDG_DATA_HOME, value: /tmp}]
+          ports: [{name: public, containerPort: 8080}]
+          readinessProbe: {tcpSocket: {port: public}, periodSeconds: 5}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL], add: [NET_BIND_SERVICE]} # the image's binary does not start without it
+          resources: {{- toYaml .Values.serviceDefaults.resources | nindent 12 }}
+          volumeMounts:
+            - {name: tmp, mountPath: /tmp}
+            - {name: config, mountPath: /run/proxy, readOnly: true}
+      volumes:
+        - {name: tmp, emptyDir: {}}
+        - {name: config, configMap: {name: {{ $name }}}}
+{{- if .Values.networkPolicy.enabled }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $name }}
+  labels: {{- $labels | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {{- $selector | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress: [{ports: [{port: 8080}]}]
+{{- end }}
+{{- end }}

@@ -7,6 +7,7 @@ from typing import Final, TypeVar
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import encode_arguments, encode_call, load_abi
+from zarathustra.chain.calls import ViewCall, fetch_view
 from zarathustra.chain.codec import CodecError
 from zarathustra.chain.deployments.addresses import compute_contract_address
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters, TimelockParameters, TokenParameters
@@ -20,7 +21,6 @@ from zarathustra.chain.deployments.wiring import (
     validate_new_deployment,
 )
 from zarathustra.chain.deposits import fetch_prize_cap
-from zarathustra.chain.governing.administration import fetch_min_fee
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Receipt
 from zarathustra.chain.sending.transactions import Sender, Transaction
@@ -171,7 +171,8 @@ async def _fetch_tokens(rpc: Rpc, record: DeploymentRecord, tokens: Iterable[Add
     """Return the newest market's terms for ETH and `tokens`. If it forbids ETH, that gets its original minimum fee."""
     market, found = record.deployment.get_newest_market(), []
     for token in (ZERO_ADDRESS, *tokens):
-        min_fee = await fetch_min_fee(rpc, record, token)
+        view = ViewCall(market, "minFeeOf", (token,))
+        (min_fee,) = view.parse(await fetch_view(rpc, view))
         if token == ZERO_ADDRESS:
             min_fee = min_fee or record.parameters.coin_min_fee
         found.append(TokenParameters(token, min_fee, await fetch_prize_cap(rpc, market, token)))

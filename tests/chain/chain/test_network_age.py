@@ -76,7 +76,7 @@ async def count_requests(market: TestMarket, head: int, tickets: TicketFolder) -
         "account show": lambda: find_credited_tokens(client.reader, client.address),
         "project list": lambda: list_projects(open_account(market, ACCOUNTS[CONTRIBUTOR]).reader, limit=1),
         "project show": lambda: fetch_listing(client.reader, PROJECT),
-        "submission status": lambda: fetch_progress(client.reader, PROJECT, SubmissionIndex(1)),
+        "submission show": lambda: fetch_progress(client.reader, PROJECT, SubmissionIndex(1)),
         "submission resume": lambda: find_missing_tickets(client.reader, tickets, client.address, print),
     }
     counts = {}

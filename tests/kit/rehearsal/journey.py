@@ -122,9 +122,8 @@ class Journey:
         assert "USDC" in pages[project]
         assert "carat" in _get(f"{project}/data")
         assert "Ada" in _get(f"{project}/leaderboard")
-        for server in self.servers.values():
-            server.save_logs()
-        logs = {file: file.read_text() for file in (*self.folder.glob("*/services/*.log"), *self.folder.glob("done/*"))}
+        logs = {name: self._read_logs(name) for name in self.servers}
+        logs |= {file.name: file.read_text() for file in self.folder.glob("done/*")}
         assert [name for name, text in (pages | logs).items() if API_KEY in text] == []
         for host, path in (("ml", "/metrics"), ("ml", "/relayer/metrics"), ("ann", "/metrics")):
             assert _fetch_status(path, host) == 404, (host, path)
@@ -133,6 +132,14 @@ class Journey:
         assert 2_500 <= self.chain.fetch_usdc(WALLET) <= 5_000
         assert self.chain.fetch_ether(self._find_address("entrant")) == 0
         _wait_for(lambda: self.chain.fetch_usdc(self._find_address("relayer")) == 2_000)  # the bond is back
+        for name in OPERATORS:  # the fee was chosen at a base fee of 0.1 gwei, and cannot cover 30
+            assert "Gas costs more than the fee" in self._read_logs(name), name
+        has_lost = self.chain.fetch_ether(self._find_address("relayer")) < 2
+        assert has_lost == ("Gas has cost more than the owner paid" in self._read_logs("ml"))
+
+    def _read_logs(self, name: str) -> str:
+        self.servers[name].save_logs()
+        return "".join(file.read_text() for file in self.servers[name].folder.glob("*.log"))
 
     def _follow(self, machine: str, command: str, shown: str) -> str:
         command, home = self._fill_in(machine, command.replace("\\\n", "")), self.folder / machine

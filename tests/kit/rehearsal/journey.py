@@ -120,7 +120,7 @@ class Journey:
         project = f"/projects/{PROJECT}"
         pages = {path: _get(path) for path in ("/", "/network", "/network.json", "/host", project, f"{project}/enter")}
         assert "USDC" in pages[project]
-        assert "carat" in _get(f"{project}/data")
+        _wait_for(lambda: "carat" in _get(f"{project}/data"))  # the first request starts the preview
         assert "Ada" in _get(f"{project}/leaderboard")
         logs = {name: self._read_logs(name) for name in self.servers}
         logs |= {file.name: file.read_text() for file in self.folder.glob("done/*")}

@@ -16,7 +16,6 @@ from tests.kit.waiting import let_others_run
 from zarathustra.chain.deployments.wiring import validate_deployment
 from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
 from zarathustra.runtime.lifecycle import Runtime
-from zarathustra.sdk.accounts.credits import find_credited_tokens
 from zarathustra.sdk.competitions.entrant_warnings import find_missing_tickets
 from zarathustra.sdk.projects.listing import fetch_listing, list_projects
 from zarathustra.sdk.submissions.progress import fetch_progress
@@ -73,7 +72,6 @@ async def count_requests(market: TestMarket, head: int, tickets: TicketFolder) -
         "keeper's competitions": lambda: find_competitions(market, BlockNumber(head)),
         "gateway's restart": lambda: start_gateway(market, store),
         "upload service": pinner.pin_revealed,
-        "account show": lambda: find_credited_tokens(client.reader, client.address),
         "project list": lambda: list_projects(open_account(market, ACCOUNTS[CONTRIBUTOR]).reader, limit=1),
         "project show": lambda: fetch_listing(client.reader, PROJECT),
         "submission show": lambda: fetch_progress(client.reader, PROJECT, SubmissionIndex(1)),

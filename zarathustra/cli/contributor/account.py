@@ -45,10 +45,7 @@ def account() -> None:
 @token_option
 @signing_options
 def show(network: Network, account: Account, token: str, as_json: bool) -> None:
-    """Show your address, your balances, and your credit (the amount that you can withdraw) in every token.
-
-    A token that the network file does not list is shown for four weeks after a credit. After that, pass `--token`.
-    """
+    """Show your address, your balances, and your credit (the amount that you can withdraw) in every token."""
     address = account.address
 
     async def fetch_and_print(reader: Reader) -> None:

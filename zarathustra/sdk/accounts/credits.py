@@ -9,11 +9,10 @@ from typing import Final
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.core.events import Credited
 from zarathustra.core.formatting.amounts import Token
-from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, Wei
+from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
 from zarathustra.sdk.network.client import Client, Reader
 
 NONE: Final = Wei(0)
-CREDIT_BLOCKS: Final = 201_600  # four weeks; only tokens that the network file omits depend on this search
 
 
 async def fetch_credit(reader: Reader, account: Address, token: Address) -> Wei:
@@ -29,9 +28,8 @@ async def fetch_credits(reader: Reader, account: Address, more: Iterable[Address
 
 
 async def find_credited_tokens(reader: Reader, account: Address) -> list[Address]:
-    """Return the tokens in which a market has credited an account in the last CREDIT_BLOCKS."""
-    first = max(reader.deployment.deployed_at, await reader.tasks.fetch_block_number() - CREDIT_BLOCKS)
-    payments = await EventSearch(reader.rpc, reader.deployment).find_payments(account, BlockNumber(first))
+    """Return the tokens in which a market has ever credited an account. This searches the chain's whole history."""
+    payments = await EventSearch(reader.rpc, reader.deployment).find_payments(account, reader.deployment.deployed_at)
     return list(dict.fromkeys(one.fact.token for one in payments if isinstance(one.fact, Credited)))
 
 

@@ -71,8 +71,7 @@ async def fetch_commission(reader: Reader, vault: Vault) -> Bps:
 
 async def forward_fees(client: Client, vault: Vault) -> list[Forwarding]:
     """Move the vault's credits into it, and submit its balances to EigenLayer. One token's failure stops no other."""
-    recent = await find_credited_tokens(client.reader, vault.address)
-    tokens = dict.fromkeys((ZERO_ADDRESS, *recent, *client.reader.network.tokens.values()))
+    tokens = dict.fromkeys((ZERO_ADDRESS, *await find_credited_tokens(client.reader, vault.address)))
     results = [await _forward_token(client, vault, token) for token in tokens]
     return [result for result in results if result.amount]
 

@@ -4,10 +4,12 @@ Uploads whose CID never appears on chain are left to the store's garbage collect
 """
 
 from collections.abc import Awaitable, Callable
+from itertools import takewhile
 from typing import Final
 
 from services.gateway.files.events import EventCursor
 from zarathustra.chain.stored import StoredProject
+from zarathustra.core.backoff import Backoff
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import MetadataChanged, SubmissionRevealed
 from zarathustra.core.project_history import KEPT_BLOCKS
@@ -25,6 +27,7 @@ LATE_BLOCKS: Final = 128  # rescanned, as a reorg can move a reveal and an uploa
 # A briefly unavailable store looks like one that lacks the file. Missing files are therefore retried after 1, 2, 4, …
 # passes, for longer than a store keeps unpinned files.
 LAST_PASSES: Final = 1_024
+RETRY_AGES: Final = frozenset(takewhile(lambda age: age <= LAST_PASSES, Backoff(1).delays()))
 GAP_PASSES: Final = 128  # between tries to read skipped blocks, in case the node has recovered
 
 FetchProject = Callable[[ProjectId], Awaitable[StoredProject]]
@@ -125,7 +128,7 @@ class Pinner:
         ages = {reveal: self._passes - missed for reveal, missed in self._missing.items()}
         for reveal in [reveal for reveal, age in ages.items() if age > LAST_PASSES]:
             del self._missing[reveal]
-        return [reveal for reveal, age in ages.items() if age <= LAST_PASSES and age.bit_count() == 1]
+        return [reveal for reveal, age in ages.items() if age in RETRY_AGES]
 
     async def _pin(self, reveal: Reveal) -> None:
         project_id, cid = reveal

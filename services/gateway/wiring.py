@@ -92,7 +92,8 @@ async def run_gateway(settings: Settings, runtime: Runtime, clients: Clients) ->
         replicate = partial(
             cancel_on_stop, partial(replicator.run, settings.poll_seconds, exchange.clock), runtime.stop
         )
-        jobs = {**exchange.jobs, "probes": build_probes(runtime, clients, exchange.clock.probe), "files": replicate}
+        probes = build_probes(runtime, clients, exchange.clock.probe)
+        jobs: dict[str, Job] = {**exchange.jobs, "probes": probes, "files": replicate}
         async with serve_http(public, settings.public_listen, max_connections=compute_max_connections()) as port:
             runtime.log.info("Public port opened", public_port=port)
             await serve(runtime, settings.http_listen, jobs, own.build_routes(), middlewares=middlewares)

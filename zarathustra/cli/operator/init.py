@@ -56,14 +56,12 @@ def _parse_overrides(_context: click.Context, _parameter: click.Parameter, texts
 
 
 @click.command()
-@click.argument("folder", type=FOLDER, default="my-operator")
+@click.argument("folder", type=FOLDER, required=False)
 @click.option(
     "--for",
     "platform",
     type=click.Choice(["compose", "kubernetes"]),
-    default="compose",
-    show_default=True,
-    help="Where the services run.",
+    help="Where the services run. Default: compose.",
 )
 @click.option(
     "--network",
@@ -101,7 +99,7 @@ def _parse_overrides(_context: click.Context, _parameter: click.Parameter, texts
 @click.option("--key-file", type=FILE, help="The keystore that pays the stake. Default: your profile's, or a new one.")
 @click.option("--password-file", type=PASSWORD_FILE, help="The file with its password. If omitted, you are prompted.")
 @json_option
-def init(folder: Path, wait: bool, yes: bool, as_json: bool, **options: Any) -> None:
+def init(folder: Path | None, wait: bool, yes: bool, as_json: bool, **options: Any) -> None:
     """Set up an operator in FOLDER: keys, gas, registration, and the files for compose or Helm.
 
     It lists what is missing, asks before it pays or copies keys to a cluster, and prints the command that starts the
@@ -112,7 +110,7 @@ def init(folder: Path, wait: bool, yes: bool, as_json: bool, **options: Any) -> 
     login in the KAFKA_… variables of docs/reference/settings.md.
     """
     require_package("aiokafka")
-    setup = _open_setup(folder, Steps(as_json=as_json), options)
+    setup = _open_setup(folder or Path("my-operator"), Steps(as_json=as_json), options)
     costs, upload = setup.check(is_waiting=wait)
     setup.show_plan(costs, upload)
     if (costs.is_due or upload) and not yes:
@@ -303,7 +301,7 @@ def _open_setup(folder: Path, steps: Steps, options: Mapping[str, Any]) -> Setup
     token = read_stake_token(network)
     stake = network.record.parameters.min_stake if options["stake"] is None else parse_stake(options["stake"], token)
     bus = _load_shared_bus(network, options)
-    is_compose = options["platform"] == "compose"
+    is_compose = options["platform"] != "kubernetes"
     if options["domain"] and not (is_compose and bus is None):
         raise click.UsageError("--domain is for a gateway of your own under Compose, not for Kubernetes or --kafka")
     keys = _open_keys(folder, steps)

@@ -103,6 +103,7 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
     // ---- operator owners
 
     /// @inheritdoc IAvsGovernance
+    // slither-disable-next-line reentrancy-benign The guard is held, and `_enter` reads its state after the hook.
     function registerOperator(Registration calldata registration) external payable nonReentrant returns (uint8 slot) {
         administration.requireRunning();
         if (areDepositsStopped) revert DepositsStopped();

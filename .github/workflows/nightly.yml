@@ -64,13 +64,10 @@ jobs:
         uses: helm/kind-action@v1
       - run: sudo apt-get update
       - run: make nightly ARGS="--only $PART"
-      - name: Install the Helm chart; only root may mount what pods mount
-        if: matrix.part == 'kubernetes'
+      - name: Run the tests that need root to create mounts and network namespaces
+        if: matrix.part == 'kubernetes' || matrix.part == 'rehearsal'
+        env:
+          TESTS: ${{ matrix.part == 'kubernetes' && 'tests/k8s' || 'tests/e2e/deploy' }}
         run: |
           eval "$(.venv/bin/python -m tools.real_parts)"
-          sudo --preserve-env=KUBERNETES_PROGRAMS .venv/bin/python -m pytest -q -m slow tests/k8s
-      - name: Rehearse a launch; only root may create its network namespaces
-        if: matrix.part == 'rehearsal'
-        run: |
-          eval "$(.venv/bin/python -m tools.real_parts)"
-          sudo --preserve-env=WEB_PROGRAMS .venv/bin/python -m pytest -q -m slow tests/e2e/deploy
+          sudo --preserve-env=KUBERNETES_PROGRAMS,WEB_PROGRAMS .venv/bin/python -m pytest -q -m slow "$TESTS"

@@ -1,6 +1,8 @@
-"""Tests of the chart's website, against its Compose counterpart and on a real Caddy."""
+"""Tests of the chart's website, against its Compose counterpart, on a real Caddy and on a real API server."""
 
 import asyncio
+import json
+import os
 import re
 import shutil
 from contextlib import suppress
@@ -13,10 +15,19 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 from yarl import URL
 
+from devnet.parts.anvil import Anvil
 from devnet.parts.ports import find_free_port
-from tests.kit.helm import WEBSITE, Object, find, list_pods, render
+from tests.kit.chain.market import ACCOUNTS, OWNER
+from tests.kit.command_line import PASSWORD, run_command
+from tests.kit.helm import CHART, PROGRAMS, WEBSITE, Object, find, list_pods, render
+from tests.kit.kubernetes.control_plane import find_programs, run_control_plane
+from tests.kit.kubernetes.node import run_node
+from tests.kit.kubernetes.programs import write_kafka
 from tests.kit.paths import ROOT
+from tests.kit.runbooks import read_commands, run_shell, take_down
 from tests.kit.waiting import until
+from zarathustra.chain.public_chains import HOODI
+from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 
 COMPOSE = ROOT / "deploy" / "compose"
 
@@ -24,6 +35,14 @@ COMPOSE = ROOT / "deploy" / "compose"
 @pytest.fixture(scope="module")
 def objects() -> list[Object]:
     return render(*WEBSITE)
+
+
+@pytest.fixture
+def caddy_on_path(monkeypatch: pytest.MonkeyPatch) -> None:
+    if folder := os.getenv("WEB_PROGRAMS"):
+        monkeypatch.setenv("PATH", folder, prepend=os.pathsep)
+    if not shutil.which("caddy"):
+        pytest.skip("needs Caddy")
 
 
 def read_caddyfile(objects: list[Object]) -> str:
@@ -54,7 +73,7 @@ def test_website_has_the_services_settings_and_routes_of_the_compose_file(object
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not shutil.which("caddy"), reason="needs Caddy")
+@pytest.mark.usefixtures("caddy_on_path")
 async def test_proxy_routes_requests_and_keeps_the_visitors_address(objects: list[Object], tmp_path: Path) -> None:
     async def echo(request: web.BaseRequest) -> web.Response:
         service = "relayer" if request.get_extra_info("sockname")[1] == relayer.port else "portal"
@@ -87,3 +106,28 @@ async def test_proxy_routes_requests_and_keeps_the_visitors_address(objects: lis
         finally:
             caddy.terminate()
             await caddy.wait()
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("caddy_on_path")
+async def test_guide_starts_the_website_of_a_new_network(tmp_path: Path) -> None:
+    programs, folder = find_programs(), tmp_path / "ml.example.org"
+    write_kafka(tmp_path / "opt")
+    (tmp_path / "password").write_text(PASSWORD)
+    save_ecdsa_keystore(tmp_path / "founder.json", ACCOUNTS[OWNER], PASSWORD, cost=KeystoreCost.DEVELOPMENT)
+    async with Anvil(chain_id=HOODI.chain_id) as anvil:
+        options = [f"--operator=0x{digit * 40}" for digit in "123"] + ["--chain=hoodi", f"--public-rpc-url={anvil.url}"]
+        await run_command(tmp_path, "founder", "network", "create", folder.name, *options, "--yes")
+        take_down(folder / "private", PROJECT=7)
+        *create, install = read_commands("Install", "site-on-kubernetes.md")
+        restrict = "kubectl label namespace default pod-security.kubernetes.io/enforce=restricted"
+        script = " && ".join([restrict, *create, f"{install} --timeout=9m"])
+        async with run_control_plane(programs, tmp_path) as api, run_node(api, tmp_path / "node", tmp_path / "opt"):
+            tools = {"PATH": PROGRAMS, "HOME": tmp_path, "KUBECONFIG": api.kubeconfig}
+            await asyncio.to_thread(run_shell, script, folder, CHART=CHART, IMAGE="zarathustra", **tools)
+            [proxy] = [pod for pod in await api.list("pods") if pod["metadata"]["name"].startswith("site-proxy")]
+            async with aiohttp.ClientSession(f"http://{proxy['status']['podIP']}:8080") as site:
+                published = json.loads((folder / "public" / "network.json").read_text())
+                assert await (await site.get("/network.json")).json() == published
+                statuses = {"/": 200, "/relayer/v1/relayer": 200, "/metrics": 404, "/projects/7": 451}
+                assert {path: (await site.get(path)).status for path in statuses} == statuses

@@ -31,9 +31,9 @@ def build_waking_middleware(clock: BlockClock, replicator: Replicator) -> Middle
     @web.middleware
     async def wake(request: web.Request, handler: Handler) -> web.StreamResponse:
         if needs_latest_block(request):
-            clock.stay_awake()
             with suppress(TimeoutError):
                 async with asyncio.timeout(WAKE_SECONDS):
+                    await clock.wake()
                     await replicator.awake.wait()
         return await handler(request)
 

@@ -135,7 +135,7 @@ class Keeper:
     async def run(self, stop: asyncio.Event, *, sweep_blocks: int) -> None:
         """Send due maintenance transactions at each block until `stop` is set. Do a full scan every `sweep_blocks`."""
         last_sweep = last_scan = BlockNumber(-sweep_blocks)
-        self._ports.clock.stay_awake()  # a replica that takes over may be idle
+        self._ports.clock.request_head()  # a replica that takes over may be idle
         async with watch(stop) as stopping:
             while await finishes_before(stopping, self._ports.clock.wait_for_next()):
                 head = self._ports.clock.head
@@ -146,7 +146,7 @@ class Keeper:
                     last_scan = head
                 await self._try_and_log(self._watch_competitions(head))
                 await self._try_and_log(self._send_due_calls(head))
-                if self._has_due_calls or last_scan != head:
+                if self._has_due_calls or last_scan != self._ports.clock.head:  # it may have moved meanwhile
                     self._ports.clock.request_head()
         if self._ports.restaking is not None:
             self._ports.restaking.stand_by()

@@ -14,6 +14,7 @@ from zarathustra.chain.events.logs import HistoryPruned, LogFilter
 from zarathustra.chain.events.window import LogWindow
 from zarathustra.chain.gates import GateNamed, GateReader
 from zarathustra.chain.holdout import HoldoutReader
+from zarathustra.chain.nodes.answers import Refused
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.stored import (
@@ -103,7 +104,8 @@ class MarketReader:
     async def fetch_unfinished_ids(self) -> list[ProjectId]:
         """Return the projects that are open, or still hold a submission, funds or an entrant's bond, oldest first.
 
-        A market from before contracts 0.5.0 cannot tell, so all its projects are returned.
+        A market from before contracts 0.5.0 cannot tell, so all its projects are returned. So is a page of projects
+        that the node refuses to check.
         """
         found = list[ProjectId]()
         for market in self._deployment.markets:
@@ -111,9 +113,15 @@ class MarketReader:
             if holdout is None or "unfinishedProjects" not in holdout.abi.functions:
                 found += map(ProjectId, ids)
                 continue
-            for first in ids[::PROJECTS_PER_CALL]:
-                found += await self._fetch_value(holdout, "unfinishedProjects", first, PROJECTS_PER_CALL)
+            for start in range(0, len(ids), PROJECTS_PER_CALL):
+                found += await self._select_unfinished(holdout, ids[start : start + PROJECTS_PER_CALL])
         return found
+
+    async def _select_unfinished(self, holdout: Contract, ids: range) -> list[ProjectId]:
+        try:
+            return list(await self._fetch_value(holdout, "unfinishedProjects", ids.start, len(ids)))
+        except (Invalid, Refused):  # the view reads every claim, so an owner can make it exceed the node's gas cap
+            return list(map(ProjectId, ids))
 
     async def _fetch_id_range(self, market: int) -> range:
         first = market * PROJECTS_OF_MARKET + 1

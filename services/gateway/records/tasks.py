@@ -56,12 +56,12 @@ class ActiveTasks:
                 await self.refresh(head)
             except Retry as error:
                 get_logger(component="gateway").warning("Open tasks not read", reason=error.reason.code)
-                clock.stay_awake()
+                await clock.wake()
             else:
-                if any(head - one.first_seen < REORG_BLOCKS for one in self._known.values()):
-                    clock.stay_awake()
                 for listener in listeners:
                     listener()
+                if any(head - one.first_seen < REORG_BLOCKS for one in self._known.values()):
+                    await clock.wake()
             head = await clock.wait_for_next(head)
 
     async def refresh(self, head: BlockNumber) -> None:

@@ -1,8 +1,10 @@
 """Starts and commands make as many RPC requests on an old network as on a young one."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
+
+import pytest
 
 from services.gateway.files.catalog import ChainCatalog
 from services.gateway.files.events import EventCursor
@@ -10,10 +12,12 @@ from services.gateway.pinning import Pinner
 from services.performer.competitions import CompetitionWatcher
 from tests.kit.chain.accounts import open_account
 from tests.kit.chain.aged_node import AgedRpc
+from tests.kit.chain.hooked_rpc import HookedRpc
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, TestMarket, Verdict, make_params
 from tests.kit.gateway_files import FakePeers, MemoryBlocks
 from tests.kit.waiting import let_others_run
 from zarathustra.chain.deployments.wiring import validate_deployment
+from zarathustra.chain.nodes.answers import Call
 from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.sdk.competitions.entrant_warnings import find_missing_tickets
@@ -99,3 +103,17 @@ async def test_new_gateway_finds_all_files_without_reading_the_blocks_between_pr
     for rpc in nodes:
         assert (await start_gateway(replace(market, rpc=rpc), MemoryBlocks())).projects == complete.projects
     assert nodes[0].calls == nodes[1].calls
+
+
+@pytest.mark.parametrize("gas", [24_500, 40_000], ids=["in Holdout", "in the market"])
+async def test_projects_are_found_if_the_view_runs_out_of_gas(market: TestMarket, gas: int) -> None:
+    holdout = market.deployment.holdouts[0].address
+
+    async def cap_gas(calls: Sequence[Call]) -> None:
+        for call in calls:
+            if call.method == "eth_call" and call.params[0]["to"].lower() == f"0x{holdout.hex()}":
+                call.params[0]["gas"] = hex(gas)
+
+    await market.owner_market.create_project(make_params())
+    capped = replace(market, rpc=HookedRpc(market.rpc, before=cap_gas))
+    assert await capped.reader.fetch_unfinished_ids() == [PROJECT]

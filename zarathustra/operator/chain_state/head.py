@@ -85,13 +85,12 @@ class BlockClock:
         finally:
             self._awake.set()  # nobody may wait for a poll that never comes
 
-    def stay_awake(self) -> None:
-        """Follow every block for AWAKE_SECONDS. Work that takes longer must call this again at each block."""
-        self._has_work.set()
-
     async def wake(self) -> None:
-        """Stay awake and, if the clock is idle, wait until it has polled the head."""
-        self.stay_awake()
+        """Follow every block for AWAKE_SECONDS. If the clock is idle, wait until it has polled the head.
+
+        Work that takes longer must call this again at each block.
+        """
+        self._has_work.set()
         await self._awake.wait()
 
     def request_head(self) -> None:
@@ -149,7 +148,7 @@ class BlockClock:
             self._awake.set()
         if not self.is_idle or (self.latest != before and await self._has_news(before)):
             self._announce()
-        if self.latest > before:  # only a new head makes waiting work call `stay_awake`
+        if self.latest > before:  # only a new head makes waiting work call `wake`
             self._rest_if_due()
 
     def _note_latest(self, number: BlockNumber) -> None:

@@ -94,7 +94,7 @@ class TaskUpdates:
         """
         head = known = after
         while True:
-            self._clock.stay_awake()
+            await self._clock.wake()
             head = await self._clock.wait_for_next(after=head)
             if head >= until:
                 return

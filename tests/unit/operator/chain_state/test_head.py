@@ -131,7 +131,7 @@ def test_regular_blocks_are_detected_quickly_with_few_extra_requests() -> None:
         head = await clock.wait_for(0)
         await clock.wait_for(head + first)
         asked.clear()
-        clock.stay_awake()
+        await clock.wake()
         late = [
             (await clock.wait_for_next()) * -block_s + asyncio.get_running_loop().time() for _ in range(last - first)
         ]

@@ -32,6 +32,7 @@ from zarathustra.core.project import ProjectStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Operator, Task, turn_of
 from zarathustra.core.types import BlockNumber, Cid, ProjectId, SubmissionIndex, Wei
+from zarathustra.operator.chain_state.head import IDLE_BLOCKS, QUIET_BLOCKS, BlockClock
 from zarathustra.store.memory import MemoryStore
 from zarathustra.telemetry.metrics import Metrics
 
@@ -583,3 +584,34 @@ async def test_keeper_stops_without_sending_another_transaction(scene: Scene) ->
     site.stop.set()
     await within(site.running)
     assert site.sender.advanced == []
+
+
+def test_idle_keeper_reads_the_events_that_came_while_it_was_busy() -> None:
+    chain = FakeChain(seal_operators(*KEYS), head=0, turn_blocks=TURN_BLOCKS)
+    events, scanned = list[int](), list[int]()
+
+    async def fetch_has_events(_first: BlockNumber) -> bool:
+        return bool(events and events.pop())
+
+    async def scan_slowly(_first: BlockNumber, last: BlockNumber) -> list[ProjectId]:
+        if last >= QUIET_BLOCKS:
+            scanned.append(last)
+        if len(scanned) == 1:
+            events.append(last + 1)
+            await clock.wait_for_next()
+        return []
+
+    clock = BlockClock(chain.fetch_block_number, poll_seconds=2, fetch_has_events=fetch_has_events)
+    chain.fetch_moved_projects = scan_slowly
+
+    async def play() -> None:
+        site = await Scene(chain, ChainDriver(chain, clock)).start(KEYS[0], sweep_blocks=1_000)
+        running = asyncio.create_task(clock.run(site.stop))
+        for _ in range(3 * QUIET_BLOCKS):
+            await asyncio.sleep(12)
+            chain.mine()
+        site.stop.set()
+        await asyncio.gather(running, site.running)
+
+    simulate(play())
+    assert scanned[1] - scanned[0] <= 2 * IDLE_BLOCKS

@@ -28,7 +28,7 @@ from zarathustra.sdk.submissions.retrying import Notify, build_warning
 from zarathustra.sdk.submissions.tickets import TicketFolder
 
 # Gas estimates with a margin. The measurements are in `contracts/snapshots`.
-CLAIM_GAS: Final = 300_000  # with a token's approval
+CLAIM_GAS: Final = 400_000  # a competition's first claim, with a token's approval
 TURN_GAS: Final = 700_000  # entering and revealing
 PROJECTS_AT_ONCE: Final = 20  # anybody can create projects, and requests for all of them could flood the node
 BEFORE_CLAIMS_CLOSE: Final = frozenset({Phase.REGISTRATION, Phase.AWAITING_TEST_SET, Phase.CHECKING, Phase.CLAIMS})

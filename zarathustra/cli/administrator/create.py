@@ -75,7 +75,8 @@ def create(domain: str, account: Account, parameters: Path | None, yes: bool, as
 
     The network has every current format, pays prizes in ETH and USDC, and works as soon as its founding operators have
     registered. Your account pays for the deployment, and gets every role that --parameters does not give to another.
-    Do not use it for anything else meanwhile. If the deployment fails, run the command again.
+    Do not use it for anything else meanwhile. If the deployment fails, run the command again. It then starts over, and
+    pays for all contracts again.
     """
     steps, folder = Steps(as_json=as_json), WebsiteFolder(Path(domain))
     founding = _build_founding(domain, account, options)

@@ -29,7 +29,7 @@ from zarathustra.sdk.network.published import may_hold_secret, parse_secure_url
 DEPLOYMENT_GAS: Final = 45_000_000  # an upper bound for all contracts
 MILLIETHER: Final = 10**15
 USDC_DECIMALS: Final = 6
-USDC_MIN_FEE: Final = Wei(300_000)  # gas quotes take it to be worth `coin_min_fee`, so this means 3,000 USDC per ETH
+USDC_PER_ETH: Final = 3_000  # the ratio of the minimum fees, which gas quotes take as the exchange rate
 RELAYER_PATH: Final = "/relayer"  # as in deploy/compose/Caddyfile
 TEST_TIMELOCK_S: Final = 300
 TEST_PRESET: Final = {
@@ -95,7 +95,8 @@ class Founding:
         if parameters.coin_prize_cap:
             advice = f"add {format_address(self.usdc)} to `tokens`, with its prize_cap"
             raise Invalid(Reason.BAD_SETTING, f"prizes are capped in ETH but not in USDC: {advice}")
-        return replace(parameters, tokens=(*parameters.tokens, TokenParameters(self.usdc, USDC_MIN_FEE)))
+        min_fee = Wei(max(1, parameters.coin_min_fee * USDC_PER_ETH * 10**USDC_DECIMALS // 10**18))
+        return replace(parameters, tokens=(*parameters.tokens, TokenParameters(self.usdc, min_fee)))
 
     def build_network_file(self, record: DeploymentRecord) -> NetworkFile:
         """Build the file that the website publishes. It lists every format, and the engines that need no PyTorch."""

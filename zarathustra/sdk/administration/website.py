@@ -18,10 +18,10 @@ from zarathustra.sdk.network.published import FILE_NAME
 from zarathustra.sdk.operators.compose import DENYLIST, find_uid, format_variables, give_to_containers
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, read_address, save_ecdsa_keystore
-from zarathustra.system.atomic_files import PRIVATE, SHARED, create_file, replace_file
+from zarathustra.system.atomic_files import PRIVATE, SHARED, replace_file
 
 TEMPLATES: Final = {"compose.yaml": "compose.website.yaml", "Caddyfile": "Caddyfile"}
-MOUNTED: Final = ("public", "private", "relayer")
+MOUNTED: Final = ("relayer", "public", "private")  # the first to be created marks the folder as ours
 USDC_BONDS: Final = 2_000  # as in the relayer's default MAX_BONDS
 SETTINGS_HEADER: Final = "# Settings of the {}, from docs/reference/settings.md. `docker compose up -d` applies them.\n"
 
@@ -48,7 +48,7 @@ class WebsiteFolder:
         """Raise Invalid(FILE_EXISTS) unless the folder is new, empty, or left by a deployment that failed."""
         if self.network_file.exists():
             raise Invalid(Reason.FILE_EXISTS, "this folder already has a network: move it away first", path=self.path)
-        if self.path.exists() and any(self.path.iterdir()) and not self._relayer_key.exists():
+        if self.path.exists() and any(self.path.iterdir()) and not self._relayer_key.parent.is_dir():
             raise Invalid(Reason.FILE_EXISTS, "the website's folder is not empty", path=self.path)
 
     def prepare(self, templates: Path, rpc_urls: Sequence[str]) -> None:
@@ -57,7 +57,7 @@ class WebsiteFolder:
             (self.path / name).mkdir(mode=0o755 if name == "public" else 0o700, parents=True, exist_ok=True)
         if not self._relayer_key.exists():
             password = self._relayer_key.with_name("password")
-            create_file(password, secrets.token_hex(32).encode(), mode=PRIVATE)
+            replace_file(password, secrets.token_hex(32).encode(), mode=PRIVATE)
             cost = KeystoreCost.DEVELOPMENT  # 256 random bits need no stretching
             save_ecdsa_keystore(self._relayer_key, EcdsaSecretKey.generate(), read_password_file(password), cost=cost)
         for name, template in TEMPLATES.items():

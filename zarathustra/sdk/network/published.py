@@ -15,6 +15,7 @@ from zarathustra.system.http_client import TRANSIENT_STATUSES, HttpClient, HttpE
 FILE_NAME: Final = "network.json"
 TIMEOUT_SECONDS: Final = 30.0
 _API_KEY: Final = re.compile(r"[\w-]{20,}")  # providers' keys have 21 to 64 characters
+_KEY_IN_HOST: Final = re.compile(r"[0-9a-f]{32}")
 
 
 async def fetch_network_file(website: str) -> NetworkFile:
@@ -54,9 +55,10 @@ def parse_secure_url(text: str, name: str) -> URL:
 
 
 def may_hold_secret(url: str) -> bool:
-    """Whether an RPC URL has a login, a query, or a path that looks like an API key."""
+    """Whether an RPC URL has a login, a query, or a path or host name that looks like an API key."""
     parsed = URL(url)
-    return bool(parsed.user or parsed.password or parsed.query_string or _API_KEY.search(parsed.path))
+    has_key = _API_KEY.search(parsed.path) or _KEY_IN_HOST.search(parsed.host or "")
+    return bool(parsed.user or parsed.password or parsed.query_string or has_key)
 
 
 async def _download(url: URL) -> bytes:

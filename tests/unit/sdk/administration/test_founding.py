@@ -3,6 +3,7 @@
 import re
 import tomllib
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -12,6 +13,7 @@ from zarathustra.chain.public_chains import MAINNET, SEPOLIA
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import ZERO_ADDRESS, Address
 from zarathustra.sdk.administration.founding import Founding
+from zarathustra.sdk.administration.website import WebsiteFolder
 
 FOUNDER, *OPERATORS = (Address(bytes([number]) * 20) for number in range(1, 5))
 FOUNDING = Founding(
@@ -60,9 +62,33 @@ def test_unsafe_choice_is_refused_with_its_cause(changes: dict, overrides: dict,
 
 
 @pytest.mark.parametrize(
-    "rest", ["rpc.example/v3/SECRET0123456789abcde", "rpc.example/?k=SECRET", ":SECRET@rpc.example"]
+    "rest",
+    [
+        "rpc.example/v3/SECRET0123456789abcde",
+        "rpc.example/?k=SECRET",
+        ":SECRET@rpc.example",
+        f"{'0f' * 16}.rpc.example",
+    ],
 )
 def test_public_rpc_url_with_a_key_is_refused_without_showing_it(rest: str) -> None:
     with pytest.raises(Invalid, match="seems to hold a key") as raised:
         replace(FOUNDING, public_rpc_urls=(f"https://{rest}",))
     assert "SECRET" not in str(raised.value)
+
+
+def test_higher_minimum_fee_in_eth_keeps_the_exchange_rate_of_gas_quotes() -> None:
+    (usdc,) = FOUNDING.build_parameters({"coin_min_fee": 10**15}).tokens
+    assert usdc.min_fee == 3 * 10**6
+
+
+def test_website_folder_is_completed_after_an_interruption_before_its_key(tmp_path: Path) -> None:
+    (tmp_path / "relayer").mkdir()
+    (tmp_path / "relayer" / "password").touch()
+    folder, addresses = WebsiteFolder(tmp_path), set()
+    for _ in range(2):
+        folder.validate_unused()
+        folder.prepare(ROOT / "deploy" / "compose", FOUNDING.public_rpc_urls)
+        addresses.add(folder.relayer_address)
+    assert len(addresses) == 1
+    with pytest.raises(Invalid, match="not empty"):
+        WebsiteFolder(tmp_path / "private").validate_unused()

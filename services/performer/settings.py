@@ -34,7 +34,7 @@ class Settings(TaskServiceSettings):
     sweep_seconds: float = setting("interval at which the RPC node is polled for open tasks", default=30.0)
     keeper_sweep_blocks: int = setting("blocks between the keeper's sweeps of all projects and tasks", default=20)
     http_listen: str = setting("address of `/livez`, `/readyz` and `/metrics`", default="127.0.0.1:9101")
-    node_api_listen: str = setting("address of EigenLayer's AVS Node API", default="127.0.0.1:9114")
+    node_api_listen: str = setting("address of EigenLayer's AVS Node API", default="127.0.0.1:9111")
 
     @property
     def watches_events(self) -> bool:

@@ -28,8 +28,8 @@ class Settings(DenylistSettings):
 
     max_bonds: tuple[str, ...] = setting(
         "the tokens that are served, each with the most that may be at risk or lost in 30 days: `ETH=1,0x…=5000`; "
-        "`USDC` is Circle's on mainnet and Sepolia, and the default omits it elsewhere",
-        default=("ETH=1", "USDC=2000"),
+        "`USDC` is Circle's on mainnet and Sepolia",
+        default=("ETH=1",),
     )
     min_prizes: tuple[str, ...] = setting("the smallest prize that is served: `ETH=0.05,0x…=100`", default=())
     owners: tuple[Address, ...] = setting("owners whose competitions are served; by default all", default=())

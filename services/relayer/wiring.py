@@ -18,11 +18,11 @@ from services.relayer.relayer import Relayer
 from services.relayer.settings import Settings
 from services.relayer.subscriptions import SendMail
 from services.relayer.wallet import Wallet
-from zarathustra.chain.calls import fetch_code, fetch_head
+from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.deployments.deployment import load_record
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
-from zarathustra.chain.public_chains import USDC, get_known_tokens
+from zarathustra.chain.public_chains import get_known_tokens
 from zarathustra.chain.token_reader import TokenReader
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.formatting.amounts import Token, parse_amount
@@ -122,12 +122,8 @@ async def open_relayer(
 
 async def fetch_terms(rpc: Rpc, settings: Settings, chain_id: int) -> Terms:
     """Read the tokens that the settings name. Raises Invalid(BAD_SETTING) if an item is malformed."""
-    known, served = get_known_tokens(chain_id), settings.max_bonds
-    tokens = TokenReader(rpc, known)
-    # A private chain can have a public one's id without its tokens.
-    if served == Settings.max_bonds and not (USDC in known and await fetch_code(rpc, known[USDC])):
-        served = tuple(item for item in served if not item.startswith(USDC))
-    bonds = dict([await _parse_limit(tokens, "MAX_BONDS", item) for item in served])
+    tokens = TokenReader(rpc, get_known_tokens(chain_id))
+    bonds = dict([await _parse_limit(tokens, "MAX_BONDS", item) for item in settings.max_bonds])
     prizes = dict([await _parse_limit(tokens, "MIN_PRIZES", item) for item in settings.min_prizes])
     if unserved := prizes.keys() - bonds.keys():
         raise Invalid(

@@ -24,6 +24,11 @@ class Settings(CertificateSettings, TaskServiceSettings):
     vote_log_file: Path | None = setting(
         "slashing-protection database (SQLite) on persistent storage; never delete it", default=None
     )
+    lifetime_metrics: bool = setting(
+        "scan all blocks at each start for the fee and slashing metrics; if false, fees count from the start, and "
+        "slashes from a week before it",
+        default=True,
+    )
     http_listen: str = setting("address of `/livez`, `/readyz` and `/metrics`", default="127.0.0.1:9102")
     node_api_listen: str = setting("address of EigenLayer's AVS Node API", default="127.0.0.1:9112")
 

@@ -104,7 +104,7 @@ def build_jobs_with(
     jobs = build_task_jobs(runtime, parts)
     jobs["map-loop"] = lambda: run_loop(runtime.stop) if hold is None else hold(run_loop)
     jobs["foreign-votes"] = partial(cancel_on_stop, partial(validator.foreign_votes.watch, runtime), runtime.stop)
-    jobs["stake"] = partial(watch_stake, chain, signer.operator_id, runtime)
+    jobs["stake"] = partial(watch_stake, chain, signer.operator_id, runtime, is_lifetime=settings.lifetime_metrics)
     if settings.web_api_listen is not None:
         jobs["web-api"] = partial(serve_web_api, build_routes(validator.judge), runtime, settings.web_api_listen)
     return jobs

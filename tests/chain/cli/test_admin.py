@@ -506,7 +506,10 @@ def test_founders_tokens_and_caps_need_no_timelock_operation(bare: Shell) -> Non
     parameters = f'founders = ["{hex_of(STRANGER)}"]\ncoin_prize_cap = "7"{PARAMETERS_TOML}'
     parameters += f'[[tokens]]\naddress = "0x{token.hex()}"\nmin_fee = "3"\nprize_cap = 9\n'
     options = "--chain-id", str(DEFAULT_CHAIN_ID), "--network-out", str(bare.network)
-    assert bare.run(*deploy_arguments(bare, *options, parameters=parameters)).status == 0
+    ended = bare.run(*deploy_arguments(bare, *options, parameters=parameters))
+    assert ended.status == 0
+    assert load_network_file(bare.network).formats == ()  # as in every release
+    assert '"evaluator/4"' in ended.err
     assert bare.read("AvsGovernance", "isAdmitted", compute_address(STRANGER))
     assert bare.read("ModelSubmission", "minFeeOf", token) == 3
     assert [bare.read("ModelSubmission", "prizeCapOf", one) for one in (ZERO_ADDRESS, token)] == [7, 9]

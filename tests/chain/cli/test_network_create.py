@@ -3,6 +3,7 @@
 import json
 import os
 import re
+from dataclasses import replace
 from pathlib import Path
 
 from aiohttp import test_utils, web
@@ -52,10 +53,9 @@ async def test_founder_creates_a_network_that_operators_and_users_join_by_url(tm
         create += (f"--public-rpc-url={anvil.url}", "--rpc-url-file=rpc-url")
         assert "560048" in await run(*create, "--chain=hoodi", status=1)
         assert "six decimals" in await run(*create, status=1)
-        assert (await fetch_terms(rpc, RELAYER, SEPOLIA.chain_id)).tokens.keys() == {ZERO_ADDRESS}
         code = await rpc.call("eth_call", {"data": f"0x{load_token_abi(USDC_CONTRACT).bytecode.hex()}"}, "latest")
         await rpc.call("anvil_setCode", f"0x{SEPOLIA.usdc.hex()}", code)
-        assert (await fetch_terms(rpc, RELAYER, SEPOLIA.chain_id)).get_max_bonds(SEPOLIA.usdc) == 2_000 * 10**6
+        assert (await fetch_terms(rpc, RELAYER, SEPOLIA.chain_id)).tokens.keys() == {ZERO_ADDRESS}
         assert "low_balance" in await run(*create, status=1)
         await anvil.fund(rpc, compute_address(KEY), ETHER)
         assert "add --yes" in await run(*create, status=2)
@@ -67,6 +67,10 @@ async def test_founder_creates_a_network_that_operators_and_users_join_by_url(tm
         network = load_network(website / "public" / "network.json")
         assert (network.formats, network.engines) == (OPT_IN_FORMATS, ("float32", "exact"))
         assert (network.tokens, network.relayers) == ({"USDC": SEPOLIA.usdc}, ("https://ml.example.org/relayer",))
+        (written,) = re.findall("MAX_BONDS='(.*)'", (website / "relayer.env").read_text())
+        for bonds in (written, "USDC=2000"):
+            terms = await fetch_terms(rpc, replace(RELAYER, max_bonds=tuple(bonds.split(","))), SEPOLIA.chain_id)
+            assert terms.get_max_bonds(SEPOLIA.usdc) == 2_000 * 10**6
         (secret,) = (file for file in website.rglob("*") if file.is_file() and "API-KEY" in file.read_text())
         assert (secret, secret.stat().st_mode & 0o777) == (website / "private" / "rpc-urls", 0o600)
 

@@ -1,12 +1,13 @@
 """`zarathustra admin deploy`: deploy all contracts, and write the deployment and network files."""
 
 import asyncio
+import json
 from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 import click
 
@@ -36,6 +37,8 @@ from zarathustra.sdk.files.user_files import WriteFile, reserve_file
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, dump_network
 from zarathustra.sdk.network.published import may_hold_secret
 from zarathustra.signing.keys import EcdsaSecretKey
+
+NO_FORMATS: Final = 'For competitions, add "formats": {formats} to {path} before operators run `operator init`.'
 
 Write = Callable[[DeploymentRecord], None]
 
@@ -75,8 +78,9 @@ class Outputs:
             if write_network is not None:
                 engines = self.engines or PROCESSOR_ENGINES
                 file = NetworkFile(self.rpc_urls, self.ipfs_api_url or "", record, engines=engines)
-                formats = self.formats or OPT_IN_FORMATS
-                write_network(dump_network(replace(file, formats=formats, upload_url=self.upload_url)))
+                write_network(dump_network(replace(file, formats=self.formats, upload_url=self.upload_url)))
+                if not self.formats:
+                    click.echo(NO_FORMATS.format(path=self.network, formats=json.dumps(OPT_IN_FORMATS)), err=True)
                 if any(map(may_hold_secret, self.rpc_urls)):
                     click.echo(f"Do not publish {self.network}: its RPC URL seems to hold an API key.", err=True)
 
@@ -100,7 +104,7 @@ class Outputs:
     "formats",
     type=click.Choice(OPT_IN_FORMATS),
     multiple=True,
-    help="A format that all operators have enabled in FORMATS, for the network file. Can be repeated. Default: all.",
+    help="A format that all operators have enabled in FORMATS, for the network file. Can be repeated.",
 )
 @click.option(
     "--engine",

@@ -18,18 +18,28 @@ LOOKBACK_BLOCKS: Final = 7_200  # how far back to score tasks at startup: one da
 
 
 class Earnings:
-    """Updates the fee and performance metrics incrementally. Like any counter, the fees start at zero."""
+    """Updates the fee and performance metrics incrementally. With `is_lifetime`, fees count from the deployment."""
 
-    def __init__(self, chain: OperatorChain, search: EventSearch, operator_id: OperatorId, metrics: Metrics) -> None:
+    def __init__(
+        self,
+        chain: OperatorChain,
+        search: EventSearch,
+        operator_id: OperatorId,
+        metrics: Metrics,
+        *,
+        is_lifetime: bool = True,
+    ) -> None:
         self._reader = chain.reader
         self._search = search
         self._operator_id = operator_id
         self._claimed = 0
-        self._fees_from: BlockNumber | None = None
+        self._fees_from = chain.deployment.deployed_at if is_lifetime else None
         self._tasks_from: BlockNumber | None = None
         self._has_signed = deque[bool](maxlen=SCORED_TASKS)
         self._fees = metrics.counter(
-            "eigen_fees_earned", "Fees claimed since the start, in the token's smallest unit", ["avs_name", "token"]
+            "eigen_fees_earned",
+            "Fees claimed, in the token's smallest unit; see `LIFETIME_METRICS`",
+            ["avs_name", "token"],
         )
         self._score = metrics.gauge(
             "eigen_performance_score",

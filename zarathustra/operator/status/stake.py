@@ -18,7 +18,12 @@ SLASH_BLOCKS: Final = 50_400  # a week of 12 s blocks
 
 
 async def watch_stake(
-    chain: OperatorChain, operator_id: OperatorId, runtime: Runtime, *, pause_s: float = PAUSE_S
+    chain: OperatorChain,
+    operator_id: OperatorId,
+    runtime: Runtime,
+    *,
+    is_lifetime: bool = True,
+    pause_s: float = PAUSE_S,
 ) -> None:
     """Update the stake and earnings metrics until the service stops. An RPC outage leaves the last values in place."""
     stakes = runtime.metrics.gauge(
@@ -27,10 +32,10 @@ async def watch_stake(
         ["avs_name", "quorum_number", "quorum_name"],
     )
     slashed = runtime.metrics.gauge(
-        "eigen_slashing_status", "1 if the operator was slashed since a week before the start, else 0", ["avs"]
+        "eigen_slashing_status", "1 if the operator was slashed, else 0; see `LIFETIME_METRICS`", ["avs"]
     )
     search, known, was_slashed = EventSearch(chain.rpc, chain.deployment), None, False
-    earnings = Earnings(chain, search, operator_id, runtime.metrics)
+    earnings = Earnings(chain, search, operator_id, runtime.metrics, is_lifetime=is_lifetime)
     while not runtime.stop.is_set():
         try:
             standing = await fetch_standing(chain.rpc, chain.deployment, operator_id)
@@ -38,7 +43,8 @@ async def watch_stake(
             stakes.labels(avs_name=AVS_NAME, quorum_number=QUORUM_NUMBER, quorum_name=QUORUM_NAME).set(stake)
             await earnings.read(standing)
             if stake != known:  # a slash changes the stake, so search the events only then
-                was_slashed |= await search.is_slashed(standing.operator, standing.block - SLASH_BLOCKS)
+                since = 0 if is_lifetime and known is None else standing.block - SLASH_BLOCKS
+                was_slashed |= await search.is_slashed(standing.operator, since)
                 slashed.labels(avs=AVS_NAME).set(was_slashed)
             known = stake
         except (Retry, Invalid) as error:  # retried at the next poll; a metric must not stop the service

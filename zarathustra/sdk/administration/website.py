@@ -22,7 +22,7 @@ from zarathustra.system.atomic_files import PRIVATE, SHARED, replace_file
 
 TEMPLATES: Final = {"compose.yaml": "compose.website.yaml", "Caddyfile": "Caddyfile"}
 MOUNTED: Final = ("relayer", "public", "private")  # the first to be created marks the folder as ours
-USDC_BONDS: Final = 2_000  # as in the relayer's default MAX_BONDS
+USDC_BONDS: Final = 2_000
 SETTINGS_HEADER: Final = "# Settings of the {}, from docs/reference/settings.md. `docker compose up -d` applies them.\n"
 
 
@@ -75,7 +75,7 @@ class WebsiteFolder:
         compose = {"COMPOSE_PROJECT_NAME": project, "DOMAIN": founding.domain, "RUNTIME_IMAGE": image}
         self._write(".env", format_variables({**compose, "KEYS_UID": str(find_uid())}))
         settings = {"portal": {"PUBLIC_EXPLORER_URL": founding.chain.explorer_url}, "relayer": {}}
-        if founding.usdc and founding.usdc != founding.chain.usdc:
+        if founding.usdc:
             settings["relayer"] = {"MAX_BONDS": f"ETH=1,{format_address(founding.usdc)}={USDC_BONDS}"}
         for service, variables in settings.items():
             self._write(f"{service}.env", SETTINGS_HEADER.format(service) + format_variables(variables), mode=PRIVATE)

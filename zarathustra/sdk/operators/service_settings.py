@@ -79,7 +79,7 @@ def build_site_settings(
     network: NetworkFile, operator: OperatorId, addresses: Mapping[str, str], overrides: Mapping[str, str]
 ) -> ServiceSettings:
     """Build the settings of an operator with its own broker, store and gateway, which are at `addresses`."""
-    own = {**addresses, "OPERATORS": format_address(Address(operator)), **overrides}
+    own = {**addresses, "OPERATORS": format_address(Address(operator)), "LIFETIME_METRICS": "false", **overrides}
     return replace(build_settings(network, None, own), has_site=True)
 
 

@@ -28,8 +28,6 @@ async def metrics(market: TestMarket) -> AsyncIterator[Metrics]:
     chain = OperatorChain(market.rpc, market.tasks, clock, market.deployment, market.domain)
     runtime = Runtime("validator")
     watching = asyncio.create_task(watch_stake(chain, OPERATOR, runtime, pause_s=0.01))
-    read = runtime.metrics.registry.get_sample_value
-    await until(lambda: read("eigen_slashing_status", {"avs": "zarathustra"}) == 0)
     yield runtime.metrics
     runtime.stop.set()
     await within(watching)
@@ -40,6 +38,7 @@ async def test_stake_metric_follows_a_stake_increase(market: TestMarket, metrics
         return count(metrics, "eigen_registered_stakes", avs_name="zarathustra", quorum_number="0", quorum_name="stake")
 
     await until(lambda: get_stake() == STAKE)
+    await until(lambda: metrics.registry.get_sample_value("eigen_slashing_status", {"avs": "zarathustra"}) == 0)
     await market.governance.increase_stake(OPERATOR, Wei(STAKE), value=Wei(STAKE))
     await until(lambda: get_stake() == 2 * STAKE)
 

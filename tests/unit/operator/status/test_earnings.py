@@ -2,12 +2,15 @@
 
 from typing import Final
 
+import pytest
+
 from tests.kit.chain.contract_node import ContractNode
 from tests.kit.chain.deployment import DEPLOYMENT, DOMAIN
 from tests.kit.chain.projects import store_task
 from tests.kit.chain.tasks import name_task
 from tests.kit.metrics import count
 from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.events.logs import HistoryPruned
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.chain.standing import Standing
@@ -29,7 +32,7 @@ NOW: Final = BlockNumber(2 * LOOKBACK_BLOCKS)
 class Scene:
     """A fake node with settled tasks, and the `Earnings` reader for our operator."""
 
-    def __init__(self) -> None:
+    def __init__(self, **options: bool) -> None:
         self.node = ContractNode(head=NOW + 10)
         self.node.put_operators(BEFORE_US, OTHER)
         self.node.put_operators(WITH_US, OTHER, US)
@@ -37,7 +40,7 @@ class Scene:
         reader = ChainTaskReader(self.node.rpc, DEPLOYMENT)
         clock = BlockClock(reader.fetch_block_number, poll_seconds=1)
         chain = OperatorChain(self.node.rpc, reader, clock, DEPLOYMENT, DOMAIN)
-        self._earnings = Earnings(chain, EventSearch(self.node.rpc, DEPLOYMENT), US, self.metrics)
+        self._earnings = Earnings(chain, EventSearch(self.node.rpc, DEPLOYMENT), US, self.metrics, **options)
 
     def claim(self, block: int, amount: int) -> None:
         self.node.events += [
@@ -69,22 +72,41 @@ class Scene:
         return self.metrics.registry.get_sample_value("eigen_performance_score", {"avs_name": "zarathustra"})
 
 
-async def test_each_fee_claim_since_the_start_is_counted_once() -> None:
+async def test_score_is_updated_even_if_the_node_has_pruned_old_blocks() -> None:
     scene = Scene()
+    scene.settle(NOW, OUR_VOTE)
+    find_block = scene.node.rpc.answers["eth_getBlockByNumber"]
+    scene.node.rpc.answers["eth_getBlockByNumber"] = lambda name, full: (
+        None if name == "0x1" else find_block(name, full)
+    )
+    with pytest.raises(HistoryPruned):
+        await scene.read(NOW, claimed=2)
+    assert scene.score == 100
+
+
+async def test_each_fee_claim_since_deployment_is_counted_once() -> None:
+    scene = Scene()
+    scene.claim(1, 5)
+    scene.claim(NOW, 7)
+    await scene.read(NOW, claimed=2)
+    assert scene.fees == 5 + 7
+    scene.claim(NOW + 1, 11)
+    await scene.read(NOW + 1, claimed=3)
+    assert scene.fees == 5 + 7 + 11
+
+
+async def test_without_lifetime_metrics_fees_count_from_the_start() -> None:
+    scene = Scene(is_lifetime=False)
     scene.claim(1, 5)
     await scene.read(NOW - 1, claimed=1)
     scene.claim(NOW, 7)
     await scene.read(NOW, claimed=2)
     assert scene.fees == 7
-    scene.claim(NOW + 1, 11)
-    await scene.read(NOW + 1, claimed=3)
-    assert scene.fees == 7 + 11
 
 
 async def test_claims_are_not_searched_for_if_the_contract_reports_none() -> None:
     scene = Scene()
-    await scene.read(NOW - 1)
-    scene.claim(NOW, 5)
+    scene.claim(1, 5)
     await scene.read(NOW, claimed=0)
     assert scene.fees == 0
 

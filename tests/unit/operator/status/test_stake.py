@@ -82,7 +82,7 @@ async def test_old_slash_counts_only_with_lifetime_metrics(is_lifetime: bool) ->
     node, runtime = ContractNode(head=2 * SLASH_BLOCKS), Runtime("validator")
     put_contracts(node)
     put_stake(node, 7)
-    node.events.append((node.head, OperatorSlashed(US, b"\x01" * 32, Wei(2), Wei(7))))
+    node.events.append((5, OperatorSlashed(US, b"\x01" * 32, Wei(2), Wei(7))))
     watching = asyncio.create_task(watch_stake(build_chain(node), US, runtime, is_lifetime=is_lifetime))
     read = runtime.metrics.registry.get_sample_value
     await until(lambda: read("eigen_slashing_status", {"avs": "zarathustra"}) == is_lifetime)

@@ -38,7 +38,7 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.token_reader import TokenReader
 from zarathustra.core.types import ZERO_ADDRESS
-from zarathustra.runtime.denylist import DenylistFile
+from zarathustra.runtime.denylist import open_denylist
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
 from zarathustra.runtime.probes import probe_bus, run_probe_loop
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
@@ -107,7 +107,7 @@ def build_portal(
         bodies.clear()  # first, because clients reload as soon as they are notified
         feed.announce()
 
-    denylist = DenylistFile(settings.denylist_file)
+    denylist = open_denylist(settings, runtime.metrics)
     artefacts = AllowedFiles(artefacts, denylist)
     runner = Runner(artefacts)
     takedowns = Takedowns(denylist, database, runner.clear)

@@ -7,7 +7,7 @@ from services.relayer.context import Context
 from services.relayer.leaderboards import Leaderboards
 from services.relayer.policy import decline
 from zarathustra.core.types import ProjectId
-from zarathustra.runtime.denylist import DenylistFile
+from zarathustra.runtime.denylist import open_denylist
 from zarathustra.store.unixfs import compute_cid
 
 TAKEN_DOWN: Final = "the relayer has taken this competition down"
@@ -17,7 +17,7 @@ class Takedowns:
     """Refuses listed competitions and files with RELAYER_DECLINED, which clients of all releases understand."""
 
     def __init__(self, context: Context, leaderboards: Leaderboards) -> None:
-        self._denylist = DenylistFile(context.settings.denylist_file)
+        self._denylist = open_denylist(context.settings, context.runtime.metrics)
         self._leaderboards = leaderboards
 
     def is_listed(self, project_id: ProjectId) -> bool:

@@ -11,6 +11,7 @@ from zarathustra.runtime.settings import setting
 from zarathustra.store.cid import BlockId
 from zarathustra.store.node import find_block_id
 from zarathustra.telemetry.log import get_logger
+from zarathustra.telemetry.metrics import Metrics
 
 _PROJECT: Final = re.compile(r"project\s+([0-9]{1,18})", re.IGNORECASE)
 _FILE: Final = re.compile(r"file\s+(?:ipfs://)?(\S+)", re.IGNORECASE)
@@ -58,7 +59,7 @@ def parse_denylist(text: str) -> Denylist:
 
 
 class DenylistFile:
-    """A denylist that follows its file. A typo is only logged, because a service that exits can cost bonds."""
+    """A denylist that follows its file. A typo is only reported, because a service that exits can cost bonds."""
 
     def __init__(self, path: Path | None = None) -> None:
         """Raise Invalid(BAD_SETTING) if the file cannot be read. Without a path, the list is empty."""
@@ -81,6 +82,10 @@ class DenylistFile:
             self._version = None
         return self._denylist
 
+    def count_errors(self) -> int:
+        """Return the number of ignored lines, plus one while the file is unreadable."""
+        return len(self.read().bad_lines) + (self._path is not None and self._version is None)
+
     def _reload(self) -> None:
         if self._path is None:
             return
@@ -92,3 +97,11 @@ class DenylistFile:
         self._log.info("Denylist loaded", projects=len(found.projects), files=len(found.files))
         if found.bad_lines:
             self._log.error("Denylist lines are ignored: write `project ID` or `file CID`", lines=found.bad_lines)
+
+
+def open_denylist(settings: DenylistSettings, metrics: Metrics) -> DenylistFile:
+    """Open a service's denylist, and export its errors for the alert. Raises Invalid(BAD_SETTING)."""
+    denylist = DenylistFile(settings.denylist_file)
+    errors = metrics.gauge("denylist_errors", "Ignored lines in DENYLIST_FILE, plus 1 while it cannot be read")
+    errors.set_function(denylist.count_errors)
+    return denylist

@@ -12,7 +12,7 @@ from services.gateway.files.unpaid import UnpaidUploads
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.operator.input_store import MIN_ROOM_BYTES
-from zarathustra.runtime.denylist import DenylistFile
+from zarathustra.runtime.denylist import open_denylist
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher, FetchLimits
@@ -41,6 +41,6 @@ async def open_replicator(
         catalog = ChainCatalog(rpc, deployment, node, peers)
         inventory = Inventory(node, deployment.chain_id, runtime.metrics)
         unpaid = UnpaidUploads(inventory, settings.unpaid_budget, lambda: runtime.now_ms() // 1_000)
-        denylist = DenylistFile(settings.denylist_file)
+        denylist = open_denylist(settings, runtime.metrics)
         site = Site(catalog, inventory, unpaid, Sources(peers, fallbacks), settings.budgets, validate_room, denylist)
         yield Replicator(site, runtime), catalog

@@ -5,8 +5,9 @@ from pathlib import Path
 import pytest
 
 from zarathustra.core.errors import Invalid
-from zarathustra.runtime.denylist import DenylistFile, parse_denylist
+from zarathustra.runtime.denylist import DenylistFile, DenylistSettings, open_denylist, parse_denylist
 from zarathustra.store.cid import BlockId, Codec
+from zarathustra.telemetry.metrics import Metrics
 
 FILE = BlockId(Codec.DAG_PB, bytes(32))
 
@@ -28,3 +29,15 @@ def test_list_follows_its_file_and_outlasts_its_deletion(tmp_path: Path) -> None
     assert denylist.read().projects == {1}
     path.write_text("project 2")
     assert denylist.read().projects == {2}
+
+
+def test_metric_shows_typos_and_a_lost_file_until_they_are_fixed(tmp_path: Path) -> None:
+    path, metrics = tmp_path / "denylist.txt", Metrics("portal")
+    path.write_text("projekt 1\nfile x")
+    open_denylist(DenylistSettings(denylist_file=path), metrics)
+    assert b"denylist_errors 2.0" in metrics.render()
+    path.write_text("project 1")
+    assert b"denylist_errors 0.0" in metrics.render()
+    path.unlink()
+    assert b"denylist_errors 1.0" in metrics.render()
+    assert DenylistFile().count_errors() == 0

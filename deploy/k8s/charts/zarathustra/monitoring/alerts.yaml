@@ -35,6 +35,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not ready"
           runbook: docs/guides/runbooks.md#servicewaits
+      - alert: DenylistInvalid
+        expr: '{__name__=~"zarathustra_(gateway|relayer|portal)_denylist_errors"} > 0'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot apply its whole denylist"
+          runbook: docs/guides/runbooks.md#denylistinvalid
 
   - name: zarathustra-chain
     rules:

@@ -3,6 +3,7 @@
 import pytest
 
 from tests.kit.paths import GOLDEN
+from tools.pages.settings import SERVICES
 from tools.promises import Promises, load_promises, read_promises
 from zarathustra.chain.deployments.releases import NEWEST, RELEASES
 
@@ -30,3 +31,8 @@ def test_removals_and_new_required_arguments_are_breaking_but_additions_are_not(
     then = Promises(frozenset({"f", "f(a)", "f(a) is number 0", "f(d)", "f(d) is None"}), frozenset())
     now = Promises(frozenset({"f", "f(b)", "f(d)", "g"}), frozenset({"f needs b", "f needs d", "g needs c"}))
     assert then.find_broken(now) == ["f needs b", "f(a)", "f(a) is number 0", "f(d) is None"]
+
+
+def test_performer_and_relayer_keep_their_released_ports() -> None:
+    """They collide on one host, but moving either breaks the proxies and monitors of existing deployments."""
+    assert SERVICES["performer"].node_api_listen == SERVICES["relayer"].http_listen == "127.0.0.1:9111"

@@ -21,7 +21,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.relaying import messages
 from zarathustra.relaying.codec import decode, encode, parse_hex
-from zarathustra.relaying.responses import PROTOCOL, AccountStatus, RelayerInfo
+from zarathustra.relaying.responses import PROTOCOL, AccountStatus, Baseline, History, RelayerInfo
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
 from zarathustra.runtime.uploads.manifest import UPLOADS_PATH
 from zarathustra.runtime.uploads.receiver import Receiver, build_upload_routes, read_announcement
@@ -60,6 +60,7 @@ class Api:
         self._relayer = relayer
         self._context = relayer.context
         self._transfers = asyncio.Semaphore(MAX_TRANSFERS)
+        self._listing = asyncio.Lock()
         self._client_transfers = ConcurrencyLimiter(MAX_TRANSFERS_OF_CLIENT)
         quota_bytes = self._context.settings.entries_per_client * QUOTA_BYTES
         self._client_bytes = RateLimiter(max(BYTES_PER_CLIENT, quota_bytes), window_seconds=3_600)
@@ -73,6 +74,9 @@ class Api:
             web.get("/v1/relayer", self.on_info),
             web.get("/v1/names", self.on_names),
             web.post("/v1/names", self.on_name),
+            web.get("/v1/teams", self.on_teams),
+            web.post("/v1/teams", self.on_team),
+            web.get("/v1/accounts/{account}", self.on_entered),
             web.post("/v1/subscriptions", self.on_subscription),
             web.get("/v1/subscriptions/{token}", self.on_subscription_page),
             web.post("/v1/subscriptions/{token}", self.on_confirmation),
@@ -82,6 +86,9 @@ class Api:
             web.post(f"{project}/choices", self.on_choice),
             web.post(f"{project}/entries", self.on_registration),
             web.get(f"{project}/accounts/{{account}}", self.on_status),
+            web.post(f"{project}/notes", self.on_note),
+            web.get(f"{project}/history", self.on_histories),
+            web.get(f"{project}/history/{{account}}", self.on_history),
             *build_upload_routes(f"{project}/labels", self.on_labels, method="PUT"),
             web.get(f"{project}/labels", self.on_download),
             *build_upload_routes(f"{project}/predictions", self.on_predictions),
@@ -136,9 +143,31 @@ class Api:
         withdrawal = self._relayer.withdrawals.get_state(snapshot, account)
         return _respond(AccountStatus(entries, snapshot.params.token, nonce, *withdrawal))
 
+    async def on_note(self, request: web.Request) -> web.Response:
+        message = await _read_json(messages.NoteRequest, request)
+        await self._relayer.histories.accept(await self._fetch_unlisted(request), message, self._name(request))
+        return _respond({})
+
+    async def on_entered(self, request: web.Request) -> web.Response:
+        return _respond(self._relayer.histories.list_projects(_parse_account(request)))
+
+    async def on_history(self, request: web.Request) -> web.Response:
+        account, project_id = _parse_account(request), (await self._fetch_unlisted(request)).project_id
+        rows = self._relayer.histories.list_rows(project_id, account)
+        return _respond(History(rows, self._relayer.leaderboards.get_baseline(project_id)))
+
+    async def on_histories(self, request: web.Request) -> web.Response:
+        async def build(snapshot: Snapshot) -> object:
+            return History(await self._relayer.histories.list_recent_rows(snapshot.project_id))
+
+        snapshot = await self._fetch_unlisted(request)
+        async with self._listing:  # concurrent requests would each build the same large response
+            return await self._respond_cached("history", snapshot, build)
+
     async def on_labels(self, request: web.Request) -> web.Response:
+        baseline = _read_header(Baseline, request) if messages.MESSAGE_HEADER in request.headers else None
         await self._relayer.leaderboards.put_labels(
-            await self._fetch_unlisted(request), partial(self._receive, request)
+            await self._fetch_unlisted(request), partial(self._receive, request), baseline
         )
         return _respond({})
 
@@ -212,10 +241,14 @@ class Api:
         return _respond({})
 
     async def on_names(self, _request: web.Request) -> web.Response:
-        version, known = self._context.database.changes, self._cache.get(("names", 0))
-        if known is None or known[0] != version:
-            known = self._cache["names", 0] = version, encode(self._relayer.names.list_names())
-        return web.json_response(text=known[1])
+        return self._respond_listed("names", self._relayer.names.list_names)
+
+    async def on_teams(self, _request: web.Request) -> web.Response:
+        return self._respond_listed("teams", self._relayer.names.list_teams)
+
+    async def on_team(self, request: web.Request) -> web.Response:
+        self._relayer.names.accept_team(await _read_json(messages.TeamRequest, request), self._name(request))
+        return _respond({})
 
     async def on_name(self, request: web.Request) -> web.Response:
         self._relayer.names.accept(await _read_json(messages.NameRequest, request), self._name(request))
@@ -247,6 +280,13 @@ class Api:
         snapshot = await self._fetch(request)
         self._relayer.takedowns.validate_project(snapshot.project_id)
         return snapshot
+
+    def _respond_listed(self, name: str, build: Callable[[], object]) -> web.Response:
+        """Build a response again only if the database has changed."""
+        version, known = self._context.database.changes, self._cache.get((name, 0))
+        if known is None or known[0] != version:
+            known = self._cache[name, 0] = version, encode(build())
+        return web.json_response(text=known[1])
 
     async def _respond_cached(
         self, name: str, snapshot: Snapshot, build: Callable[[Snapshot], Awaitable[object]]

@@ -20,9 +20,10 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId
 from zarathustra.relaying.messages import PredictionsRequest, require_signer
+from zarathustra.relaying.precision import estimate_step, is_plausible
 from zarathustra.relaying.public_split import PublicSplit, load_public_split
 from zarathustra.relaying.ranking import rank_board
-from zarathustra.relaying.responses import Board, BoardRow, Placement
+from zarathustra.relaying.responses import Baseline, Board, BoardRow, Placement
 from zarathustra.relaying.shuffled import looks_shuffled
 from zarathustra.store.unixfs import compute_cid
 
@@ -46,8 +47,13 @@ class Leaderboards:
         """Return the number of rows in a competition's public split, or 0 if the relayer does not have its labels."""
         return self._database.read_value("SELECT split_rows FROM competitions WHERE project = ?", project_id) or 0
 
-    async def put_labels(self, snapshot: Snapshot, receive: Receive) -> None:
-        """Store the labels that the project was published with. Later metadata cannot replace them."""
+    async def put_labels(self, snapshot: Snapshot, receive: Receive, baseline: Baseline | None) -> None:
+        """Store the labels that the project was published with, and the first score that comes for its baseline.
+
+        Later metadata cannot replace the labels. Having them identifies the owner, but only until the release.
+        """
+        if baseline is not None and not is_plausible(baseline):
+            raise Invalid(Reason.OUT_OF_RANGE, "the baseline's score or step is out of range")
         chain, project_id = self._context.chain, snapshot.project_id
         self._context.require_served(snapshot)
         declared = (await chain.fetch_published_metadata(snapshot)).leaderboard
@@ -57,6 +63,9 @@ class Leaderboards:
         async with receive(MAX_DATA_BYTES) as labels:
             if await asyncio.to_thread(compute_cid, labels) != declared.labels:
                 raise Invalid(Reason.CID_MISMATCH, f"the file is not the project's labels, {declared.labels}")
+            if baseline is not None and snapshot.phase is Phase.REGISTRATION:
+                values = project_id, baseline.score, baseline.step
+                self._database.write("INSERT OR IGNORE INTO baselines VALUES (?, ?, ?)", *values)
             if self.count_rows(project_id):
                 return
             await asyncio.to_thread(load_public_split, *definition, labels, declared.rows)
@@ -93,13 +102,17 @@ class Leaderboards:
                     score = await asyncio.to_thread(split.score, file)
                 self._save(project_id, request, file, score)
                 is_shuffled = await asyncio.to_thread(looks_shuffled, split, file)
-        return replace(self._place(project_id, request.account, score), looks_shuffled=is_shuffled)
+        placement, baseline = self._place(project_id, request.account, score), self.get_baseline(project_id)
+        return replace(placement, looks_shuffled=is_shuffled, baseline=baseline, step=estimate_step(score, baseline))
 
     def get_board(self, snapshot: Snapshot) -> Board:
         """Return a competition's leaderboard. Raises Invalid(NOT_FOUND) if the relayer does not keep it."""
-        return Board(
-            self._require_rows(snapshot.project_id), snapshot.competition.is_released, self.list_rows(snapshot)
-        )
+        rows, baseline = self._require_rows(snapshot.project_id), self.get_baseline(snapshot.project_id)
+        return Board(rows, snapshot.competition.is_released, self.list_rows(snapshot), baseline)
+
+    def get_baseline(self, project_id: ProjectId) -> Baseline | None:
+        row = self._database.read_row("SELECT score, step FROM baselines WHERE project = ?", project_id)
+        return None if row is None else Baseline(*row)
 
     def list_rows(self, snapshot: Snapshot) -> tuple[BoardRow, ...]:
         rows = self._database.read(

@@ -1,4 +1,4 @@
-"""Display names. They are unique at one relayer, and prove nothing about who holds an account."""
+"""Display names, which are unique at one relayer, and team members. They prove nothing about who holds an account."""
 
 from typing import Final
 
@@ -6,12 +6,21 @@ from services.relayer.context import Context, DailyQuota
 from services.relayer.policy import decline
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.relaying.messages import NameRequest, normalize_name, require_signer, validate_name
-from zarathustra.relaying.responses import Names
+from zarathustra.relaying.messages import (
+    NameRequest,
+    TeamRequest,
+    normalize_name,
+    require_signer,
+    validate_members,
+    validate_name,
+)
+from zarathustra.relaying.responses import Names, Teams
 
 # Keys are free, so the table is bounded, and most of it is kept for entrants.
 MAX_NAMES: Final = 30_000
 MAX_OPEN_NAMES: Final = 10_000
+MAX_TEAMS: Final = 5_000
+MAX_OPEN_TEAMS: Final = 1_000
 MAX_CLOCK_SKEW: Final = 86_400
 
 
@@ -38,6 +47,21 @@ class DisplayNames:
         self._quota.take(client)
         values = account, request.name, normalized, request.time, request.signature
         self._database.write("INSERT OR REPLACE INTO names VALUES (?, ?, ?, ?, ?)", *values)
+
+    def accept_team(self, request: TeamRequest, client: str) -> None:
+        """Set or remove the names of the people who share an account. Raises Invalid if they are malformed."""
+        validate_members(request.names)
+        require_signer(request.account, self._context.digests.team(request.members, request.time), request.signature)
+        latest = self._database.read_value("SELECT time FROM teams WHERE account = ?", request.account)
+        validate_time(request.time, latest, self._context.now)
+        limit = MAX_TEAMS if self._database.is_entrant(request.account) else MAX_OPEN_TEAMS
+        if latest is None and self._database.read_value("SELECT count(*) FROM teams") >= limit:
+            raise decline("the relayer takes no more teams")
+        self._quota.take(client)
+        self._database.write("INSERT OR REPLACE INTO teams VALUES (?, ?, ?, ?)", *vars(request).values())
+
+    def list_teams(self) -> Teams:
+        return Teams(tuple(TeamRequest(*row) for row in self._database.read("SELECT * FROM teams WHERE members != ''")))
 
     def list_names(self) -> Names:
         rows = self._database.read("SELECT account, name, time, signature FROM names WHERE name != ''")

@@ -10,6 +10,7 @@ from services.relayer.bookings import Bookings
 from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
 from services.relayer.duties import Duties, Upload
+from services.relayer.histories import Histories
 from services.relayer.intake import Intake
 from services.relayer.leaderboards import Leaderboards
 from services.relayer.lending import Lender
@@ -59,6 +60,7 @@ class Relayer:
         self.registrations = Registrations(context, self.bonds)
         self.leaderboards = Leaderboards(context)
         self.models = Models(context)
+        self.histories = Histories(context, self.registrations, self.models)
         self.intake = Intake(context, self.models, self.bonds, self.bookings, self.registrations)
         self.rankings = Rankings(context, self.leaderboards, self.models)
         self.withdrawals = Withdrawals(context, self.models, self.bonds)

@@ -26,6 +26,10 @@ CREATE TABLE IF NOT EXISTS uploads (
 CREATE TABLE IF NOT EXISTS board (
     project INTEGER, account BLOB, score INTEGER NOT NULL, time INTEGER NOT NULL, file_hash BLOB NOT NULL,
     signature BLOB NOT NULL, PRIMARY KEY (project, account));
+CREATE TABLE IF NOT EXISTS baselines (project INTEGER PRIMARY KEY, score INTEGER NOT NULL, step INTEGER NOT NULL);
+CREATE TABLE IF NOT EXISTS notes (
+    project INTEGER, account BLOB, commitment BLOB, time INTEGER NOT NULL, file_hash BLOB NOT NULL,
+    request TEXT NOT NULL, PRIMARY KEY (project, account, commitment));
 CREATE TABLE IF NOT EXISTS choices (
     project INTEGER, account BLOB, request TEXT NOT NULL, state TEXT NOT NULL, detail TEXT NOT NULL,
     check_at_block INTEGER, PRIMARY KEY (project, account));
@@ -56,6 +60,8 @@ CREATE TABLE IF NOT EXISTS withdrawals (
 CREATE TABLE IF NOT EXISTS names (
     account BLOB PRIMARY KEY, name TEXT NOT NULL, normalized TEXT UNIQUE, time INTEGER NOT NULL,
     signature BLOB NOT NULL);
+CREATE TABLE IF NOT EXISTS teams (
+    account BLOB PRIMARY KEY, members TEXT NOT NULL, time INTEGER NOT NULL, signature BLOB NOT NULL);
 CREATE TABLE IF NOT EXISTS subscriptions (
     account BLOB PRIMARY KEY, target TEXT NOT NULL, time INTEGER NOT NULL, secret TEXT NOT NULL UNIQUE,
     is_confirmed INTEGER NOT NULL);

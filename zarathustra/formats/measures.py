@@ -73,6 +73,10 @@ class Measure:
         """Format an on-chain score with the metric's name, such as "accuracy 0.7903" or "RMSE 23,412"."""
         return f"{self.name} {format_number(self.to_value(score))}"
 
+    def format_rounded(self, score: int, step: int) -> str:
+        """Format a score that was rounded to `step` millionths, with the metric's name, such as "RMSE 23,400"."""
+        return f"{self.name} {format_number(self.to_value(score), self.to_value(step))}"
+
     def format_gain(self, gain: int) -> str:
         """Format a difference of scores in the metric's unit. An improvement is positive, also for a loss."""
         return format_number(abs(self.factor) * gain / ONE)
@@ -99,9 +103,12 @@ class Ceilings:
         return f"any architecture, up to {self.max_bytes / 2**20:.3g} MiB and {work}"
 
 
-def format_number(value: float) -> str:
-    """Format a number with at least four significant digits and no exponent."""
+def format_number(value: float, step: float = 0.0) -> str:
+    """Format a number with four or more significant digits and no exponent, but no digits finer than its `step`."""
     decimals = SIGNIFICANT_DIGITS - 1 - floor(log10(abs(value))) if value else 0
+    if step:
+        decimals = min(max(decimals, 0), -floor(log10(abs(step))))
+        value = round(value, decimals) + 0.0
     return f"{value:,.{max(decimals, 0)}f}"
 
 

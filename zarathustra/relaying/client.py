@@ -6,7 +6,7 @@ text is cleaned before it is shown. Requests are idempotent.
 
 import asyncio
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from hashlib import sha256
@@ -22,14 +22,18 @@ from zarathustra.core.types import ZERO_ADDRESS, Address, Cid, Digest, EcdsaSign
 from zarathustra.formats.metadata import clean_text
 from zarathustra.relaying import messages
 from zarathustra.relaying.codec import MAX_JSON_BYTES, decode, encode
+from zarathustra.relaying.history import MAX_ENTRIES, clean_row
 from zarathustra.relaying.messages import MAX_NAME, MESSAGE_HEADER, Digests, require_signer, validate_name
 from zarathustra.relaying.public_split import PublicSplit
 from zarathustra.relaying.ranking import rank_board
 from zarathustra.relaying.responses import (
     AccountStatus,
+    Baseline,
     Board,
     BoardRow,
+    Entered,
     Entry,
+    History,
     Names,
     Offer,
     Placement,
@@ -38,6 +42,7 @@ from zarathustra.relaying.responses import (
     RankingRow,
     RelayerInfo,
     Subscribed,
+    Teams,
 )
 from zarathustra.runtime.uploads.sender import STALL_SECONDS, compute_body_seconds, is_proxy_limit, upload_blocks
 from zarathustra.system.http_client import AddressGuard, HttpClient, HttpError, Options, Response, Timeouts
@@ -116,9 +121,27 @@ class RelayerClient:
         digests, listed = await self.fetch_digests(), await self.call(Names, "GET", "names")
         return {one.account: one.name for one in listed.names if is_genuine_name(digests, one)}
 
-    async def put_labels(self, project_id: ProjectId, labels: bytes) -> None:
+    async def fetch_teams(self, accounts: Collection[Address]) -> dict[Address, tuple[str, ...]]:
+        """Return the signed lists of members of these accounts. A relayer of 0.4.0 raises Invalid(NOT_FOUND)."""
+        digests, listed = await self.fetch_digests(), await self.call(Teams, "GET", "teams")
+        teams = {one.account: one for one in listed.teams if one.account in accounts}
+        return {account: team.names for account, team in teams.items() if is_genuine_team(digests, team)}
+
+    async def fetch_entered(self, account: Address) -> tuple[ProjectId, ...]:
+        """Return the competitions that an account has entered. A relayer of 0.4.0 raises Invalid(NOT_FOUND)."""
+        return (await self.call(Entered, "GET", f"accounts/0x{account.hex()}")).projects
+
+    async def fetch_history(self, project_id: ProjectId, account: Address) -> History:
+        """Return an account's entries, without any forged note. A relayer of 0.4.0 raises Invalid(NOT_FOUND)."""
+        history = await self.call(History, "GET", f"projects/{project_id}/history/0x{account.hex()}")
+        digests, own = await self.fetch_digests(), [row for row in history.rows if row.account == account]
+        return replace(history, rows=tuple(clean_row(digests, project_id, row) for row in own[-MAX_ENTRIES:]))
+
+    async def put_labels(self, project_id: ProjectId, labels: bytes, baseline: Baseline | None = None) -> None:
         """Give the relayer the labels of the public split, which it checks against the project's metadata."""
-        await self.request("PUT", f"projects/{project_id}/labels", body=labels)
+        await self.request(
+            "PUT", f"projects/{project_id}/labels", body=labels, header=encode(baseline) if baseline else ""
+        )
 
     async def fetch_labels(self, project_id: ProjectId) -> bytes:
         """Download the labels of the public split after the release. Compare their CID with the metadata's."""
@@ -255,6 +278,13 @@ class RelayedAccount:
         request = messages.PredictionsRequest(self.account, file_hash, signature)
         return await self.client.call(Placement, "POST", f"projects/{project_id}/predictions", request, file)
 
+    async def put_note(self, project_id: ProjectId, commitments: Sequence[bytes], file_hash: bytes, text: str) -> None:
+        """Give an entry a public note, and link it to its predictions. An empty text or a zero hash changes nothing."""
+        messages.validate_note(text)
+        signed = tuple(commitments), file_hash, text, int(time.time())
+        request = messages.NoteRequest(self.account, *signed, self.sign(self.digests.note(project_id, *signed)))
+        await self.client.request("POST", f"projects/{project_id}/notes", body=encode(request).encode())
+
     async def put_claim(
         self, project_id: ProjectId, model: bytes, cid: Cid, salt: bytes, min_gain: Micro, *, is_private: bool = False
     ) -> Entry:
@@ -322,6 +352,13 @@ class RelayedAccount:
         request = messages.NameRequest(self.account, name, now, self.sign(self.digests.name(name, now)))
         await self.client.request("POST", "names", body=encode(request).encode())
 
+    async def set_members(self, names: Sequence[str]) -> None:
+        """Name the members of the team that shares the account, or remove them if `names` is empty."""
+        messages.validate_members(names)
+        members, now = messages.MEMBER_SEPARATOR.join(names), int(time.time())
+        request = messages.TeamRequest(self.account, members, now, self.sign(self.digests.team(members, now)))
+        await self.client.request("POST", "teams", body=encode(request).encode())
+
     async def subscribe(self, target: str) -> Subscribed:
         """Have reminders and results sent to an e-mail address or a webhook URL. An empty `target` stops them."""
         now = int(time.time())
@@ -336,6 +373,16 @@ def is_genuine_name(digests: Digests, request: messages.NameRequest) -> bool:
     try:
         validate_name(request.name)
         require_signer(request.account, digests.name(request.name, request.time), request.signature)
+    except Invalid:
+        return False
+    return True
+
+
+def is_genuine_team(digests: Digests, request: messages.TeamRequest) -> bool:
+    """Return whether a list of members is well-formed, and signed by its account."""
+    try:
+        messages.validate_members(request.names)
+        require_signer(request.account, digests.team(request.members, request.time), request.signature)
     except Invalid:
         return False
     return True

@@ -5,6 +5,7 @@ address as `verifyingContract`, so one relayer cannot replay them at another.
 """
 
 import unicodedata
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -17,7 +18,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Cid, Digest, EcdsaSignature, Micro, ProjectId, Wei
-from zarathustra.formats.metadata import expect_address
+from zarathustra.formats.metadata import clean_text, expect_address
 from zarathustra.signing.ecdsa import recover_address
 
 REGISTRATION_TYPE: Final = "Registration(uint256 projectId,bytes32 commitment)"
@@ -26,11 +27,18 @@ ENCRYPTED_TYPE: Final = "EncryptedEntry(uint256 projectId,bytes32 commitment,byt
 PAYMENT_TYPE: Final = "Payment(uint256 projectId,bytes32 transactionHash,uint32 entrants,uint32 modelBytes)"
 SCORE_TYPE: Final = "TestScore(uint256 projectId,bytes32 commitment,int64 score)"
 CODE_TYPE: Final = "CodeLink(uint256 projectId,string url,uint40 time)"
+NOTE_TYPE: Final = "EntryNote(uint256 projectId,bytes32[] commitments,bytes32 fileHash,string text,uint40 time)"
+TEAM_TYPE: Final = "TeamMembers(string members,uint40 time)"
 NAME_TYPE: Final = "DisplayName(string name,uint40 time)"
 SUBSCRIPTION_TYPE: Final = "Subscription(string target,uint40 time)"
 
 MESSAGE_HEADER: Final = "X-Signed-Message"  # carries the JSON of a request whose body is a file
 MAX_NAME: Final = 32  # characters
+MAX_NOTE: Final = 200
+MAX_COMMITMENTS: Final = 9  # of one entry
+MAX_MEMBERS: Final = 10
+MAX_MEMBERS_BYTES: Final = 400
+MEMBER_SEPARATOR: Final = ", "
 MAX_CODE_URL: Final = 300
 DEFAULT_ENTRANTS: Final = 100
 DEFAULT_MODEL_BYTES: Final = 5 << 20
@@ -181,6 +189,35 @@ class WithdrawalRequest:
 
 
 @dataclass(frozen=True)
+class NoteRequest:
+    """Gives an entry a public note, and links it to its predictions by their keccak. The latest Unix `time` counts.
+
+    `commitments` has the entry's own, and then its copies for the relayers on a market of 0.4.0.
+    """
+
+    account: Address
+    commitments: tuple[bytes, ...]
+    file_hash: bytes
+    text: str
+    time: int
+    signature: EcdsaSignature
+
+
+@dataclass(frozen=True)
+class TeamRequest:
+    """Names the people who share an account, as "Ann, Bo", or nobody. The latest Unix `time` counts."""
+
+    account: Address
+    members: str
+    time: int
+    signature: EcdsaSignature
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        return tuple(self.members.split(MEMBER_SEPARATOR)) if self.members else ()
+
+
+@dataclass(frozen=True)
 class NameRequest:
     """Sets an account's display name, or removes it if `name` is empty. The latest Unix `time` counts."""
 
@@ -224,6 +261,15 @@ class Digests:
 
     def code(self, project_id: ProjectId, url: str, time: int) -> Digest:
         return self._for_relayer(CODE_TYPE, project_id, keccak(url.encode()), time)
+
+    def note(
+        self, project_id: ProjectId, commitments: Sequence[bytes], file_hash: bytes, text: str, time: int
+    ) -> Digest:
+        hashes = keccak(b"".join(commitments)), file_hash, keccak(text.encode())
+        return self._for_relayer(NOTE_TYPE, project_id, *hashes, time)
+
+    def team(self, members: str, time: int) -> Digest:
+        return self._for_relayer(TEAM_TYPE, keccak(members.encode()), time)
 
     def name(self, name: str, time: int) -> Digest:
         return self._for_relayer(NAME_TYPE, keccak(name.encode()), time)
@@ -283,6 +329,24 @@ def validate_name(name: str) -> None:
         raise Invalid(Reason.BAD_ARGUMENT, "a name starts with a letter or digit, and has no symbols except . _ -")
     if normalize_name(name).startswith("0x"):
         raise Invalid(Reason.BAD_ARGUMENT, "a name must not start with 0x")
+
+
+def validate_members(names: Sequence[str]) -> None:
+    """Raise Invalid(BAD_ARGUMENT) unless these are valid names for a team's members."""
+    if isinstance(names, str) or len(names) > MAX_MEMBERS or not all(names):
+        raise Invalid(Reason.BAD_ARGUMENT, f"a team's members are a list of at most {MAX_MEMBERS} non-empty names")
+    for name in names:
+        validate_name(name)
+    if len(MEMBER_SEPARATOR.join(names).encode()) > MAX_MEMBERS_BYTES:
+        raise Invalid(Reason.BAD_ARGUMENT, f"the members' names have more than {MAX_MEMBERS_BYTES} bytes together")
+
+
+def validate_note(text: str) -> None:
+    """Raise Invalid(BAD_ARGUMENT) unless an entry's note is safe to print."""
+    if len(text) > MAX_NOTE:
+        raise Invalid(Reason.BAD_ARGUMENT, f"a note has at most {MAX_NOTE} characters, and this one has {len(text):,}")
+    if not text.isprintable() and clean_text(text) != text:  # some scripts need joiners, which are not "printable"
+        raise Invalid(Reason.BAD_ARGUMENT, "a note is one line of text, without control characters")
 
 
 def normalize_name(name: str) -> str:

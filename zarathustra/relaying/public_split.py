@@ -23,6 +23,7 @@ from zarathustra.formats.evaluators.holdout import BLOCKS, split_blocks
 from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
 from zarathustra.formats.tensor_file import read_tensors
 from zarathustra.formats.work import scale_losses
+from zarathustra.relaying.responses import Baseline
 from zarathustra.scoring.metrics import MICRO, Columns, to_micro
 from zarathustra.scoring.rows import RowScorer
 
@@ -53,6 +54,11 @@ class PublicSplit:
         """Return the rounded score of a predictions file. Raises Invalid if it is malformed."""
         score, step = self.score_exactly(self._parse_predictions(file))
         return round_score(score, step)
+
+    def score_baseline(self, file: bytes) -> Baseline:
+        """Return the rounded score of the baseline's predictions, with its step. No entrant's step is published."""
+        score, step = self.score_exactly(self._parse_predictions(file))
+        return Baseline(round_score(score, step), step)
 
     def score_exactly(self, outputs: Columns) -> tuple[Micro, int]:
         """Return the unrounded score of a model's outputs, and the step to which the leaderboard rounds it.

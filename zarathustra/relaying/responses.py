@@ -5,7 +5,7 @@ from enum import StrEnum
 from typing import Final
 
 from zarathustra.core.types import Address, EcdsaSignature, Micro, ProjectId, Wei
-from zarathustra.relaying.messages import CodeRequest, NameRequest
+from zarathustra.relaying.messages import CodeRequest, NameRequest, NoteRequest, TeamRequest
 
 PROTOCOL: Final = 2  # adds quotes, encrypted entries, payees and invitations to the routes of 0.4.0
 
@@ -108,6 +108,14 @@ class AccountStatus:
 
 
 @dataclass(frozen=True)
+class Baseline:
+    """The baseline's rounded score on the public rows, and its rounding step. The owner sends both with the labels."""
+
+    score: Micro
+    step: int
+
+
+@dataclass(frozen=True)
 class Placement:
     """The result of an upload of predictions: its rounded score, and the account's best score and place so far."""
 
@@ -117,6 +125,8 @@ class Placement:
     entrants: int
     uploads_left: int  # today
     looks_shuffled: bool = False  # the rows score no better than in a random order
+    baseline: Baseline | None = None
+    step: int = 0  # for printing `score`; see `estimate_step`
 
 
 @dataclass(frozen=True)
@@ -140,6 +150,34 @@ class Board:
     split_rows: int
     is_published: bool
     rows: tuple[BoardRow, ...]
+    baseline: Baseline | None = None
+
+
+@dataclass(frozen=True)
+class HistoryRow:
+    """One entry as a relayer knows it. Predictions that are linked to no entry have no `commitment`."""
+
+    account: Address
+    commitment: bytes | None
+    time: int
+    public_score: Micro | None = None
+    test_score: Micro | None = None
+    note: NoteRequest | None = None
+
+
+@dataclass(frozen=True)
+class History:
+    """Entries in a competition, each account's oldest first."""
+
+    rows: tuple[HistoryRow, ...]
+    baseline: Baseline | None = None
+
+
+@dataclass(frozen=True)
+class Entered:
+    """The competitions in which a relayer knows of an account."""
+
+    projects: tuple[ProjectId, ...]
 
 
 class Evidence(StrEnum):
@@ -180,6 +218,13 @@ class Names:
     """Display names, each with its account's signature."""
 
     names: tuple[NameRequest, ...]
+
+
+@dataclass(frozen=True)
+class Teams:
+    """The members of teams, each list with its account's signature."""
+
+    teams: tuple[TeamRequest, ...]
 
 
 @dataclass(frozen=True)

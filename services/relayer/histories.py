@@ -1,0 +1,143 @@
+"""Each account's list of entries, with its notes. The lists are public, and outlast the competition's files.
+
+They repeat the rounded scores that uploads were answered with, so they disclose nothing more about the labels.
+"""
+
+import asyncio
+from collections.abc import Iterable
+from dataclasses import replace
+from sqlite3 import Row
+from typing import Final
+
+from services.relayer.competitions import Snapshot
+from services.relayer.context import Context, DailyQuota
+from services.relayer.leaderboards import UPLOADS_PER_ROW
+from services.relayer.models import Models
+from services.relayer.names import validate_time
+from services.relayer.policy import decline
+from services.relayer.registrations import Registrations
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address, ProjectId
+from zarathustra.relaying.codec import decode, encode
+from zarathustra.relaying.history import MAX_ENTRIES
+from zarathustra.relaying.messages import MAX_COMMITMENTS, NoteRequest, require_signer, validate_note
+from zarathustra.relaying.responses import Entered, HistoryRow
+
+PAIRING_SECONDS: Final = 900  # from a registration to its predictions
+MAX_LISTED_BYTES: Final = 6 << 20  # about 10,000 entries; a portal accepts 8 MiB
+BY_ACTIVITY: Final = """SELECT account FROM (
+    SELECT account, time FROM uploads WHERE project = ?1 UNION ALL SELECT account, time FROM notes WHERE project = ?1
+    UNION ALL SELECT account, queued_at FROM entries WHERE project = ?1) GROUP BY account ORDER BY max(time) DESC"""
+ENTERED: Final = """SELECT project FROM competitions AS known
+    WHERE EXISTS (SELECT 1 FROM notes WHERE project = known.project AND account = ?1)
+    OR project IN (SELECT project FROM entrants WHERE account = ?1) ORDER BY project"""
+
+
+class Histories:
+    """The entries of all accounts."""
+
+    def __init__(self, context: Context, registrations: Registrations, models: Models) -> None:
+        self._context = context
+        self._database = context.database
+        self._registrations = registrations
+        self._models = models
+        self._quota = DailyQuota(context.settings.entries_per_client, "notes")
+
+    async def accept(self, snapshot: Snapshot, request: NoteRequest, client: str) -> None:
+        """Record an entry's note and predictions. An empty text or hash keeps the earlier one."""
+        project_id, account = snapshot.project_id, request.account
+        validate_note(request.text)
+        if not 0 < len(request.commitments) <= MAX_COMMITMENTS:
+            raise Invalid(Reason.BAD_ARGUMENT, f"a note names 1 to {MAX_COMMITMENTS} commitments")
+        signed = request.commitments, request.file_hash, request.text, request.time
+        require_signer(account, self._context.digests.note(project_id, *signed), request.signature)
+        self._context.require_served(snapshot)
+        if self._find_note(project_id, request) is None:
+            await self._admit(snapshot, request)
+        known = self._find_note(project_id, request)
+        earlier = decode(NoteRequest, known["request"]) if known else request
+        validate_time(request.time, earlier.time, self._context.now)
+        file_hash = known["file_hash"] if known and not any(request.file_hash) else request.file_hash
+        values = file_hash, encode(request if request.text else earlier)
+        if known and values == (known["file_hash"], known["request"]):  # a replay must not use up the author's quota
+            return
+        self._quota.take(snapshot.name_quota(account, client))
+        with self._database.transaction():
+            self._database.track(project_id)
+            self._database.write(
+                "INSERT INTO notes VALUES (?, ?, ?, ?, ?, ?)"
+                " ON CONFLICT (project, account, commitment) DO UPDATE SET file_hash = ?5, request = ?6",
+                *(project_id, account, request.commitments[0], self._context.now, *values),
+            )
+
+    def _find_note(self, project_id: ProjectId, request: NoteRequest) -> Row | None:
+        query = "SELECT * FROM notes WHERE (project, account, commitment) = (?, ?, ?)"
+        return self._database.read_row(query, project_id, request.account, request.commitments[0])
+
+    async def _admit(self, snapshot: Snapshot, request: NoteRequest) -> None:
+        """Raise Invalid unless there is room, and the entry is registered, queued, or has predictions of its own."""
+        key, commitment = (snapshot.project_id, request.account), request.commitments[0]
+        count = self._database.read_value("SELECT count(*) FROM notes WHERE project = ?", snapshot.project_id)
+        if count >= UPLOADS_PER_ROW * self._context.settings.entries_per_competition:
+            raise decline("the relayer takes no more notes in this competition")
+        uploaded, linked = ({row["file_hash"] for row in self._select(one, *key)} for one in ("uploads", "notes"))
+        if request.file_hash in uploaded - linked:
+            return
+        if any(one.commitment == commitment for one in await self._registrations.list_entries(snapshot, key[1])):
+            return
+        if not (await self._context.chain.holdout.fetch_entry(*key, commitment)).registered_at:
+            raise Invalid(Reason.NOT_FOUND, "the account has not registered this entry")
+
+    def list_projects(self, account: Address) -> Entered:
+        return Entered(tuple(row[0] for row in self._database.read(ENTERED, account)))
+
+    def list_rows(self, project_id: ProjectId, account: Address) -> tuple[HistoryRow, ...]:
+        """Return an account's latest entries, the oldest first. A private model has no score on the test set."""
+        uploads, notes, entries = (self._select(one, project_id, account) for one in ("uploads", "notes", "entries"))
+        scores, linked = {one["file_hash"]: one["score"] for one in uploads}, {one["file_hash"] for one in notes}
+        rows = {one["commitment"]: HistoryRow(account, one["commitment"], int(one["queued_at"])) for one in entries}
+        for one in notes:
+            row = rows.get(one["commitment"], HistoryRow(account, one["commitment"], one["time"]))
+            note = decode(NoteRequest, one["request"])
+            rows[row.commitment] = replace(row, public_score=scores.get(one["file_hash"]), note=note)
+        for model in self._models.select(project_id, "account = ? AND score IS NOT NULL", account):
+            if model.commitment in rows and not model.is_private:
+                rows[model.commitment] = replace(rows[model.commitment], test_score=model.score)
+        loose = [
+            HistoryRow(account, None, one["time"], one["score"]) for one in uploads if one["file_hash"] not in linked
+        ]
+        return tuple(pair_uploads([*rows.values(), *loose])[-MAX_ENTRIES:])
+
+    async def list_recent_rows(self, project_id: ProjectId) -> tuple[HistoryRow, ...]:
+        """Return the entries of all accounts, or of the most recently active ones that fit into a response."""
+        rows, size = list[HistoryRow](), 0
+        for (account,) in self._database.read(BY_ACTIVITY, project_id):
+            own = self.list_rows(project_id, account)
+            if (size := size + len(encode(own))) > MAX_LISTED_BYTES:
+                break
+            rows += own
+            await asyncio.sleep(0)
+        return tuple(rows)
+
+    def _select(self, table: str, project_id: ProjectId, account: Address) -> list[Row]:
+        query = f"SELECT * FROM {table} WHERE project = ? AND account = ? ORDER BY rowid"  # noqa: S608
+        return self._database.read(query, project_id, account)
+
+
+def pair_uploads(rows: Iterable[HistoryRow]) -> list[HistoryRow]:
+    """Sort rows by time, and give each upload without a note to the one registration that was waiting for it.
+
+    Clients of 0.4.0 send no notes, but upload right after registering. If several could be meant, nothing is guessed.
+    """
+    paired, waiting = list[HistoryRow](), list[int]()
+    for row in sorted(rows, key=lambda one: one.time):
+        waiting = [index for index in waiting if row.time - paired[index].time <= PAIRING_SECONDS]
+        if row.commitment is None and len(waiting) == 1:
+            index = waiting.pop()
+            paired[index] = replace(paired[index], public_score=row.public_score)
+            continue
+        if row.commitment is not None and row.note is None:
+            waiting.append(len(paired))
+        paired.append(row)
+    return paired

@@ -1,0 +1,118 @@
+"""Merges relayers' records of an account's entries with the chain's, as pure functions.
+
+Relayers are untrusted. The chain decides which entries count and which one won, and a note needs its signature.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from enum import StrEnum
+from typing import Final
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.types import MAX_SCORE_MICRO, Micro, ProjectId
+from zarathustra.relaying.messages import MAX_COMMITMENTS, Digests, require_signer, validate_note
+from zarathustra.relaying.responses import HistoryRow
+
+MAX_ENTRIES: Final = 1_000  # of one account in one competition; a list has the latest
+MAX_TIME: Final = 2**34
+
+
+class EntryStatus(StrEnum):
+    """Whether an entry counts, according to the chain. One that is only on the leaderboard is `NOT_COUNTED`."""
+
+    WON = "won"
+    REGISTERED = "registered"
+    NOT_COUNTED = "not counted"
+    SCORE_ONLY = "score only"  # predictions that their client did not link to a registration
+
+
+@dataclass(frozen=True)
+class ListedEntry:
+    """One entry of an account in a competition. Scores are in on-chain millionths, where higher is better.
+
+    Attributes:
+        number: Its position in the list, from 1 for the oldest.
+        time: When it was first submitted.
+        note: The note that its author has signed, or an empty string.
+        public_score: Its rounded score on the leaderboard's rows, as a relayer reports it.
+        test_score: Its score on the test set: the operators' if it won, and otherwise a relayer's, if one had the file.
+        status: "won", "registered", "not counted", or "score only" for predictions of an unknown entry.
+        commitment: Its salted hash on chain in hexadecimal, or an empty string.
+    """
+
+    number: int
+    time: datetime
+    note: str
+    public_score: int | None
+    test_score: int | None
+    status: EntryStatus
+    commitment: str
+
+
+@dataclass(frozen=True)
+class ChainEntries:
+    """An account's entries on chain: the time of each that counts, and any winner's score, by their commitments."""
+
+    registered: Mapping[bytes, int]
+    won: Mapping[bytes, int | None]
+
+
+def clean_row(digests: Digests, project_id: ProjectId, row: HistoryRow) -> HistoryRow:
+    """Return a relayer's row without implausible numbers, and without a note that was not signed for this entry."""
+    note = row.note
+    try:
+        if note is not None:
+            validate_note(note.text)
+            digest = digests.note(project_id, note.commitments, note.file_hash, note.text, note.time)
+            require_signer(row.account, digest, note.signature)
+    except Invalid:
+        note = None
+    if note is not None and (note.commitments[:1] != (row.commitment,) or len(note.commitments) > MAX_COMMITMENTS):
+        note = None
+    time = min(max(row.time, 0), MAX_TIME)
+    return HistoryRow(row.account, row.commitment, time, _bound(row.public_score), _bound(row.test_score), note)
+
+
+def _bound(score: Micro | None) -> Micro | None:
+    return score if score is not None and abs(score) <= MAX_SCORE_MICRO else None
+
+
+def merge_entries(rows: Sequence[HistoryRow], chain: ChainEntries) -> tuple[ListedEntry, ...]:
+    """List an account's entries, the oldest first, from cleaned rows. If relayers disagree, the first row counts."""
+    originals = {copy: row.note.commitments[0] for row in rows if row.note for copy in row.note.commitments}
+    registered = {originals.get(one, one): time for one, time in chain.registered.items()}
+    chain = ChainEntries(registered, {originals.get(one, one): score for one, score in chain.won.items()})
+    groups: dict[bytes, list[HistoryRow]] = {}
+    for row in rows:
+        if row.commitment is not None:
+            groups.setdefault(originals.get(row.commitment, row.commitment), []).append(row)
+    entries = [_describe(one, groups.get(one, []), chain) for one in dict.fromkeys([*groups, *registered])]
+    entries += [_describe(b"", [row], chain) for row in rows if row.commitment is None]
+    entries.sort(key=lambda entry: entry.time)
+    return tuple(replace(entry, number=number) for number, entry in enumerate(entries, start=1))
+
+
+def _describe(commitment: bytes, rows: Sequence[HistoryRow], chain: ChainEntries) -> ListedEntry:
+    note = max((row.note for row in rows if row.note and row.note.text), key=lambda one: one.time, default=None)
+    return ListedEntry(
+        number=0,
+        time=datetime.fromtimestamp(rows[0].time if rows else chain.registered[commitment], UTC),
+        note=note.text if note else "",
+        public_score=_find_first(row.public_score for row in rows),
+        test_score=chain.won.get(commitment, _find_first(row.test_score for row in rows)),
+        status=_find_status(commitment, chain),
+        commitment=f"0x{commitment.hex()}" if commitment else "",
+    )
+
+
+def _find_status(commitment: bytes, chain: ChainEntries) -> EntryStatus:
+    if commitment in chain.won:
+        return EntryStatus.WON
+    if commitment in chain.registered:
+        return EntryStatus.REGISTERED
+    return EntryStatus.NOT_COUNTED if commitment else EntryStatus.SCORE_ONLY
+
+
+def _find_first(scores: Iterable[Micro | None]) -> Micro | None:
+    return next((score for score in scores if score is not None), None)

@@ -18,7 +18,7 @@ KEPT_BLOCKS: Final = 201_600  # four weeks of 12 s blocks: time for disputes, an
 BASELINE: Final = SubmissionIndex(0)
 REMEMBERED_CHAMPIONS: Final = 3  # the last one, the one it beat, and one more in case a dispute undoes the last win
 MAX_CID_LENGTH: Final = 64  # as in `ProjectRules.sol`
-REMEMBERED_METADATA: Final = 2  # the current file, and the one that a reorg would bring back
+REMEMBERED_METADATA: Final = 32  # replacements; they hold the project's announcements and the history of its edits
 
 
 @dataclass(frozen=True)

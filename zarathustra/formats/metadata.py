@@ -11,7 +11,9 @@ In a competition, `licence` is that of the winning model. It may also have the o
 A competition with a public leaderboard has `"leaderboard": {"rows": 1024, "inputs": CID, "labels": CID}`. The labels
 are secret until the test set is released, so their CID serves as a commitment.
 
-The link `"preprocessing": "ipfs://CID"` points to the project's `preprocessing/1` file.
+The link `"preprocessing": "ipfs://CID"` points to the project's `preprocessing/1` file. The link `"forum"` is
+where entrants discuss it, and `"announcement": "ipfs://CID"` is the text of the owner's latest announcement. These are
+links because release 0.1.0 rejects unknown keys.
 
 `"releaseKey": "0x…"` is the public key to which a competition's entries are encrypted.
 
@@ -40,11 +42,14 @@ MAX_TEXT: Final = 8_000
 MAX_ADDRESS: Final = 2_000  # characters; longer ones do not work in every browser
 MAX_ITEMS: Final = 32  # of tags and of links
 PREPROCESSING_LINK: Final = "preprocessing"
+ANNOUNCEMENT_LINK: Final = "announcement"
+FORUM_LINK: Final = "forum"
 LEADERBOARD: Final = "leaderboard"
 RELEASE_KEY: Final = "releaseKey"
 IPFS: Final = "ipfs://"
 LINK_SCHEMES: Final = ("https", "http", "ipfs")  # others, such as javascript: and file:, run code or read local files
-DROP_BOX_SCHEMES: Final = ("https", "http")  # contributors' tools upload weights to this URL
+WEB_SCHEMES: Final = ("https", "http")
+DROP_BOX_SCHEMES: Final = WEB_SCHEMES  # contributors' tools upload weights to this URL
 # A scheme, a host and a path, in ASCII without spaces, control characters, or anything that ends a URL in HTML or a
 # shell.
 _ADDRESS: Final = re.compile(r"""([a-z]+)://[A-Za-z0-9\[][^\x00-\x20"'<>\\^`{|}\x7f-\U0010ffff]*""")
@@ -90,6 +95,12 @@ class Metadata:
         """The CID of the project's preprocessing file, as the owner wrote it; None if there is no such link."""
         link = (self.links or {}).get(PREPROCESSING_LINK, "")
         return Cid(link.removeprefix(IPFS)) if link.startswith(IPFS) else None
+
+    @property
+    def announcement_cid(self) -> Cid | None:
+        """The CID of the latest announcement's text; None if there is no such link."""
+        name = (self.links or {}).get(ANNOUNCEMENT_LINK, "").removeprefix(IPFS)
+        return Cid(name) if CID.fullmatch(name) else None
 
 
 def parse_metadata(raw: bytes) -> Metadata:
@@ -154,11 +165,17 @@ def link_preprocessing(raw: bytes, cid: Cid | None) -> bytes:
 
     Raises Invalid if the metadata is invalid before or after the change.
     """
-    metadata = parse_metadata(raw)
-    if metadata.preprocessing_cid == cid:
+    if parse_metadata(raw).preprocessing_cid == cid:
         return raw
-    links = {name: link for name, link in (metadata.links or {}).items() if name != PREPROCESSING_LINK}
-    links |= {} if cid is None else {PREPROCESSING_LINK: IPFS + cid}
+    return set_link(raw, PREPROCESSING_LINK, None if cid is None else IPFS + cid)
+
+
+def set_link(raw: bytes, name: str, url: str | None) -> bytes:
+    """Return the metadata file with a link set to `url`, or removed if `url` is None. Raises Invalid."""
+    links = dict(parse_metadata(raw).links or {})
+    if links.pop(name, None) == url:
+        return raw
+    links |= {} if url is None else {name: url}
     return _set_entries(raw, {"links": links or None})
 
 
@@ -181,11 +198,12 @@ def _set_entries(raw: bytes, entries: Mapping[str, object]) -> bytes:
 def clean_text(text: str) -> str:
     """Make untrusted text safe to print by replacing control characters and runs of whitespace with one space."""
     if not text.isprintable():
-        text = "".join(" " if _is_control(one) else one for one in text)
+        text = "".join(" " if is_control(one) else one for one in text)
     return " ".join(text.split())
 
 
-def _is_control(character: str) -> bool:
+def is_control(character: str) -> bool:
+    """Return whether a character could control a terminal, or reverse the text that follows it."""
     return category(character) in _UNPRINTABLE or bidirectional(character) in _BIDI_CONTROLS
 
 
@@ -238,6 +256,6 @@ def _expect_name(value: object, name: str) -> str:
 def _expect_text(value: object, name: str, limit: int, *, allowed: str = "") -> str:
     if not isinstance(value, str) or len(value) > limit:
         raise Invalid(Reason.BAD_JSON, f"{name} is not a string of at most {limit} characters")
-    if any(_is_control(one) and one not in allowed for one in value):
+    if any(is_control(one) and one not in allowed for one in value):
         raise Invalid(Reason.BAD_JSON, f"{name} has control characters")
     return value

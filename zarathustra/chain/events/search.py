@@ -2,7 +2,7 @@
 
 from collections.abc import AsyncIterator, Collection, Iterable, Sequence
 from itertools import takewhile
-from typing import Final, TypeVar
+from typing import Final, NamedTuple, TypeVar
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract, decode_fact, decode_fact_of
@@ -45,6 +45,15 @@ OF_ACCOUNT: Final = ("Credited", "Withdrawn")
 CLAIMS: Final = ("FeesClaimed", "FeesClaimedIn")  # in the first market, and in a later one
 
 F = TypeVar("F")
+
+
+class MetadataVersion(NamedTuple):
+    """A replacement of a project's metadata. `time` is the Unix time of its block."""
+
+    cid: Cid
+    time: int
+    block: BlockNumber
+    transaction_hash: bytes
 
 
 class EventSearch:
@@ -110,15 +119,36 @@ class EventSearch:
 
     async def find_metadata(self, project_id: ProjectId, first: BlockNumber) -> Cid | None:
         """Return the CID from a project's latest metadata change since block `first`, or None if there was none."""
+        market, logs = self._deployment.get_market(project_id), await self._find_metadata_logs(project_id, first)
+        return Cid(_decode_as(MetadataChanged, market, logs[-1]).metadata_cid) if logs else None
+
+    async def find_metadata_versions(
+        self, project_id: ProjectId, first: BlockNumber, *, only_latest: bool = False
+    ) -> list[MetadataVersion]:
+        """Return the replacements of a project's metadata since block `first`, oldest first."""
+        logs = await self._find_metadata_logs(project_id, first, with_earlier=not only_latest)
+        return [
+            MetadataVersion(
+                Cid(one.fact.metadata_cid), (one.time_ms or 0) // MS_PER_SECOND, one.block_number, one.transaction_hash
+            )
+            for one in (await self._decode_with_timestamps(logs[-1:] if only_latest else logs) if logs else ())
+            if isinstance(one.fact, MetadataChanged) and one.block_number
+        ]
+
+    async def _find_metadata_logs(
+        self, project_id: ProjectId, first: BlockNumber, *, with_earlier: bool = False
+    ) -> list[Log]:
         market = self._deployment.get_market(project_id)
         event, topics = market.abi.get_event("MetadataChanged"), (_to_topic(project_id),)
         view, logs = ViewCall(market, "metadataChangedAt", (project_id,)), list[Log]()
         if view.function not in market.abi.functions:  # before contracts 0.5.0
             logs += await self._scan(market, (event.name,), first, topics)
-        elif block := view.parse(await fetch_view(self._rpc, view))[0]:
+        elif (block := view.parse(await fetch_view(self._rpc, view))[0]) >= max(first, 1):
+            if with_earlier and block > first:
+                logs += await self._scan(market, (event.name,), first, topics, last=BlockNumber(block - 1))
             log_filter = LogFilter((market.address,), (event.hash,), topics)
             logs += await fetch_logs_between(self._rpc, log_filter, block, block, expected=event.name)
-        return Cid(_decode_as(MetadataChanged, market, logs[-1]).metadata_cid) if logs else None
+        return logs
 
     async def find_payments(self, account: Address, first: BlockNumber) -> Sequence[Seen]:
         """Return an account's `Credited` and `Withdrawn` events in all markets since block `first`."""

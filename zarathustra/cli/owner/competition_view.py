@@ -19,10 +19,6 @@ from zarathustra.sdk.projects.listing import MAX_SHOWN, Entry, Listing, describe
 
 NO_VALUE: Final = "-"
 GUARANTEE_CAVEAT: Final = "The owner knows the test rows, and could win with an entry of its own."
-EDITED: Final = (
-    "The owner has replaced the description since publishing. The licence and the score to beat are those of the "
-    "original, {cid}."
-)
 
 Table = tuple[Sequence[str], Sequence[Sequence[object]]]
 
@@ -48,7 +44,6 @@ def describe_competition(found: Listing, competition: Competition, measure: Meas
         **describe_entry_rules(measure, margin=project.params.min_gain, invited_entries=competition.slots),
         "forfeited": f"{found.format_amount(details.guaranteed)}, to the network's treasury" if is_lost else "",
         "licence": found.metadata.licence if found.metadata and prize.total else "",
-        "edited": EDITED.format(cid=project.params.metadata_cid) if found.is_edited else "",
         "can be cancelled": describe_cancel_period(competition) if is_early and competition.has_check else "",
         "note": "" if competition.phase.is_over or not prize.total else caveat,
     }

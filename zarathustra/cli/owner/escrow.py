@@ -96,14 +96,16 @@ def keep_champion(network: Network, project_id: ProjectId) -> None:
 def send_call(
     done: str,
     project_id: int,
-    work: Callable[[Client, ProjectId], Awaitable[Receipt]],
+    work: Callable[[Client, ProjectId], Awaitable[Receipt | None]],
     *,
     network: Network,
     account: Account,
     as_json: bool,
 ) -> None:
-    """Send one transaction for a project, and print its hash and block."""
+    """Send one transaction for a project, and print its hash and block. `work` returns None if none was needed."""
     receipt = act(network, account.unlock(), lambda client: work(client, ProjectId(project_id)))
-    sent = {"transaction": format_data(receipt.transaction_hash), "block": receipt.block_number}
+    sent = {"transaction": format_data(receipt.transaction_hash), "block": receipt.block_number} if receipt else {}
     document = {"project_id": project_id, "done": done, **sent}
-    echo_command_result(document, {done: f"project {project_id}", **sent}, as_json=as_json)
+    echo_command_result(
+        document, {done if receipt else f"already {done}": f"project {project_id}", **sent}, as_json=as_json
+    )

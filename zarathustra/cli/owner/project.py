@@ -26,9 +26,11 @@ from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow
 from zarathustra.core.competition import Claim, Competition, Phase
 from zarathustra.core.formatting.amounts import format_score
+from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import Project, ProjectStatus, SubmissionStatus
 from zarathustra.core.types import ProjectId
+from zarathustra.formats.metadata import FORUM_LINK
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.projects.listing import Entry, Listing, describe_progress, fetch_listing, list_projects
@@ -56,6 +58,9 @@ MIN_TITLE: Final = 16  # characters; longer titles are cut so that the table fit
             "gate": "zarathustra.cli.owner.entries:gate",
             "sponsor": "zarathustra.cli.owner.entries:sponsor",
             "set-metadata": "zarathustra.cli.owner.about:set_metadata",
+            "announce": "zarathustra.cli.owner.about:announce",
+            "set-forum": "zarathustra.cli.owner.about:set_forum",
+            "updates": "zarathustra.cli.reader.updates:updates",
             "top-up": "zarathustra.cli.owner.escrow:top_up",
             "close": "zarathustra.cli.owner.escrow:close",
             "withdraw": "zarathustra.cli.owner.escrow:withdraw",
@@ -195,6 +200,7 @@ def _describe(found: Listing, details: Mapping[str, object]) -> dict[str, object
     return {
         "project": found.project_id,
         **about,
+        **_describe_updates(found),
         "status": project.status.name,
         **details,
         "pool left": found.format_amount(project.pool_free),
@@ -206,6 +212,15 @@ def _describe(found: Listing, details: Mapping[str, object]) -> dict[str, object
         "evaluator": params.evaluator_cid,
         "initial weights": params.parameters_cid,
     }
+
+
+def _describe_updates(found: Listing) -> dict[str, str]:
+    links = (found.metadata and found.metadata.links) or {}
+    rows = {"forum": links.get(FORUM_LINK, ""), "announcement": found.announcement}
+    if found.updated_at is not None:
+        hint = f"`project updates {found.project_id}` lists what the owner announced or edited"
+        rows["updated"] = f"{format_date(found.updated_at)}; {hint}"
+    return {label: text for label, text in rows.items() if text}
 
 
 def _describe_continuous(found: Listing, measure: "Measure") -> dict[str, str]:

@@ -20,6 +20,7 @@ from zarathustra.formats.architecture import EXACT
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.evaluators.token_stream import TOKENIZER
+from zarathustra.formats.metadata import ANNOUNCEMENT_LINK, set_link
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_any_architecture
@@ -268,7 +269,7 @@ def _inherit_from_last_round(
         "base": old.base,
         "baseline": old.parameters,
         "evaluator": last.evaluator,
-        "metadata": encode_document(metadata),
+        "metadata": set_link(encode_document(metadata), ANNOUNCEMENT_LINK, None),
         "validation": validation,
     }
 

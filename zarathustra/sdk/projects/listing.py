@@ -15,6 +15,7 @@ from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.project import Project, Submission
 from zarathustra.core.types import Cid, Micro, ProjectId, SubmissionIndex, Wei
 from zarathustra.formats.metadata import MAX_BYTES, Metadata, merge_metadata, parse_metadata, restore_terms
+from zarathustra.formats.posts import MAX_ANNOUNCEMENT_BYTES, parse_announcement
 from zarathustra.sdk.network.client import Reader
 
 MAX_SHOWN: Final = 20  # the latest submissions; a project may have thousands
@@ -49,7 +50,8 @@ class Listing:
     competition: Competition | None = None
     token: Token = ETH
     baseline_test_score: Micro | None = None  # once operators have scored a competition's baseline on the test set
-    is_edited: bool = False  # whether the owner has replaced the metadata; always False in `list_projects`
+    updated_at: int | None = None  # Unix time of the latest edit or announcement; always None in `list_projects`
+    announcement: str = ""  # the latest one
 
     @property
     def entries(self) -> int:
@@ -76,18 +78,21 @@ async def fetch_listing(reader: Reader, project_id: ProjectId) -> Listing:
     indices = range(max(0, project.submission_count - MAX_SHOWN), project.submission_count)
     entries = await asyncio.gather(*(fetch_entry(reader, project_id, SubmissionIndex(index)) for index in indices))
     competition = await _find_competition(reader, project_id)
-    metadata_cid = await fetch_metadata_cid(reader, project_id, project)
+    search, published_cid = EventSearch(reader.rpc, reader.deployment), project.params.metadata_cid
+    latest = next(iter(await search.find_metadata_versions(project_id, project.created_at, only_latest=True)), None)
+    metadata = await _find_merged_metadata(reader, published_cid, latest.cid if latest else published_cid)
     return Listing(
         project_id,
         project,
-        await _find_merged_metadata(reader, project.params.metadata_cid, metadata_cid),
+        metadata,
         tuple(one for one in entries if not (competition and competition.is_check(one.index))),
         gate=await reader.market.find_gate(project_id),
         covered=await reader.market.fetch_covered_entries(project_id),
         competition=competition,
         token=await reader.tokens.fetch(project.params.token),
         baseline_test_score=await fetch_baseline_test_score(reader, project_id, competition),
-        is_edited=metadata_cid != project.params.metadata_cid,
+        updated_at=latest.time if latest else None,
+        announcement=await find_announcement(reader, metadata.announcement_cid) if latest and metadata else "",
     )
 
 
@@ -172,6 +177,16 @@ async def find_metadata(reader: Reader, cid: Cid) -> Metadata | None:
         async with asyncio.timeout(METADATA_SECONDS):
             return await load_metadata(reader, cid)
     return None
+
+
+async def find_announcement(reader: Reader, cid: Cid | None) -> str:
+    """Return an announcement's text, or "" if there is none, or if it is malformed or cannot be fetched quickly."""
+    with suppress(ZarathustraError, TimeoutError):
+        async with asyncio.timeout(METADATA_SECONDS):
+            return (
+                parse_announcement(await reader.artefacts.fetch(cid, max_bytes=MAX_ANNOUNCEMENT_BYTES)) if cid else ""
+            )
+    return ""
 
 
 async def fetch_published_metadata(reader: Reader, project: Project) -> Metadata:

@@ -21,6 +21,7 @@ from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.goals import Goal
 from zarathustra.formats.legacy import describe_small_columns, validate_no_leak
 from zarathustra.formats.metadata import parse_metadata
+from zarathustra.formats.metadata_changes import has_other_terms
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
@@ -295,8 +296,7 @@ async def change_metadata(
     """
     wanted = parse_metadata(metadata)
     metadata = await copy_preprocessing_link(client.reader, project_id, metadata)
-    kept = parse_metadata(metadata)
-    if wanted.licence not in ("", kept.licence) or wanted.baseline_score not in (None, kept.baseline_score):
+    if has_other_terms(parse_metadata(metadata), wanted):
         notify(build_warning("The licence and the score to beat stay as published, because entrants rely on them."))
     async with storing_files(client, [metadata]):
         return await client.market.set_metadata(project_id, compute_cid(metadata))

@@ -1,0 +1,36 @@
+"""`zarathustra project updates`: shows a project's announcements, edits and write-up."""
+
+import click
+
+from zarathustra.cli.context import ID, echo_json, json_option, network_option
+from zarathustra.cli.running import read
+from zarathustra.core.errors import Retry
+from zarathustra.core.types import ProjectId
+from zarathustra.sdk.competitions.write_ups import fetch_write_up
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.projects.updates import Update, fetch_updates, quote_lines
+
+
+@click.command()
+@click.argument("project_id", type=ID)
+@json_option
+@network_option
+def updates(network: Network, project_id: int, as_json: bool) -> None:
+    """Show the owner's announcements and edits with their dates, and the winner's write-up."""
+    found, write_up = read(network, lambda reader: _fetch(reader, ProjectId(project_id)))
+    if as_json:
+        echo_json({"updates": found, "write_up": write_up})
+        return
+    click.echo("\n\n".join(map(repr, found)) or "The owner has made no announcement and no edit.")
+    if write_up:
+        click.echo(f"\nThe winner's write-up\n{quote_lines(write_up)}")
+
+
+async def _fetch(reader: Reader, project_id: ProjectId) -> tuple[list[Update], str | None]:
+    found = await fetch_updates(reader, project_id)
+    try:
+        return found, await fetch_write_up(reader, project_id)
+    except Retry as error:
+        click.echo(f"warning: cannot look for the winner's write-up: {error}", err=True)
+        return found, None

@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from zarathustra.sdk.files.weights import encode_model
     from zarathustra.sdk.inference.loading import load_predictor
     from zarathustra.sdk.inference.predictor import Predictions, Predictor
+    from zarathustra.sdk.projects.updates import Update
     from zarathustra.sdk.publishing.check_report import CheckReport
     from zarathustra.sdk.submissions.progress import Progress
     from zarathustra.sdk.training.open_folder import OpenFolder
@@ -67,6 +68,7 @@ __all__ = [
     "Step",
     "SubmissionHandle",
     "Trial",
+    "Update",
     "Zarathustra",
     "ZarathustraError",
     "build_module",
@@ -105,6 +107,7 @@ _MODULES: Final = {
     "Step": "zarathustra.core.timeline",
     "SubmissionHandle": "zarathustra.sdk.api.submissions",
     "Trial": "zarathustra.sdk.evaluation.dry_runs",
+    "Update": "zarathustra.sdk.projects.updates",
     "Zarathustra": "zarathustra.sdk.api.account",
     "ZarathustraError": "zarathustra.core.errors",
     "build_module": "zarathustra.scoring.model",

@@ -20,6 +20,7 @@ from zarathustra.core.events import RECORD_NAMESPACE, CheckEnded, Fact, HoldoutR
 from zarathustra.core.messages import Message as BusMessage
 from zarathustra.core.types import ProjectId
 from zarathustra.runtime.lifecycle import Job, Runtime
+from zarathustra.runtime.notifications.announcements import describe_announcement
 from zarathustra.runtime.stopping import pause
 from zarathustra.wire.json_view import to_json_value
 
@@ -136,6 +137,8 @@ class NotificationDispatcher:
         address = self._subjects.find_token(subject.project_id)
         token = None if address is None else self._tokens.get(address)
         text = describe(fact, subject, token, is_retracted=notification.is_retracted)
+        if subject.project_id and "announcement" in notification.data and not notification.is_retracted:
+            text = describe_announcement(subject.project_id, notification.data["announcement"])
         if self._portal_url:
             text = f"{text}\n{build_link(self._portal_url, subject)}"
         # People get all due events in one message. Otherwise an attacker's cheap events could delay others for hours.

@@ -5,15 +5,19 @@ from pathlib import Path
 
 from zarathustra.core.types import Address
 from zarathustra.runtime.bus_settings import BusSettings
+from zarathustra.runtime.denylist import DenylistSettings
 from zarathustra.runtime.settings import Secret, setting
 
 
 @dataclass(frozen=True, kw_only=True)
-class Settings(BusSettings):
+class Settings(BusSettings, DenylistSettings):
     deployment_file: Path = setting("chain id and contract addresses, JSON")
     # Providers put API keys into URLs, and settings are logged.
     eth_rpc_urls: Secret | None = setting(
         "RPC nodes, comma-separated; without them, amounts of an ERC-20 token are in its smallest unit", default=None
+    )
+    ipfs_api_url: str | None = setting(
+        "the site's store; without it, messages do not quote announcements", default=None
     )
     group: str = setting("consumer group; independent notifiers need different ones", default="notifier")
     # Receivers put tokens into URLs, and settings are logged.

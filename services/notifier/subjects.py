@@ -92,6 +92,11 @@ class Subjects:
 
     def _find_people(self, fact: Fact | Message) -> frozenset[Address]:
         match fact:
+            case events.MetadataChanged():
+                rows = self._connection.execute(
+                    "SELECT contributor FROM submissions WHERE project_id = ?", (fact.project_id,)
+                )
+                return self.competitions.list_entrants(fact.project_id) | {Address(row[0]) for row in rows}
             case events.HoldoutReleased():
                 return self.competitions.list_entrants(fact.project_id)
             case events.CheckStarted() | events.PeriodProlonged() | events.CompetitionEnded():

@@ -2,10 +2,11 @@
 
 import time
 from collections.abc import AsyncIterator, Mapping, Sequence
-from contextlib import asynccontextmanager, closing
+from contextlib import asynccontextmanager, closing, nullcontext
 from functools import partial
 from uuid import uuid4
 
+from services.notifier.announcements import Announcements
 from services.notifier.apprise_channel import AppriseChannel
 from services.notifier.dispatch import NotificationDispatcher, OutboxSender, Send, run_reminder_loop
 from services.notifier.handlers import TOLD_FACTS, Deliver, Hear, Notification, Notifier
@@ -22,20 +23,24 @@ from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.token_reader import TokenReader
 from zarathustra.core.digests import Domain
 from zarathustra.core.errors import Invalid
+from zarathustra.core.events import MetadataChanged
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import OperatorId, Topic
 from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings
 from zarathustra.runtime.consumer_loop.routes import Route, Routes, lane_by_key
 from zarathustra.runtime.consumer_loop.service import Bus, build_consumer_loop, open_kafka
+from zarathustra.runtime.denylist import open_denylist
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
 from zarathustra.runtime.notifications.webhook import Webhook, build_webhook_client
 from zarathustra.runtime.probes import Probe, probe_bus, run_probe_loop
 from zarathustra.runtime.settings import Secret
+from zarathustra.store.endpoints import list_endpoints
+from zarathustra.store.fetch import Fetcher
 from zarathustra.system.http_client import AddressGuard, HttpClient
 
 TOPICS = (Topic.CHAIN_EVENTS, Topic.CERTIFICATES)
 KNOWN_NAMES = NAMES | REMINDER_NAMES
-TOLD_NAMES = frozenset(kind.__name__ for kind in TOLD_FACTS) | REMINDER_NAMES
+TOLD_NAMES = frozenset(kind.__name__ for kind in (*TOLD_FACTS, MetadataChanged)) | REMINDER_NAMES
 
 
 async def start(settings: Settings, runtime: Runtime) -> None:
@@ -103,7 +108,8 @@ async def open_rules(
         yield None, {}
         return
     rules = load_rules(settings.rules_file, known=KNOWN_NAMES, default=TOLD_NAMES)
-    async with open_session(settings) as session:
+    store = Fetcher(list_endpoints(settings.ipfs_api_url)) if settings.ipfs_api_url else nullcontext()
+    async with open_session(settings) as session, store as artefacts:
         channels = {name: await open_channel(settings, session, one) for name, one in rules.channels.items()}
         with closing(open_file(settings.outbox_file)) as connection:
             outbox, subjects = Outbox(connection), Subjects(connection)
@@ -116,7 +122,11 @@ async def open_rules(
             jobs = OutboxSender(channels, outbox, runtime).build_jobs()
             jobs["outbox"] = lambda: run_probe_loop(probes, runtime)
             jobs["reminders"] = lambda: run_reminder_loop(dispatcher, runtime)
-            yield dispatcher.on_event, jobs
+            hear: Hear = dispatcher.on_event
+            if artefacts is not None:
+                posts = Announcements(connection, artefacts, open_denylist(settings, runtime.metrics), hear, runtime)
+                hear, jobs["announcements"] = posts.on_event, posts.run
+            yield hear, jobs
 
 
 def probe_file(file: File) -> Probe:

@@ -12,6 +12,7 @@ from sqlalchemy import and_, delete, insert, select, tuple_
 from services.portal.projection.database import Database
 from services.portal.projection.metadata import build_about
 from services.portal.projection.tables import (
+    ANNOUNCEMENT,
     ARCHITECTURE,
     BOUND,
     DATA_FILES,
@@ -41,6 +42,7 @@ from zarathustra.formats.open_architecture import (
     parse_open_architecture,
 )
 from zarathustra.formats.parameters import compute_max_parameters_bytes
+from zarathustra.formats.posts import MAX_ANNOUNCEMENT_BYTES, parse_announcement
 from zarathustra.formats.preprocessing import PredictionFiles, TextPreprocessing, list_attachments, parse_preprocessing
 from zarathustra.formats.report import find_confidence_bound
 from zarathustra.formats.strict_json import parse_object
@@ -90,6 +92,7 @@ def build_finders(artefacts: ArtefactReader, tokens: TokenReader | None) -> Mapp
 
     finders = {
         METADATA: build_fetcher(MAX_BYTES, describe_metadata),
+        ANNOUNCEMENT: build_fetcher(MAX_ANNOUNCEMENT_BYTES, parse_announcement),
         ARCHITECTURE: build_fetcher(MAX_ARCHITECTURE_BYTES, describe_architecture),
         OPEN_TERMS: build_fetcher(MAX_ARCHITECTURE_BYTES, find_open_terms),
         EVALUATOR: build_fetcher(MAX_EVALUATOR_BYTES, describe_evaluator),
@@ -162,11 +165,11 @@ def find_reason(raw: bytes) -> str:
 def _build_row(wanted: Wanted, document: bytes) -> dict[str, object]:
     """Build the row that stores a fetched document in the `files` table.
 
-    The row for a project's metadata also holds the CID of its preprocessing file, so that the portal fetches that next.
+    The row for a project's metadata also holds the CIDs of the files that the portal has to fetch next.
     """
     fields = msgspec.json.decode(document) if wanted.kind == METADATA else None
-    linked = fields["preprocessing_cid"] if isinstance(fields, dict) else None
-    return {**wanted._asdict(), "document": document, "preprocessing_cid": linked}
+    linked = {name: fields[name] if fields else None for name in ("preprocessing_cid", "announcement_cid")}
+    return {**wanted._asdict(), "document": document, **linked}
 
 
 class FileFetcher:

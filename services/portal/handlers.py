@@ -17,6 +17,7 @@ from services.portal.projection.database import Database
 from zarathustra.chain.port import Deployment
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.runtime.denylist import DenylistFile
 from zarathustra.runtime.web.problems import Problem
 
 FOREVER: Final = {"Cache-Control": "public, max-age=31536000, immutable"}
@@ -53,7 +54,7 @@ class Pages:
             self._server, database, deployment, downloads.settings, downloads.has_network, has_gateways
         )
 
-    def build_routes(self) -> list[web.RouteDef]:
+    def build_routes(self, denylist: DenylistFile) -> list[web.RouteDef]:
         """Build the routes of all pages and static files."""
         return [
             *home.build_routes(self._server),
@@ -63,7 +64,7 @@ class Pages:
             *network.build_routes(
                 self._server, self._deployment, self._agreement, has_network=self._downloads.has_network
             ),
-            *project.build_routes(self._server, self._deployment),
+            *project.build_routes(self._server, self._deployment, denylist),
             *self._wallet.build_routes(),
             web.get("/static/{version}/{name}", on_static),
         ]

@@ -21,6 +21,7 @@ from services.portal.projection.reads.standings import BOARD_PATH, RANKING_PATH
 from services.portal.projection.tables import projects, relayed
 from services.portal.schemas import Project
 from services.portal.settings import Settings
+from services.portal.write_ups import parse_write_up
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.port import Deployment
 from zarathustra.core.competition import CHECKED_VERSION, Phase
@@ -31,6 +32,7 @@ from zarathustra.relaying.codec import decode
 from zarathustra.relaying.messages import Digests
 from zarathustra.relaying.ranking import rank_board
 from zarathustra.relaying.responses import Board, Names, Offer, Ranking, RankingRow
+from zarathustra.relaying.write_ups import WRITE_UP_PATH
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import finishes_before, pause, watch
 
@@ -204,6 +206,9 @@ class Relayers:
             await self._copy(relayer, BOARD_PATH.format(number), partial(parse_board, number))
             if project.competition and project.competition.claims_until:
                 await self._copy(relayer, RANKING_PATH.format(number), partial(parse_ranking, digests, number))
+            if project.competition and project.competition.winner:
+                parse = partial(parse_write_up, digests, number, project.competition.winner.contributor)
+                await self._copy(relayer, WRITE_UP_PATH.format(number), parse)
 
     async def _copy(self, relayer: _Relayer, path: str, parse: Callable[[bytes], Copies]) -> None:
         """Store a response if it has changed. If the relayer has none, or a malformed one, the last copy stays."""

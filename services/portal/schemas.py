@@ -11,6 +11,7 @@ from typing import Annotated, Any, Generic, TypeVar
 from msgspec import Meta
 
 from zarathustra.formats.measures import Ceilings, Measure
+from zarathustra.formats.metadata_changes import Edit
 from zarathustra.formats.preprocessing import DataLink
 
 T = TypeVar("T")
@@ -64,6 +65,29 @@ class About:
     baseline_score: Annotated[Score | None, Meta(description="An estimate of the baseline's test score.")] = None
     margin: Annotated[Score | None, Meta(description="An estimate of the margin for luck in a proven gain.")] = None
     release_key: Annotated[bytes | None, Meta(description="The public key to which entries are encrypted.")] = None
+    announcement_cid: Annotated[CidText | None, Meta(description="The text of the latest announcement.")] = None
+
+
+@dataclass(frozen=True)
+class Update:
+    """An owner's announcement or edit, at the time of its block. Display its texts as plain text."""
+
+    at: datetime
+    metadata_cid: CidText
+    announcement: str
+    announcement_cid: CidText | None
+    edits: tuple[Edit, ...]
+    has_other_terms: Annotated[bool, Meta(description="It names another licence or score to beat, without effect.")]
+    is_available: Annotated[bool, Meta(description="False if a file is missing, malformed or taken down.")]
+
+
+@dataclass(frozen=True)
+class WriteUp:
+    """A text that a competition's winner has signed. Display it as plain text."""
+
+    author: Account
+    text: str
+    cid: CidText
 
 
 @dataclass(frozen=True)
@@ -397,6 +421,7 @@ class Project:
     published_metadata_cid: Annotated[
         CidText, Meta(description="The first metadata, which fixes the licence, the baseline's score and the margin.")
     ] = ""
+    updated_at: Annotated[datetime | None, Meta(description="The latest announcement or edit of the owner.")] = None
 
     @property
     def is_class(self) -> bool:

@@ -16,7 +16,9 @@ from services.portal.api.feed import Feed
 from services.portal.api.responses import Bodies, build_middlewares, take_turns
 from services.portal.api.restaking import RestakingReader
 from services.portal.api.standings import build_standing_endpoints
+from services.portal.api.updates import build_update_endpoints
 from services.portal.artefacts import FileFetcher, Find, build_finders
+from services.portal.deposits import DepositStops
 from services.portal.derived.runner import Runner
 from services.portal.downloads import Downloads
 from services.portal.gateways import GatewayList
@@ -125,7 +127,8 @@ def build_portal(
     restaking = RestakingReader(rpc, deployment, runtime, announce, token=stake_token)
     gateways = [web.get("/gateways.json", GatewayList(rpc, deployment).on_list)] if rpc and deployment.gateways else []
     pages = Pages(database, bodies, deployment, agreement, downloads, restaking=restaking, has_gateways=bool(gateways))
-    pages.renderer.share(relayers=relayers)
+    deposits = DepositStops(rpc, deployment, runtime, announce)
+    pages.renderer.share(relayers=relayers, deposits=deposits)
     rate_limiter, streams = RateLimiter(settings.requests_per_minute), ConcurrencyLimiter(MAX_STREAMS)
 
     def name_reader(request: web.Request) -> str:
@@ -137,7 +140,8 @@ def build_portal(
 
     endpoints = [*ENDPOINTS, restaking.build_endpoint(), *build_account_endpoints(deployment), health]
     endpoints += build_standing_endpoints(relayers)
-    answers = [*build_api(database, bodies, endpoints), *pages.build_routes()]
+    endpoints += build_update_endpoints(denylist)
+    answers = [*build_api(database, bodies, endpoints), *pages.build_routes(denylist)]
     data_pages = DataPages(database, pages.renderer, runner, name_reader, downloads.on_file)
     files = [*data_pages.build_routes(), *downloads.build_routes(), *gateways]
     return Portal(
@@ -147,6 +151,7 @@ def build_portal(
             "agreement": lambda: agreement.run(runtime.stop),
             "restaking": restaking.run,
             "relayers": relayers.run,
+            "deposits": deposits.run,
             "probes": lambda: run_probe_loop({"bus": probe_bus(consumer)}, runtime),
         },
         routes=[*take_turns(answers, name_reader), web.get("/v1/events", on_events), *files],

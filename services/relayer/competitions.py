@@ -7,6 +7,7 @@ from typing import Final
 
 from services.relayer.policy import Terms
 from zarathustra.chain.calls import ViewCall, fetch_code, fetch_head, fetch_view, fetch_views
+from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.holdout import HoldoutReader, require_holdout
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
@@ -71,6 +72,7 @@ class Competitions:
         self.terms = terms
         self.holdout = HoldoutReader(rpc, deployment)
         self.market = MarketReader(rpc, deployment)
+        self.search = EventSearch(rpc, deployment)
         self._rpc = rpc
         self._snapshots = BoundedDict[ProjectId, Snapshot](MAX_CACHED)
         self._documents = BoundedDict[tuple[Cid, int], bytes](MAX_CACHED)

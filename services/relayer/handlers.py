@@ -22,6 +22,7 @@ from zarathustra.core.types import Address, ProjectId
 from zarathustra.relaying import messages
 from zarathustra.relaying.codec import decode, encode, parse_hex
 from zarathustra.relaying.responses import PROTOCOL, AccountStatus, Baseline, History, RelayerInfo
+from zarathustra.relaying.write_ups import SignedWriteUp
 from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
 from zarathustra.runtime.uploads.manifest import UPLOADS_PATH
 from zarathustra.runtime.uploads.receiver import Receiver, build_upload_routes, read_announcement
@@ -99,6 +100,8 @@ class Api:
             web.post(f"{project}/payees", self.on_payee),
             web.post(f"{project}/scores", self.on_score),
             web.post(f"{project}/code", self.on_code),
+            web.post(f"{project}/write-up", self.on_new_write_up),
+            web.get(f"{project}/write-up", self.on_write_up),
             web.get(f"{project}/ranking", self.on_ranking),
             web.post(f"{project}/withdrawals", self.on_withdrawal),
             *self.receiver.build_routes(),
@@ -234,6 +237,14 @@ class Api:
         message = await _read_json(messages.CodeRequest, request)
         await self._relayer.rankings.accept_code(await self._fetch_unlisted(request), message, self._name(request))
         return _respond({})
+
+    async def on_new_write_up(self, request: web.Request) -> web.Response:
+        message = await _read_json(SignedWriteUp, request)
+        await self._relayer.write_ups.accept(await self._fetch_unlisted(request), message, self._name(request))
+        return _respond({})
+
+    async def on_write_up(self, request: web.Request) -> web.Response:
+        return _respond(await self._relayer.write_ups.read((await self._fetch_unlisted(request)).project_id))
 
     async def on_withdrawal(self, request: web.Request) -> web.Response:
         message = await _read_json(messages.WithdrawalRequest, request)

@@ -5,6 +5,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
+from services.relayer.announcements import Announcements
 from services.relayer.bonds import Bonds
 from services.relayer.bookings import Bookings
 from services.relayer.competitions import Snapshot
@@ -26,6 +27,7 @@ from services.relayer.scoring import Scorer
 from services.relayer.subscriptions import SendMail, Subscriptions
 from services.relayer.takedown import TAKEN_DOWN, Takedowns
 from services.relayer.withdrawals import Withdrawals
+from services.relayer.write_ups import WriteUps
 from zarathustra.core.errors import Retry
 from zarathustra.core.formatting.amounts import ETH
 from zarathustra.core.types import Address
@@ -38,7 +40,7 @@ from zarathustra.system.http_client import HttpClient
 Step = Callable[[], Awaitable[None]]
 
 MIN_PAUSE_SECONDS: Final = 0.01
-POLLS_BETWEEN: Final = {"gauges": 30}  # this step reads the chain even if no competition is running
+POLLS_BETWEEN: Final = {"gauges": 30, "announcements": 30}  # these read the chain, and are not urgent
 
 
 class Relayer:
@@ -67,6 +69,7 @@ class Relayer:
         self.names = DisplayNames(context)
         self.subscriptions = Subscriptions(context, webhooks, send_mail)
         self.takedowns = Takedowns(context, self.leaderboards)
+        self.write_ups = WriteUps(context, self.takedowns)
         self.steps: dict[str, Step] = {
             "registrations": self.registrations.step,
             "scoring": Scorer(context, self.models, self.bookings, evaluate).step,
@@ -74,6 +77,7 @@ class Relayer:
             "duties": Duties(context, self.models, self.bonds, self.withdrawals, upload).step,
             "withdrawals": self.withdrawals.step,
             "reminders": Reminders(context, self.models, self.rankings, self.subscriptions, self.withdrawals).step,
+            "announcements": Announcements(context, self.subscriptions, self.takedowns).step,
             "messages": self.subscriptions.step,
             "takedowns": self.takedowns.step,
             "gauges": _Gauges(context, self.bonds).step,

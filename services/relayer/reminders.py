@@ -1,6 +1,6 @@
 """Writes subscribers' reminders and results into the outbox, and then closes a finished competition.
 
-No message contains text of an owner or another entrant, who could otherwise send phishing mail through the relayer.
+These contain no text of an owner or another entrant, which could pass for the relayer's own advice.
 """
 
 from typing import Final
@@ -66,7 +66,7 @@ class Reminders:
         kind, news = ("ClaimsClosing", "claims close soon") if is_late else ("ClaimsOpen", "the test set is released")
         absent, advice = self._models.list_absent(project_id), f"Run `{RESUME}` before {format_date(until)}"
         stake = "you cannot win" if snapshot.has_prize else "they are not ranked"
-        for account in self._list_waiting(snapshot, kind):
+        for account in self._subscriptions.list_waiting(snapshot.project_id, kind):
             if account in absent or self._is_incomplete(snapshot, account, must_be_scored=is_late):
                 self._enqueue(snapshot, account, kind, news, f"{advice} to score your entries. After that, {stake}.")
         self._warn(snapshot, advice)
@@ -84,7 +84,10 @@ class Reminders:
 
     def _warn(self, snapshot: Snapshot, advice: str) -> None:
         """Tell the authors of models that the relayer cannot decrypt, score or claim."""
-        waiting = {kind: set(self._list_waiting(snapshot, kind)) for kind in ("ModelNeeded", "ClaimDeclined")}
+        waiting = {
+            kind: set(self._subscriptions.list_waiting(snapshot.project_id, kind))
+            for kind in ("ModelNeeded", "ClaimDeclined")
+        }
         for model in self._models.select(snapshot.project_id, "(problem != '' OR obstacle != '' OR gain < min_gain)"):
             entry = describe_model(snapshot, model, self._context.wallet.address)
             if entry.needs_model:
@@ -98,7 +101,11 @@ class Reminders:
     async def _announce_results(self, snapshot: Snapshot, *, is_ranked: bool) -> None:
         """Tell the winner at once, and the others once the ranking is complete."""
         if not (
-            waiting := [one for one in self._list_waiting(snapshot, "Result") if is_ranked or one == snapshot.winner]
+            waiting := [
+                one
+                for one in self._subscriptions.list_waiting(snapshot.project_id, "Result")
+                if is_ranked or one == snapshot.winner
+            ]
         ):
             return
         rows: dict[Address, RankingRow] = {}
@@ -112,16 +119,6 @@ class Reminders:
             place = row.place if row and row.score is not None else None
             text = describe_result(row, len(rows), None if state is WithdrawalState.FAILED else payee)
             self._enqueue(snapshot, account, "Result", news, text, place=place)
-
-    def _list_waiting(self, snapshot: Snapshot, kind: str) -> list[Address]:
-        """Return the competition's subscribers who have had no message of this kind."""
-        rows = self._database.read(
-            "SELECT account FROM subscriptions WHERE is_confirmed"
-            " AND account IN (SELECT account FROM entrants WHERE project = ?1)"
-            " AND account NOT IN (SELECT account FROM outbox WHERE project = ?1 AND kind = ?2)",
-            *(snapshot.project_id, kind),
-        )
-        return [row[0] for row in rows]
 
     def _enqueue(self, snapshot: Snapshot, account: Address, kind: str, news: str, text: str, **more: object) -> None:
         project_id = snapshot.project_id

@@ -53,6 +53,9 @@ CREATE TABLE IF NOT EXISTS reports (
 CREATE TABLE IF NOT EXISTS code_links (
     project INTEGER, account BLOB, url TEXT NOT NULL, time INTEGER NOT NULL, signature BLOB NOT NULL,
     PRIMARY KEY (project, account));
+CREATE TABLE IF NOT EXISTS write_ups (
+    project INTEGER PRIMARY KEY, account BLOB NOT NULL, text TEXT NOT NULL, time INTEGER NOT NULL,
+    signature BLOB NOT NULL);
 CREATE TABLE IF NOT EXISTS withdrawals (
     project INTEGER, account BLOB, request TEXT NOT NULL, state TEXT NOT NULL, detail TEXT NOT NULL DEFAULT '',
     transactions INTEGER NOT NULL DEFAULT 0, payee TEXT NOT NULL DEFAULT '', retry_at INTEGER DEFAULT 0,

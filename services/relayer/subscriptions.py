@@ -105,8 +105,21 @@ class Subscriptions:
         statement = "UPDATE subscriptions SET is_confirmed = ?1, target = iif(?1, target, '') WHERE secret = ?2"
         self._database.write(statement, is_confirmed, token)
 
+    def list_waiting(self, project_id: ProjectId, kind: str) -> list[Address]:
+        """Return the competition's subscribers who have had no message of this kind."""
+        rows = self._database.read(
+            "SELECT account FROM subscriptions WHERE is_confirmed"
+            " AND account IN (SELECT account FROM entrants WHERE project = ?1)"
+            " AND account NOT IN (SELECT account FROM outbox WHERE project = ?1 AND kind = ?2)",
+            *(project_id, kind),
+        )
+        return [row[0] for row in rows]
+
     def enqueue(self, account: Address, project_id: ProjectId, kind: str, data: dict[str, Any]) -> None:
-        """Put a message into the outbox, unless the account has had one of this kind for this competition."""
+        """Put a message into the outbox, unless the account has had one of this kind for this competition.
+
+        A kind that can recur has an identifier after a space.
+        """
         values = account, project_id, kind, json.dumps(data), self._context.now
         self._database.write("INSERT OR IGNORE INTO outbox VALUES (?, ?, ?, ?, 0, ?)", *values)
 
@@ -138,7 +151,7 @@ class Subscriptions:
         if message["secret"].startswith(SECRET_PREFIX):
             identifier = keccak(message["account"] + f"{message['project']} {kind}".encode()).hex()[:32]
             webhook = Webhook(self._session, target, Secret(message["secret"]), get_time_s=lambda: self._context.now)
-            await webhook.send(Notification(identifier, kind, is_retracted=False, data=data))
+            await webhook.send(Notification(identifier, kind.split()[0], is_retracted=False, data=data))
         elif self._send_mail is not None:
             link = f"{(self._context.settings.public_url or '').rstrip('/')}/v1/subscriptions/{message['secret']}"
             action = "If that was you, confirm it here" if kind == CONFIRMATION else "To stop these messages"

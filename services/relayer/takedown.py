@@ -7,7 +7,7 @@ from services.relayer.context import Context
 from services.relayer.leaderboards import Leaderboards
 from services.relayer.policy import decline
 from zarathustra.core.types import ProjectId
-from zarathustra.runtime.denylist import open_denylist
+from zarathustra.runtime.denylist import Denylist, open_denylist
 from zarathustra.store.unixfs import compute_cid
 
 TAKEN_DOWN: Final = "the relayer has taken this competition down"
@@ -19,6 +19,10 @@ class Takedowns:
     def __init__(self, context: Context, leaderboards: Leaderboards) -> None:
         self._denylist = open_denylist(context.settings, context.runtime.metrics)
         self._leaderboards = leaderboards
+
+    @property
+    def denylist(self) -> Denylist:
+        return self._denylist.read()
 
     def is_listed(self, project_id: ProjectId) -> bool:
         return project_id in self._denylist.read().projects

@@ -29,6 +29,7 @@ SCORE_TYPE: Final = "TestScore(uint256 projectId,bytes32 commitment,int64 score)
 CODE_TYPE: Final = "CodeLink(uint256 projectId,string url,uint40 time)"
 NOTE_TYPE: Final = "EntryNote(uint256 projectId,bytes32[] commitments,bytes32 fileHash,string text,uint40 time)"
 TEAM_TYPE: Final = "TeamMembers(string members,uint40 time)"
+WRITE_UP_TYPE: Final = "WriteUp(uint256 projectId,string text,uint40 time)"
 NAME_TYPE: Final = "DisplayName(string name,uint40 time)"
 SUBSCRIPTION_TYPE: Final = "Subscription(string target,uint40 time)"
 
@@ -270,6 +271,9 @@ class Digests:
 
     def team(self, members: str, time: int) -> Digest:
         return self._for_relayer(TEAM_TYPE, keccak(members.encode()), time)
+
+    def write_up(self, project_id: ProjectId, text: bytes, time: int) -> Digest:
+        return self._for_relayer(WRITE_UP_TYPE, project_id, keccak(text), time)
 
     def name(self, name: str, time: int) -> Digest:
         return self._for_relayer(NAME_TYPE, keccak(name.encode()), time)

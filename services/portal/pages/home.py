@@ -58,7 +58,7 @@ async def find_models(connection: AsyncConnection, asked: Question) -> dict[str,
 
 
 async def find_offers(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
-    """Load the open projects, the highest prize first. A search or filter lists closed ones after them."""
+    """Load the open projects, by token and highest prize. A search or filter lists closed ones after them."""
     wish, page = parse_project_filter(asked.options)
     candidates = await read_open(connection)
     offers = [project for project in candidates if not project.obstacle]
@@ -70,6 +70,7 @@ async def find_offers(connection: AsyncConnection, asked: Question) -> dict[str,
     return {
         "projects": found[page * PER_PAGE : (page + 1) * PER_PAGE],
         "count": len(found),
+        "has_several_tokens": len({project.token for project in found}) > 1,
         "wish": vars(wish),
         "searched": wish.text,
         "is_start": is_start,

@@ -87,7 +87,7 @@ def _disclose_links(tokens: list[Token]) -> list[Token]:
             link = Token("link_open", "a", 1, attrs={"href": token.attrs["src"]})
             result += [label] if host else _disclose_links([link, label, Token("link_close", "a", -1)])
         elif token.type == "link_open":
-            host = _find_host(str(token.attrs["href"]))
+            host = find_host(str(token.attrs["href"]))
             result += [token] if host else []
         elif token.type == "link_close":
             note = Token("html_inline", "", 0, content=str(Markup(" <small>({})</small>").format(host)))
@@ -98,7 +98,7 @@ def _disclose_links(tokens: list[Token]) -> list[Token]:
     return result
 
 
-def _find_host(address: str) -> str:
+def find_host(address: str) -> str:
     """Return the host of a web address; empty for any other address, or one that hides its host behind a user name."""
     try:
         parts = urlsplit(address)

@@ -1,4 +1,4 @@
-"""A project's Overview and Rules tabs."""
+"""A project's Overview, Rules and Updates tabs."""
 
 import asyncio
 from collections.abc import Sequence
@@ -21,10 +21,14 @@ from services.portal.projection.reads.clock import read_clock
 from services.portal.projection.reads.leaderboard import count_entrants, read_usages
 from services.portal.projection.reads.owners import read_owner_record
 from services.portal.projection.reads.queries import Part
+from services.portal.projection.reads.updates import list_updates
 from services.portal.schemas import Project, Submission, Terms
+from services.portal.write_ups import read_write_up
 from zarathustra.chain.port import Deployment
 from zarathustra.core.project import RewardRule
 from zarathustra.core.types import ProjectId
+from zarathustra.formats.metadata_changes import TERMS_STAY
+from zarathustra.runtime.denylist import DenylistFile
 
 PODIUM: Final = Part(limit=3)
 MAX_WINS: Final = 10
@@ -42,14 +46,15 @@ class RewardRange:
     full_gain: int
 
 
-def build_routes(server: PageServer, deployment: Deployment) -> list[web.RouteDef]:
+def build_routes(server: PageServer, deployment: Deployment, denylist: DenylistFile) -> list[web.RouteDef]:
     return [
-        web.get("/projects/{project}", server.show("project.html", find_overview)),
+        web.get("/projects/{project}", server.show("project.html", partial(find_overview, denylist))),
+        web.get("/projects/{project}/updates", server.show("updates.html", find_updates, has_parts=True)),
         web.get("/projects/{project}/rules", server.show("rules.html", partial(find_rules, deployment))),
     ]
 
 
-async def find_overview(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+async def find_overview(denylist: DenylistFile, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
     project = await queries.find_project(connection, asked.get_number("project"))
     form = await queries.read_parameters_form(connection, project.project_id)
     champions = await queries.list_champions(connection, project.project_id)
@@ -60,6 +65,8 @@ async def find_overview(connection: AsyncConnection, asked: Question) -> dict[st
         "form": form,
         "problem": render_markdown(await queries.read_problem(connection, project)),
         "model": model,
+        "updates": (await list_updates(connection, project, Part())).items,
+        "write_up": await read_write_up(connection, project, denylist),
         "is_exportable": size <= MAX_MODEL_BYTES,
         "description": await asyncio.to_thread(render_markdown, write_description(read_description(project))),
         "rewards": compute_reward_range(project.terms),
@@ -88,6 +95,15 @@ async def _build_plots(
         name: plot
         for name, (width, height) in SIZES.items()
         if (plot := build_plot(champions, others, until or project.created_at, width=width, height=height, **options))
+    }
+
+
+async def find_updates(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+    project = await queries.find_project(connection, asked.get_number("project"))
+    return {
+        "project": project,
+        "updates": await list_updates(connection, project, asked.part),
+        "terms_stay": TERMS_STAY,
     }
 
 

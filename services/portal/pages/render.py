@@ -9,6 +9,7 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
 from services.portal.pages import formatting
 from services.portal.pages.description import summarize
+from services.portal.pages.markdown import find_host
 from services.portal.pages.metric import find_metric
 from services.portal.pages.schedule import find_next_date, list_dates
 from services.portal.projection.reads.story import explain_submission
@@ -42,6 +43,7 @@ class Renderer:
             time=formatting.format_utc_time,
             duration=formatting.format_duration,
             short=shorten,
+            host=find_host,
             status=formatting.format_status,
             step=formatting.format_step,
             sentence=capitalize,

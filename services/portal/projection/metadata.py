@@ -17,7 +17,13 @@ def build_about(found: Metadata) -> About:
     with suppress(Invalid):
         preprocessing_cid = parse_cid(found.preprocessing_cid or "").cid
     about = About(found.title, found.description, found.licence, found.tags, links, found.drop_box, preprocessing_cid)
-    return replace(about, baseline_score=found.baseline_score, margin=found.margin, release_key=found.release_key)
+    return replace(
+        about,
+        baseline_score=found.baseline_score,
+        margin=found.margin,
+        release_key=found.release_key,
+        announcement_cid=found.announcement_cid,
+    )
 
 
 def merge_about(published: bytes | None, latest: bytes | None) -> About | None:

@@ -195,6 +195,7 @@ IS_SHOWN: Final = projects.c.project_id.not_in(select(hidden.c.project_id))
 
 # The table `files` caches data about files by CID, and about tokens by address. Reorgs cannot affect it. Its kinds:
 METADATA: Final = "metadata"
+ANNOUNCEMENT: Final = "announcement"
 ARCHITECTURE: Final = "architecture"
 OPEN_TERMS: Final = "open_terms"  # the small part of an architecture that every list of projects reads
 EVALUATOR: Final = "evaluator"
@@ -212,6 +213,7 @@ files = Table(
     Column("cid", String(129), primary_key=True),
     Column("document", LargeBinary, nullable=False),  # JSON; null for an invalid file
     Column("preprocessing_cid", String(64)),  # that a metadata file links to
+    Column("announcement_cid", String(64)),  # likewise
 )
 
 _open_models = (
@@ -221,12 +223,14 @@ _open_models = (
     .where(files.c.document != b"null", submissions.c.score.is_not(None))
     .subquery()
 )
-_metadata = union(select(projects.c.metadata_cid), select(projects.c.published_metadata_cid)).subquery()
+IS_METADATA_CHANGE: Final = and_(facts.c.type == "MetadataChanged", facts.c.is_live)
+_metadata = union(select(facts.c.cid).where(IS_METADATA_CHANGE), select(projects.c.published_metadata_cid)).subquery()
 _wins = select(submissions.c.report_cid).where(submissions.c.status == "IMPROVED").subquery()
 
 # For each kind, the column that lists the files to fetch.
 NAMES: Final[Mapping[str, ColumnElement[str]]] = {
-    METADATA: _metadata.c.metadata_cid,
+    METADATA: _metadata.c.cid,
+    ANNOUNCEMENT: files.c.announcement_cid,
     ARCHITECTURE: projects.c.architecture_cid,
     OPEN_TERMS: projects.c.architecture_cid,
     EVALUATOR: projects.c.evaluator_cid,

@@ -77,6 +77,8 @@ def fold_project(before: ProjectStage, seen: Sequence[Dated]) -> ProjectStage:
                 found = _create_project(fact, block, to_time(time_ms))
             case events.ModelImproved() | events.ChampionRestored():
                 champion_index = fact.index
+            case events.MetadataChanged() if found is not None:
+                found = replace(found, metadata_cid=fact.metadata_cid, updated_at=to_time(time_ms))
             case _ if found is not None:
                 found = _change_project(found, fact, block)
                 found = replace(found, competition=change_competition(found.competition, fact, time_ms // 1_000))
@@ -306,8 +308,6 @@ def _create_project(fact: events.ProjectCreated, block: BlockNumber, at: datetim
 
 def _change_project(old: Project, fact: events.Fact, block: BlockNumber) -> Project:
     match fact:
-        case events.MetadataChanged():
-            return replace(old, metadata_cid=fact.metadata_cid)
         case events.GateNamed():
             return replace(old, gate=format_address(fact.gate))
         case events.ProjectOpened():

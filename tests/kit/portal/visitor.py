@@ -50,6 +50,7 @@ class Visitor:
         path = f"/accounts/0x{self.wallet.account.hex()}"
         await self.site.wait_for(path, text)
         await self.open(path)
+        await self.tab.locator(".holder").evaluate("section => section.open = true")
 
     async def open_account(self) -> None:
         """Go to the visitor's account page through the navigation bar."""

@@ -37,6 +37,7 @@ from zarathustra.cli.contributor.refund import refund
 from zarathustra.cli.contributor.resuming import Resumer, follow_submission, print_commit_progress
 from zarathustra.cli.contributor.session import Session, is_interruption, tickets_option
 from zarathustra.cli.contributor.signed import send, sign
+from zarathustra.cli.contributor.write_up import write_up
 from zarathustra.cli.errors import find_status
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import ProjectId
@@ -89,6 +90,7 @@ for command in (
     dispute,
     notify_command,
     deliver,
+    write_up,
     choose,
     refund,
 ):

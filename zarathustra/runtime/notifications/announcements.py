@@ -23,7 +23,7 @@ _FULLWIDTH_OFFSET: Final = 0xFEE0
 _LINK_PARTS: Final = re.compile(r":(?=//)|(?<=\w)\.(?=[^\W\d_]{2})")
 
 
-async def fetch_announcement(artefacts: ArtefactReader, denylist: Denylist, previous_cid: str, cid: str) -> str:
+async def fetch_announcement(artefacts: ArtefactReader, denylist: Denylist, previous_cid: str | None, cid: str) -> str:
     """Return the text that a replacement of a project's metadata announces, or "" if it is only an edit.
 
     Raises Retry if a file is not available, and Invalid if it is malformed or taken down.
@@ -39,7 +39,7 @@ async def fetch_announcement(artefacts: ArtefactReader, denylist: Denylist, prev
 
     before, after = Metadata(title=""), parse_metadata(await fetch(cid, MAX_BYTES))
     with suppress(Invalid, Retry):  # a repeated announcement is better than a lost one
-        before = parse_metadata(await fetch(previous_cid, MAX_BYTES))
+        before = parse_metadata(await fetch(previous_cid, MAX_BYTES)) if previous_cid else before
     posted = find_new_announcement(before, after)
     return parse_announcement(await fetch(posted, MAX_ANNOUNCEMENT_BYTES)) if posted else ""
 

@@ -30,6 +30,7 @@ from zarathustra.sdk.competitions.luck import fetch_confidence_bound
 from zarathustra.sdk.competitions.refunds import refund_bonds
 from zarathustra.sdk.competitions.registration import EntryOptions, choose_payer, enter_competition, offers_free_entry
 from zarathustra.sdk.competitions.relay import Relay
+from zarathustra.sdk.competitions.write_ups import attach_write_up, fetch_write_up
 from zarathustra.sdk.evaluation.dry_runs import Trial, try_model
 from zarathustra.sdk.files.user_files import read_file
 from zarathustra.sdk.network.client import Client
@@ -37,6 +38,8 @@ from zarathustra.sdk.network.polling import wait_for_project_open
 from zarathustra.sdk.projects.download import fetch_files
 from zarathustra.sdk.projects.scoring import is_in_competition
 from zarathustra.sdk.projects.terms import MAX_COUNT
+from zarathustra.sdk.projects.updates import Update, fetch_updates
+from zarathustra.sdk.publishing.announcements import link_forum, post_announcement
 from zarathustra.sdk.submissions.converting import convert_and_check, convert_model
 from zarathustra.sdk.submissions.extending import Extender
 from zarathustra.sdk.submissions.flow import commit_model, enter
@@ -277,7 +280,7 @@ class ProjectHandle:
         return self.network.act(lambda client, _tickets: refund_bonds(client, self.project_id, recipient))
 
     def subscribe(self, address: str) -> str:
-        """Have the relayer of a competition that you have entered send you reminders and results.
+        """Have the relayer of a competition that you have entered send you announcements, reminders and results.
 
         Args:
             address: An e-mail address, which gets a link to confirm it, or the URL of a webhook. "" stops the messages.
@@ -296,6 +299,44 @@ class ProjectHandle:
             url: An https:// or ipfs:// address, which should name one commit or file.
         """
         self.network.act(lambda client, _tickets: deliver_code(client, self.project_id, url))
+
+    def attach_write_up(self, text: str) -> None:
+        """Publish how you won the competition. This is free, and replaces your earlier write-up.
+
+        Args:
+            text: Up to 20,000 bytes of plain text. "" removes the write-up.
+
+        Raises:
+            Invalid: You are not the winner, or the text is too long or has control characters.
+        """
+        self.network.act(lambda client, _tickets: attach_write_up(client, self.project_id, text))
+
+    def fetch_write_up(self) -> str:
+        """Download the winner's write-up, and verify its signature. Returns "" if there is none."""
+        return self.network.read(lambda reader: fetch_write_up(reader, self.project_id))
+
+    def announce(self, text: str) -> None:
+        """Post an announcement, which the portal shows and subscribed entrants receive. It costs one transaction.
+
+        Args:
+            text: Up to 4,000 bytes of plain text. It cannot be edited later. Repeating the latest one does nothing.
+
+        Raises:
+            Invalid: You are not the owner, or the text is empty, too long or has control characters.
+        """
+        self.network.act(lambda client, _tickets: post_announcement(client, self.project_id, text))
+
+    def set_forum(self, url: str) -> None:
+        """Link the forum or chat where entrants can ask questions. "" removes the link.
+
+        Raises:
+            Invalid: You are not the owner, or this is not an https:// or http:// URL.
+        """
+        self.network.act(lambda client, _tickets: link_forum(client, self.project_id, url))
+
+    def fetch_updates(self) -> list[Update]:
+        """Return the owner's announcements and edits with their dates, oldest first."""
+        return self.network.read(lambda reader: fetch_updates(reader, self.project_id))
 
     def fetch_leaderboards(self) -> Leaderboards:
         """Download the competition's public leaderboard and, once the test set is released, its final ranking.

@@ -64,6 +64,14 @@ function reload() {
   else location.reload();
 }
 
+// Open the holder's part of an account page for a link to #holder, and once the account's own wallet is connected.
+function followHolder(section) {
+  const link = document.getElementById("wallet-account");
+  const check = () => (section.open ||= location.hash === "#holder" || link.href.endsWith(section.dataset.account));
+  new MutationObserver(check).observe(link, { attributeFilter: ["href"] });
+  check();
+}
+
 function decorate() {
   tellAges();
   offerCopies();
@@ -107,5 +115,6 @@ function follow(project) {
 
 let parts = [...main.querySelectorAll("[id]")].map((part) => ({ id: part.id, html: part.innerHTML }));
 decorate();
+main.querySelectorAll(".holder").forEach(followHolder);
 setInterval(tellAges, 30_000);
 if ("live" in main.dataset) follow(main.dataset.live);

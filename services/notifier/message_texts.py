@@ -47,7 +47,7 @@ WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
         events.ConflictProven: "{place}: operators were slashed for conflicting votes.",
         events.ProjectCreated: "{place} was published.",
         events.ProjectOpened: "{place} is open for submissions. The score to beat is {champion_score}.",
-        events.MetadataChanged: "{place} was updated by its owner. `zarathustra project updates {project_id}` shows how.",
+        events.MetadataChanged: "{place} was updated by its owner: see `zarathustra project updates {project_id}`.",
         events.ProjectClosed: "{place} is closed.",
         events.ProjectSuspended: "{place} is suspended: its own artefacts failed.",
         events.ProjectCancelled: "{place} is cancelled: its baseline could not be scored.",

@@ -292,7 +292,7 @@ def build_metadata() -> Schema:
                 "maxProperties": metadata.MAX_ITEMS,
                 "propertyNames": name,
                 "additionalProperties": link,
-                "description": "URLs by their labels",
+                "description": "URLs by their labels; `forum`, `announcement` and `preprocessing` have a meaning",
             },
             "dropBox": drop_box | {"description": "the upload service for contributors without an IPFS node"},
             "baselineScore": score | {"description": "the owner's estimate of the baseline's score, in millionths"},

@@ -5,7 +5,8 @@ from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, contextmanager
 from typing import Any, Final
 
-from sqlalchemy import Connection, MetaData, event, exists, insert, select
+import msgspec
+from sqlalchemy import Connection, MetaData, event, exists, insert, select, update
 from sqlalchemy.exc import DBAPIError, DisconnectionError, OperationalError
 from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine, create_async_engine
 
@@ -13,6 +14,7 @@ from services.portal.projection.postgresql import DRIVER_ERRORS, RefusedError, p
 from services.portal.projection.tables import EARLIER_PREFIXES, METADATA, facts, files, state, tables
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.metadata import Metadata
 from zarathustra.system.sqlite_errors import is_full
 
 MAX_READING: Final = 10  # of SQLAlchemy's 15 connections, so that readers cannot starve the writer
@@ -135,6 +137,9 @@ def _migrate_earlier_tables(connection: Connection, prefix: str) -> None:
         is_read = (old.c.kind == METADATA) & (old.c.document != b"null")
         metadata = select(old).where(is_read, old.c.cid.not_in(select(files.c.cid)))
         connection.execute(insert(files).from_select(old.c.keys(), metadata))
+        for cid, document in connection.execute(select(old.c.cid, old.c.document).where(is_read)).all():
+            if linked := msgspec.json.decode(document, type=Metadata).announcement_cid:
+                connection.execute(update(files).where(files.c.cid == cid).values(announcement_cid=linked))
     if connection.dialect.name == "sqlite":
         earlier.drop_all(connection)
 

@@ -50,7 +50,8 @@ class Visitor:
         path = f"/accounts/0x{self.wallet.account.hex()}"
         await self.site.wait_for(path, text)
         await self.open(path)
-        await self.tab.locator(".holder").evaluate("section => section.open = true")
+        if not self.wallet.is_connected:
+            await self.tab.get_by_text("Is this your account?").click()
 
     async def open_account(self) -> None:
         """Go to the visitor's account page through the navigation bar."""

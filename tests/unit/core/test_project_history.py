@@ -1,6 +1,7 @@
 """Tests of which files a project's events name, and of the budgets that pay for them."""
 
 from dataclasses import replace
+from string import ascii_letters
 
 import pytest
 
@@ -10,6 +11,7 @@ from zarathustra.core.digests import cid_hash, terms_hash
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project_history import (
     KEPT_BLOCKS,
+    REMEMBERED_METADATA,
     History,
     NamedModel,
     Names,
@@ -93,9 +95,10 @@ def test_cids_from_a_peer_must_match_the_state(lie: dict[str, object]) -> None:
 
 
 def test_peer_cannot_replace_the_metadata_or_report_that_our_node_named() -> None:
-    offer = Names(PARAMS, tuple("abcdefgh"), (NamedModel(1, "model 1", "false"),))
+    offer = Names(PARAMS, tuple(ascii_letters), (NamedModel(1, "model 1", "false"),))
     history = adopt_names(apply(OPENED, *evaluate(1, is_better=True)), [offer], WON, 10)
-    assert (history.metadata_cids, history.models[1].report) == ((PARAMS.metadata_cid, *"abc"), "report")
+    kept = ascii_letters[: REMEMBERED_METADATA + 1]
+    assert (history.metadata_cids, history.models[1].report) == ((PARAMS.metadata_cid, *kept), "report")
 
 
 def test_overturned_win_puts_the_previous_two_champions_back_in_the_archive() -> None:

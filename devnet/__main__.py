@@ -6,11 +6,9 @@ and `chaos` injects failures into every service.
 
 import argparse
 import asyncio
-import os
 import shutil
 import signal
 import sys
-import time
 from collections.abc import Coroutine
 from functools import partial
 from pathlib import Path
@@ -26,7 +24,7 @@ from devnet.monitoring import PROGRAM, start_prometheus
 from devnet.network import build_specs, run_devnet
 from devnet.parts.chain import ChainError
 from devnet.parts.chains import CHAINS, DEFAULT_CHAIN
-from devnet.paths import RUNS
+from devnet.paths import RUNS, name_run
 from devnet.running.memory import sample_memory
 from devnet.running.progress import Progress
 from devnet.separate import separate_evaluators
@@ -177,7 +175,7 @@ async def until_signalled(command: Coroutine[object, object, int]) -> int:
 
 def create_directory(chosen: Path | None) -> Path:
     """Create a new directory for this run."""
-    directory = chosen or RUNS / f"{time.strftime('%Y%m%d-%H%M%S')}-{os.getpid()}"
+    directory = chosen or RUNS / name_run()
     directory.mkdir(parents=True)
     return directory.resolve()
 

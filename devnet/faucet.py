@@ -1,12 +1,13 @@
 """`zarathustra devnet fund`: gives test ETH and mock USDC to an address on a network that `devnet up` is running."""
 
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from devnet.bootstrap import FAUCET, create_faucet
 from devnet.parts.anvil import Anvil
 from devnet.parts.chain import ChainError
-from devnet.paths import RUNS
+from devnet.paths import RUNS, name_run
 from devnet.token import USDC, DevelopmentUsdc
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.chain.nodes.rpc import HttpRpc
@@ -34,3 +35,17 @@ async def fund(address: str, directory: Path | None) -> str:
                     await DevelopmentUsdc(network.tokens[USDC], await create_faucet(chain, rpc)).give(account)
                 return f"{address} has {format_ether(FAUCET)}"
     raise ChainError("no network runs, or its chain is no anvil; start one with `zarathustra devnet up`")
+
+
+@contextmanager
+def listing_network(directory: Path) -> Iterator[None]:
+    """Link a running network's folder into RUNS, so that `fund` finds it wherever it is."""
+    link = RUNS / f"{name_run()}-running"
+    with suppress(OSError):  # `fund --directory` works without the link
+        RUNS.mkdir(parents=True, exist_ok=True)
+        link.symlink_to(directory, target_is_directory=True)
+    try:
+        yield
+    finally:
+        with suppress(OSError):
+            link.unlink()

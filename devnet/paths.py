@@ -5,6 +5,7 @@ ROOT is the folder that has `services` and `devnet`: the checkout, or `zarathust
 
 import fcntl
 import os
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -21,6 +22,11 @@ def _find_xdg_folder(variable: str, default: str) -> Path:
 # CACHE holds downloaded programs, and RUNS has a folder for each run.
 CACHE: Final = ROOT / ".cache" if _IS_CHECKOUT else _find_xdg_folder("XDG_CACHE_HOME", ".cache")
 RUNS: Final = ROOT / ".devnet" if _IS_CHECKOUT else _find_xdg_folder("XDG_STATE_HOME", ".local/state") / "devnet"
+
+
+def name_run() -> str:
+    """Return a new name for a folder in RUNS. Later names sort after it."""
+    return f"{time.strftime('%Y%m%d-%H%M%S')}-{os.getpid()}"
 
 
 @contextmanager

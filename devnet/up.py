@@ -12,6 +12,7 @@ from devnet.accounts import open_account
 from devnet.demo import TERMS
 from devnet.diamonds import TABLE
 from devnet.example import FOLDER, TRAINING_SCRIPT, load_artefacts
+from devnet.faucet import listing_network
 from devnet.network import Devnet
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.sdk.network.polling import wait_for_project_open
@@ -92,7 +93,8 @@ async def stay_up(devnet: Devnet, console: Console) -> None:
         highlight=False,
         soft_wrap=True,
     )
-    await asyncio.Event().wait()
+    with listing_network(devnet.directory):
+        await asyncio.Event().wait()
 
 
 async def create_account(devnet: Devnet, name: str) -> Path:

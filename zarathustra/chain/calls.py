@@ -11,7 +11,7 @@ from zarathustra.chain.abi import Contract, decode_result, decode_struct, decode
 from zarathustra.chain.nodes.answers import validate_results
 from zarathustra.chain.nodes.quantities import format_data, format_quantity, parse_data, parse_field, parse_quantity
 from zarathustra.chain.nodes.rpc import Call, CallReverted, Rpc
-from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.errors import Invalid, Missing, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.reorgs import Header
 from zarathustra.core.types import Address, BlockHash, BlockNumber
@@ -23,6 +23,7 @@ LATEST: Final = "latest"
 FINALIZED: Final = "finalized"
 
 T = TypeVar("T")
+MISSING: Final = {"UnknownProject": "project", "UnknownSubmission": "submission", "UnknownClaim": "claim"}
 
 
 class ViewCall(NamedTuple):
@@ -148,4 +149,7 @@ def explain_reverts(action: str) -> Iterator[None]:
 def explain_revert(error: CallReverted, action: str) -> Invalid:
     """Convert a revert into Invalid(REVERTED), with the contract error's name and arguments as details."""
     described = describe_revert(error.data)
-    return Invalid(Reason.REVERTED, action, error=described.name, arguments=described.arguments)
+    details = {"error": described.name, "arguments": described.arguments}
+    if described.name in MISSING and described.arguments:
+        return Missing(Reason.REVERTED, f"there is no {MISSING[described.name]} {described.arguments[-1]}", **details)
+    return Invalid(Reason.REVERTED, action, **details)

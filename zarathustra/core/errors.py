@@ -55,3 +55,10 @@ class Invalid(ZarathustraError):  # noqa: N818
 
 class Unknown(Invalid):
     """The input is well-formed, but its type is unknown here. A newer software version may have sent it."""
+
+
+class Missing(Invalid):
+    """A contract does not know a number. Programs test for the reason REVERTED, but it would only confuse a person."""
+
+    def __str__(self) -> str:
+        return escape(self.message)

@@ -54,6 +54,7 @@ from zarathustra.sdk.predictions.public_tables import PublicTestTable, find_test
 from zarathustra.sdk.predictions.solution import PUBLIC, Solution, read_solution
 from zarathustra.sdk.predictions.targets import allow_other_class, encode_labels, warn_about_tag_metric
 from zarathustra.sdk.projects.documents import encode_document
+from zarathustra.sdk.templates.titles import build_title
 from zarathustra.starter_kit.predictions import PROMISE, Form, describe_columns
 from zarathustra.starter_kit.table import GROUP, INPUT, TARGET, WEIGHT
 from zarathustra.store.unixfs import compute_cid
@@ -363,7 +364,7 @@ def _describe_project(template: Template, data: Path) -> bytes:
         f"Predict {', '.join(setup.target_names)} for {len(template.ids):,} rows, by any method. An entry is a table "
         f"with {describe_columns(setup, template.metric)}."
     )
-    title = clean_text(f"{setup.target.name} from {data.resolve().name}")[:MAX_TITLE]
+    title = clean_text(build_title(setup.target.name, data.resolve().name))[:MAX_TITLE]
     return encode_document({"format": METADATA_FORMAT, "title": title, "description": description[:MAX_TEXT]})
 
 

@@ -10,7 +10,6 @@ import numpy as np
 from safetensors.numpy import load, save
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, Micro
 from zarathustra.formats.evaluators.evaluator import FORMAT as EVALUATOR_FORMAT
@@ -27,6 +26,7 @@ from zarathustra.sdk.files.arrays import encode_data_set
 from zarathustra.sdk.projects.defaults import build_random_parameters
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.documents import encode_document
+from zarathustra.sdk.templates.titles import build_title
 from zarathustra.starter_kit.problem import describe_problem
 from zarathustra.store.unixfs import compute_cid
 
@@ -121,7 +121,7 @@ def describe_inputs(features: Features) -> dict[str, str]:
 
 def build_default_title(table: Table, data: Path) -> str:
     """Return a default title, such as "Price of diamonds"."""
-    return f"{capitalize(table.target)} of {data.stem}"
+    return build_title(table.target, data.stem)
 
 
 def describe_project(features: Features, title: str, *, details: str = "") -> bytes:

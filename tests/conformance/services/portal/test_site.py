@@ -86,6 +86,8 @@ async def test_every_endpoint_matches_the_openapi_document(site: Site) -> None:
         *(f"/v1/{one.path}" for one in build_account_endpoints(DEPLOYMENT)),
         "/v1/health",
         "/v1/restaking",
+        "/v1/projects/{project}/updates",
+        "/v1/projects/{project}/write-up",
         "/v1/projects/{project}/ranking",
         "/v1/projects/{project}/public-leaderboard",
         "/v1/events",
@@ -275,6 +277,10 @@ async def test_requests_for_a_receipt_that_the_node_lacks_are_rate_limited(tmp_p
     class Node:
         async def call(self, *_question, **_parse):
             raise Retry(Reason.RPC_ERROR, "no such transaction")
+
+        @property
+        def w3(self):
+            raise Retry(Reason.RPC_ERROR, "no such contract")
 
     async with open_site(tmp_path, chain, rpc=Node(), record=build_record()) as site:
         await site.wait_for("/v1/projects", '"champion_index":1')

@@ -149,11 +149,28 @@ class HttpRpc(Rpc):
     async def call_many(self, calls: Sequence[Call]) -> list[Any]:
         """Make several calls with failover. Calls for a block that no node has yet are retried for a few seconds."""
         if get_time() < self._required_until and any("latest" in call.params for call in calls):
-            _, *results = await self._call_retrying_on_lag(
-                [Call("eth_blockNumber", (), self._check_required_block), *calls]
-            )
-            return results
+            if (results := await self._call_with_block_check(calls)) is not None:
+                return results
+            await asyncio.sleep(self._required_until - get_time())
         return await self._call_retrying_on_lag(calls) if calls else []
+
+    async def _call_with_block_check(self, calls: Sequence[Call]) -> list[Any] | None:
+        """Batch calls with a check for the required block. Return None if a split batch may reach different nodes."""
+
+        def is_split() -> bool:
+            limit = min(endpoint.get_batch_limit(get_time()) for endpoint in self._endpoints.all)
+            return limit < min(len(calls) + 1, MAX_BATCH)
+
+        if is_split():
+            return None
+        check = Call("eth_blockNumber", (), self._check_required_block)
+        try:
+            _, *results = await self._call_retrying_on_lag([check, *calls])
+        except CallReverted:
+            if is_split():
+                return None
+            raise
+        return None if is_split() else results
 
     async def _call_retrying_on_lag(self, calls: Sequence[Call]) -> list[Any]:
         for pause_s in LAGS_S:

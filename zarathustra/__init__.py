@@ -25,12 +25,14 @@ if TYPE_CHECKING:
     from zarathustra.core.reasons import Reason
     from zarathustra.core.timeline import Step
     from zarathustra.formats.measures import Measure
+    from zarathustra.relaying.history import ListedEntry
     from zarathustra.scoring.model import build_module, save_parameters
     from zarathustra.sdk.api.account import Zarathustra
     from zarathustra.sdk.api.authoring import check_project, create_competition
     from zarathustra.sdk.api.projects import ProjectHandle
     from zarathustra.sdk.api.submissions import SubmissionHandle
     from zarathustra.sdk.competitions.drafts import Draft, Estimate
+    from zarathustra.sdk.competitions.entry_lists import EntryList
     from zarathustra.sdk.competitions.invitations import Invitation
     from zarathustra.sdk.competitions.leaderboards import Leaderboards
     from zarathustra.sdk.competitions.positions import Position
@@ -49,10 +51,12 @@ __all__ = [
     "CheckReport",
     "Competition",
     "Draft",
+    "EntryList",
     "Estimate",
     "Invalid",
     "Invitation",
     "Leaderboards",
+    "ListedEntry",
     "Measure",
     "OpenFolder",
     "Outcome",
@@ -88,10 +92,12 @@ _MODULES: Final = {
     "CheckReport": "zarathustra.sdk.publishing.check_report",
     "Competition": "zarathustra.core.competition",
     "Draft": "zarathustra.sdk.competitions.drafts",
+    "EntryList": "zarathustra.sdk.competitions.entry_lists",
     "Estimate": "zarathustra.sdk.competitions.drafts",
     "Invalid": "zarathustra.core.errors",
     "Invitation": "zarathustra.sdk.competitions.invitations",
     "Leaderboards": "zarathustra.sdk.competitions.leaderboards",
+    "ListedEntry": "zarathustra.relaying.history",
     "Measure": "zarathustra.formats.measures",
     "OpenFolder": "zarathustra.sdk.training.open_folder",
     "Outcome": "zarathustra.core.outcomes",

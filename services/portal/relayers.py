@@ -1,4 +1,4 @@
-"""Background job that copies leaderboards and display names from the network's relayers.
+"""Background job that copies leaderboards, lists of entries and names from the network's relayers.
 
 No request waits for a relayer: pages read the copies, which outlast its outages. A relayer is untrusted, so its
 responses are bounded, names must carry their account's signature, and implausible scores are dropped.
@@ -17,7 +17,7 @@ from sqlalchemy import delete, insert, select
 
 from services.portal.projection.database import Database
 from services.portal.projection.reads.queries import read_project, select_projects
-from services.portal.projection.reads.standings import BOARD_PATH, RANKING_PATH
+from services.portal.projection.reads.standings import BOARD_PATH, HISTORY_PATH, RANKING_PATH
 from services.portal.projection.tables import projects, relayed
 from services.portal.schemas import Project
 from services.portal.settings import Settings
@@ -27,32 +27,38 @@ from zarathustra.chain.port import Deployment
 from zarathustra.core.competition import CHECKED_VERSION, Phase
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.types import MAX_SCORE_MICRO, Micro, ProjectId
-from zarathustra.relaying.client import RelayerClient, is_genuine_name, verify_code
+from zarathustra.relaying.client import RelayerClient, is_genuine_name, is_genuine_team, verify_code
 from zarathustra.relaying.codec import decode
-from zarathustra.relaying.messages import Digests
+from zarathustra.relaying.history import clean_row
+from zarathustra.relaying.messages import MAX_MEMBERS_BYTES, MEMBER_SEPARATOR, Digests
+from zarathustra.relaying.precision import is_plausible
 from zarathustra.relaying.ranking import rank_board
-from zarathustra.relaying.responses import Board, Names, Offer, Ranking, RankingRow
+from zarathustra.relaying.responses import Board, History, Names, Offer, Ranking, RankingRow, Teams
 from zarathustra.relaying.write_ups import WRITE_UP_PATH
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import finishes_before, pause, watch
 
 POLL_SECONDS: Final = 10.0
 TIMEOUT_SECONDS: Final = 10.0
-# Competitions in each round. With up to three requests for each, this stays within a relayer's default rate limit.
-RUNNING_PER_ROUND, FINISHED_PER_ROUND = 10, 3
+# Competitions in each round. With up to four requests for each, this stays within a relayer's default rate limit.
+RUNNING_PER_ROUND, FINISHED_PER_ROUND = 8, 3
 MAX_COMPETITIONS: Final = 500  # the newest; anyone can publish any number
 MAX_RESPONSE_BYTES: Final = 8 << 20
 MAX_ROWS: Final = 10_000  # of a leaderboard
+MAX_HISTORY_ROWS: Final = 30_000
 MAX_NAMES: Final = 30_000  # of each relayer
 MAX_COUNT: Final = 2**40  # of uploads, rows and seconds
 MAX_LINKS: Final = 100  # to code, from the top of a ranking; only the winner's is shown
 NAMES_PATH: Final = "names"
+TEAMS_PATH: Final = "teams"
 CODE_PATH: Final = "projects/{}/code"
 
 Copies = Mapping[str, object]
 """The documents to store for one response, by path."""
 
 _is_genuine_name: Final = lru_cache(MAX_NAMES)(is_genuine_name)  # every new name changes the whole list
+_is_genuine_team: Final = lru_cache(MAX_NAMES)(is_genuine_team)
+_clean_row: Final = lru_cache(MAX_HISTORY_ROWS)(clean_row)
 
 
 @dataclass
@@ -103,6 +109,10 @@ class Relayers:
     def get_name(self, account: str) -> str:
         """Return an account's display name; empty if it has none."""
         return self._get_text(NAMES_PATH, account)
+
+    def get_members(self, account: str) -> tuple[str, ...]:
+        """Return the names of the people who share an account; empty if it has listed none."""
+        return tuple(filter(None, self._get_text(TEAMS_PATH, account).split(MEMBER_SEPARATOR)))
 
     def is_stale(self, project_id: int) -> bool:
         """Return whether a relayer does not respond, so that a competition's copied scores may be out of date."""
@@ -156,7 +166,7 @@ class Relayers:
         by_url = {one.public_url: one for one in self._relayers}
         async with self._database.write() as connection:
             await connection.execute(delete(relayed).where(relayed.c.relayer.not_in(by_url)))
-            is_text = (relayed.c.path == NAMES_PATH) | relayed.c.path.like(CODE_PATH.format("%"))
+            is_text = relayed.c.path.in_((NAMES_PATH, TEAMS_PATH)) | relayed.c.path.like(CODE_PATH.format("%"))
             for row in await connection.execute(select(relayed).where(is_text)):
                 by_url[row.relayer].texts[row.path] = msgspec.msgpack.decode(row.document, type=dict[str, str])
         self._announce()
@@ -191,6 +201,7 @@ class Relayers:
                 relayer.failing.discard(project.project_id)
             except Retry:
                 relayer.failing.add(project.project_id)
+        await self._copy(relayer, TEAMS_PATH, partial(parse_teams, digests))
         await self._copy(relayer, NAMES_PATH, partial(parse_names, digests))
 
     async def _poll_competition(self, relayer: _Relayer, digests: Digests, project: Project) -> None:
@@ -204,6 +215,7 @@ class Relayers:
             relayer.offers.pop(number, None)
         if number in relayer.projects:
             await self._copy(relayer, BOARD_PATH.format(number), partial(parse_board, number))
+            await self._copy(relayer, HISTORY_PATH.format(number), partial(parse_history, digests, number))
             if project.competition and project.competition.claims_until:
                 await self._copy(relayer, RANKING_PATH.format(number), partial(parse_ranking, digests, number))
             if project.competition and project.competition.winner:
@@ -243,6 +255,19 @@ def parse_names(digests: Digests, content: bytes) -> Copies:
     return {NAMES_PATH: {format_address(one.account): one.name for one in signed}}
 
 
+def parse_teams(digests: Digests, content: bytes) -> Copies:
+    """Parse the teams' members, and keep the lists that their accounts have signed. Raises Invalid."""
+    teams = (one for one in decode(Teams, content).teams[:MAX_NAMES] if len(one.members) <= MAX_MEMBERS_BYTES)
+    return {TEAMS_PATH: {format_address(one.account): one.members for one in teams if _is_genuine_team(digests, one)}}
+
+
+def parse_history(digests: Digests, project_id: ProjectId, content: bytes) -> Copies:
+    """Parse a competition's entries, and keep the notes that their accounts have signed. Raises Invalid."""
+    rows = decode(History, content).rows[:MAX_HISTORY_ROWS]
+    small = (row for row in rows if row.note is None or row.note.is_within_limits)  # others would bloat the cache
+    return {HISTORY_PATH.format(project_id): History(tuple(_clean_row(digests, project_id, row) for row in small))}
+
+
 def parse_board(project_id: ProjectId, content: bytes) -> Copies:
     """Parse a public leaderboard, and rank it again with one row for each account. Raises Invalid."""
     board = decode(Board, content)
@@ -251,7 +276,8 @@ def parse_board(project_id: ProjectId, content: bytes) -> Copies:
         for row in reversed(board.rows[:MAX_ROWS])
         if abs(row.score) <= MAX_SCORE_MICRO
     }
-    ranked = replace(board, split_rows=_limit(board.split_rows), rows=rank_board(rows.values()))
+    baseline = board.baseline if board.baseline and is_plausible(board.baseline) else None
+    ranked = replace(board, baseline=baseline, split_rows=_limit(board.split_rows), rows=rank_board(rows.values()))
     return {BOARD_PATH.format(project_id): ranked}
 
 

@@ -236,6 +236,7 @@ class Standing:
     move: Annotated[int | None, Meta(description="How many places it rose from the public leaderboard.")] = None
     models: Annotated[int, Meta(description="Its registered models.")] = 0
     name: Annotated[str, Meta(description="The display name that the account signed, or empty.")] = ""
+    members: Annotated[tuple[str, ...], Meta(description="The team members that the account signed.")] = ()
 
 
 @dataclass(frozen=True)
@@ -248,6 +249,7 @@ class PublicStanding:
     uploads: Annotated[int, Meta(description="Its files of predictions for the public rows.")]
     models: Annotated[int, Meta(description="Its registered models. Only those can win.")]
     name: Annotated[str, Meta(description="The display name that the account signed, or empty.")] = ""
+    members: Annotated[tuple[str, ...], Meta(description="The team members that the account signed.")] = ()
 
 
 @dataclass(frozen=True)

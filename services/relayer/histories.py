@@ -48,7 +48,7 @@ class Histories:
         """Record an entry's note and predictions. An empty text or hash keeps the earlier one."""
         project_id, account = snapshot.project_id, request.account
         validate_note(request.text)
-        if not 0 < len(request.commitments) <= MAX_COMMITMENTS:
+        if not request.is_within_limits:
             raise Invalid(Reason.BAD_ARGUMENT, f"a note names 1 to {MAX_COMMITMENTS} commitments")
         signed = request.commitments, request.file_hash, request.text, request.time
         require_signer(account, self._context.digests.note(project_id, *signed), request.signature)

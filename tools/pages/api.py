@@ -27,7 +27,7 @@ TOPICS: Final = {
     "Creating a project": "create_competition Draft Estimate check_project CheckReport Invitation encode_data_set",
     "Training": "OpenFolder encode_model Trial Measure",
     "PyTorch models with a fixed architecture": ("from_torch from_adapted to_torch build_module save_parameters"),
-    "Results": "Competition Phase Position Stage Leaderboards Progress Step Outcome format_ether",
+    "Results": "Competition Phase Position Stage Leaderboards EntryList ListedEntry Progress Step Outcome format_ether",
     "Predicting": "load_predictor Predictor Predictions",
     "Errors": "ZarathustraError Invalid Retry Reason",
 }

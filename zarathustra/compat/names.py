@@ -85,6 +85,7 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.chain.tokens.Token": "zarathustra.chain.tokens.TokenContract",
     "zarathustra.cli.administrator.calls.read_checked": "zarathustra.cli.administrator.calls.read_verified",
     "zarathustra.cli.context.WholeRange": "zarathustra.cli.context.StrictIntRange",
+    "zarathustra.cli.contributor.follow.list_command": "zarathustra.cli.contributor.listing.list_command",
     "zarathustra.cli.contributor.follow.tell_outcome": "zarathustra.cli.contributor.follow.print_outcome",
     "zarathustra.cli.contributor.session.Desk": "zarathustra.cli.contributor.session.Session",
     "zarathustra.cli.contributor.submission.Failures": "zarathustra.cli.contributor.resuming.Failures",

@@ -11,7 +11,7 @@ from typing import Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import MAX_SCORE_MICRO, Micro, ProjectId
-from zarathustra.relaying.messages import MAX_COMMITMENTS, Digests, require_signer, validate_note
+from zarathustra.relaying.messages import Digests, require_signer, validate_note
 from zarathustra.relaying.responses import HistoryRow
 
 MAX_ENTRIES: Final = 1_000  # of one account in one competition; a list has the latest
@@ -68,7 +68,7 @@ def clean_row(digests: Digests, project_id: ProjectId, row: HistoryRow) -> Histo
             require_signer(row.account, digest, note.signature)
     except Invalid:
         note = None
-    if note is not None and (note.commitments[:1] != (row.commitment,) or len(note.commitments) > MAX_COMMITMENTS):
+    if note is not None and not (note.is_within_limits and note.commitments[0] == row.commitment):
         note = None
     time = min(max(row.time, 0), MAX_TIME)
     return HistoryRow(row.account, row.commitment, time, _bound(row.public_score), _bound(row.test_score), note)

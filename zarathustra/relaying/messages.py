@@ -203,6 +203,10 @@ class NoteRequest:
     time: int
     signature: EcdsaSignature
 
+    @property
+    def is_within_limits(self) -> bool:
+        return len(self.text) <= MAX_NOTE and 0 < len(self.commitments) <= MAX_COMMITMENTS
+
 
 @dataclass(frozen=True)
 class TeamRequest:

@@ -1,7 +1,7 @@
 """Ranks the public leaderboard and the final results, as pure functions."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from zarathustra.core.types import Address, Micro
@@ -14,6 +14,21 @@ class Result(NamedTuple):
     account: Address
     score: Micro | None = None
     evidence: Evidence = Evidence.NONE
+
+
+@dataclass(frozen=True)
+class LatePlace:
+    """A place among the `entrants` that have a score, counting this one. Unless `has_ranking`, those are claimants."""
+
+    place: int
+    entrants: int
+    is_over: bool
+    has_ranking: bool
+
+    def __str__(self) -> str:
+        place = f"place {self.place:,} of {self.entrants:,}"
+        text = f"it would have had {place}" if self.is_over else f"it would have {place} so far"
+        return text if self.has_ranking else f"{text}, counting only claims, because no relayer sent the ranking"
 
 
 def rank_board(rows: Iterable[BoardRow]) -> tuple[BoardRow, ...]:
@@ -51,6 +66,14 @@ def rank_results(
         )
         for one, place in zip(ordered, assign_places([order(one) for one in ordered]), strict=True)
     )
+
+
+def find_place(rows: Sequence[RankingRow], score: Micro) -> int:
+    """Return a further entrant's place. It comes first if it beats the winner, who wins a tie by being earlier."""
+    scored = [(row.is_winner, row.score) for row in rows if row.score is not None]
+    if any(is_winner and score > other for is_winner, other in scored):
+        return 1
+    return 1 + sum(is_winner or other > score for is_winner, other in scored)
 
 
 def assign_places(keys: Sequence[object]) -> list[int]:

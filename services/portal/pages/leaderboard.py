@@ -1,4 +1,4 @@
-"""A project's Leaderboard tab, with its full lists of submissions and claims."""
+"""A project's Leaderboard tab, with its full lists of submissions, claims and entries."""
 
 from collections.abc import Sequence
 from typing import Any, Final
@@ -9,6 +9,7 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 from services.portal.api.endpoints import Question
 from services.portal.pages.server import PageServer
 from services.portal.projection.reads import queries
+from services.portal.projection.reads.entries import list_entries
 from services.portal.projection.reads.leaderboard import count_entries, list_failed_claims, read_usages
 from services.portal.projection.reads.queries import Part
 from services.portal.projection.reads.standings import (
@@ -19,8 +20,10 @@ from services.portal.projection.reads.standings import (
     read_board,
 )
 from services.portal.schemas import Competition, Project, PublicStanding, Standing
+from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address
 
 MAX_FAILED: Final = 10
 
@@ -29,6 +32,7 @@ def build_routes(server: PageServer) -> list[web.RouteDef]:
     pages = {"leaderboard": find_leaders, "submissions": find_submissions, "claims": find_claims}
     handlers = {name: server.show(f"{name}.html", find, has_parts=True) for name, find in pages.items()}
     handlers["leaderboard/public"] = server.show("leaderboard.html", find_public_board, has_parts=True)
+    handlers["entries/{account}"] = server.show("entries.html", find_entries, has_parts=True)
     return [web.get(f"/projects/{{project}}/{name}", handler) for name, handler in handlers.items()]
 
 
@@ -68,7 +72,7 @@ async def _load_board(
         rows, baseline = await list_standings(connection, project), competition.baseline_test_score
     else:
         rows = await list_public_standings(connection, project)
-        baseline = project.about.baseline_score if project.about and board else None
+        baseline = board.baseline.score if board and board.baseline else None
     ahead = count_ahead(rows, baseline)
     return {
         "project": project,
@@ -86,6 +90,17 @@ async def _load_board(
 def count_ahead(rows: Sequence[Standing | PublicStanding], baseline: int | None) -> int | None:
     """Return the number of rows above the baseline's; None if the baseline has no score."""
     return None if baseline is None else sum(row.score is not None and row.score > baseline for row in rows)
+
+
+async def find_entries(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+    project = await queries.find_project(connection, asked.get_number("project"))
+    account, board = Address(asked.get_bytes("account", 20)), await read_board(connection, project.project_id)
+    return {
+        "project": project,
+        "address": format_address(account),
+        "entries": paginate(await list_entries(connection, project, account), asked.part),
+        "baseline": board and board.baseline,
+    }
 
 
 async def find_submissions(connection: AsyncConnection, asked: Question) -> dict[str, Any]:

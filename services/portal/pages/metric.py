@@ -7,6 +7,8 @@ from services.portal.pages.description import read_description
 from services.portal.schemas import Project
 from zarathustra.core.formatting.sentences import capitalize
 from zarathustra.formats.measures import ONE, format_number
+from zarathustra.relaying.precision import estimate_step
+from zarathustra.relaying.responses import Baseline
 
 SCIENTIFIC: Final = (1e-7, 1e12)  # numbers outside this range are too long for a table
 
@@ -39,6 +41,12 @@ class Metric:
         """Format a score, such as "548.2"."""
         return "–" if score is None else format_significant(self.to_value(score))
 
+    def rounded(self, score: int | None, baseline: Baseline | None) -> str:
+        """Format a score on the public rows without the digits that its rounding has made meaningless."""
+        if score is None:
+            return "–"
+        return format_significant(self.to_value(score), step=self.to_value(estimate_step(score, baseline)))
+
     def gain(self, gain: int | None) -> str:
         """Format the difference between two scores. An improvement is positive, even if lower values are better."""
         return "–" if gain is None else format_significant(abs(self.factor) * gain / ONE, trim=True)
@@ -69,9 +77,9 @@ def find_metric(project: Project) -> Metric:
     return Metric(measure.name, measure.factor)
 
 
-def format_significant(value: float, *, trim: bool = False) -> str:
-    """Format a finite number with at least four significant digits. `trim` drops trailing zeros after the point."""
+def format_significant(value: float, *, trim: bool = False, step: float = 0.0) -> str:
+    """Format a finite number as `format_number` does. `trim` drops trailing zeros after the point."""
     if value and not SCIENTIFIC[0] <= abs(value) < SCIENTIFIC[1]:
         return f"{value:.3e}".replace("-", "−")
-    text = format_number(value + 0.0).replace("-", "−")
+    text = format_number(value + 0.0, step).replace("-", "−")
     return text.rstrip("0").rstrip(".") if trim and "." in text else text

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 import shlex
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, replace
@@ -132,15 +133,26 @@ async def test_one_command_puts_the_prize_into_the_wallet(network: Network) -> N
 
     run, contest = network.run, await network.publish(f"{INIT} --prize '500 USDC'")
     assert "--pay-to YOUR_WALLET" in network.read_brief()
-    entered = await run("ada", f"submission submit 1 good.txt --pay-to {WALLET}")
+    entered = await run("ada", f"submission submit 1 good.txt --pay-to {WALLET} --note '60 trees'")
     assert f"prize goes to {WALLET}" in entered
     assert entered.endswith("You do not have to come back.")
     assert "warning" not in entered
     assert "You do not have to come back" in await run("ada", "submission list")
+    assert "at most 200" in await run("ada", f"submission submit 1 poor.txt --note {'x' * 201}", status=1)
+    worse = await run("ada", f"submission submit 1 poor.txt --force --pay-to {WALLET}")
     await network.release(contest)
     await verify_best_claim(contest)
     await until(is_paid)
     assert f"The prize is credited to {WALLET}" in await run("ada", "submission resume")
+
+    good, poor = (re.search(r"leaderboard RMSE (\S+)", text)[1] for text in (entered, worse))
+    listed = await run("ada", "submission list --tickets another-machine")
+    assert re.search(
+        rf"baseline has RMSE .* 1 \S+ \S+ {good} \S+ won 60 trees 2 \S+ \S+ {poor} \S+ registered$", listed
+    )
+    assert re.fullmatch(r"2\.\d\d?", poor)
+    late = await run("visitor", "submission dry-run 1 poor.txt --force")
+    assert "none: the competition is over ranking it would have had place 2 of 2" in late
 
 
 async def test_class_joins_by_code_chooses_its_entries_and_is_ranked_without_a_claim(network: Network) -> None:
@@ -171,6 +183,11 @@ async def test_class_joins_by_code_chooses_its_entries_and_is_ranked_without_a_c
         assert "which no longer counts" in await run(user, "submission submit 1 poor.txt --force")
     good, poor = counting = await list_counting("ada")
     assert counting == {good: False, poor: True}
+    [listed] = json.loads(await run("bob", "submission list --json"))
+    assert [(one["status"], one["public_score"] < 0) for one in listed["entries"]] == [
+        ("not counted", True),
+        ("registered", True),
+    ]
     assert await list_counting("ada", good[:20]) == {good: True, poor: False}
     assert "does not count, because you have chosen" in await run("ada", "submission submit 1 poor.txt --force")
 
@@ -194,8 +211,10 @@ async def test_entrant_without_a_key_or_coins_sees_its_place_and_receives_the_pr
     assert "You need no key and no ETH" in network.read_brief()
     monkeypatch.setenv("XDG_CONFIG_HOME", str(contest.folder / "bob"))
     monkeypatch.setenv("ZARATHUSTRA_NETWORK", "network.json")
-    first = await asyncio.to_thread(Zarathustra.from_profile().project(1).submit, "poor.txt", force=True)
+    first = await asyncio.to_thread(Zarathustra.from_profile().project(1).submit, "poor.txt", force=True, note="stump")
     assert (first.stage, first.is_free, first.placement.place) == ("registered", True, 1)
+    own = await asyncio.to_thread(Zarathustra.from_profile().project(1).list_entries)
+    assert pd.DataFrame(own)[["note", "public_score"]].to_numpy().tolist() == [["stump", first.placement.score]]
     entered = await run("ada", "submission submit 1 good.txt --name Ada")
     assert "account created 0x" in entered
     assert "on the public rows: place 1 of 2 registered Your entry is registered" in entered

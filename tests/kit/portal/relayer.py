@@ -11,8 +11,8 @@ from aiohttp import web
 from tests.kit.chain.deployment import DEPLOYMENT
 from zarathustra.core.types import Address, EcdsaSignature, Micro, ProjectId
 from zarathustra.relaying.codec import encode
-from zarathustra.relaying.messages import CodeRequest, Digests, NameRequest
-from zarathustra.relaying.responses import BoardRow, Evidence, Names, Offer, RankingRow, RelayerInfo
+from zarathustra.relaying.messages import CodeRequest, Digests, NameRequest, NoteRequest, TeamRequest
+from zarathustra.relaying.responses import BoardRow, Evidence, HistoryRow, Names, Offer, RankingRow, RelayerInfo
 from zarathustra.runtime.http import serve_http
 from zarathustra.signing.ecdsa import compute_address, sign_digest
 from zarathustra.signing.keys import EcdsaSecretKey
@@ -58,6 +58,17 @@ async def serve_relayer(*projects: int) -> AsyncIterator[FakeRelayer]:
 
 def sign_name(key: EcdsaSecretKey, name: str) -> NameRequest:
     return NameRequest(compute_address(key), name, 1, sign_digest(key, DIGESTS.name(name, 1)))
+
+
+def sign_team(key: EcdsaSecretKey, members: str) -> TeamRequest:
+    return TeamRequest(compute_address(key), members, 1, sign_digest(key, DIGESTS.team(members, 1)))
+
+
+def build_noted_row(key: EcdsaSecretKey, text: str, score: int, *commitments: bytes, time: int = 1) -> HistoryRow:
+    """Build an entry of project 1 with a signed note."""
+    account, signed = compute_address(key), (commitments, bytes(32), text, time)
+    note = NoteRequest(account, *signed, sign_digest(key, DIGESTS.note(ProjectId(1), *signed)))
+    return HistoryRow(account, commitments[0], time, Micro(score), None, note)
 
 
 def sign_code(key: EcdsaSecretKey, project: int, url: str) -> CodeRequest:

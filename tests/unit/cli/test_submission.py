@@ -8,7 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 from tests.kit.chain.deployment import build_record
-from zarathustra.cli.contributor import follow
+from zarathustra.cli.contributor import listing
 from zarathustra.cli.contributor.submission import submission
 from zarathustra.cli.errors import describe_error
 from zarathustra.core.errors import Invalid
@@ -58,10 +58,11 @@ def test_json_list_includes_interrupted_submissions(
     async def answer(value: object) -> object:
         return value
 
-    monkeypatch.setattr(follow, "is_in_competition", lambda *_: answer(value=False))
-    monkeypatch.setattr(follow, "is_unfinished", lambda *_: answer(value=True))
-    monkeypatch.setattr(follow, "list_submissions", lambda *_, **__: answer(value=[]))
-    monkeypatch.setattr(follow, "find_missing_tickets", lambda *_: answer(value=[]))
+    monkeypatch.setattr(listing, "is_in_competition", lambda *_: answer(value=False))
+    monkeypatch.setattr(listing, "is_unfinished", lambda *_: answer(value=True))
+    monkeypatch.setattr(listing, "list_submissions", lambda *_, **__: answer(value=[]))
+    monkeypatch.setattr(listing, "find_missing_tickets", lambda *_: answer(value=[]))
+    monkeypatch.setattr(listing, "_fetch_lists", lambda *_: answer(value=[]))
     record, me = build_record(), read_address(tmp_path / "key-file")
     place = record.chain_id, record.deployment.model_submission, me
     path = TicketFolder(tmp_path / "tickets").create(Ticket(*place, ProjectId(1), CID, bytes(32), BlockNumber(1)))

@@ -13,8 +13,9 @@ from zarathustra.core.formatting.amounts import ETH, Token, format_score
 from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.types import ProjectId, Wei
 from zarathustra.formats.measures import Measure
+from zarathustra.sdk.competitions.late_scores import try_and_place
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
-from zarathustra.sdk.evaluation.dry_runs import ScoredOn, Trial, try_model
+from zarathustra.sdk.evaluation.dry_runs import ScoredOn, Trial
 from zarathustra.sdk.files.user_files import write_file
 from zarathustra.sdk.network.config import Network
 
@@ -31,20 +32,21 @@ def dry_run(network: Network, project_id: int, parameters: ModelFile, save: Path
     PARAMETERS can be any model that `submission submit` accepts.
 
     In a competition, this uses the training rows until the test set is released. After that, it gives the exact
-    verdict, and what the model would earn.
+    verdict, and the place that the model would have had. You need no account, and the competition may be over.
     """
     read(network, lambda reader: print_engine_warning(reader, ProjectId(project_id)))
     steps = Steps(as_json=True)  # it only collects the scores, which become one of the rows below
     with showing_progress("downloading the project and scoring the file"):
         model = read(network, lambda reader: prepare_model(reader, project_id, parameters, steps))
         content = model.content
-        trial = read(network, lambda reader: try_model(reader, ProjectId(project_id), content))
+        trial = read(network, lambda reader: try_and_place(reader, ProjectId(project_id), content))
     if save is not None:
         write_file(save, content)
     document = {"project_id": project_id, "is_promoted": trial.is_promoted, **vars(trial), **steps.document}
     if trial.scored_on in (ScoredOn.TRAINING_ROWS, ScoredOn.TEST_SET):
         terms = read(network, lambda reader: fetch_prize_terms(reader, ProjectId(project_id)))
-        rows = describe_trial(trial, terms.token) | {"prize": terms.describe()}
+        rows = describe_trial(trial, terms.token)
+        rows |= {} if terms.competition.phase.is_over else {"prize": terms.describe()}
     else:
         rows = describe_trial(trial)
     rows |= {"score": model.check.describe()} if model.check else {}
@@ -95,7 +97,7 @@ def _describe_test_set(trial: Trial, measure: Measure, token: Token) -> dict[str
     proof = "" if measure.is_plain_gain else f", with a lower bound of {bound}; the bound must reach {needed}"
     if measure.is_plain_gain and trial.min_gain > 1:
         proof = f"; a win needs {needed}, which is {measure.format_score(trial.champion_score + trial.min_gain)}"
-    return {
+    rows = {
         "outcome": f"{trial.outcome.name}: {verdict}",
         "scored on": "the released test set, exactly as operators score it",
         "baseline": measure.format_score(trial.champion_score),
@@ -107,3 +109,6 @@ def _describe_test_set(trial: Trial, measure: Measure, token: Token) -> dict[str
         if trial.is_promoted and trial.reward != 0
         else "none",
     }
+    if trial.late_place and trial.late_place.is_over:
+        rows["reward"] = "none: the competition is over"
+    return rows | ({"ranking": str(trial.late_place)} if trial.late_place else {})

@@ -1,9 +1,7 @@
-"""`zarathustra submission quote`, `list`, `show` and `watch`: the cost and progress of submissions."""
+"""`zarathustra submission quote`, `show` and `watch`: the cost and progress of submissions."""
 
-import asyncio
-from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from collections.abc import Awaitable, Callable
 from datetime import timedelta
-from functools import partial
 from itertools import zip_longest
 from typing import Final
 
@@ -16,7 +14,6 @@ from zarathustra.cli.context import (
     SECONDS,
     Account,
     Steps,
-    account_options,
     build_missing_key_error,
     echo_command_result,
     echo_json,
@@ -28,9 +25,7 @@ from zarathustra.cli.context import (
     optional_account_options,
     wrap,
 )
-from zarathustra.cli.contributor.notices import print_engine_warning, print_notice
-from zarathustra.cli.contributor.session import GO_ON, tickets_option
-from zarathustra.cli.errors import describe_error, to_document
+from zarathustra.cli.contributor.notices import print_engine_warning
 from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow
 from zarathustra.core.competition import TaskKind
@@ -42,19 +37,15 @@ from zarathustra.core.project import Project, SubmissionStatus
 from zarathustra.core.timeline import Step
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.formats.measures import Measure
-from zarathustra.sdk.competitions.entrant_warnings import fetch_weak_rules, find_missing_tickets
-from zarathustra.sdk.competitions.leaving import fetch_relayed_position
-from zarathustra.sdk.competitions.positions import Position
+from zarathustra.sdk.competitions.entrant_warnings import fetch_weak_rules
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.competitions.registration import describe_entry_cost
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.config import Network
-from zarathustra.sdk.projects.listing import Entry, describe_progress
+from zarathustra.sdk.projects.listing import describe_progress
 from zarathustra.sdk.projects.quotes import EntryQuote, quote_submission
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure, is_in_competition
-from zarathustra.sdk.submissions.contributor import is_unfinished
-from zarathustra.sdk.submissions.progress import Progress, fetch_progress, list_submissions
-from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
+from zarathustra.sdk.submissions.progress import Progress, fetch_progress
 
 SHOWN_HASH: Final = 8  # characters; --json prints the full hash
 YEAR: Final = len("2026-")  # the year is cut off so that the table fits
@@ -97,7 +88,7 @@ def quote(network: Network, account: Account | None, project_id: int, as_json: b
         "after a miss": f"{kept}; a worse or invalid model loses the bond",
         "gas": f"at most {format_ether(found.gas_cost)}",
         "reward": f"none: {found.offer.obstacle}" if found.offer.obstacle else won,
-        "gain needed": _format_gain(measure, params.min_gain),
+        "gain needed": format_signed_gain(measure, params.min_gain),
         "queue": f"{ahead} ahead",
         "your balance": format_ether(found.balance),
     }
@@ -126,59 +117,6 @@ async def _echo_competition_quote(reader: Reader, project_id: ProjectId, *, as_j
     echo_command_result(document, {name: wrap(text, indent=indent) for name, text in rows.items()}, as_json=as_json)
     for rule in weak_rules:
         click.echo(wrap(f"warning: {rule}", indent=0), err=True)
-
-
-@click.command("list")
-@click.option("--project", "project_id", type=ID, help="List only the submissions to this project.")
-@json_option
-@tickets_option
-@account_options
-@network_option
-def list_command(
-    network: Network, account: Account, tickets: TicketFolder, project_id: int | None, as_json: bool
-) -> None:
-    """List your submissions, and warn if one must be resumed or has no ticket on this machine."""
-    address = account.address
-    chosen = None if project_id is None else ProjectId(project_id)
-    found = tickets.list_open(network.deployment, address)
-
-    async def fetch_submissions(reader: Reader) -> tuple[Sequence[Entry], list[dict[str, object]], list[Position]]:
-        competing: dict[ProjectId, list[Ticket]] = {}
-        left: list[dict[str, object]] = []
-        for path, ticket in found.tickets:
-            if await is_in_competition(reader, ticket.project_id):
-                competing.setdefault(ticket.project_id, []).append(ticket)
-            elif await is_unfinished(reader, ticket):
-                left.append({"project_id": ticket.project_id, "interrupted": {"ticket": str(path), "then_run": GO_ON}})
-        positions = [
-            await fetch_relayed_position(reader, tickets, own)
-            for one, own in competing.items()
-            if chosen in (None, one)
-        ]
-        return await list_submissions(reader, address, project_id=chosen), left, positions
-
-    entries, unfinished, positions = read(network, fetch_submissions)
-    notify = partial(print_notice, Steps(as_json=as_json))
-    failures = found.failures + read(network, lambda reader: find_missing_tickets(reader, tickets, address, notify))
-    if as_json:
-        stages = [{"project_id": one.project_id, "stage": one.stage.value} for one in positions]
-        echo_json([*entries, *unfinished, *stages, *({"error": to_document(failure)} for failure in failures)])
-        return
-    scored = {one.project_id for one in entries if one.submission.outcome in SCORED}
-    measures = read(network, lambda reader: _fetch_measures(reader, scored))
-    names = ("project", "#", "status", "outcome", "score", "gain at least")
-    echo_table(names, [_describe_entry(one, measures) for one in entries])
-    for one in positions:
-        click.echo("\n" + wrap(one.status, indent=0))
-    for failure in failures:
-        click.echo(describe_error(failure), err=True)
-    if unfinished:
-        click.echo(f"\ninterrupted: {len(unfinished)}; finish with `{GO_ON}`, or you may lose a bond")
-
-
-async def _fetch_measures(reader: Reader, project_ids: Collection[ProjectId]) -> dict[ProjectId, Measure]:
-    measures = await asyncio.gather(*(fetch_measure(reader, one) for one in project_ids))
-    return dict(zip(project_ids, measures, strict=True))
 
 
 @click.command()
@@ -251,7 +189,7 @@ def print_outcome(steps: Steps, progress: Progress, measure: Measure = UNKNOWN_M
         steps.add("champion", measure.format_score(final.champion_score), champion_score=final.champion_score)
         steps.add("challenger", measure.format_score(final.challenger_score), challenger_score=final.challenger_score)
         label = "gain" if measure.is_plain_gain else "gain at least"
-        steps.add(label, _format_gain(measure, final.gain_lower_bound), gain_lower_bound=final.gain_lower_bound)
+        steps.add(label, format_signed_gain(measure, final.gain_lower_bound), gain_lower_bound=final.gain_lower_bound)
     steps.add("this means", wrap(progress.explanation, indent=16), explanation=progress.explanation)
 
 
@@ -283,17 +221,5 @@ def _describe_step(step: Step, after: Step | None) -> tuple[str, str, str, str, 
     return format_time(step.since_ms)[YEAR:], took, actor, transaction, step.text
 
 
-def _describe_entry(entry: Entry, measures: Mapping[ProjectId, Measure]) -> tuple[object, ...]:
-    submission, score, gain = entry.submission, "-", "-"
-    outcome = submission.outcome.name if submission.status is SubmissionStatus.FINAL else "-"
-    if submission.outcome in SCORED:
-        measure = measures[entry.project_id]
-        score, gain = (
-            measure.format_score(submission.challenger_score),
-            _format_gain(measure, submission.gain_lower_bound),
-        )
-    return entry.project_id, entry.index, submission.status.name, outcome, score, gain
-
-
-def _format_gain(measure: Measure, gain: int) -> str:
+def format_signed_gain(measure: Measure, gain: int) -> str:
     return ("+" if gain > 0 else "") + measure.format_gain(gain)

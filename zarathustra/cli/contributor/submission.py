@@ -30,8 +30,9 @@ from zarathustra.cli.contributor.dispute import dispute
 from zarathustra.cli.contributor.dry_run import dry_run
 from zarathustra.cli.contributor.entries import consent, pay
 from zarathustra.cli.contributor.extend import extend_command
-from zarathustra.cli.contributor.follow import list_command, quote, show, watch
+from zarathustra.cli.contributor.follow import quote, show, watch
 from zarathustra.cli.contributor.free_entry import create_entrant, deliver, entry_options, notify_command, payer_option
+from zarathustra.cli.contributor.listing import list_command
 from zarathustra.cli.contributor.notices import INDENT, print_engine_warning, print_notice
 from zarathustra.cli.contributor.refund import refund
 from zarathustra.cli.contributor.resuming import Resumer, follow_submission, print_commit_progress

@@ -33,7 +33,9 @@ def leaderboard(network: Network, project_id: int, limit: int, verify: bool, as_
         with showing_progress(f"scoring {len(public.rows):,} files of predictions"):
             read(network, lambda reader: verify_leaderboard(reader, project, public))
     if as_json:
-        echo_json({"project_id": project_id, "public": boards.public, "final": boards.final, "is_verified": verify})
+        teams = [{"account": account, "members": members} for account, members in boards.teams.items()]
+        document = {"public": boards.public, "final": boards.final, "teams": teams}
+        echo_json({"project_id": project_id, **document, "is_verified": verify})
         return
     key_file = load_context_profile(click.get_current_context()).key_file
     echo_plain(boards.describe(limit=limit, account=find_address(key_file) if key_file else None))

@@ -23,15 +23,17 @@ from zarathustra.sdk.competitions.choosing import choose_entries
 from zarathustra.sdk.competitions.closing import close_project
 from zarathustra.sdk.competitions.delivery import deliver_code
 from zarathustra.sdk.competitions.entering import Entrant, Position
+from zarathustra.sdk.competitions.entry_lists import EntryList, fetch_entry_list
 from zarathustra.sdk.competitions.hosting import release_test_set
 from zarathustra.sdk.competitions.invitations import Invitation, invite
+from zarathustra.sdk.competitions.late_scores import try_and_place
 from zarathustra.sdk.competitions.leaderboards import Leaderboards, fetch_leaderboards
 from zarathustra.sdk.competitions.luck import fetch_confidence_bound
 from zarathustra.sdk.competitions.refunds import refund_bonds
 from zarathustra.sdk.competitions.registration import EntryOptions, choose_payer, enter_competition, offers_free_entry
 from zarathustra.sdk.competitions.relay import Relay
 from zarathustra.sdk.competitions.write_ups import attach_write_up, fetch_write_up
-from zarathustra.sdk.evaluation.dry_runs import Trial, try_model
+from zarathustra.sdk.evaluation.dry_runs import Trial
 from zarathustra.sdk.files.user_files import read_file
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.polling import wait_for_project_open
@@ -126,14 +128,15 @@ class ProjectHandle:
     def dry_run(self, model: Any, *, force: bool = False) -> Trial:
         """Score a model against the champion on this machine, with the operators' code. It costs nothing.
 
-        Until a competition's test set is released, this can only use the training rows. `force` is as in `submit`.
+        Until a competition's test set is released, this can only use the training rows. After that, the result's
+        `late_place` is the place that the model would have had. `force` is as in `submit`.
 
         Raises:
             Invalid: The model is unsupported or does not fit the project.
             Retry: The project needs the sandbox, and this machine has none.
         """
         content = self._convert_and_check(model, force=force)
-        return self.network.read(lambda reader: try_model(reader, self.project_id, content))
+        return self.network.read(lambda reader: try_and_place(reader, self.project_id, content))
 
     def submit(  # noqa: PLR0913  (one keyword for each option of the command)
         self,
@@ -147,6 +150,7 @@ class ProjectHandle:
         leave_with_relayer: str | None = None,
         pay_to: str | None = None,
         join: str | None = None,
+        note: str = "",
     ) -> SubmissionHandle | Position:
         """Submit a model to the project.
 
@@ -172,6 +176,7 @@ class ProjectHandle:
             pay_to: Your wallet's address. Relayers get the model, encrypted until the test set is released, and send
                 any prize there, so you never have to come back. The result's `status` confirms that.
             join: Your join code, for your first entry in a competition by invitation.
+            note: A public line of at most 200 characters, which `list_entries` and the portal show with the entry.
 
         Returns:
             Your `Position` in a competition, and otherwise a `SubmissionHandle`.
@@ -180,7 +185,8 @@ class ProjectHandle:
             Invalid: The model is unsupported or does not fit, submissions are closed, or your balance is too low.
         """
         trusting, wallet = (None if one is None else parse_recipient(one) for one in (leave_with_relayer, pay_to))
-        options = EntryOptions(is_free=free, is_private=private, pay_to=trusting, join_code=join).encrypt_for(wallet)
+        options = EntryOptions(is_free=free, is_private=private, pay_to=trusting, join_code=join, note=note)
+        options = options.encrypt_for(wallet)
         content = self._convert_and_check(model, force=force)
         may_create = not self.network.has_key and free is not False
         if may_create and self.network.read(lambda reader: offers_free_entry(reader, self.project_id)):
@@ -337,6 +343,22 @@ class ProjectHandle:
     def fetch_updates(self) -> list[Update]:
         """Return the owner's announcements and edits with their dates, oldest first."""
         return self.network.read(lambda reader: fetch_updates(reader, self.project_id))
+
+    def list_entries(self, account: str | None = None) -> EntryList:
+        """List your entries in a competition with their times, notes and scores, and which one won.
+
+        This works on any machine, and after the end.
+
+        Args:
+            account: An address whose entries to list instead of yours.
+
+        Raises:
+            Invalid: The project is no competition.
+        """
+        if account is None:
+            return self.network.act(lambda client, _: fetch_entry_list(client.reader, self.project_id, client.address))
+        address = parse_recipient(account)
+        return self.network.read(lambda reader: fetch_entry_list(reader, self.project_id, address))
 
     def fetch_leaderboards(self) -> Leaderboards:
         """Download the competition's public leaderboard and, once the test set is released, its final ranking.

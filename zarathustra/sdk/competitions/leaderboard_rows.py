@@ -12,18 +12,18 @@ from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.keccak import keccak
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ProjectId
+from zarathustra.core.types import ZERO32, ProjectId
 from zarathustra.formats.evaluators.data_set import load_data
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.holdout import BLOCKS
-from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import LeaderboardSplit
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.preprocessing import Array
 from zarathustra.relaying.client import RelayerClient
-from zarathustra.relaying.public_split import encode_predictions
-from zarathustra.relaying.responses import Placement
+from zarathustra.relaying.public_split import encode_predictions, load_public_split
+from zarathustra.relaying.responses import Baseline, Placement
 from zarathustra.scoring.engines import build_graph
 from zarathustra.sdk.accounts.profiles import find_folder
 from zarathustra.sdk.competitions.sealing import unseal_leaderboard
@@ -34,6 +34,7 @@ from zarathustra.sdk.network.relayers import find_leaderboard_host, list_relayer
 from zarathustra.sdk.network.storing import store_named_files
 from zarathustra.sdk.projects.download import fetch_referenced_file
 from zarathustra.sdk.projects.listing import load_metadata
+from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
 
@@ -57,9 +58,9 @@ def save_labels_copy(labels: bytes) -> Path:
 
 
 async def start_leaderboard(
-    reader: Reader, project_id: ProjectId, labels: bytes | None = None, *, first: str = ""
+    reader: Reader, project_id: ProjectId, labels: bytes | None = None, *, first: str = "", notify: Notify = log_notice
 ) -> str:
-    """Give the leaderboard's labels to one relayer, and return its URL. It is safe to repeat.
+    """Give the leaderboard's labels and the baseline's score to one relayer, and return its URL. It is safe to repeat.
 
     The relayer at the URL `first` is preferred, unless another has the labels already.
     By default, `labels` is the copy that publishing saved. Raises Invalid if they are missing or wrong or no relayer
@@ -73,14 +74,26 @@ async def start_leaderboard(
         raise Invalid(Reason.UNREADABLE, why)
     if compute_cid(content) != split.labels:  # it may be the test set, which must not leave this machine
         raise Invalid(Reason.BAD_DATA, "this is not the file of labels that the project was published with")
+    try:
+        baseline = await score_baseline(reader, project_id, split, content)
+    except ZarathustraError as error:
+        baseline, retry = None, f"Try again with `zarathustra project start-leaderboard {project_id}`."
+        notify(build_warning(f"The leaderboard lacks the baseline's score: {error.message}. {retry}"))
 
     async def put_labels(relayer: RelayerClient) -> str:
-        await relayer.put_labels(project_id, content)
+        await relayer.put_labels(project_id, content, baseline)
         return relayer.url
 
     with suppress(ZarathustraError):
         first = (await find_leaderboard_host(reader.network, project_id)).url
     return await try_relayers(list_relayers(reader.network, first=first), put_labels)
+
+
+async def score_baseline(reader: Reader, project_id: ProjectId, split: LeaderboardSplit, labels: bytes) -> Baseline:
+    """Score the owner's baseline on the public rows, exactly as a relayer scores an entrant's predictions."""
+    cid = (await reader.market.fetch_project(project_id)).params.parameters_cid
+    file = await _predict(reader, project_id, split, await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES))
+    return load_public_split(*await fetch_scoring_files(reader, project_id), labels, split.rows).score_baseline(file)
 
 
 async def publish_labels(client: Client, project_id: ProjectId) -> None:
@@ -128,20 +141,24 @@ def _open_copies() -> LocalTestSetStore:
     return LocalTestSetStore(find_folder() / "test-sets")
 
 
-async def post_predictions(client: Client, project_id: ProjectId, model: bytes) -> Placement | None:
+async def post_predictions(client: Client, project_id: ProjectId, model: bytes) -> tuple[Placement | None, bytes]:
     """Predict the public rows on this machine, and send only these predictions to the leaderboard's relayer.
 
-    Returns the score and the place, or None if the competition has no public leaderboard.
+    Returns the placement and the predictions' keccak, or None and zeros if the competition has no public leaderboard.
     """
     reader = client.reader
     if (split := await fetch_split(reader, project_id)) is None:
-        return None
+        return None, ZERO32
     relayer = await find_leaderboard_host(reader.network, project_id)
+    file = await _predict(reader, project_id, split, model)
+    return await (await sign_in(client, relayer)).put_predictions(project_id, file), keccak(file)
+
+
+async def _predict(reader: Reader, project_id: ProjectId, split: LeaderboardSplit, model: bytes) -> bytes:
     architecture, evaluator = await fetch_scoring_files(reader, project_id)
     base = await fetch_referenced_file(reader, architecture)
     inputs = await reader.artefacts.fetch(split.inputs, max_bytes=MAX_DATA_BYTES)
-    file = await asyncio.to_thread(predict_rows, architecture, evaluator, model, inputs, rows=split.rows, base=base)
-    return await (await sign_in(client, relayer)).put_predictions(project_id, file)
+    return await asyncio.to_thread(predict_rows, architecture, evaluator, model, inputs, rows=split.rows, base=base)
 
 
 def predict_rows(

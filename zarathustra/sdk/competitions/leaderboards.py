@@ -1,24 +1,26 @@
 """Reads a competition's public leaderboard and final ranking, and recomputes the former after the release."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
 from itertools import chain
 from textwrap import fill
 from typing import Final
 
 from zarathustra.chain.deployments.addresses import format_address
-from zarathustra.core.competition import Phase
+from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Micro, ProjectId
 from zarathustra.formats.measures import Measure, format_number
 from zarathustra.relaying.client import RelayerClient
+from zarathustra.relaying.precision import estimate_step
 from zarathustra.relaying.public_split import load_public_split
 from zarathustra.relaying.ranking import Result, rank_results
-from zarathustra.relaying.responses import Board, Evidence, Placement, Ranking, RankingRow
-from zarathustra.sdk.competitions.leaderboard_rows import fetch_labels, fetch_scoring_files, fetch_split
+from zarathustra.relaying.responses import Baseline, Board, BoardRow, Evidence, Placement, Ranking, RankingRow
+from zarathustra.sdk.competitions.leaderboard_rows import fetch_labels, fetch_scoring_files, fetch_split, score_baseline
 from zarathustra.sdk.competitions.prizes import fetch_prize_terms
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.network.relayers import find_leaderboard_host, list_relayers_of, try_relayers
@@ -44,14 +46,16 @@ class Leaderboards:
         public: The scores on the public rows, which are not test rows. None if the competition has no such rows.
         final: The ranking on the test set. None until that is released.
         rule: The score that wins and what it earns, in words.
+        teams: The members' names of each entrant that has signed a list of them.
     """
 
     measure: Measure = field(repr=False)
     public: Board | None
     final: Ranking | None
     rule: str = ""
+    teams: Mapping[Address, tuple[str, ...]] = field(default_factory=dict, compare=False)
 
-    def __str__(self) -> str:
+    def __repr__(self) -> str:
         return self.describe()
 
     def describe(self, *, limit: int = SHOWN_ROWS, account: Address | None = None) -> str:
@@ -63,7 +67,15 @@ class Leaderboards:
             parts.append(self._describe_public(self.public, limit, account))
         if self.final is None:
             parts.append("The final ranking appears once the test set is released.")
-        return "\n\n".join(filter(None, [*parts, fill(self.rule, WIDTH)]))
+        return "\n\n".join(filter(None, [*parts, self._describe_teams(limit, account), fill(self.rule, WIDTH)]))
+
+    def _describe_teams(self, limit: int, account: Address | None) -> str:
+        board = self.final or self.public
+        return "\n".join(
+            fill(f"Team {_name(row.place, row.account, row.name, account)[1]}: {', '.join(members)}", WIDTH)
+            for index, row in enumerate[BoardRow | RankingRow](board.rows if board else ())
+            if (members := self.teams.get(row.account)) and (index < limit or row.account == account)
+        )
 
     def _describe_final(self, ranking: Ranking, limit: int, account: Address | None) -> str:
         state = "Final ranking" if ranking.is_over else "Ranking so far"
@@ -74,7 +86,7 @@ class Leaderboards:
             if index < limit or row.account == account
         ]
         names = "place", "entrant", self.measure.name, "verified by", "move", ""
-        return f"{title}\n{_format_table(names, rows, total=len(ranking.rows))}{self._describe_code(ranking)}"
+        return f"{title}\n{format_table(names, rows, total=len(ranking.rows))}{self._describe_code(ranking)}"
 
     def _describe_code(self, ranking: Ranking) -> str:
         winner = next((row for row in ranking.rows if row.is_winner), None)
@@ -84,13 +96,16 @@ class Leaderboards:
 
     def _describe_public(self, board: Board, limit: int, account: Address | None) -> str:
         title = f"Public leaderboard on {board.split_rows:,} rows, with rounded scores."
+        show = partial(format_public_score, self.measure, baseline=board.baseline)
+        if board.baseline:
+            title += f"\nThe baseline has {self.measure.name} {show(board.baseline.score)} on these rows."
         rows = [
-            (*_name(row.place, row.account, row.name, account), self._format(row.score), str(row.uploads))
+            (*_name(row.place, row.account, row.name, account), show(row.score), str(row.uploads))
             for index, row in enumerate(board.rows)
             if index < limit or row.account == account
         ]
         names = "place", "entrant", self.measure.name, "entries"
-        return f"{title}\n{_format_table(names, rows, total=len(board.rows))}"
+        return f"{title}\n{format_table(names, rows, total=len(board.rows))}"
 
     def _format(self, score: Micro | None) -> str:
         return NO_VALUE if score is None else format_number(self.measure.to_value(score))
@@ -106,7 +121,7 @@ def _describe_result(row: RankingRow) -> tuple[str, str, str]:
     return VOUCHED_BY[row.evidence], move, "winner" * row.is_winner
 
 
-def _format_table(names: Sequence[str], rows: Sequence[Sequence[str]], *, total: int) -> str:
+def format_table(names: Sequence[str], rows: Sequence[Sequence[str]], *, total: int) -> str:
     if not total:
         return "No entries yet."
     widths = [max(map(len, column)) for column in zip(names, *rows, strict=True)]
@@ -114,13 +129,24 @@ def _format_table(names: Sequence[str], rows: Sequence[Sequence[str]], *, total:
     return "\n".join(lines + [f"and {total - len(rows):,} more"] * (total > len(rows)))
 
 
+def format_public_score(measure: Measure, score: int | None, baseline: Baseline | None) -> str:
+    """Format a score on the public rows without the digits that its rounding has made meaningless."""
+    if score is None:
+        return NO_VALUE
+    return format_number(measure.to_value(score), measure.to_value(estimate_step(score, baseline)))
+
+
 def describe_placement(placement: Placement, measure: Measure) -> str:
-    """Return a model's score on the public rows and its author's place, such as "RMSE 24,310 …: place 4 of 31"."""
+    """Return a model's score on the public rows and its author's place, such as "RMSE 24,300 …: place 4 of 31"."""
+
+    def show(score: Micro) -> str:
+        return measure.format_rounded(score, estimate_step(score, placement.baseline))
+
     place = f"place {placement.place:,} of {placement.entrants:,}"
     if placement.best_score > placement.score:
-        place = f"your best, {measure.format_score(placement.best_score)}, has {place}"
+        place = f"your best, {show(placement.best_score)}, has {place}"
     left = f" ({placement.uploads_left} more scores today)" if placement.uploads_left < FEW_UPLOADS else ""
-    return f"{measure.format_score(placement.score)} on the public rows: {place}{left}"
+    return f"{show(placement.score)} on the public rows: {place}{left}"
 
 
 async def fetch_leaderboards(reader: Reader, project_id: ProjectId) -> Leaderboards:
@@ -128,10 +154,7 @@ async def fetch_leaderboards(reader: Reader, project_id: ProjectId) -> Leaderboa
 
     Raises Invalid if the project is no competition or no relayer serves it, and Retry if the relayers are down.
     """
-    await reader.market.fetch_project(project_id)
-    competition = await reader.holdout.fetch_competition(project_id)
-    if not competition.deadline:
-        raise Invalid(Reason.WRONG_PHASE, f"project {project_id} is no competition: `project show` lists its results")
+    competition = await require_competition(reader, project_id)
 
     async def fetch_both(relayer: RelayerClient) -> tuple[Board | None, Ranking | None]:
         has_board = (await relayer.fetch_offer(project_id)).has_leaderboard
@@ -149,7 +172,23 @@ async def fetch_leaderboards(reader: Reader, project_id: ProjectId) -> Leaderboa
         rows = _merge_rows(list(chain(ranking.rows, *others)), board, winner)
         ranking = replace(ranking, is_over=competition.phase.is_over, rows=rows)
     terms = await fetch_prize_terms(reader, project_id)
-    return Leaderboards(terms.measure, board, ranking, "" if competition.phase.is_over else terms.describe())
+    teams = await _fetch_teams(relayers, {row.account for one in (board, ranking) if one for row in one.rows})
+    return Leaderboards(terms.measure, board, ranking, "" if competition.phase.is_over else terms.describe(), teams)
+
+
+async def require_competition(reader: Reader, project_id: ProjectId) -> Competition:
+    """Return a project's competition. Raises Invalid if the project is unknown or continuous."""
+    await reader.market.fetch_project(project_id)
+    competition = await reader.holdout.fetch_competition(project_id)
+    if not competition.deadline:
+        raise Invalid(Reason.WRONG_PHASE, f"project {project_id} is no competition: `project show` lists its results")
+    return competition
+
+
+async def _fetch_teams(relayers: Sequence[RelayerClient], accounts: set[Address]) -> dict[Address, tuple[str, ...]]:
+    with suppress(ZarathustraError):
+        return await try_relayers(relayers, lambda relayer: relayer.fetch_teams(accounts))
+    return {}
 
 
 async def _fetch_checked_rows(relayer: RelayerClient, project_id: ProjectId) -> list[RankingRow]:
@@ -183,3 +222,5 @@ async def verify_leaderboard(reader: Reader, project_id: ProjectId, board: Board
         wrong = [format_address(row.account) for row in board.rows if row not in recomputed.rows]
         why = "the relayer's leaderboard differs from the scores of the signed predictions"
         raise Invalid(Reason.BAD_SCORE, why, wrong_rows=len(wrong), accounts=" ".join(wrong[:3]), relayer=relayer.url)
+    if board.baseline and board.baseline != await score_baseline(reader, project_id, split, labels):
+        raise Invalid(Reason.BAD_SCORE, "the baseline's public score is not the one that the leaderboard shows")

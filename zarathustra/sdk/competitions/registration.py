@@ -12,10 +12,10 @@ from zarathustra.core.competition import Competition, Payee, Phase
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.formatting.dates import format_date
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ZERO_ADDRESS, Address, Cid, ProjectId
+from zarathustra.core.types import ZERO32, ZERO_ADDRESS, Address, Cid, ProjectId
 from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
-from zarathustra.relaying.messages import validate_name
+from zarathustra.relaying.messages import validate_name, validate_note
 from zarathustra.relaying.responses import PROTOCOL, Placement, Subscribed
 from zarathustra.sdk.accounts.gasless import needs_relayer, set_display_name, validate_recipient
 from zarathustra.sdk.competitions.entrant_warnings import fetch_weak_rules
@@ -23,6 +23,7 @@ from zarathustra.sdk.competitions.joining import choose_sequence, fetch_admissio
 from zarathustra.sdk.competitions.leaderboard_rows import post_predictions
 from zarathustra.sdk.competitions.leaving import Leaver, fetch_release_key
 from zarathustra.sdk.competitions.local_models import LocalModels, is_intact
+from zarathustra.sdk.competitions.notes import send_note
 from zarathustra.sdk.competitions.positions import fetch_entries, fetch_registration, list_tickets
 from zarathustra.sdk.competitions.registrar import Registrar
 from zarathustra.sdk.competitions.relay import Relay
@@ -55,6 +56,7 @@ class EntryOptions:
     `is_free` has a relayer pay the gas and lend the bond. By default that is so if the account has no ETH, names a
     wallet, or has entered this competition for free before. With `is_private`, the model's scores stay off the
     leaderboards. `name` is the account's display name, and `contact` an e-mail address or a webhook for reminders.
+    `note` is a public line of text about this entry.
 
     With `pay_to`, relayers get the model now, encrypted, and send any prize to that wallet. Where encryption is not
     possible, one relayer gets the model as it is, unless `must_encrypt` is set.
@@ -66,12 +68,14 @@ class EntryOptions:
     must_encrypt: bool = False
     name: str | None = None
     contact: str | None = None
+    note: str = ""
     join_code: str | None = field(default=None, repr=False)
 
     def __post_init__(self) -> None:
         if self.pay_to is not None and not self.must_encrypt and self.is_free is False:
             raise Invalid(Reason.BAD_ARGUMENT, "--leave-with-relayer and --pay cannot be combined")
         validate_name(self.name or "")
+        validate_note(self.note)
 
     def encrypt_for(self, wallet: Address | None) -> "EntryOptions":
         """Return these options with `--pay-to WALLET`, if a wallet is given."""
@@ -81,7 +85,7 @@ class EntryOptions:
 
     def require_defaults(self, project_id: ProjectId) -> None:
         """Raise Invalid if an option needs a relayer. Relayers do not serve continuous projects."""
-        if self.is_free or self.pay_to or self.join_code or self.name is not None or self.contact is not None:
+        if self.is_free or self.pay_to or self.join_code or self.note or (self.name, self.contact) != (None, None):
             why = f"project {project_id} is no competition, so it has no free entry and no leaderboard"
             raise Invalid(Reason.BAD_ARGUMENT, why)
 
@@ -138,13 +142,17 @@ async def enter_competition(
     choice, is_open = file.load(), competition.phase is Phase.REGISTRATION
     if is_open:
         await Registrar(client, tickets, project_id, notify).register_copies(ticket)
-    entry = Registered(ticket, choice.url if choice.is_free else "")
     if options.name is not None:
         with _warning_of_failure("Your name is not set", notify):
             await set_display_name(client, options.name)
+    placement, file_hash = None, ZERO32
     if is_open and not choice.is_private(ticket):
         with _warning_of_failure("Your entry is registered, but not on the public leaderboard", notify):
-            entry = replace(entry, placement=await _post_predictions(client, project_id, model, notify))
+            placement, file_hash = await post_predictions(client, project_id, model)
+            if placement and placement.looks_shuffled and (await fetch_measure(reader, project_id)).is_predictions:
+                notify(build_warning(LOOKS_SHUFFLED))
+    await send_note(client, ticket, file_hash, options.note, notify)
+    entry = Registered(ticket, choice.url if choice.is_free else "", placement)
     subscribe = partial(_subscribe, Relay(client, tickets, project_id, notify), options.contact, notify)
     try:
         if not competition.is_released and await _decide_to_leave(reader, file, ticket, options, notify):
@@ -244,13 +252,6 @@ async def _can_encrypt(client: Client, project_id: ProjectId) -> bool:
                 return True
             are_all_down = False
     return are_all_down
-
-
-async def _post_predictions(client: Client, project_id: ProjectId, model: bytes, notify: Notify) -> Placement | None:
-    placement = await post_predictions(client, project_id, model)
-    if placement and placement.looks_shuffled and (await fetch_measure(client.reader, project_id)).is_predictions:
-        notify(build_warning(LOOKS_SHUFFLED))
-    return placement
 
 
 async def _subscribe(relay: Relay, contact: str | None, notify: Notify, holder: str = "") -> Subscribed | None:

@@ -22,6 +22,7 @@ from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_ar
 from zarathustra.formats.parameters import compute_parameters_limit
 from zarathustra.formats.report import compute_scores
 from zarathustra.formats.versions import find_level
+from zarathustra.relaying.ranking import LatePlace
 from zarathustra.scoring.evaluation import Score, evaluate, tie_failed_rounds
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.scorer import Scorer
@@ -76,6 +77,7 @@ class Trial:
         measure: The metric, which converts the scores to its own unit.
         reward: What the model earns in a competition, if it was registered in time and its claim is the best.
         usage: The model's size and computing cost, compared with the project's limits if its architecture is open.
+        late_place: After the release, the `place` that the model would have had among a competition's `entrants`.
     """
 
     outcome: Outcome
@@ -93,6 +95,7 @@ class Trial:
     reward: Wei | None = None
     token: Address = ZERO_ADDRESS  # of the reward
     usage: Usage | None = None  # in an open-architecture project
+    late_place: LatePlace | None = None
 
     @property
     def is_promoted(self) -> bool:

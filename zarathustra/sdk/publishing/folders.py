@@ -161,7 +161,9 @@ async def share_labels(
     """Give the leaderboard's labels to a relayer, a `paid` one if possible. Return its URL, or warn if that fails."""
     if project.leaderboard_labels:
         try:
-            return await start_leaderboard(reader, project_id, project.leaderboard_labels, first=next(iter(paid), ""))
+            return await start_leaderboard(
+                reader, project_id, project.leaderboard_labels, first=next(iter(paid), ""), notify=notify
+            )
         except ZarathustraError as error:
             retry = f"Try again with `zarathustra project start-leaderboard {project_id}`."
             notify(build_warning(f"The public leaderboard has not started: {error.message}. {retry}"))

@@ -20,6 +20,7 @@ from zarathustra.relaying.responses import Board, Evidence, Ranking
 T = TypeVar("T")
 
 BOARD_PATH: Final = "projects/{}/leaderboard"
+HISTORY_PATH: Final = "projects/{}/history"
 RANKING_PATH: Final = "projects/{}/ranking"
 MAX_ENTRANTS: Final = 10_000  # anyone can register a model for any address, for the price of gas
 MAX_CLAIMS: Final = 2_000
@@ -28,7 +29,7 @@ MAX_DECODED: Final = 32  # cached reports, each up to a few megabytes
 
 async def read_board(connection: AsyncConnection, project_id: int) -> Board | None:
     """Return a competition's public leaderboard, from the first relayer that keeps one."""
-    return next(iter(await _read_reports(connection, BOARD_PATH.format(project_id), Board)), None)
+    return next(iter(await read_reports(connection, BOARD_PATH.format(project_id), Board)), None)
 
 
 async def list_public_standings(connection: AsyncConnection, project: Project) -> list[PublicStanding]:
@@ -58,7 +59,7 @@ async def list_standings(connection: AsyncConnection, project: Project) -> list[
         baseline=competition.baseline_test_score,
     )
     board = await read_board(connection, number)
-    rankings = await _read_reports(connection, RANKING_PATH.format(number), Ranking)
+    rankings = await read_reports(connection, RANKING_PATH.format(number), Ranking)
     reports = [row for one in rankings for row in one.rows]
     if project.is_class:  # the ranking is its only result
         reports = [row for row in reports if row.evidence is not Evidence.SELF_REPORTED]
@@ -76,7 +77,8 @@ def get_offset(part: Part) -> int:
     return max(0, *(part.parse(1) or (0,)))
 
 
-async def _read_reports(connection: AsyncConnection, path: str, kind: Any) -> list[Any]:
+async def read_reports(connection: AsyncConnection, path: str, kind: Any) -> list[Any]:
+    """Return each relayer's stored response for a path, in the order of the settings."""
     query = select(relayed.c.document).where(relayed.c.path == path).order_by(relayed.c.position)
     return [_decode(document, kind) for document in await connection.scalars(query)]
 

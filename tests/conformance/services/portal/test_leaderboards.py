@@ -19,10 +19,12 @@ from tests.kit.portal.market import Facts, MarketChain, open_task, publish, sett
 from tests.kit.portal.relayer import (
     FakeRelayer,
     build_board_row,
+    build_noted_row,
     build_ranking_row,
     serve_relayer,
     sign_code,
     sign_name,
+    sign_team,
 )
 from tests.kit.portal.site import Site, open_site
 from tests.kit.scoring.open_models import open_architecture
@@ -33,7 +35,7 @@ from zarathustra.core.project import RewardRule
 from zarathustra.core.types import ZERO32
 from zarathustra.formats.archives import build_archive
 from zarathustra.formats.preprocessing import DataLink, PredictionFiles, Target, encode_preprocessing
-from zarathustra.relaying.responses import Board, Evidence, Names, Ranking
+from zarathustra.relaying.responses import Baseline, Board, Evidence, History, Names, Ranking, Teams
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.store.memory import MemoryStore
@@ -43,6 +45,8 @@ KEYS = [EcdsaSecretKey.from_int(0xB0A + number) for number in range(6)]
 ADA, BO, CY, DI, IDLE, OUTSIDER = map(compute_address, KEYS)
 BOARD, RANKING = "projects/1/leaderboard", "projects/1/ranking"
 PAGE, CODE = "/projects/1/leaderboard", "https://git.example/ada/churn"
+ENTRIES, BASELINE = f"/projects/1/entries/0x{ADA.hex()}", Baseline(-520_000, 10_000)
+TEAMS = Teams((sign_team(KEYS[0], "Ann Lee, Ben Ode"), replace(sign_team(KEYS[0], "Eve"), account=BO)))
 SAMPLE = b"id,y\n7,0\n9,0\n"
 
 
@@ -104,7 +108,13 @@ async def scene(tmp_path: Path) -> AsyncIterator[Scene]:
     chain.mine([events.ModelRegistered(1, author, ZERO32) for author in (ADA, BO, CY, DI, IDLE)])
     async with serve_relayer(1) as relayer:
         scores = ((DI, -600_000), (BO, -300_000), (ADA, -400_000), (CY, -400_000), (BO, -900_000), (IDLE, 10**17))
-        relayer.responses[BOARD] = Board(1_024, False, tuple(build_board_row(*one) for one in scores))
+        relayer.responses[BOARD] = Board(1_024, False, tuple(build_board_row(*one) for one in scores), BASELINE)
+        rows = [
+            build_noted_row(KEYS[0], "<b>LightGBM</b>, 600 trees", -400_000, ZERO32, time=DEADLINE - 3 * DAY),
+            build_noted_row(KEYS[0], "W" * 200, -450_000, b"1" * 32, time=DEADLINE - 2 * DAY),
+            replace(build_noted_row(KEYS[1], "forged", 10**17, b"2" * 32, time=DEADLINE - DAY), account=ADA),
+        ]
+        relayer.responses["projects/1/history"] = History(tuple(rows))
         names = [sign_name(key, name) for key, name in zip(KEYS, ("Ada", "Bo", "Cy", "<b>Di"), strict=False)]
         relayer.responses["names"] = Names((*names, replace(names[0], account=IDLE)))
         yield Scene(chain, store, relayer, tmp_path)
@@ -130,11 +140,11 @@ async def test_public_leaderboard_is_ranked_again_and_shows_only_signed_names(sc
         page = await read(site, PAGE, "Ada", "This leaderboard does not decide the result", "RMSE", "files</small>")
         first, second = sorted((ADA, CY))
         names = {ADA: "Ada", CY: "Cy"}
-        tied = [f"2 {names[one]} 0.4000 3 1" for one in (first, second)]
-        rest = ["Baseline the owner's estimate 0.5000 – –", "4 0.6000 3 1", "– 0 1"]
-        assert list_rows(page) == ["1 Bo 0.3000 3 1", *tied, *rest]
+        tied = [f"2 {names[one]} 0.40 3 1" for one in (first, second)]
+        rest = ["Baseline on the same rows 0.52 – –", "4 0.60 3 1", "– 0 1"]
+        assert list_rows(page) == ["1 Bo 0.300 3 1", *tied, *rest]
         assert list_rows(await read(site, f"{PAGE}?after=3")) == rest
-        assert list_rows(await read(site, f"{PAGE}?limit=3")) == ["1 Bo 0.3000 3 1", *tied]
+        assert list_rows(await read(site, f"{PAGE}?limit=3")) == ["1 Bo 0.300 3 1", *tied]
         listed = json.loads((await site.ask("/v1/projects/1/public-leaderboard?limit=1"))[2])
         assert (listed["items"][0]["name"], listed["items"][0]["score"], listed["next"]) == ("Bo", -300_000, "1")
         account = await read(site, f"/accounts/0x{BO.hex()}")
@@ -159,6 +169,25 @@ async def test_relayer_cannot_change_the_winner_the_entrants_or_a_score_on_chain
     assert [row["is_winner"] for row in rows] == [True, False, False, False, False]
     assert list_rows(page)[3].startswith("Baseline")
     assert "Impostor" not in page
+
+
+async def test_entries_have_signed_notes_and_the_chains_winner(scene: Scene) -> None:
+    scene.finish()
+    scene.relayer.responses["teams"] = TEAMS
+    async with scene.open() as site:
+        page = await read(site, ENTRIES, "&lt;b&gt;LightGBM", "Ben Ode", "RMSE", "badge won")
+        board = await read(site, PAGE, "Ben Ode", ENTRIES)
+        paths = ENTRIES, f"/projects/1/entries/0x{BO.hex()}"
+        own, other = [json.loads((await site.ask(f"/v1{path}"))[2])["items"] for path in paths]
+        assert (await site.ask("/projects/1/entries/ada"))[0] == 400
+    assert [(one["note"][:3], one["public_score"], one["test_score"], one["status"]) for one in own] == [
+        ("", None, None, "not counted"),
+        ("WWW", -450_000, None, "not counted"),
+        ("<b>", -400_000, 700_000, "won"),
+    ]
+    assert {(one["public_score"], one["status"]) for one in other} == {(None, "registered"), (-300_000, "score only")}
+    assert list_rows(page)[-1].startswith("Baseline 0.52")
+    assert ">Eve<" not in board
 
 
 async def test_link_to_code_that_the_winner_did_not_sign_is_not_shown(scene: Scene) -> None:
@@ -220,13 +249,14 @@ async def test_pages_fit_the_screen_and_are_accessible(scene: Scene, width: int,
     """Screenshots are saved in the test's temporary folder."""
     names = ("Ada Lovelace", "W" * 32, "Søren 数据科学家")
     scene.relayer.responses["names"] = Names(tuple(map(sign_name, KEYS, names)))
+    scene.relayer.responses["teams"] = TEAMS
     if is_over:
         scene.finish()
     async with scene.open() as site, open_tab(viewport={"width": width, "height": 900}) as tab:
         await read(site, PAGE, "Ada", "RMSE", CODE if is_over else "files</small>")
         await read(site, "/projects/1/data", "audio/1.wav")
         tabs = ("", "/data", "/leaderboard", "/leaderboard/public", "/rules", "/enter", "/submissions/0", "/manage")
-        for path in ("/", "/models", f"/accounts/0x{BO.hex()}", *(f"/projects/1{one}" for one in tabs)):
+        for path in ("/", "/models", ENTRIES, f"/accounts/0x{BO.hex()}", *(f"/projects/1{one}" for one in tabs)):
             await tab.goto(site.url + path)
             await tab.screenshot(path=scene.folder / f"page{path.replace('/', '-')[:40]}.png", full_page=True)
             assert await tab.evaluate("document.documentElement.scrollWidth") <= width, path

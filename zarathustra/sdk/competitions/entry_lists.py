@@ -1,0 +1,154 @@
+"""Lists an account's entries in competitions from the relayers and the chain, so that no local file is needed."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import Final, TypeVar
+
+from zarathustra.chain.events.search import EventSearch
+from zarathustra.core.competition import Competition, Phase
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.project import MAX_PROJECT
+from zarathustra.core.types import Address, ProjectId
+from zarathustra.formats.measures import Measure, format_number
+from zarathustra.relaying.client import RelayerClient
+from zarathustra.relaying.history import MAX_ENTRIES, ChainEntries, ListedEntry, clean_row, merge_entries
+from zarathustra.relaying.precision import is_plausible
+from zarathustra.relaying.responses import Baseline, History, HistoryRow
+from zarathustra.sdk.competitions.leaderboards import NO_VALUE, format_public_score, format_table, require_competition
+from zarathustra.sdk.network.client import Reader
+from zarathustra.sdk.network.relayers import list_relayers
+from zarathustra.sdk.projects.scoring import fetch_measure
+
+T = TypeVar("T")
+
+MAX_COMPETITIONS: Final = 20  # the latest of each relayer, which could name any number
+
+
+@dataclass(frozen=True)
+class EntryList:
+    """An account's entries in one competition. It prints as a table, and `pandas.DataFrame(entries)` converts it.
+
+    Attributes:
+        entries: The entries, the oldest first.
+        measure: The metric. Its `to_value` converts a score to the metric's own unit.
+        baseline: The baseline's `score` on the leaderboard's rows, if the owner has sent it.
+        warnings: Why entries, notes or scores may be missing.
+    """
+
+    project_id: ProjectId
+    entries: tuple[ListedEntry, ...]
+    measure: Measure
+    baseline: Baseline | None = None
+    warnings: tuple[str, ...] = ()
+
+    def __iter__(self) -> Iterator[ListedEntry]:
+        return iter(self.entries)
+
+    def __len__(self) -> int:
+        return len(self.entries)
+
+    def __getitem__(self, index: int) -> ListedEntry:
+        return self.entries[index]
+
+    def __repr__(self) -> str:
+        title, name = f"Entries in project {self.project_id}.", self.measure.name
+        if self.baseline:
+            score = format_public_score(self.measure, self.baseline.score, self.baseline)
+            title += f" The baseline has {name} {score} on the public rows."
+        names = "#", "submitted (UTC)", f"public {name}", "test set", "status", "note"
+        table = format_table(names, [*map(self._describe, self.entries)], total=len(self.entries))
+        return "\n".join([title, table, *(f"warning: {text}" for text in self.warnings)])
+
+    def _describe(self, entry: ListedEntry) -> tuple[str, ...]:
+        public = format_public_score(self.measure, entry.public_score, self.baseline)
+        final = NO_VALUE if entry.test_score is None else format_number(self.measure.to_value(entry.test_score))
+        return str(entry.number), f"{entry.time:%Y-%m-%d %H:%M}", public, final, entry.status, entry.note
+
+
+async def fetch_entered_projects(reader: Reader, account: Address) -> tuple[set[ProjectId], list[str]]:
+    """Return the competitions in which relayers know of an account, and a warning for each relayer that is down."""
+
+    async def fetch(relayer: RelayerClient) -> list[ProjectId]:
+        try:
+            return sorted(await relayer.fetch_entered(account))[-MAX_COMPETITIONS:]
+        except Invalid:  # a relayer of 0.4.0
+            served = sorted((await relayer.fetch_info()).projects)[-MAX_COMPETITIONS:]
+            return [one for one in served if await _has_entered(relayer, one, account)]
+
+    found, warnings = await _ask_relayers(reader, fetch)
+    return {one for projects in found for one in projects if 0 < one <= MAX_PROJECT}, warnings
+
+
+async def _has_entered(relayer: RelayerClient, project_id: ProjectId, account: Address) -> bool:
+    with suppress(Invalid):
+        return bool((await relayer.fetch_status(project_id, account)).entries)
+    return False
+
+
+async def fetch_entry_list(
+    reader: Reader, project_id: ProjectId, account: Address, known: Collection[bytes] = ()
+) -> EntryList:
+    """List an account's entries. `known` has the commitments of local tickets, which a relayer may have missed.
+
+    Logs are searched only if no relayer lists an entry. Raises Invalid if the project is no competition.
+    """
+    competition = await require_competition(reader, project_id)
+    histories, warnings = await _ask_relayers(reader, partial(_fetch_history, project_id, account))
+    rows = [row for history in histories for row in history.rows]
+    commitments = [row.commitment for row in rows if row.commitment]
+    if not commitments:
+        try:
+            first = (await reader.market.fetch_stored_project(project_id)).created_at
+            search = EventSearch(reader.rpc, reader.deployment)
+            commitments = (await search.find_registrations(project_id, account, first))[-MAX_ENTRIES:]
+        except Retry:
+            warnings.append("the node serves no old logs, so entries may be missing")
+    chain = await _fetch_chain_entries(reader, project_id, competition, account, [*commitments, *known])
+    baseline = next((one.baseline for one in histories if one.baseline and is_plausible(one.baseline)), None)
+    measure = await fetch_measure(reader, project_id)
+    return EntryList(project_id, merge_entries(rows, chain), measure, baseline, tuple(warnings))
+
+
+async def _fetch_history(project_id: ProjectId, account: Address, relayer: RelayerClient) -> History:
+    """Return a relayer's list. One of 0.4.0 has none, and tells only the account's best public score."""
+    with suppress(Invalid):
+        return await relayer.fetch_history(project_id, account)
+    best = [row for row in (await relayer.fetch_board(project_id)).rows if row.account == account][:1]
+    clean = partial(clean_row, await relayer.fetch_digests(), project_id)
+    return History(tuple(clean(HistoryRow(account, None, row.uploaded_at, row.score)) for row in best))
+
+
+async def _fetch_chain_entries(
+    reader: Reader, project_id: ProjectId, competition: Competition, account: Address, commitments: Sequence[bytes]
+) -> ChainEntries:
+    won: dict[bytes, int | None] = {}
+    if competition.phase is Phase.WON:
+        claim = await reader.holdout.fetch_claim(project_id, competition.best)
+        if claim.author == account:
+            index = (await reader.market.fetch_stored_project(project_id)).champion_index
+            won[claim.commitment] = (await reader.market.fetch_submission(project_id, index)).challenger_score
+    if competition.slots:
+        commitments = (await reader.holdout.fetch_choice(project_id, account)).commitments
+    fetch = partial(reader.holdout.fetch_entry, project_id, account)
+    times = {one: (await fetch(one)).registered_at for one in dict.fromkeys([*commitments, *won])}
+    return ChainEntries({one: time for one, time in times.items() if time}, won)
+
+
+async def _ask_relayers(reader: Reader, fetch: Callable[[RelayerClient], Awaitable[T]]) -> tuple[list[T], list[str]]:
+    """Ask all relayers at once. Return the responses, and a warning for each outage. A refusal needs no warning."""
+    warnings = []
+
+    async def ask(relayer: RelayerClient) -> list[T]:
+        try:
+            return [await fetch(relayer)]
+        except Retry:
+            warnings.append(f"{relayer.url} does not respond, so entries, notes and scores may be missing")
+        except Invalid:
+            pass
+        return []
+
+    responses = await asyncio.gather(*map(ask, list_relayers(reader.network)))
+    return [one for found in responses for one in found], warnings

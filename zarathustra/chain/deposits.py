@@ -1,12 +1,39 @@
-"""Reads the limits on deposits: the guardian's deposit stop and the prize caps. Contracts before 0.5.0 have neither."""
+"""Reads which deposits the contracts accept: tokens, minimum fees, prize caps and the guardian's deposit stop."""
+
+from typing import Final
 
 from zarathustra.chain.abi import Contract
-from zarathustra.chain.calls import ViewCall, fetch_view
-from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.calls import ViewCall, fetch_head, fetch_view, pin_block
+from zarathustra.chain.nodes.quantities import format_data, parse_data
+from zarathustra.chain.nodes.rpc import Call, Rpc
 from zarathustra.core.errors import Invalid
 from zarathustra.core.formatting.amounts import Token
+from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Wei
+
+# Storage slots of `Ledger.tokens` and `Ledger.tokenCount` in ModelSubmission. They are the same in every release.
+TOKENS_SLOT: Final = 5
+TOKEN_COUNT_SLOT: Final = 7
+
+
+async def fetch_market_tokens(rpc: Rpc, market: Contract) -> list[Address]:
+    """Return every ERC-20 token that a market has ever allowed. No view function lists them, so this reads storage."""
+    block = pin_block((await fetch_head(rpc)).block_hash)
+
+    def build_call(slot: bytes) -> Call:
+        return Call("eth_getStorageAt", (format_data(market.address), format_data(slot), block), parse_data)
+
+    (word,) = await rpc.call_many([build_call(TOKEN_COUNT_SLOT.to_bytes(32))])
+    numbers = range(1, int.from_bytes(word[-2:]) + 1)
+    calls = [build_call(keccak(number.to_bytes(32) + TOKENS_SLOT.to_bytes(32))) for number in numbers]
+    return [Address(terms[-20:]) for terms in await rpc.call_many(calls)]
+
+
+async def fetch_min_fee(rpc: Rpc, market: Contract, token: Address) -> Wei:
+    """Return a market's minimum fee in a token. Zero means that new projects cannot use the token."""
+    view = ViewCall(market, "minFeeOf", (token,))
+    return Wei(view.parse(await fetch_view(rpc, view))[0])
 
 
 def has_deposit_limits(contract: Contract) -> bool:

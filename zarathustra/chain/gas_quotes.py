@@ -3,7 +3,7 @@
 from fractions import Fraction
 
 from zarathustra.chain.abi import Contract
-from zarathustra.chain.calls import ViewCall, fetch_view
+from zarathustra.chain.deposits import fetch_min_fee
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.sending.pool import BASE_FEE_HEADROOM, AccountView
 from zarathustra.core.gas_costs import GasQuote
@@ -17,8 +17,7 @@ async def fetch_gas_quote(rpc: Rpc, market: Contract, token: Address) -> GasQuot
     """
     rate = Fraction(1)
     if token != ZERO_ADDRESS:
-        views = [ViewCall(market, "minFeeOf", (one,)) for one in (token, ZERO_ADDRESS)]
-        in_token, in_wei = [view.parse(await fetch_view(rpc, view))[0] for view in views]
+        in_token, in_wei = [await fetch_min_fee(rpc, market, one) for one in (token, ZERO_ADDRESS)]
         if not in_token or not in_wei:
             return None
         rate = Fraction(in_token, in_wei)

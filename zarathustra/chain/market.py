@@ -8,7 +8,8 @@ from typing import Any, Final, cast
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract
-from zarathustra.chain.calls import LATEST, ViewCall, fetch_head, fetch_view
+from zarathustra.chain.calls import LATEST, ViewCall, fetch_head, fetch_view, fetch_views
+from zarathustra.chain.deposits import fetch_min_fee
 from zarathustra.chain.events.history import ChainHistory
 from zarathustra.chain.events.logs import HistoryPruned, LogFilter
 from zarathustra.chain.events.window import LogWindow
@@ -195,6 +196,16 @@ class MarketReader:
         """Return a submission's raw contract storage. Index 0 is the project owner's baseline model."""
         view = ViewCall(self._deployment.get_market(project_id), "getSubmission", (project_id, index))
         return view.parse_struct(await self._fetch(view), StoredSubmission)
+
+    async def fetch_indexes_of(self, project_id: ProjectId, contributor: Address) -> list[SubmissionIndex]:
+        """Return the indexes of an account's submissions to a project, without the baseline. This needs no logs."""
+        market, block = self._deployment.get_market(project_id), (await fetch_head(self._rpc)).block_hash
+        view = ViewCall(market, "getProject", (project_id,))
+        project = view.parse_struct((await fetch_views(self._rpc, block, [view]))[0], StoredProject)
+        views = [ViewCall(market, "getSubmission", (project_id, index)) for index in range(1, project.submission_count)]
+        responses = await fetch_views(self._rpc, block, views)
+        stored = (view.parse_struct(one, StoredSubmission) for view, one in zip(views, responses, strict=True))
+        return [SubmissionIndex(index) for index, one in enumerate(stored, 1) if one.contributor == contributor]
 
     async def fetch_can_reveal(self, project_id: ProjectId, index: SubmissionIndex) -> bool:
         """Return whether the market would accept the reveal of a committed submission now."""
@@ -384,7 +395,7 @@ class MarketReader:
     async def fetch_min_fee(self, token: Address) -> Wei:
         """Return the minimum evaluation fee in a token. Zero means that new projects cannot use the token."""
         newest = self._deployment.markets[self._deployment.newest_market]
-        return Wei(await self._fetch_value(newest, "minFeeOf", token))
+        return await fetch_min_fee(self._rpc, newest, token)
 
     async def fetch_operator(self, operator: OperatorId) -> OperatorRecord:
         """Return an operator's registration: its status, stake, owner and keys."""

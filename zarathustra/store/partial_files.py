@@ -1,6 +1,5 @@
 """The blocks of unfinished downloads on the user's disk, with which a restarted command resumes."""
 
-import os
 import shutil
 import time
 from contextlib import suppress
@@ -11,13 +10,6 @@ from zarathustra.store.block_requests import is_intact
 from zarathustra.store.cid import BlockId
 
 KEEP_SECONDS: Final = 7 * 86_400
-
-
-def find_downloads_folder() -> Path | None:
-    """Return the user's folder for unfinished downloads, or None if the user has no home."""
-    with suppress(RuntimeError):
-        return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "zarathustra" / "downloads"
-    return None
 
 
 class PartialFile:

@@ -7,7 +7,6 @@ from typing import Final, TypeVar
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import encode_arguments, encode_call, load_abi
-from zarathustra.chain.calls import ViewCall, fetch_view
 from zarathustra.chain.codec import CodecError
 from zarathustra.chain.deployments.addresses import compute_contract_address
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters, TimelockParameters, TokenParameters
@@ -20,7 +19,7 @@ from zarathustra.chain.deployments.wiring import (
     validate_deployment,
     validate_new_deployment,
 )
-from zarathustra.chain.deposits import fetch_prize_cap
+from zarathustra.chain.deposits import fetch_min_fee, fetch_prize_cap
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Receipt
 from zarathustra.chain.sending.transactions import Sender, Transaction
@@ -171,8 +170,7 @@ async def _fetch_tokens(rpc: Rpc, record: DeploymentRecord, tokens: Iterable[Add
     """Return the newest market's terms for ETH and `tokens`. If it forbids ETH, that gets its original minimum fee."""
     market, found = record.deployment.get_newest_market(), []
     for token in (ZERO_ADDRESS, *tokens):
-        view = ViewCall(market, "minFeeOf", (token,))
-        (min_fee,) = view.parse(await fetch_view(rpc, view))
+        min_fee = await fetch_min_fee(rpc, market, token)
         if token == ZERO_ADDRESS:
             min_fee = min_fee or record.parameters.coin_min_fee
         found.append(TokenParameters(token, min_fee, await fetch_prize_cap(rpc, market, token)))

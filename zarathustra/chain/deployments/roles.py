@@ -5,12 +5,14 @@ OpenZeppelin's AccessControl cannot list holders, so they are reconstructed from
 
 from collections.abc import Iterable, Mapping
 from enum import Enum
+from itertools import compress
 from typing import Final, NamedTuple
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract, load_abi
 from zarathustra.chain.calls import ViewCall, fetch_head, fetch_views
-from zarathustra.chain.events.logs import Log, LogFilter, scan_spans
+from zarathustra.chain.events.archive import OnGap, fetch_all_logs
+from zarathustra.chain.events.logs import Log, LogFilter
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.errors import Retry
 from zarathustra.core.keccak import keccak
@@ -72,21 +74,38 @@ def fold_role_logs(logs: Iterable[Log], contracts: Mapping[Address, str]) -> Rol
     return {role: tuple(accounts) for role, accounts in holders.items()}
 
 
-async def fetch_role_holders(rpc: Rpc, contracts: Mapping[str, Address], first: BlockNumber) -> RoleHolders:
+async def fetch_role_holders(
+    rpc: Rpc,
+    contracts: Mapping[str, Address],
+    first: BlockNumber,
+    *,
+    initial: RoleHolders | None = None,
+    on_gap: OnGap | None = None,
+) -> RoleHolders:
     """Return the current holders of all roles.
 
     `contracts` has the addresses of Administration and, if any, the Timelock. `first` is the deployment's block. Each
     holder is confirmed with `hasRole`, and Retry(RPC_ERROR) is raised if the node's logs disagree.
+
+    With `on_gap`, a node may lack old logs. The result then has the accounts from the available logs and from `initial`
+    that still hold their role.
     """
     names = {contracts[name]: name for name in (abi.ADMINISTRATION, abi.TIMELOCK) if name in contracts}
-    head = await fetch_head(rpc)
-    log_filter = LogFilter(tuple(names), (_GRANTED, _REVOKED))
-    logs = [log async for span in scan_spans(rpc, log_filter, first, head.number) for log in span.logs]
+    log_filter, gaps = LogFilter(tuple(names), (_GRANTED, _REVOKED)), list[range]()
+    logs = await fetch_all_logs(rpc, log_filter, first, on_gap=gaps.append if on_gap else None)
     holders = fold_role_logs(logs, names)
-    pairs = [(role, account) for role, accounts in holders.items() for account in accounts]
-    if not all(await fetch_has_roles(rpc, contracts, pairs)):
+    pairs = _list_pairs(holders)
+    if on_gap and gaps:
+        on_gap(gaps[0])
+        pairs = list(dict.fromkeys(_list_pairs(initial or {}) + pairs))
+    held = list(compress(pairs, await fetch_has_roles(rpc, contracts, pairs)))
+    if held != pairs and not gaps:
         raise Retry(Reason.RPC_ERROR, "node's role events disagree with the contracts")
-    return holders
+    return {role: tuple(account for one, account in held if one is role) for role in holders}
+
+
+def _list_pairs(holders: RoleHolders) -> list[tuple[Role, Address]]:
+    return [(role, account) for role, accounts in holders.items() for account in accounts]
 
 
 async def fetch_has_roles(

@@ -7,6 +7,7 @@ from typing import Final, NamedTuple, TypeVar
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract, decode_fact, decode_fact_of
 from zarathustra.chain.calls import ViewCall, build_header_call, fetch_head, fetch_view
+from zarathustra.chain.events.archive import OnGap, fetch_all_logs
 from zarathustra.chain.events.logs import Log, LogFilter, Pace, Span, fetch_logs_between, scan_spans
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
@@ -114,7 +115,7 @@ class EventSearch:
     async def find_commits(self, contributor: Address, first: BlockNumber) -> Sequence[SubmissionCommitted]:
         """Return an account's `SubmissionCommitted` events since block `first`."""
         topics = (None, None, contributor.rjust(WORD, b"\0"))
-        logs = await self._scan_markets(OF_SUBMISSION[:1], first, topics)
+        logs = await self._fetch_archived(OF_SUBMISSION[:1], first, topics)
         return [fact for fact in map(self._decode, logs) if isinstance(fact, SubmissionCommitted)]
 
     async def find_metadata(self, project_id: ProjectId, first: BlockNumber) -> Cid | None:
@@ -150,10 +151,12 @@ class EventSearch:
             logs += await fetch_logs_between(self._rpc, log_filter, block, block, expected=event.name)
         return logs
 
-    async def find_payments(self, account: Address, first: BlockNumber) -> Sequence[Seen]:
+    async def find_payments(
+        self, account: Address, first: BlockNumber, *, on_gap: OnGap | None = None
+    ) -> Sequence[Seen]:
         """Return an account's `Credited` and `Withdrawn` events in all markets since block `first`."""
         topics = (account.rjust(WORD, b"\0"),)
-        return await self._decode_with_timestamps(await self._scan_markets(OF_ACCOUNT, first, topics))
+        return await self._decode_with_timestamps(await self._fetch_archived(OF_ACCOUNT, first, topics, on_gap))
 
     async def is_slashed(self, operator: OperatorId, since: int = 0) -> bool:
         """Return whether an operator was slashed in block `since` or later."""
@@ -183,23 +186,23 @@ class EventSearch:
         """
         block = claim.block_number
         claims = await self._scan(self._center, CLAIMS, block, last=block)
-        credited = await self._scan_markets(("Credited",), block, last=block)
+        credited = [log for one in self._markets for log in await self._scan(one, ("Credited",), block, last=block)]
         later = sorted(
             (log for log in claims + credited if log.log_index > claim.log_index), key=lambda log: log.log_index
         )
         paid = takewhile(lambda log: log not in claims and log.transaction_hash == claim.transaction_hash, later)
         return [fact for fact in map(self._decode, paid) if isinstance(fact, Credited)]
 
-    async def _scan_markets(
-        self,
-        events: Collection[str],
-        first: BlockNumber,
-        topics: tuple[bytes | None, ...] = (),
-        *,
-        last: BlockNumber | None = None,
+    async def _fetch_archived(
+        self, events: Collection[str], first: BlockNumber, topics: tuple[bytes | None, ...], on_gap: OnGap | None = None
     ) -> list[Log]:
-        """Return the logs of the named events from every market."""
-        return [log for market in self._markets for log in await self._scan(market, events, first, topics, last=last)]
+        """Return the logs of the named events from every market. Each has its own cache, which outlasts an upgrade."""
+        later = {market.number: market.deployed_at for market in self._deployment.later_markets}
+        logs = list[Log]()
+        for number, market in self._deployment.markets.items():
+            log_filter = LogFilter((market.address,), tuple(market.abi.get_event(name).hash for name in events), topics)
+            logs += await fetch_all_logs(self._rpc, log_filter, max(first, later.get(number, first)), on_gap=on_gap)
+        return logs
 
     async def _scan(
         self,

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Any, Final
 
-from zarathustra.chain import abi
+from zarathustra.chain import abi, deposits
 from zarathustra.chain.abi import Contract, decode_call, encode_call
 from zarathustra.chain.calls import (
     LATEST,
@@ -271,9 +271,7 @@ async def fetch_settings(rpc: Rpc, record: DeploymentRecord) -> Settings:
 
 async def fetch_min_fee(rpc: Rpc, record: DeploymentRecord, token: Address) -> Wei:
     """Return a token's minimum fee. Zero means that new projects cannot use the token."""
-    view = ViewCall(find_contract(record, abi.MODEL_SUBMISSION), "minFeeOf", (token,))
-    head = await fetch_head(rpc)
-    return Wei(view.parse((await fetch_views(rpc, head.block_hash, [view]))[0])[0])
+    return await deposits.fetch_min_fee(rpc, find_contract(record, abi.MODEL_SUBMISSION), token)
 
 
 # ---- formatting

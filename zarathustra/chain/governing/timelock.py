@@ -10,14 +10,17 @@ can reconstruct the operation and, with the EXECUTOR role, execute it.
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
+from functools import partial
+from itertools import count
 from typing import Any, Final, NamedTuple
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract, decode_event, load_abi
-from zarathustra.chain.calls import ViewCall, fetch_head, fetch_views
+from zarathustra.chain.calls import ViewCall, fetch_head, fetch_view, fetch_views
 from zarathustra.chain.codec import encode
 from zarathustra.chain.contracts import SendingContract
-from zarathustra.chain.events.logs import Log, LogFilter, scan_spans
+from zarathustra.chain.events.archive import OnGap, fetch_all_logs, fetch_available_logs
+from zarathustra.chain.events.logs import Log, LogFilter
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Receipt
 from zarathustra.chain.sending.transactions import Sender
@@ -27,6 +30,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO32, Address, BlockNumber
 
 DONE_TIMESTAMP: Final = 1  # OpenZeppelin's mark for an executed operation
+RECENT_BLOCKS: Final = 100_800  # two weeks of 12 s blocks, in which most operations are executed
+SALTS_AT_ONCE: Final = 8  # cancelled operations leave no trace in storage, so one unused salt does not end a search
 
 _ABI: Final = load_abi(abi.TIMELOCK)
 _SCHEDULED: Final = _ABI.get_event("CallScheduled")
@@ -88,6 +93,11 @@ class ScheduledOperation:
     seconds_left: int  # measured from the latest block's timestamp
 
 
+def build_numbered(calls: tuple[TimelockCall, ...], number: int) -> Operation:
+    """Build an operation whose salt is a small number, so that its id can be found again from its calls alone."""
+    return Operation(calls, salt=number.to_bytes(32, "big"), is_batch=len(calls) > 1)
+
+
 def derive_operation_state(timestamp: int, now: int) -> OperationState:
     """Derive a scheduled operation's state from the result of `getTimestamp`."""
     if timestamp == 0:
@@ -128,12 +138,13 @@ def _parse_call(event: Mapping[str, Any]) -> TimelockCall:
 
 
 class TimelockReader:
-    """Reads a timelock's operations and delay. Its logs are scanned from the block `deployed_at`."""
+    """Reads a timelock's operations and delay. Only a full list needs the logs since `deployed_at`."""
 
     def __init__(self, rpc: Rpc, address: Address, deployed_at: BlockNumber) -> None:
         self._rpc = rpc
         self._contract = Contract(_ABI, address)
         self._deployed_at = deployed_at
+        self._filter = LogFilter((address,), (_SCHEDULED.hash, _SALT.hash))
 
     async def fetch_min_delay(self) -> int:
         """Return the timelock's minimum delay in seconds."""
@@ -141,22 +152,53 @@ class TimelockReader:
         view = ViewCall(self._contract, "getMinDelay")
         return int(view.parse((await fetch_views(self._rpc, head.block_hash, [view]))[0])[0])
 
-    async def fetch_operations(self) -> tuple[ScheduledOperation, ...]:
-        """Return all operations that were ever scheduled, oldest first."""
-        return await self._fetch(())
+    async def fetch_operations(self, *, on_gap: OnGap | None = None) -> tuple[ScheduledOperation, ...]:
+        """Return all operations that were ever scheduled, oldest first. `on_gap` accepts a node without old logs."""
+        logs = await fetch_all_logs(self._rpc, self._filter, self._deployed_at, on_gap=on_gap)
+        return await self._fetch_states(rebuild_operations(logs))
+
+    async def fetch_recent(self) -> tuple[ScheduledOperation, ...]:
+        """Return the operations of the last RECENT_BLOCKS, as far as the node has their logs."""
+        return await self._fetch_states(rebuild_operations(await self._fetch_recent_logs()))
 
     async def fetch_operation(self, operation_id: bytes) -> ScheduledOperation:
         """Return an operation by id. Raises Invalid(NOT_SCHEDULED) if it was never scheduled."""
-        found = await self._fetch((operation_id,))
-        if not found:
-            raise Invalid(Reason.NOT_SCHEDULED, "find operation", operation="0x" + operation_id.hex())
-        return found[0]
+        for fetch in (self._fetch_recent_logs, partial(fetch_all_logs, self._rpc, self._filter, self._deployed_at)):
+            if found := rebuild_operations(log for log in await fetch() if log.topics[1] == operation_id):
+                return (await self._fetch_states(found))[0]
+        raise Invalid(Reason.NOT_SCHEDULED, "find operation", operation="0x" + operation_id.hex())
 
-    async def _fetch(self, operation_ids: tuple[bytes, ...]) -> tuple[ScheduledOperation, ...]:
+    async def fetch_numbered(self, calls: tuple[TimelockCall, ...]) -> list[ScheduledOperation]:
+        """Return the pending and executed operations that `build_numbered` makes of these calls. This needs no logs."""
+        found = list[ScheduledOperation]()
+        for first in count(step=SALTS_AT_ONCE):
+            batch = [build_numbered(calls, number) for number in range(first, first + SALTS_AT_ONCE)]
+            states = await self._fetch_states({one.operation_id: one for one in batch})
+            if not (stored := [one for one in states if one.state is not OperationState.CANCELLED]):
+                break
+            found += stored
+        return found
+
+    async def fetch_scheduled(self, operation: Operation) -> ScheduledOperation:
+        """Return the state of an operation that was just scheduled. Raises Retry(STALE_HEAD) if the node lags."""
+        (found,) = await self._fetch_states({operation.operation_id: operation})
+        if found.state is OperationState.CANCELLED:
+            raise Retry(Reason.STALE_HEAD, "the node does not know the scheduled operation yet")
+        return found
+
+    async def fetch_is_pending(self, operation_id: bytes) -> bool:
+        """Return whether an operation is waiting or ready. This needs no logs."""
+        view = ViewCall(self._contract, "getTimestamp", (operation_id,))
+        return bool(view.parse(await fetch_view(self._rpc, view))[0] > DONE_TIMESTAMP)
+
+    async def _fetch_recent_logs(self) -> list[Log]:
+        head = (await fetch_head(self._rpc)).number
+        first = max(self._deployed_at, head - RECENT_BLOCKS)
+        _, logs = await fetch_available_logs(self._rpc, self._filter, first, head)
+        return logs
+
+    async def _fetch_states(self, operations: Mapping[bytes, Operation]) -> tuple[ScheduledOperation, ...]:
         head = await fetch_head(self._rpc)
-        log_filter = LogFilter((self._contract.address,), (_SCHEDULED.hash, _SALT.hash), operation_ids)
-        spans = [span async for span in scan_spans(self._rpc, log_filter, self._deployed_at, head.number)]
-        operations = rebuild_operations(log for span in spans for log in span.logs)
         views = [ViewCall(self._contract, "getTimestamp", (operation_id,)) for operation_id in operations]
         answers = await fetch_views(self._rpc, head.block_hash, views)
         timestamps = [view.parse(answer)[0] for view, answer in zip(views, answers, strict=True)]

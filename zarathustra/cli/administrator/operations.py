@@ -8,6 +8,7 @@ from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.cli.administrator.calls import administrate, read_verified
 from zarathustra.cli.administrator.results import echo_receipt, format_ready, operation_to_document
 from zarathustra.cli.context import HASH, Account, echo_json, echo_rows, json_option, network_file_option, owner_options
+from zarathustra.cli.history_gaps import build_gap_warning
 from zarathustra.sdk.administration.calls import PENDING, build_timelock_reader, cancel_operation, execute_operation
 from zarathustra.sdk.network.config import NetworkFile
 
@@ -18,7 +19,10 @@ from zarathustra.sdk.network.config import NetworkFile
 @network_file_option
 def operations(network: NetworkFile, is_all: bool, as_json: bool) -> None:
     """List the timelock's pending operations, with their calls and the time from which they can be executed."""
-    every = read_verified(network, lambda rpc: build_timelock_reader(rpc, network.record).fetch_operations())
+    on_gap = build_gap_warning("operations scheduled", as_json=as_json)
+    every = read_verified(
+        network, lambda rpc: build_timelock_reader(rpc, network.record).fetch_operations(on_gap=on_gap)
+    )
     shown = [found for found in every if is_all or found.state in PENDING]
     calls = [[describe_call(network.record, call) for call in found.operation.calls] for found in shown]
     if as_json:

@@ -15,6 +15,7 @@ from zarathustra.chain.restaking.eigenlayer import Adapter, fetch_adapter
 from zarathustra.cli.administrator.calls import read_verified
 from zarathustra.cli.administrator.results import format_holders
 from zarathustra.cli.context import echo_command_result, json_option, network_file_option
+from zarathustra.cli.history_gaps import build_gap_warning
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address
@@ -26,8 +27,11 @@ from zarathustra.sdk.network.config import NetworkFile
 @network_file_option
 def roles(network: NetworkFile, as_json: bool) -> None:
     """Show who holds each role now, and who held it at deployment."""
-    record = network.record
-    now = read_verified(network, lambda rpc: fetch_role_holders(rpc, record.addresses, record.deployed_at))
+    record, on_gap = network.record, build_gap_warning("roles granted", as_json=as_json)
+    now = read_verified(
+        network,
+        lambda rpc: fetch_role_holders(rpc, record.addresses, record.deployed_at, initial=record.roles, on_gap=on_gap),
+    )
     echo_command_result(roles_to_document(record, now), describe_roles(record, now), as_json=as_json)
 
 

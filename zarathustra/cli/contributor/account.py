@@ -16,14 +16,15 @@ from zarathustra.cli.context import (
     format_time,
     signing_options,
 )
+from zarathustra.cli.history_gaps import build_gap_warning
 from zarathustra.cli.running import act, read
-from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.errors import Invalid
 from zarathustra.core.events import Credited, Withdrawn
 from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.timeline import Seen
 from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
 from zarathustra.sdk.accounts.amounts import fetch_balances, resolve_amount
-from zarathustra.sdk.accounts.credits import fetch_credits, find_credited_tokens
+from zarathustra.sdk.accounts.credits import fetch_credits
 from zarathustra.sdk.accounts.gasless import send_funds, set_display_name, withdraw_to
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
@@ -50,7 +51,7 @@ def show(network: Network, account: Account, token: str, as_json: bool) -> None:
 
     async def fetch_and_print(reader: Reader) -> None:
         chosen = await reader.tokens.find(token)
-        owed = await fetch_credits(reader, address, [chosen.address, *await _search_history(reader, address)])
+        owed = await fetch_credits(reader, address)
         balances = await fetch_balances(reader, address, [chosen.address])
         held = {one: amount for one, amount in balances.items() if one != ETH}
         rows = {"address": format_address(address), "balance": ETH.format(balances[ETH])}
@@ -61,14 +62,6 @@ def show(network: Network, account: Account, token: str, as_json: bool) -> None:
         echo_command_result(document | lists, rows | _explain_withdrawal(network, owed), as_json=as_json)
 
     read(network, fetch_and_print)
-
-
-async def _search_history(reader: Reader, address: Address) -> list[Address]:
-    try:
-        return await find_credited_tokens(reader, address)
-    except Retry:  # many public nodes serve no old logs
-        click.echo("warning: the node serves no history, so only the network file's tokens are shown", err=True)
-        return []
 
 
 def _join(amounts: Mapping[Token, Wei]) -> str:
@@ -150,7 +143,8 @@ def history(network: Network, account: Account, as_json: bool) -> None:
 
     async def fetch_and_print(reader: Reader) -> None:
         search = EventSearch(reader.rpc, reader.deployment)
-        payments = await search.find_payments(address, reader.deployment.deployed_at)
+        on_gap = build_gap_warning("payments", as_json=as_json)
+        payments = await search.find_payments(address, reader.deployment.deployed_at, on_gap=on_gap)
         if as_json:
             echo_json([{"event": type(one.fact).__name__, **vars(one)} for one in payments])
         else:

@@ -6,8 +6,7 @@ Stake is credited to accounts that proved an operator's fault, and to an operato
 from collections.abc import Iterable
 from typing import Final
 
-from zarathustra.chain.events.search import EventSearch
-from zarathustra.core.events import Credited
+from zarathustra.chain.deposits import fetch_market_tokens
 from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
 from zarathustra.sdk.network.client import Client, Reader
@@ -21,16 +20,17 @@ async def fetch_credit(reader: Reader, account: Address, token: Address) -> Wei:
 
 
 async def fetch_credits(reader: Reader, account: Address, more: Iterable[Address] = ()) -> dict[Token, Wei]:
-    """Return an account's nonzero credits in ETH, the stake token, the network file's tokens, and those in `more`."""
-    addresses = (ZERO_ADDRESS, await reader.market.fetch_stake_token(), *reader.network.tokens.values(), *more)
+    """Return all of an account's nonzero credits. Other tokens follow those of the network file and of `more`."""
+    named = (ZERO_ADDRESS, await reader.market.fetch_stake_token(), *reader.network.tokens.values(), *more)
+    addresses = (*named, *await fetch_payment_tokens(reader))
     amounts = {address: await fetch_credit(reader, account, address) for address in dict.fromkeys(addresses)}
     return {await reader.tokens.fetch(address): amount for address, amount in amounts.items() if amount}
 
 
-async def find_credited_tokens(reader: Reader, account: Address) -> list[Address]:
-    """Return the tokens in which a market has ever credited an account. This searches the chain's whole history."""
-    payments = await EventSearch(reader.rpc, reader.deployment).find_payments(account, reader.deployment.deployed_at)
-    return list(dict.fromkeys(one.fact.token for one in payments if isinstance(one.fact, Credited)))
+async def fetch_payment_tokens(reader: Reader) -> list[Address]:
+    """Return the ERC-20 tokens in which a market can owe money, including those that it no longer allows."""
+    lists = [await fetch_market_tokens(reader.rpc, market) for market in reader.deployment.markets.values()]
+    return list(dict.fromkeys(token for tokens in lists for token in tokens))
 
 
 async def withdraw_credit(client: Client, token: Address, to: Address) -> Wei:

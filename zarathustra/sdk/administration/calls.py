@@ -4,10 +4,12 @@ from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from itertools import count
 from typing import Final
 
 from zarathustra.chain import abi
 from zarathustra.chain.contracts import SendingContract
+from zarathustra.chain.deployments.deploy import insist
 from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.deployments.roles import Role
 from zarathustra.chain.deployments.wiring import validate_deployment
@@ -20,12 +22,12 @@ from zarathustra.chain.governing.administration import (
     validate_holder,
 )
 from zarathustra.chain.governing.timelock import (
-    Operation,
     OperationState,
     ScheduledOperation,
     TimelockCall,
     TimelockContract,
     TimelockReader,
+    build_numbered,
 )
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
@@ -103,17 +105,19 @@ async def perform(administrator: Administrator, call: AdminCall) -> Receipt | Sc
 async def schedule(administrator: Administrator, calls: tuple[TimelockCall, ...]) -> ScheduledOperation:
     """Schedule calls with the timelock's minimum delay, unless they are already pending. Each is simulated first."""
     reader = administrator.reader
-    same = [known for known in await reader.fetch_operations() if known.operation.calls == calls]
+    same = [known for known in await reader.fetch_recent() if known.operation.calls == calls]  # with any salt
+    same += await reader.fetch_numbered(calls)
     pending = find_first_pending(same)
     if pending is not None:
         return pending
 
     for call in calls:  # report a revert now, not after the timelock's delay
         await simulate_from(administrator.rpc, administrator.timelock, call)
-    operation = Operation(calls, salt=len(same).to_bytes(32, "big"), is_batch=len(calls) > 1)
+    used = {known.operation for known in same}
+    operation = next(one for number in count() if (one := build_numbered(calls, number)) not in used)
     contract = TimelockContract(administrator.sender, administrator.timelock)
     await contract.schedule(operation, await reader.fetch_min_delay())
-    return await reader.fetch_operation(operation.operation_id)
+    return await insist(lambda: reader.fetch_scheduled(operation))
 
 
 async def execute_call(administrator: Administrator, call: AdminCall) -> Receipt:
@@ -122,8 +126,10 @@ async def execute_call(administrator: Administrator, call: AdminCall) -> Receipt
     Raises Invalid with NOT_SCHEDULED, TOO_EARLY, MISSING_ROLE or REVERTED if that is not possible.
     """
     wanted = (call.to_timelock_call(administrator.record),)
-    same = [known for known in await administrator.reader.fetch_operations() if known.operation.calls == wanted]
-    pending = find_first_pending(same)
+    pending = find_first_pending(await administrator.reader.fetch_numbered(wanted))
+    if pending is None:  # another tool may have scheduled it, with a salt of its own
+        every = await administrator.reader.fetch_operations()
+        pending = find_first_pending(known for known in every if known.operation.calls == wanted)
     if pending is None:
         raise Invalid(Reason.NOT_SCHEDULED, "find a scheduled call", function=f"{call.contract}.{call.function}")
     return await _execute(administrator, pending)
@@ -140,8 +146,8 @@ async def execute_operation(administrator: Administrator, operation_id: bytes) -
 
 async def cancel_operation(administrator: Administrator, operation_id: bytes) -> Receipt:
     """Cancel a timelock operation by its id. Raises Invalid if it is not pending or the account lacks the role."""
-    found = await administrator.reader.fetch_operation(operation_id)
-    _require_pending(found)
+    if not await administrator.reader.fetch_is_pending(operation_id):
+        _require_pending(await administrator.reader.fetch_operation(operation_id))  # only logs tell why
     await validate_holder(administrator.rpc, administrator.record, administrator.sender.address, Role.CANCELLER)
     return await TimelockContract(administrator.sender, administrator.timelock).cancel(operation_id)
 

@@ -84,7 +84,9 @@ async def find_or_deploy_adapter(administrator: Administrator, chosen: AdapterPa
 
 async def _list_scheduled_sources(administrator: Administrator) -> list[Address]:
     record = administrator.record
-    operations = await administrator.reader.fetch_operations() if abi.TIMELOCK in record.addresses else ()
+    if abi.TIMELOCK not in record.addresses:
+        return []
+    operations = await administrator.reader.fetch_operations(on_gap=lambda _: None)  # at worst, we deploy a second one
     calls = [call for found in operations if found.state in PENDING for call in found.operation.calls]
     sources = {Address(call.data[-20:].rjust(20, b"\0")): call for call in calls}
     return [source for source, call in sources.items() if call == set_stake_source(source).to_timelock_call(record)]

@@ -6,7 +6,7 @@ from zarathustra.core.types import Cid
 from zarathustra.gateways.downloads import GatewayFetcher
 from zarathustra.gateways.pool import GatewayPool
 from zarathustra.store.fetch import Fetcher
-from zarathustra.store.partial_files import find_downloads_folder
+from zarathustra.system.cache_folder import find_cache_folder
 
 
 class NetworkFiles(GatewayFetcher):
@@ -16,7 +16,7 @@ class NetworkFiles(GatewayFetcher):
     """
 
     def __init__(self, ipfs: Fetcher | None, pool: GatewayPool) -> None:
-        super().__init__(pool, ipfs, find_downloads_folder())
+        super().__init__(pool, ipfs, find_cache_folder("downloads"))
 
     async def prepare(self, cid: Cid | str, *, max_bytes: int) -> int:
         """Prefetch a file into the user's own IPFS node, and return its size."""

@@ -8,7 +8,7 @@ Anyone can send each step, and progress is read from the chain, so an interrupte
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from zarathustra.chain.calls import ViewCall, fetch_view
+from zarathustra.chain.calls import ViewCall, fetch_code, fetch_view
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.restaking import eigenlayer
 from zarathustra.chain.restaking.backings import BackingTracker
@@ -18,7 +18,7 @@ from zarathustra.chain.tokens import fetch_token_balance
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, Bps, Wei
-from zarathustra.sdk.accounts.credits import find_credited_tokens
+from zarathustra.sdk.accounts.credits import fetch_payment_tokens
 from zarathustra.sdk.network.client import Client, Reader
 
 
@@ -71,16 +71,16 @@ async def fetch_commission(reader: Reader, vault: Vault) -> Bps:
 
 async def forward_fees(client: Client, vault: Vault) -> list[Forwarding]:
     """Move the vault's credits into it, and submit its balances to EigenLayer. One token's failure stops no other."""
-    tokens = dict.fromkeys((ZERO_ADDRESS, *await find_credited_tokens(client.reader, vault.address)))
+    tokens = (ZERO_ADDRESS, *await fetch_payment_tokens(client.reader))
     results = [await _forward_token(client, vault, token) for token in tokens]
     return [result for result in results if result.amount]
 
 
 async def _forward_token(client: Client, vault: Vault, token: Address) -> Forwarding:
     reader, adapter = client.reader, SendingContract(client.sender, vault.adapter.contract)
-    credit = await reader.market.fetch_credit(vault.address, token)
-    amount = Wei(credit + await _fetch_balance(reader, token, vault.address))
+    amount = await reader.market.fetch_credit(vault.address, token)
     try:
+        amount = Wei(amount + await _fetch_balance(reader, token, vault.address))
         for market in reader.deployment.markets.values():
             view = ViewCall(market, "creditOf", (vault.address, token))
             if view.parse(await fetch_view(reader.rpc, view))[0]:
@@ -97,6 +97,8 @@ async def _forward_token(client: Client, vault: Vault, token: Address) -> Forwar
 async def _fetch_balance(reader: Reader, token: Address, account: Address) -> Wei:
     if token == ZERO_ADDRESS:
         return await reader.market.fetch_balance(account)
+    if not await fetch_code(reader.rpc, token):  # an administrator once allowed a wrong address
+        return Wei(0)
     return await fetch_token_balance(reader.rpc, token, account)
 
 

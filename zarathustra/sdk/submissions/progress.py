@@ -7,6 +7,7 @@ from typing import Final, TypeVar
 
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.market import BASELINE_INDEX
+from zarathustra.chain.nodes.answers import Refused
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.competition import Competition, TaskKind
 from zarathustra.core.errors import Invalid, Retry
@@ -94,14 +95,26 @@ async def list_submissions(
     reader: Reader, contributor: Address, *, project_id: ProjectId | None = None
 ) -> Sequence[Entry]:
     """Return the submissions of an account in the order of their commits, of one project or of all."""
-    search = EventSearch(reader.rpc, reader.deployment)
-    first = reader.deployment.deployed_at
     if project_id is not None:
+        places = await _find_in_storage(reader, contributor, [project_id])
+    else:
+        search = EventSearch(reader.rpc, reader.deployment)
+        try:
+            commits = await search.find_commits(contributor, reader.deployment.deployed_at)
+            places = [(fact.project_id, fact.index) for fact in commits]
+        except Refused:  # the node lacks old logs; storage has every submission, but in the order of projects
+            places = await _find_in_storage(reader, contributor, await reader.market.fetch_project_ids())
+    return [await fetch_entry(reader, *place) for place in places]
+
+
+async def _find_in_storage(
+    reader: Reader, contributor: Address, projects: Sequence[ProjectId]
+) -> list[tuple[ProjectId, SubmissionIndex]]:
+    places = []
+    for project_id in projects:
         with suppress(Invalid):  # an unknown project has no submissions
-            first = (await reader.market.fetch_stored_project(project_id)).created_at
-    commits = await search.find_commits(contributor, first)
-    own = [fact for fact in commits if project_id in {None, fact.project_id}]
-    return [await fetch_entry(reader, fact.project_id, fact.index) for fact in own]
+            places += [(project_id, index) for index in await reader.market.fetch_indexes_of(project_id, contributor)]
+    return places
 
 
 def classify_submission(competition: Competition, index: SubmissionIndex) -> TaskKind:

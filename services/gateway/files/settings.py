@@ -22,7 +22,7 @@ class FileSettings(DenylistSettings):
     open_bytes: int | None = setting("deprecated: replaces a quarter of `ACTIVE_BYTES`", default=None)
     task_bytes: int | None = setting("deprecated: replaces an eighth of `ACTIVE_BYTES`", default=None)
     unpaid_bytes: int | None = setting(
-        "deprecated: replaces the unpaid uploads' eighth of `ACTIVE_BYTES`", default=None
+        "deprecated: storage for uploads that no project has paid for yet; by default, `ACTIVE_BYTES` / 8", default=None
     )
 
     @property

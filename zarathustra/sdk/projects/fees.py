@@ -21,7 +21,8 @@ MAX_FEES_SHARE: Final = Fraction(1, 2)  # of the prize; a bond is at least two f
 def compute_fee(prize: Wei, *, work: int, min_fee: Wei, gas: GasQuote | None = None) -> Wei:
     """Return the default fee: the operators' CPU time for `work`, and their gas at twice the current base fee.
 
-    A small prize gives up the reserve for rising gas prices first. Only a tiny one pays less than today's gas.
+    If the fees would reach FEES_SHARE of the prize, the margin for rising gas prices is reduced. The fee falls below
+    today's gas cost only if the fees would otherwise reach MAX_FEES_SHARE.
     """
     compute = max(1, ceil(work / WORK_PER_MIN_FEE))
     current, high = (ceil(gas.cost / min_fee), ceil(gas.high_cost / min_fee)) if gas else (0, 0)

@@ -77,6 +77,10 @@ class Competitions:
         self._snapshots = BoundedDict[ProjectId, Snapshot](MAX_CACHED)
         self._documents = BoundedDict[tuple[Cid, int], bytes](MAX_CACHED)
 
+    def get_last(self, project_id: ProjectId) -> Snapshot | None:
+        """Return a competition as it was last read, or None."""
+        return self._snapshots.get(project_id)
+
     async def fetch_head(self) -> Header:
         return await fetch_head(self._rpc)
 

@@ -3,6 +3,7 @@
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
+from itertools import count
 from typing import Final
 
 from services.relayer.announcements import Announcements
@@ -12,6 +13,7 @@ from services.relayer.competitions import Snapshot
 from services.relayer.context import Context
 from services.relayer.duties import Duties, Upload
 from services.relayer.histories import Histories
+from services.relayer.idle import IdleCheck
 from services.relayer.intake import Intake
 from services.relayer.leaderboards import Leaderboards
 from services.relayer.lending import Lender
@@ -56,6 +58,7 @@ class Relayer:
         send_mail: SendMail | None,
     ) -> None:
         self.context = context
+        self.idle = IdleCheck(context)
         self.bonds = Bonds(context)
         self.bookings = Bookings(context)
         self.payments = Payments(context, self.bonds, self.bookings)
@@ -120,7 +123,10 @@ class Relayer:
                 await step()
             except Retry as error:
                 runtime.log.warning("Step failed", step=name, error=str(error))
-            await pause(runtime.stop, max(MIN_PAUSE_SECONDS, polls * self.context.settings.poll_seconds))
+            for waited in count(polls, polls):
+                await pause(runtime.stop, max(MIN_PAUSE_SECONDS, polls * self.context.settings.poll_seconds))
+                if runtime.stop.is_set() or not self.idle.may_skip(waited):
+                    break
 
 
 class _Gauges:

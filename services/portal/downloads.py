@@ -10,7 +10,6 @@ from yarl import URL
 from services.portal.api.cache import SingleFlightCache
 from services.portal.api.endpoints import read_request
 from services.portal.api.responses import BINARY, HEADERS, JSON, build_cache_headers, is_known, respond
-from services.portal.network_file import load_published_file
 from services.portal.pages.badge import draw_badge
 from services.portal.pages.brief import Briefs
 from services.portal.pages.schedule import write_calendar
@@ -70,6 +69,7 @@ class Downloads:
         deployment: Deployment,
         *,
         record: DeploymentRecord | None,
+        network_file: bytes | None,
         rpc: Rpc | None,
         find_free_entry: Callable[[Project], str] | None = None,
     ) -> None:
@@ -77,7 +77,7 @@ class Downloads:
         self._artefacts = artefacts
         self._settings = settings
         self._record = record
-        self._network_file = load_published_file(settings, record)
+        self._network_file = network_file
         self._rpc = rpc
         self._places = ConcurrencyLimiter(MAX_FILES)
         self._new_receipts = RateLimiter(NEW_RECEIPTS)

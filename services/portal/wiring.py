@@ -66,7 +66,6 @@ class Portal:
 async def start(settings: Settings, runtime: Runtime) -> None:
     """Connect to Kafka, the database, IPFS and the chain, and serve until stopped."""
     record = load_record(settings.deployment_file)
-    settings = apply_network_file(settings, record)
     nodes = open_nodes(settings.eth_rpc_urls, record, runtime.metrics) if settings.eth_rpc_urls else nullcontext()
     async with (
         nodes as rpc,
@@ -103,6 +102,7 @@ def build_portal(
     Without `rpc`, the portal neither compares its data with the chain nor serves the signed evidence for verdicts.
     Without the deployment `record`, it does not serve the network configuration file.
     """
+    settings, published = apply_network_file(settings, record) if record else (settings, None)
     feed, bodies = Feed(database, runtime), Bodies(MAX_BODIES)
 
     def announce() -> None:
@@ -121,7 +121,14 @@ def build_portal(
     health = build_health(runtime, deployment.chain_id, follower.count_behind, agreement)
     relayers = Relayers(settings, deployment, database, runtime, bodies.clear)
     downloads = Downloads(
-        database, artefacts, settings, deployment, record=record, rpc=rpc, find_free_entry=relayers.find_free_entry
+        database,
+        artefacts,
+        settings,
+        deployment,
+        record=record,
+        network_file=published,
+        rpc=rpc,
+        find_free_entry=relayers.find_free_entry,
     )
     stake_token = record.parameters.stake_token if record else ZERO_ADDRESS
     restaking = RestakingReader(rpc, deployment, runtime, announce, token=stake_token)

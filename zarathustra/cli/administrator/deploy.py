@@ -32,10 +32,10 @@ from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import ENGINES
 from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.runtime.network_file import may_hold_secret
 from zarathustra.sdk.administration.deployer import deploy_contracts
 from zarathustra.sdk.files.user_files import WriteFile, reserve_file
 from zarathustra.sdk.network.config import PROCESSOR_ENGINES, NetworkFile, dump_network
-from zarathustra.sdk.network.published import may_hold_secret
 from zarathustra.signing.keys import EcdsaSecretKey
 
 NO_FORMATS: Final = 'For competitions, add "formats": {formats} to {path} before operators run `operator init`.'

@@ -23,8 +23,9 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
 from zarathustra.formats.architecture import EXACT, FLOAT32
 from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.runtime.network_file import may_hold_secret
 from zarathustra.sdk.network.config import NetworkFile
-from zarathustra.sdk.network.published import may_hold_secret, parse_secure_url
+from zarathustra.sdk.network.published import parse_secure_url
 
 DEPLOYMENT_GAS: Final = 45_000_000  # an upper bound for all contracts
 MILLIETHER: Final = 10**15

@@ -1,6 +1,5 @@
 """The network file that a website publishes: its download, and the check that it holds no API key."""
 
-import re
 from typing import Final
 
 from yarl import URL
@@ -14,8 +13,6 @@ from zarathustra.system.http_client import TRANSIENT_STATUSES, HttpClient, HttpE
 
 FILE_NAME: Final = "network.json"
 TIMEOUT_SECONDS: Final = 30.0
-_API_KEY: Final = re.compile(r"[\w-]{20,}")  # providers' keys have 21 to 64 characters
-_KEY_IN_HOST: Final = re.compile(r"[0-9a-f]{32}")
 
 
 async def fetch_network_file(website: str) -> NetworkFile:
@@ -52,13 +49,6 @@ def parse_secure_url(text: str, name: str) -> URL:
     except (ValueError, IndexError) as error:
         raise Invalid(Reason.BAD_SETTING, f"{name} is malformed") from error
     raise Invalid(Reason.BAD_SETTING, f"{name} must start with https:// and a host name")
-
-
-def may_hold_secret(url: str) -> bool:
-    """Whether an RPC URL has a login, a query, or a path or host name that looks like an API key."""
-    parsed = URL(url)
-    has_key = _API_KEY.search(parsed.path) or _KEY_IN_HOST.search(parsed.host or "")
-    return bool(parsed.user or parsed.password or parsed.query_string or has_key)
 
 
 async def _download(url: URL) -> bytes:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from services.portal.network_file import apply_network_file, load_published_file
+from services.portal.network_file import apply_network_file, build_network_file
 from services.portal.settings import Settings
 from tests.kit.chain.deployment import build_record
 from zarathustra.chain import abi
@@ -18,20 +18,21 @@ RECORD = build_record()
 SETTINGS = Settings(kafka_bootstrap_servers="broker:9092", deployment_file=Path(), ipfs_api_url="http://store")
 DOCUMENT = {
     "rpc_urls": ["https://rpc.example"],
+    "ipfs_gateway_urls": ["https://ipfs.example"],
     "relayers": ["https://ml.example/relayer", "https://second.example"],
     "tokens": {"USDC": "0x" + "11" * 20},
     "deployment": to_document(RECORD),
 }
 
 
-def apply(folder: Path, document: object) -> Settings:
+def apply(folder: Path, document: object) -> tuple[Settings, bytes | None]:
     (file := folder / "network.json").write_text(json.dumps(document))
     return apply_network_file(replace(SETTINGS, network_file=file, relayer_urls=("http://relayer",)), RECORD)
 
 
 def test_network_file_is_served_unchanged_and_configures_the_pages(tmp_path: Path) -> None:
-    settings = apply(tmp_path, DOCUMENT)
-    assert load_published_file(settings, RECORD) == json.dumps(DOCUMENT).encode()
+    settings, content = apply(tmp_path, DOCUMENT)
+    assert content == json.dumps(DOCUMENT).encode()
     assert (settings.public_rpc_urls, settings.tokens) == (("https://rpc.example",), {"USDC": b"\x11" * 20})
     assert settings.relayer_urls == ("http://relayer", "https://second.example")
 
@@ -41,8 +42,10 @@ def test_network_file_is_served_unchanged_and_configures_the_pages(tmp_path: Pat
     [
         ({"deployment": "deployment.json"}, "must contain"),
         ({"deployment": to_document(replace(RECORD, deployed_at=99))}, "differs"),
-        ({"relayers": "https://ml.example"}, "relayers has the wrong type"),
-        ({"tokens": {"USDC": "0x1"}}, "ERC-20"),
+        ({"relayers": "https://ml.example"}, "relayers is not a list"),
+        ({"tokens": {"USDC": "0x1"}}, "address"),
+        ({"rpc_urls": ["https://rpc.example/?key=1"]}, "seems to hold a key"),
+        ({"engines": ["flaot32"]}, "float32"),
     ],
 )
 def test_wrong_network_file_stops_the_portal(tmp_path: Path, changes: dict, cause: str) -> None:
@@ -52,6 +55,6 @@ def test_wrong_network_file_stops_the_portal(tmp_path: Path, changes: dict, caus
 
 def test_network_with_gateways_needs_no_ipfs_address_in_its_file() -> None:
     settings = replace(SETTINGS, public_rpc_urls=("https://rpc.example",))
-    assert load_published_file(settings, RECORD) is None
+    assert build_network_file(settings, RECORD) is None
     record = replace(RECORD, gateways=replace(RECORD.contracts[abi.GOVERNANCE], address=b"\x77" * 20))
-    assert parse_network_file(load_published_file(settings, record).decode(), None).record == record
+    assert parse_network_file(build_network_file(settings, record).decode(), None).record == record

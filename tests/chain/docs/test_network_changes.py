@@ -8,6 +8,7 @@ from string import Template
 import pytest
 
 from devnet.parts.anvil import DEFAULT_CHAIN_ID, Anvil
+from tests.kit.chain.anvil import jump_to_block, mine
 from tests.kit.chain.earlier_releases import deploy_earlier
 from tests.kit.chain.market import (
     ACCOUNTS,
@@ -15,6 +16,7 @@ from tests.kit.chain.market import (
     DEV_KEYS,
     OPERATOR_KEYS,
     OWNER,
+    STAKE,
     TestMarket,
     Verdict,
     make_params,
@@ -89,7 +91,7 @@ async def test_task_of_a_0_4_0_market_settles_after_the_upgrade_and_so_does_a_ne
 
 
 @pytest.mark.parametrize("is_owner_gone", [False, pytest.param(True, marks=pytest.mark.slow)])
-async def test_replaced_operator_finishes_its_task_and_starts_unbonding(
+async def test_replaced_operator_finishes_its_task_and_withdraws_its_stake(
     anvil: Anvil, tmp_path: Path, is_owner_gone: bool
 ) -> None:
     *admit, status, deregister, eject, execute, withdraw = read_commands("Replace an operator")
@@ -114,3 +116,11 @@ async def test_replaced_operator_finishes_its_task_and_starts_unbonding(
 
         _, error = await run_command(tmp_path, "founder", *shlex.split(withdraw)[1:-1], old, status=FAILED)
         assert "StillUnbonding" in error
+
+        await jump_to_block(rpc, await market.tasks.fetch_block_number() + PARAMETERS.unbonding_blocks)
+        await mine(rpc, 32)  # for the fee history
+        before = await market.reader.fetch_balance(market.owner.address)
+        await follow([withdraw], market, tmp_path, OLD_OPERATOR=old)
+        [receipt] = await rpc.call("eth_getBlockReceipts", "latest")
+        gas = int(receipt["gasUsed"], 16) * int(receipt["effectiveGasPrice"], 16)
+        assert await market.reader.fetch_balance(market.owner.address) == before + STAKE - gas

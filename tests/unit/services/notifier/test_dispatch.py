@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -19,6 +19,7 @@ from services.notifier.wiring import TOLD_NAMES
 from tests.golden.make_wire import EXAMPLES
 from tests.kit.full_disk import limit_files
 from tests.kit.metrics import count
+from tests.kit.runbooks import run_section
 from tests.kit.simulated_time import simulate
 from zarathustra.core import events
 from zarathustra.core.errors import Retry
@@ -109,6 +110,27 @@ async def test_event_redelivered_after_a_restart_is_sent_once(desk: Desk) -> Non
             hear(dispatcher, SETTLED)
             await courier.send_due("team")
     assert len(desk.told) == 1
+
+
+@pytest.mark.parametrize("has_crashed", [False, True])
+async def test_restored_outbox_sends_its_pending_messages_and_repeats_none(tmp_path: Path, has_crashed: bool) -> None:
+    old, new = Desk(tmp_path / "old"), Desk(tmp_path / "new")
+    old.folder.mkdir()
+    with ExitStack() as running:
+        dispatcher, courier = running.enter_context(old.open())
+        hear(dispatcher, COMMITTED)
+        await courier.send_due("team")
+        hear(dispatcher, SETTLED)
+        if not has_crashed:
+            running.close()
+        run_section("Back up a data folder", tmp_path, DATA_DIR=old.folder)
+    run_section("Restore a data folder", tmp_path, DATA_DIR=new.folder)
+    with new.open() as (dispatcher, courier):
+        hear(dispatcher, COMMITTED)
+        await courier.send_due("team")
+    [before], [after] = old.told, new.told
+    assert after.startswith("Submission 2 of project 1 is settled")
+    assert before not in after
 
 
 async def test_task_events_are_sent_to_the_tasks_contributor(desk: Desk) -> None:

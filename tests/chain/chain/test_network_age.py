@@ -42,7 +42,7 @@ from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.deployments.deploy import deploy
 from zarathustra.chain.deployments.deploy_parameters import TimelockParameters
 from zarathustra.chain.deployments.wiring import validate_deployment
-from zarathustra.chain.deposits import fetch_market_tokens
+from zarathustra.chain.deposits import fetch_market_tokens, has_deposit_limits
 from zarathustra.chain.governing.administration import admit
 from zarathustra.chain.governing.timelock import Operation, TimelockContract
 from zarathustra.chain.nodes.answers import Call
@@ -218,7 +218,7 @@ async def test_node_without_old_logs_hides_nothing_silently(market: TestMarket, 
         node = AgedRpc(market.rpc, 3 * DAY, oldest=DAY)
 
         [credit] = json.loads((await run("account show --json", node, network, tmp_path)).stdout)["credits"]
-        assert credit["amount"] == await market.reader.fetch_credit(market.owner.address, token.address)
+        assert int(credit["amount"]) == await market.reader.fetch_credit(market.owner.address, token.address)
         for command in ("account history", "admin roles"):
             partial = await run(command, node, network, tmp_path)
             assert f"in blocks {market.record.deployed_at} to " in partial.stderr
@@ -244,8 +244,8 @@ async def test_storage_lists_every_token_that_was_ever_allowed(market: TestMarke
     assert await fetch_market_tokens(market.rpc, contract) == []
     for token, min_fee in ((first, 1), (second, 2**96 - 1), (first, 0)):
         await SendingContract(market.owner, contract).send("setToken", token, min_fee)
-    if "stopDeposits" in contract.abi.functions:  # its flag shares a slot with the count
-        await SendingContract(market.owner, contract).send("stopDeposits")
+    if has_deposit_limits(contract):  # its flag shares a slot with the count
+        await SendingContract(market.owner, contract).send("setDepositsStopped", True)
     assert await fetch_market_tokens(market.rpc, contract) == [first, second]
 
 

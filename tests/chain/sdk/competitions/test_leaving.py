@@ -30,6 +30,7 @@ from zarathustra.relaying.client import RelayerClient
 from zarathustra.relaying.responses import Entry, EntryState
 from zarathustra.sdk.accounts.gasless import withdraw_to
 from zarathustra.sdk.competitions import registrar
+from zarathustra.sdk.competitions.entry_lists import fetch_entry_list
 from zarathustra.sdk.competitions.leaderboards import fetch_leaderboards
 from zarathustra.sdk.competitions.leaving import fetch_relayed_position
 from zarathustra.sdk.competitions.refunds import refund_bonds
@@ -112,6 +113,8 @@ async def test_absent_entrant_is_paid_although_one_of_its_two_relayers_claims_fa
     await world.finish(honest)
     assert ((await world.contest.fetch()).claims, await world.is_paid()) == (2, True)
     assert (await entrants.resume(0)).stage is Stage.WON
+    client = entrants.open(0)
+    assert [entry.status for entry in await fetch_entry_list(client.reader, 1, client.address)] == ["won"]
 
 
 @on_both_markets

@@ -1,11 +1,13 @@
 """Tests the client's side of free entry against a real relayer that works, refuses, stalls or is gone."""
 
+import re
 from collections.abc import AsyncIterator
 from dataclasses import replace
 
 import pytest
 import pytest_asyncio
 
+from services.relayer.handlers import Api
 from tests.kit.chain.competition import BAD, BEST, GOOD, PRIZE_TERMS, Contest, prepare_contest
 from tests.kit.chain.market import ETHER, TestMarket
 from tests.kit.entrants import Entrants
@@ -14,7 +16,10 @@ from tests.kit.waiting import until
 from zarathustra.core.competition import Phase
 from zarathustra.core.entrant import Stage
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.relaying.responses import Baseline
 from zarathustra.sdk.competitions import entering, registrar, relay
+from zarathustra.sdk.competitions.entry_lists import fetch_entered_projects, fetch_entry_list
+from zarathustra.sdk.competitions.late_scores import fetch_late_place
 from zarathustra.sdk.competitions.leaderboard_rows import start_leaderboard
 from zarathustra.sdk.competitions.leaderboards import fetch_leaderboards, verify_leaderboard
 
@@ -169,3 +174,40 @@ async def test_losing_model_stays_private_and_its_ticket_is_kept_until_the_score
 async def test_test_set_is_never_sent_in_place_of_the_labels(contest):
     with pytest.raises(Invalid, match="not the file of labels"):
         await start_leaderboard(contest.reader, 1, contest.test_set)
+
+
+async def test_entries_are_listed_and_placed_with_a_relayer_of_0_4_0_and_with_none(contest, monkeypatch):
+    def build_old_routes(api, build=Api.build_routes):
+        return [route for route in build(api) if not re.search("notes|history|teams|v1/accounts", route.path)]
+
+    monkeypatch.setattr(Api, "build_routes", build_old_routes)
+    async with run_relayer(contest, in_background=True) as relayer:
+        entrants = await open_entrants(contest, relayer)
+        score, client = (await entrants.enter(0, BEST, note="trees")).placement.score, entrants.open(0)
+        assert "Your note is not saved: the relayer runs 0.4.0" in entrants.warnings
+        assert await fetch_entered_projects(client.reader, client.address) == ({1}, [])
+        listed = await fetch_entry_list(client.reader, 1, client.address)
+        assert {(one.status, one.public_score) for one in listed} == {("registered", None), ("score only", score)}
+        assert (await fetch_leaderboards(client.reader, 1)).teams == {}
+    assert re.search(
+        r"registered\nwarning: .* does not respond", str(await fetch_entry_list(client.reader, 1, client.address))
+    )
+    await contest.register(2, BEST)
+    await contest.release()
+    await contest.resume(2)
+    late = await fetch_late_place(client.reader, 1, 0, baseline=0)
+    assert "place 2 of 2 so far, counting only claims" in str(late)
+
+
+async def test_leaderboard_names_team_members_and_a_false_baseline_fails_verification(contest):
+    async with run_relayer(contest, in_background=True) as relayer:
+        await relayer.client.put_labels(1, LABELS, Baseline(-5, 1))
+        entrants = await open_entrants(contest, relayer)
+        await entrants.enter(0, BEST, name="Owls")
+        client = entrants.open(0)
+        await (await relayer.client.sign_in(client.address, client.sign)).set_members(["Ann", "Bo"])
+        await contest.release()
+        boards = await fetch_leaderboards(client.reader, 1)
+        assert "Team Owls: Ann, Bo" in str(boards)
+        with pytest.raises(Invalid, match="baseline's public score"):
+            await verify_leaderboard(client.reader, 1, boards.public)

@@ -8,7 +8,7 @@ from typing import Final
 from zarathustra.core.types import MAX_SCORE_MICRO
 from zarathustra.relaying.responses import Baseline
 
-STEPS: Final = tuple(factor * 10**power for power in range(9) for factor in (1, 5))
+STEPS: Final[tuple[int, ...]] = tuple(factor * 10**power for power in range(9) for factor in (1, 5))
 
 
 def estimate_step(score: int, baseline: Baseline | None) -> int:

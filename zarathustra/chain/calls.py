@@ -3,6 +3,7 @@
 Several calls can be batched and pinned to one block hash, so that their results are consistent.
 """
 
+import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast
@@ -150,6 +151,6 @@ def explain_revert(error: CallReverted, action: str) -> Invalid:
     """Convert a revert into Invalid(REVERTED), with the contract error's name and arguments as details."""
     described = describe_revert(error.data)
     details = {"error": described.name, "arguments": described.arguments}
-    if described.name in MISSING and described.arguments:
-        return Missing(Reason.REVERTED, f"there is no {MISSING[described.name]} {described.arguments[-1]}", **details)
+    if described.name in MISSING and (number := re.search(r"(\d+)\)$", described.arguments)):
+        return Missing(Reason.REVERTED, f"there is no {MISSING[described.name]} {number[1]}", **details)
     return Invalid(Reason.REVERTED, action, **details)

@@ -205,7 +205,7 @@ async def test_market_reader_names_the_error_for_an_unknown_project(market: Test
     with pytest.raises(Invalid) as caught:
         await market.reader.fetch_project(ProjectId(99))
     assert (caught.value.reason, caught.value.details["error"]) == (Reason.REVERTED, "UnknownProject")
-    assert str(caught.value).startswith("there is no project ")
+    assert str(caught.value) == "there is no project 99"
 
 
 async def test_market_reader_returns_the_operator_as_registered(market: TestMarket) -> None:

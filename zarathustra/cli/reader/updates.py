@@ -20,9 +20,9 @@ def updates(network: Network, project_id: int, as_json: bool) -> None:
     """Show the owner's announcements and edits with their dates, and the winner's write-up."""
     found, write_up = read(network, lambda reader: _fetch(reader, ProjectId(project_id)))
     if as_json:
-        echo_json({"updates": found, "write_up": write_up})
+        echo_json({"updates": list(found), "write_up": write_up})
         return
-    click.echo("\n\n".join(map(repr, found)) or "The owner has made no announcement and no edit.")
+    click.echo(repr(found))
     if write_up:
         click.echo(f"\nThe winner's write-up\n{quote_lines(write_up)}")
 

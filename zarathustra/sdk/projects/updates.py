@@ -43,6 +43,11 @@ class Update:
         return "\n".join(f"{format_date(self.time)}  {part}" for part in parts or ["saved without a visible change"])
 
 
+class _Updates(list[Update]):
+    def __repr__(self) -> str:
+        return "\n\n".join(map(repr, self)) or "The owner has made no announcement and no edit."
+
+
 async def fetch_updates(reader: Reader, project_id: ProjectId) -> list[Update]:
     """Return all of a project's updates, oldest first. Only those whose files gateways keep have their text."""
     project = await reader.market.fetch_project(project_id)
@@ -51,7 +56,7 @@ async def fetch_updates(reader: Reader, project_id: ProjectId) -> list[Update]:
     kept = await asyncio.gather(*(find_metadata(reader, one.cid) for one in versions[-REMEMBERED_METADATA:]))
     changes = list(iter_changes(published, published, [*[None] * (len(versions) - len(kept)), *kept]))
     texts = await asyncio.gather(*(find_announcement(reader, one.announcement_cid) for one in changes))
-    return [
+    return _Updates(
         Update(
             version.time,
             version.cid,
@@ -61,7 +66,7 @@ async def fetch_updates(reader: Reader, project_id: ProjectId) -> list[Update]:
             is_available=change.is_readable and bool(text or not change.announcement_cid),
         )
         for version, change, text in zip(versions, changes, texts, strict=True)
-    ]
+    )
 
 
 def quote_lines(text: str, mark: str = "|") -> str:

@@ -168,7 +168,9 @@ def _build_row(wanted: Wanted, document: bytes) -> dict[str, object]:
     The row for a project's metadata also holds the CIDs of the files that the portal has to fetch next.
     """
     fields = msgspec.json.decode(document) if wanted.kind == METADATA else None
-    linked = {name: fields[name] if fields else None for name in ("preprocessing_cid", "announcement_cid")}
+    linked = {
+        name: fields[name] if isinstance(fields, dict) else None for name in ("preprocessing_cid", "announcement_cid")
+    }
     return {**wanted._asdict(), "document": document, **linked}
 
 

@@ -138,7 +138,7 @@ def _migrate_earlier_tables(connection: Connection, prefix: str) -> None:
         metadata = select(old).where(is_read, old.c.cid.not_in(select(files.c.cid)))
         connection.execute(insert(files).from_select(old.c.keys(), metadata))
         for cid, document in connection.execute(select(old.c.cid, old.c.document).where(is_read)).all():
-            if linked := msgspec.json.decode(document, type=Metadata).announcement_cid:
+            if linked := Metadata("", links=msgspec.json.decode(document).get("links")).announcement_cid:
                 connection.execute(update(files).where(files.c.cid == cid).values(announcement_cid=linked))
     if connection.dialect.name == "sqlite":
         earlier.drop_all(connection)

@@ -97,6 +97,7 @@ class Relayers:
             )
             for position, (public, url) in enumerate(urls)
         ]
+        self._has_public_node = bool(settings.public_rpc_urls)
         self._database = database
         self._runtime = runtime
         self._announce = announce
@@ -132,6 +133,11 @@ class Relayers:
         offers = filter(None, (one.offers.get(project.project_id) for one in self._relayers if one.is_up))
         has_key = project.about is not None and project.about.release_key is not None
         return has_key and any(offer.lends and offer.encrypted_per_account for offer in offers)
+
+    def takes_uploads(self, project: Project) -> bool:
+        """Return whether a visitor without a wallet can enter a file of predictions now."""
+        is_open = project.is_predictions and not project.obstacle and self._has_public_node
+        return is_open and bool(self.find_free_entry(project)) and self.takes_encrypted(project)
 
     def has_board(self, project_id: int) -> bool:
         """Return whether a relayer keeps a public leaderboard for a running competition."""

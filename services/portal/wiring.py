@@ -21,6 +21,7 @@ from services.portal.artefacts import FileFetcher, Find, build_finders
 from services.portal.deposits import DepositStops
 from services.portal.derived.runner import Runner
 from services.portal.downloads import Downloads
+from services.portal.entry_template import EntryTemplates
 from services.portal.gateways import GatewayList
 from services.portal.handlers import Pages
 from services.portal.model_usage import fetch_usage
@@ -151,6 +152,7 @@ def build_portal(
     answers = [*build_api(database, bodies, endpoints), *pages.build_routes(denylist)]
     data_pages = DataPages(database, pages.renderer, runner, name_reader, downloads.on_file)
     files = [*data_pages.build_routes(), *downloads.build_routes(), *gateways]
+    files.append(EntryTemplates(database, artefacts).build_route())
     return Portal(
         jobs={
             "follow": lambda: follower.run(runtime.stop),

@@ -20,7 +20,9 @@ from tests.kit.chain.anvil import mine
 from tests.kit.chain.competition import PRIZE_ARTEFACTS, Contest
 from tests.kit.chain.market import ETHER, SALT, Verdict
 from tests.kit.scoring.holdout import build_rows
+from tests.kit.waiting import until
 from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.core.competition import Phase
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.types import Address, Micro, ProjectId
 from zarathustra.formats.model_file import read_model
@@ -97,6 +99,10 @@ class RunningRelayer:
         """Return the messages that were written for an account, by their kinds."""
         rows = self.relayer.context.database.read("SELECT kind, data FROM outbox WHERE account = ?", account)
         return {kind: json.loads(data) for kind, data in rows}
+
+    def list_stored_models(self) -> list[bytes]:
+        rows = self.relayer.context.database.read("SELECT content FROM files WHERE name LIKE 'models/%'")
+        return [bytes(content) for (content,) in rows]
 
     def subscribe(self, *entrants: "FreeEntrant") -> None:
         """Have messages written for entrants, but sent nowhere."""
@@ -244,6 +250,26 @@ async def finish(running: RunningRelayer, contest: Contest) -> None:
     await contest.verify()
     await contest.keep("settle")
     await running.work()
+
+
+async def let_the_relayer_win(contest: Contest) -> None:
+    """Wait for the relayer's claim and its reveal, and verify the model."""
+
+    async def is_claimed() -> bool:
+        return bool((await contest.fetch()).claims)
+
+    async def is_revealed() -> bool:
+        return (await contest.fetch()).phase is Phase.VERIFICATION
+
+    await until(is_claimed)
+    await contest.end_claims()
+    await until(is_revealed)
+    await contest.verify()
+
+    async def is_won() -> bool:
+        return (await contest.fetch()).phase is Phase.WON
+
+    await until(is_won)
 
 
 async def win_prize(running: RunningRelayer, contest: Contest, entrant: FreeEntrant) -> None:

@@ -29,6 +29,7 @@ from zarathustra.chain.port import Deployment
 from zarathustra.core.events import ProjectCreated
 from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.types import ProjectId
+from zarathustra.starter_kit.predictions import LOOKS_SHUFFLED
 
 LOCAL_HOST: Final = re.compile(r"(localhost|127\.0\.0\.1)(:\d+)?")  # a development network's gateways have no TLS
 ORIGIN: Final = re.compile(r"https?://[A-Za-z0-9.:\[\]-]+")  # a ";" would start another directive of the policy
@@ -58,7 +59,7 @@ class WalletPages:
             web.get(
                 "/accounts/{account}", self._allow_uploads(account, self._list_account_upload_urls, has_parts=True)
             ),
-            web.get("/projects/{project}/enter", self._allow_uploads(enter, self._list_project_upload_urls)),
+            web.get("/projects/{project}/enter", self._allow_uploads(enter, self._list_entry_urls)),
             web.get("/projects/{project}/manage", self._allow_uploads(manage, self._list_project_upload_urls)),
             web.get("/host", self._build_page_handler("host.html", _load_no_values)),
         ]
@@ -123,6 +124,7 @@ class WalletPages:
         return {
             "chainId": deployment.chain_id,
             "rpcUrls": self.settings.public_rpc_urls,
+            "relayerUrls": self.settings.public_relayer_urls,
             "governance": format_address(deployment.governance),
             "hasGateways": self.has_gateways,
             "markets": markets,
@@ -146,7 +148,7 @@ class WalletPages:
     async def _load_entry_page(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
         project = await _find_project(connection, asked)
         is_inexact = project.competition is not None and not await _has_exact_scores(connection, project)
-        return {"project": project, "is_inexact": is_inexact}
+        return {"project": project, "is_inexact": is_inexact, "shuffled_warning": LOOKS_SHUFFLED}
 
     async def _load_owner_page(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
         project = await _find_project(connection, asked)
@@ -162,6 +164,10 @@ class WalletPages:
     async def _list_account_upload_urls(self, connection: AsyncConnection, asked: Question) -> list[str]:
         account = f"0x{asked.get_bytes('account', 20).hex()}"
         return [self.get_upload_url(project) for project in await list_pending_projects(connection, account)]
+
+    async def _list_entry_urls(self, connection: AsyncConnection, asked: Question) -> list[str]:
+        """Return the upload service, and the nodes from which a visitor without a wallet reads the chain."""
+        return [*await self._list_project_upload_urls(connection, asked), *self.settings.public_rpc_urls]
 
     async def _list_project_upload_urls(self, connection: AsyncConnection, asked: Question) -> list[str]:
         return [self.get_upload_url(await _find_project(connection, asked))]

@@ -1,18 +1,23 @@
-// Reads and calls the contracts through the user's wallet, which holds the key and provides the node.
+// Reads and calls the contracts through the user's wallet, which holds the key and provides the node. An account
+// without a wallet reads from the network's public nodes, and only signs messages.
 import {
   ContractFunctionRevertedError,
   ContractFunctionZeroDataError,
   createClient,
   custom,
   erc20Abi,
+  fallback,
   formatUnits,
   hexToString,
+  http,
+  HttpRequestError,
   InsufficientFundsError,
   numberToHex,
   parseAbi,
   parseUnits,
   zeroAddress,
 } from "viem";
+import { privateKeyToAccount } from "viem/accounts";
 import {
   estimateContractGas,
   estimateFeesPerGas,
@@ -106,6 +111,12 @@ export async function reconnect(provider, network) {
   return accounts.length && Number(chainId) === network.chainId ? connect(provider, network) : undefined;
 }
 
+export function connectWithKey(key, network) {
+  const transport = fallback(network.rpcUrls.map((url) => http(url)));
+  const client = createClient({ transport, account: privateKeyToAccount(key), ccipRead: false });
+  return new Wallet(client, client.account.address, network);
+}
+
 async function switchChain(provider, { chainId, rpcUrls }) {
   const chain = { chainId: numberToHex(chainId) };
   try {
@@ -126,6 +137,8 @@ class Wallet {
     this.chainId = network.chainId;
     this.hasGateways = network.hasGateways;
     this.markets = network.markets;
+    this.relayerUrls = network.relayerUrls;
+    this.hasOwnKey = Boolean(client.account);
     this.tokens = network.tokens;
     this.governance = this.#bind(network.governance, governanceAbi);
   }
@@ -188,9 +201,9 @@ class Wallet {
   }
 
   // Sign an EIP-712 message for a contract or a relayer.
-  sign(typedData, verifyingContract) {
+  sign(typedData, verifyingContract, account = this.client.account ?? this.account) {
     const domain = { name: "Zarathustra", version: "1", chainId: this.chainId, verifyingContract };
-    return signTypedData(this.client, { ...typedData, domain, account: this.account });
+    return signTypedData(this.client, { ...typedData, domain, account });
   }
 
   async requireChain() {
@@ -305,6 +318,9 @@ export function explain(error) {
   const find = (test) => (error.walk ? error.walk(test) : test(error) && error);
   if (find((cause) => cause.code === REJECTED)) return "You rejected the request in your wallet, so it was not sent.";
   if (find((cause) => cause instanceof InsufficientFundsError)) return "Your account has too little ETH for this.";
+  if (find((cause) => cause instanceof HttpRequestError)) {
+    return "The network's Ethereum node does not respond to this browser. Try again, or use the command line.";
+  }
   if (find((cause) => cause instanceof ContractFunctionZeroDataError)) {
     return "Your wallet's node does not have this network's contracts. Check the RPC URL in your wallet.";
   }

@@ -143,6 +143,6 @@ function createRow([label, value]) {
   return row;
 }
 
-function create(tag, textContent, properties = {}) {
+export function create(tag, textContent, properties = {}) {
   return Object.assign(document.createElement(tag), { textContent }, properties);
 }

@@ -2,16 +2,17 @@
 // so it is safe to repeat them.
 import { explain } from "./chain.js";
 import { ASSUMED_BYTES_PER_SECOND } from "./gateways.js";
+import { connectRelayers, Leaver } from "./leaving.js";
 import { computeCid, validateModelFile, validateParameters } from "./parameters.js";
 import { prepareValue, send } from "./payments.js";
-import { leaveModel, registerForFree } from "./relayer.js";
+import { isRegistered, leaveUnencrypted, registerForFree } from "./relayer.js";
 import { EVALUATING, FINAL, fetchSubmission, finishSubmission } from "./submissions.js";
 import { createEntry, downloadEntry, findEntry, forgetEntry } from "./tickets.js";
 import { fetchJson } from "./requests.js";
 import { ProjectUploads, readBytes } from "./uploads.js";
 
 const CID_PREFIX_LENGTH = 10; // about 13 bits of the hash: the portal must not learn the CID of a private model
-const DOWNLOADS = "Your browser will download two files: the ticket and a copy of the model. You cannot win without both.";
+const DOWNLOADS = "Your browser will download two files: the ticket and a copy of the model. You need both to claim a prize yourself.";
 const PAYERS = [["Register for free", true], ["Pay the network fee myself", false]];
 
 export async function enter(session, options) {
@@ -44,13 +45,12 @@ export async function register(session, options) {
   if (!options.relayer) await requireUpload(session, options, content);
   const entry = findEntry(wallet, project, cid) ?? (await createEntry(wallet, project, cid));
   const args = [project.id, wallet.account, entry.commitment];
-  const isRegistered = async () => Boolean((await project.market.holdout.read("entryOf", ...args))[0]);
-  const wasRegistered = await isRegistered();
+  const wasRegistered = await isRegistered(project, entry);
   const prepare = () => downloadEntry(entry, content);
   if (wasRegistered) prepare();
   else if (options.relayer && (await dialog.choose(`${options.promise} ${DOWNLOADS}`, PAYERS))) {
     prepare();
-    await registerForFree(session, options.relayer, project, entry, isRegistered);
+    await registerForFree(session, options.relayer, project, entry);
   } else {
     await send(session, "Register the model", project.market.holdout.call("register", ...args), {
       text: options.promise,
@@ -62,10 +62,10 @@ export async function register(session, options) {
   const registered = wasRegistered ? "This entry was already registered" : "Your entry is registered";
   const link = ["Go to my account", `/accounts/${entry.ticket.contributor}`];
   if (options.trust) {
-    await leaveModel(session, options.relayer, project, entry, content).catch((error) => {
+    const warnings = await leaveModel(session, options, project, entry, content).catch((error) => {
       throw new Error(`${registered}, but the relayer cannot finish for you. ${explain(error)} Submit it again to retry.`);
     });
-    return { text: `${registered}, and the relayer has it. If it wins, the prize arrives in your wallet.`, link };
+    return { text: [`${registered}, and the relayer has it. If it wins, the prize arrives in your wallet.`, ...warnings].join(" "), link };
   }
   return {
     text:
@@ -74,6 +74,15 @@ export async function register(session, options) {
     command: "zarathustra submission resume --wait --tickets ~/Downloads",
     link,
   };
+}
+
+// Leave a registered model with the relayers, and return any warnings.
+async function leaveModel(session, { relayer, releaseKey }, project, entry, model) {
+  if (!releaseKey) return leaveUnencrypted(session, relayer, project, entry, model).then(() => []);
+  const [warnings, payee] = [new Set(), project.maxReward ? session.wallet.account : undefined];
+  const leaver = new Leaver({ project, entry, model, releaseKey, payee, warn: (text) => warnings.add(text) });
+  await leaver.leave(await connectRelayers(session, project));
+  return warnings;
 }
 
 // Refuse a file that operators would refuse, before it costs a bond.

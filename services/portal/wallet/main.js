@@ -1,5 +1,6 @@
 // Entry point of the wallet pages. A button or form with `data-action` runs that action, with its other data attributes
 // and its fields as options. Handlers are on the document, because live updates replace parts of the page.
+import { downloadBackup, findAccount, restoreAccount, signOut } from "./account.js";
 import { connect, reconnect, shorten } from "./chain.js";
 import { runInDialog } from "./dialog.js";
 import { enter, register } from "./entering.js";
@@ -7,6 +8,7 @@ import * as owner from "./owner.js";
 import { fetchStakeCredit, withdraw } from "./payments.js";
 import { setName, withdrawForFree } from "./relayer.js";
 import * as submissions from "./submissions.js";
+import { UploadForm } from "./upload_form.js";
 
 export { computeCid, validateModelFile, validateParameters } from "./parameters.js"; // tests compare them with Python's
 
@@ -34,11 +36,13 @@ const ACTIONS = {
   close: owner.close,
   withdraw_escrow: owner.withdrawEscrow,
 };
+const ACCOUNT_ACTIONS = { backup: downloadBackup, restore: restoreAccount, sign_out: signOut };
 
 const find = (id) => document.getElementById(id);
 const page = find("wallet-dialog").dataset;
 const network = JSON.parse(page.network);
 const providers = new Map(); // by name, as EIP-6963 announces them
+const uploadForm = find("upload") && new UploadForm(find("upload"), network, showBrowserAccount);
 let provider;
 
 function run(element, title, fields = {}) {
@@ -80,6 +84,14 @@ function showAccount(wallet) {
   find("wallet-connect").hidden = true;
 }
 
+// Show the account whose secret this browser holds.
+function showBrowserAccount() {
+  const [section, address] = [find("browser-account"), findAccount()?.address];
+  for (const part of section.querySelectorAll("[data-if]")) part.hidden = part.dataset.if !== (address ? "present" : "absent");
+  if (address) Object.assign(section.querySelector("a"), { href: `/accounts/${address}`, textContent: shorten(address) });
+  uploadForm?.showAccount(address);
+}
+
 async function showStakeCredit(wallet) {
   const section = find("stake-credit");
   if (!section) return;
@@ -96,6 +108,8 @@ function accountUrl({ account }) {
 document.addEventListener("click", ({ target }) => {
   const button = target.closest("button[data-action]");
   if (button) run(button, button.textContent);
+  const { accountAction } = target.dataset;
+  if (accountAction) runInDialog(target.textContent, ACCOUNT_ACTIONS[accountAction]).then(showBrowserAccount);
 });
 document.addEventListener("submit", (event) => {
   if (!event.target.dataset.action) return;
@@ -104,4 +118,8 @@ document.addEventListener("submit", (event) => {
 });
 addEventListener("eip6963:announceProvider", ({ detail }) => providers.set(detail.info.name, detail.provider));
 dispatchEvent(new Event("eip6963:requestProvider"));
-restoreConnection().catch(() => {}); // the user can still connect by hand, and then sees the error
+if (find("wallet")) restoreConnection().catch(() => {}); // the user can still connect by hand, and then sees the error
+if (find("browser-account")) {
+  addEventListener("storage", showBrowserAccount); // another tab has changed it
+  showBrowserAccount();
+}

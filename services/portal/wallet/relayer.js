@@ -9,6 +9,11 @@ import { fetchJson, uploadFile } from "./requests.js";
 // EIP-712 types, as in zarathustra/relaying/messages.py and zarathustra/core/digests.py.
 const TYPES = {
   Registration: "uint256 projectId,bytes32 commitment",
+  Predictions: "uint256 projectId,bytes32 fileHash",
+  EncryptedEntry: "uint256 projectId,bytes32 commitment,bytes32 fileHash,uint8 isPrivate",
+  EntryNote: "uint256 projectId,bytes32[] commitments,bytes32 fileHash,string text,uint40 time",
+  Join: "uint256 projectId,address account",
+  Choice: "uint256 projectId,bytes32[] commitments,uint64 sequence",
   DisplayName: "string name,uint40 time",
   Claim: "bytes32 commitment,uint32 minGain,address payer",
   Payee: "uint256 projectId,address payee,uint64 sequence",
@@ -19,10 +24,10 @@ const POLL_MS = 2_000;
 const MAX_POLLS = 90;
 const TIMEOUT_MS = 30_000;
 
-class Relayer {
+export class Relayer {
   static async connect(session, url) {
     session.dialog.say("Asking the relayer…");
-    const relayer = Object.assign(new Relayer(), session, { url });
+    const relayer = Object.assign(new Relayer(), session, { listedUrl: url, url: url.replace(/\/+$/, "") });
     const { address, protocol } = await relayer.request("relayer");
     return Object.assign(relayer, { address: getAddress(address), takesPayees: protocol >= 2 });
   }
@@ -42,27 +47,44 @@ class Relayer {
 
   sign(primaryType, message, verifyingContract = this.address) {
     this.dialog.throwIfClosed();
-    this.dialog.say("Sign the message in your wallet. It costs nothing.");
-    const fields = TYPES[primaryType].split(",").map((field) => field.split(" "));
-    const types = { [primaryType]: fields.map(([type, name]) => ({ type, name })) };
-    return this.wallet.sign({ primaryType, types, message }, verifyingContract);
+    if (!this.wallet.hasOwnKey) this.dialog.say("Sign the message in your wallet. It costs nothing.");
+    return this.wallet.sign(buildTypedData(primaryType, message), verifyingContract);
+  }
+
+  fetchStatus({ id }) {
+    return this.request(`projects/${id}/accounts/${this.wallet.account.toLowerCase()}`);
+  }
+
+  async register({ id }, { commitment }) {
+    const signature = await this.sign("Registration", { projectId: id, commitment });
+    await this.post(`projects/${id}/entries`, { commitment, signature });
+  }
+
+  async setName(name) {
+    const message = { name, time: Math.floor(Date.now() / 1_000) };
+    await this.post("names", { ...message, signature: await this.sign("DisplayName", message) });
   }
 
   // Poll until `isDone` confirms on chain what the relayer has promised.
-  async waitFor(text, isDone) {
+  async waitFor(isDone) {
     for (let poll = 0; poll < MAX_POLLS; poll++) {
       if (await isDone()) return;
-      this.dialog.say(text);
+      this.dialog.say("Waiting for the relayer's transaction…");
       await sleep(POLL_MS);
       this.dialog.throwIfClosed();
     }
-    throw new Error("The relayer has not sent the transaction yet. Try again later, or pay the network fee yourself.");
+    const alternative = this.wallet.hasOwnKey ? "" : ", or pay the network fee yourself";
+    throw new Error(`The relayer has not sent the transaction yet. Try again later${alternative}.`);
+  }
+
+  sendPrizeTo(project, to) {
+    return project.market.hasPayerClaims && this.takesPayees ? this.#namePayee(project, to) : this.authorizeWithdrawal(project, to);
   }
 
   // Have a competition's prize paid to `payee`. Unlike a withdrawal, this signature shares no nonce with another.
-  async namePayee({ id, market }, payee) {
+  async #namePayee({ id, market }, payee) {
     const [, known] = await market.holdout.read("payeeOf", id, this.wallet.account);
-    const sequence = Math.max(Number(known) + 1, Date.now());
+    const sequence = chooseSequence(known);
     const signature = await this.sign("Payee", { projectId: id, payee, sequence }, market.holdout.address);
     await this.post(`projects/${id}/payees`, { payee: { address: payee, sequence }, signature });
   }
@@ -76,23 +98,35 @@ class Relayer {
   }
 }
 
-// Have the relayer register a commitment, and return once `isRegistered` finds it on chain.
-export async function registerForFree(session, url, { id }, { commitment }, isRegistered) {
-  const relayer = await Relayer.connect(session, url);
-  const signature = await relayer.sign("Registration", { projectId: id, commitment });
-  await relayer.post(`projects/${id}/entries`, { commitment, signature });
-  await relayer.waitFor("Waiting for the relayer's transaction…", isRegistered);
+export function buildTypedData(primaryType, message) {
+  const fields = TYPES[primaryType].split(",").map((field) => field.split(" "));
+  return { primaryType, types: { [primaryType]: fields.map(([type, name]) => ({ type, name })) }, message };
 }
 
-// Give the relayer a registered model, with the signatures that let it claim with it and send the prize to this account.
-export async function leaveModel(session, url, project, { ticket, commitment }, content) {
+// Return the number of a new signed choice or payee. The clock orders it after those that are not on chain yet.
+export function chooseSequence(known) {
+  return Math.max(Number(known) + 1, Date.now());
+}
+
+export async function isRegistered({ id, market }, { ticket, commitment }) {
+  return Boolean((await market.holdout.read("entryOf", id, ticket.contributor, commitment))[0]);
+}
+
+// Have the relayer register an entry, and return once it is on chain.
+export async function registerForFree(session, url, project, entry) {
+  const relayer = await Relayer.connect(session, url);
+  await relayer.register(project, entry);
+  await relayer.waitFor(() => isRegistered(project, entry));
+}
+
+// Give the relayer a model as it is, where the competition or the relayer is too old for encrypted entries.
+export async function leaveUnencrypted(session, url, project, { ticket, commitment }, content) {
   const relayer = await Relayer.connect(session, url);
   const claim = { commitment, minGain: project.minGain, payer: relayer.address };
   const signature = await relayer.sign("Claim", claim, project.market.holdout.address);
   const fields = { parameters_cid: ticket.parameters_cid, salt: ticket.salt, min_gain: Number(project.minGain), signature };
   await relayer.post(`projects/${project.id}/claims`, fields, content);
-  if (project.market.hasPayerClaims && relayer.takesPayees) await relayer.namePayee(project, session.wallet.account);
-  else await relayer.authorizeWithdrawal(project, session.wallet.account);
+  await relayer.sendPrizeTo(project, session.wallet.account);
 }
 
 export async function withdrawForFree(session, options) {
@@ -106,9 +140,9 @@ export async function withdrawForFree(session, options) {
   const to = await dialog.askForText("Send to", details, parseRecipient);
   const relayer = await Relayer.connect(session, options.relayer);
   await relayer.authorizeWithdrawal(project, to);
-  await relayer.waitFor("Waiting for the relayer's transaction…", async () => {
+  await relayer.waitFor(async () => {
     if ((await fetchCredit()) < credit) return true;
-    const status = await relayer.request(`projects/${project.id}/accounts/${wallet.account.toLowerCase()}`);
+    const status = await relayer.fetchStatus(project);
     if (status.withdrawal === "failed") throw new Error(`The relayer could not send it: ${status.withdrawal_detail}`);
   });
   return { text: `${amount} was sent to ${to}.` };
@@ -118,8 +152,7 @@ export async function setName(session, options) {
   const text = "Leaderboards show this name beside your address. Leave it empty to remove your name.";
   const name = await session.dialog.askForText("Name", { text, value: options.name, button: "Save the name" }, async (name) => {
     const relayer = await Relayer.connect(session, options.relayer);
-    const message = { name, time: Math.floor(Date.now() / 1_000) };
-    await relayer.post("names", { ...message, signature: await relayer.sign("DisplayName", message) });
+    await relayer.setName(name);
     return name;
   });
   return { text: `${name ? `Your name is now ${name}` : "Your name is removed"}. The portal shows that within a minute.` };

@@ -1,10 +1,12 @@
 // Tickets in the format that `zarathustra submission resume` reads (zarathustra/sdk/submissions/tickets.py).
 // A model cannot be revealed without its ticket's salt, so a ticket is both stored in the browser and downloaded
 // before anything is paid. Here, an "entry" is a ticket together with its commitment.
-import { isHex, toHex } from "viem";
+import { concat, isHex, keccak256, pad, toHex } from "viem";
 
 const FORMAT = "ticket/1";
 const SALT_BYTES = 32;
+const COMMITMENT_TYPE =
+  "Commitment(uint256 chainId,address modelSubmission,uint256 projectId,address contributor,string parametersCid,bytes32 salt)";
 
 // Return the stored entry for this model, or undefined.
 export function findEntry({ account, chainId }, project, cid) {
@@ -17,21 +19,32 @@ export function findEntry({ account, chainId }, project, cid) {
 
 // Return a new entry with a random salt. Throw if the browser does not store it.
 export async function createEntry(wallet, project, cid) {
-  const ticket = {
+  const salt = toHex(crypto.getRandomValues(new Uint8Array(SALT_BYTES)));
+  const ticket = { ...buildTicket(wallet, project, cid, salt), drawn_at: Number(await wallet.fetchHead()) };
+  const entry = buildEntry(ticket);
+  const name = nameFile(entry);
+  openStorage().setItem(name, encode(ticket));
+  if (openStorage().getItem(name) !== encode(ticket)) throw new Error("This browser did not store the ticket.");
+  return entry;
+}
+
+export function buildTicket(wallet, project, cid, salt) {
+  return {
     format: FORMAT,
     chain_id: wallet.chainId,
     market: project.market.address.toLowerCase(),
     contributor: wallet.account.toLowerCase(),
     project_id: Number(project.id),
     parameters_cid: cid,
-    salt: toHex(crypto.getRandomValues(new Uint8Array(SALT_BYTES))),
-    drawn_at: Number(await wallet.fetchHead()),
+    salt,
   };
-  const entry = { ticket, commitment: await fetchCommitment(project, ticket) };
-  const name = nameFile(entry);
-  openStorage().setItem(name, encode(ticket));
-  if (openStorage().getItem(name) !== encode(ticket)) throw new Error("This browser did not store the ticket.");
-  return entry;
+}
+
+// The commitment is computed here, because asking the contract would show the CID and the salt to an RPC provider.
+export function buildEntry(ticket) {
+  const [type, cid] = [COMMITMENT_TYPE, ticket.parameters_cid].map((text) => keccak256(toHex(text)));
+  const words = [type, toHex(ticket.chain_id), ticket.market, toHex(ticket.project_id), ticket.contributor, cid, ticket.salt];
+  return { ticket, commitment: keccak256(concat(words.map((word) => pad(word)))) };
 }
 
 export function forgetEntry(entry) {
@@ -43,7 +56,7 @@ export async function requireTicket({ wallet, dialog }, project, commitment) {
   const name = nameFile({ ticket: { chain_id: wallet.chainId, project_id: project.id }, commitment });
   const read = async (text) => {
     const ticket = parseTicket(text);
-    const isRight = belongsTo(ticket, wallet.account, project) && (await fetchCommitment(project, ticket)) === commitment;
+    const isRight = belongsTo(ticket, wallet.account, project) && buildEntry(ticket).commitment === commitment;
     if (!isRight) throw new Error("This ticket belongs to a different submission.");
     return ticket;
   };
@@ -65,7 +78,7 @@ function nameFile({ ticket, commitment }, extension = "json") {
   return `${ticket.chain_id}-${ticket.project_id}-${commitment.slice(2)}.${extension}`;
 }
 
-function download(name, content) {
+export function download(name, content) {
   const href = URL.createObjectURL(new Blob([content], { type: "application/octet-stream" }));
   Object.assign(document.createElement("a"), { href, download: name }).click();
 }
@@ -84,16 +97,12 @@ function belongsTo(ticket, account, project) {
   return ticket.contributor === account.toLowerCase() && ticket.market === project.market.address.toLowerCase();
 }
 
-function fetchCommitment(project, ticket) {
-  return project.market.read("commitmentOf", project.id, ticket.contributor, ticket.parameters_cid, ticket.salt);
-}
-
 // A browser that blocks site data throws on any access to `localStorage`.
-function openStorage() {
+export function openStorage() {
   try {
     return localStorage;
   } catch {
-    throw new Error("This browser blocks site data, so it cannot store your ticket. Allow site data for this page.");
+    throw new Error("This browser blocks site data, so it cannot store your account or ticket. Allow site data for this page.");
   }
 }
 

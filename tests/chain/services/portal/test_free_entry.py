@@ -13,10 +13,17 @@ from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket
 from tests.kit.portal.browser import open_tab
 from tests.kit.portal.live import open_live_site
 from tests.kit.portal.visitor import Visitor
-from tests.kit.relayer import BOARD_ARTEFACTS, RunningRelayer, fetch_balance, release_with_real_check, run_relayer
+from tests.kit.relayer import (
+    BOARD_ARTEFACTS,
+    RunningRelayer,
+    add_release_key,
+    fetch_balance,
+    let_the_relayer_win,
+    release_with_real_check,
+    run_relayer,
+)
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import until
-from zarathustra.core.competition import Phase
 from zarathustra.core.types import Address, Micro
 from zarathustra.sdk.network.client import open_client
 from zarathustra.sdk.network.config import NetworkFile
@@ -49,7 +56,7 @@ async def scene(
             store = client.reader.artefacts
             client.writer.fetch = store.fetch  # the test market reads and writes through one object
             async with prepare_contest(replace(market, artefacts=client.writer), tmp_path) as prepared:
-                contest = await replace(prepared, artefacts=BOARD_ARTEFACTS).publish(PRIZE_TERMS)
+                contest = await add_release_key(replace(prepared, artefacts=BOARD_ARTEFACTS)).publish(PRIZE_TERMS)
                 async with (
                     run_relayer(contest, in_background=True, poll_seconds=0.3) as relayer,
                     open_live_site(
@@ -60,36 +67,17 @@ async def scene(
                     entrant = await Visitor.create(tab, site, compute_address(KEY), anvil.url, tmp_path / "entrant")
                     entrant.wallet.key = KEY
                     await site.wait_for("/v1/projects/1/parameters", "tensors")
-                    await site.wait_for("/projects/1/enter", "Leave the model with the relayer")
+                    await site.wait_for("/projects/1/enter", "Leave the model with the relayers")
                     yield Scene(contest, relayer, entrant)
-
-
-async def let_the_relayer_win(contest: Contest) -> None:
-    """Wait for the relayer's claim and its reveal, and verify the model."""
-
-    async def is_claimed() -> bool:
-        return bool((await contest.fetch()).claims)
-
-    async def is_revealed() -> bool:
-        return (await contest.fetch()).phase is Phase.VERIFICATION
-
-    await until(is_claimed)
-    await contest.end_claims()
-    await until(is_revealed)
-    await contest.verify()
-
-    async def is_won() -> bool:
-        return (await contest.fetch()).phase is Phase.WON
-
-    await until(is_won)
 
 
 @pytest.mark.parametrize("scene", [1_440], indirect=True)
 async def test_entrant_without_eth_registers_takes_a_name_and_has_its_prize_sent_elsewhere(scene: Scene) -> None:
     contest, entrant = scene.contest, scene.entrant
     await entrant.open("/projects/1")
-    await entrant.inspect("You need no wallet and no ETH")
+    await entrant.inspect("You need no ETH")
     await entrant.follow("Register a model")
+    await entrant.tab.get_by_label("Leave the model with the relayers").uncheck()
     await entrant.submit(BEST)
     await entrant.inspect("Pay the network fee myself")
     await entrant.finish("Register for free", result="Your entry is registered")
@@ -124,10 +112,11 @@ async def test_entrant_without_eth_registers_takes_a_name_and_has_its_prize_sent
 async def test_entrant_who_leaves_its_model_with_the_relayer_is_paid_without_coming_back(scene: Scene) -> None:
     entrant = scene.entrant
     await entrant.open("/projects/1/enter")
-    await entrant.tab.get_by_label("Leave the model with the relayer").check()
-    await entrant.inspect("it could also register a copy")
+    await entrant.inspect("It is encrypted until")
     await entrant.submit(BEST)
     await entrant.finish("Register for free", result="the relayer has it")
+    (stored,) = scene.relayer.list_stored_models()
+    assert BEST[-32:] not in stored
     await release_with_real_check(scene.contest)
     await let_the_relayer_win(scene.contest)
 

@@ -1,0 +1,175 @@
+// Reads a CSV file of predictions as zarathustra/sdk/predictions/entries.py does, with the same errors. This runs in the
+// browser because a server that saw the predictions could enter a copy. tests/conformance/services/portal/
+// test_browser_entries.py compares the two readers. A `template` is an EntryTemplate (services/portal/entry_template.py).
+import { couldBeClass, matchClasses, parseNumbers, requirePlain } from "./cells.js";
+import { findColumn, readTable, splitRows } from "./csv.js";
+import { foldCase, formatCount, formatNumber, indexUnique, quote, TRY_COMMAND_LINE } from "./texts.js";
+
+const ROUNDING = 0.0051; // of a probability with two decimals
+const MAX_UNLISTED = 0.1; // of the rows
+const PROBABILITY = { low: 0, high: 1, tolerance: 1e-3 };
+const INDEX_COLUMNS = ["column 1", "Unnamed: 0"]; // the unnamed index that pandas and R write
+const NUMERIC_ID = /^([-+]?)(\d{1,40})(?:\.(\d{0,40}))?(?:e([-+]?\d{1,2}))?$/i;
+const DATE = /^\d{1,4}[-/.]\w{1,3}[-/.]\d{1,4}\b/;
+
+// The ids of the sample submission, whose positions are the row numbers.
+export class IdIndex {
+  #byText;
+  #byValue;
+
+  constructor(sample) {
+    this.ids = Array.from(splitRows(sample, ","), ({ cells }) => cells[0]).slice(1);
+    this.#byText = indexUnique(this.ids);
+  }
+
+  // Return an id's position, or -1. It may differ in case, or spell the same number, as 7, 007 and 7.0 do.
+  find(id) {
+    return this.#byText.get(id) ?? (this.#byValue ??= indexUnique(this.ids.map(normalizeId))).get(normalizeId(id)) ?? -1;
+  }
+}
+
+function normalizeId(text) {
+  const [, sign, whole, fraction = "", exponent = 0] = NUMERIC_ID.exec(text) ?? [];
+  if (!whole) return `text ${foldCase(text)}`;
+  const [, digits, zeros] = /^0*(.*?)(0*)$/.exec(whole + fraction);
+  return digits ? `${sign === "-" ? sign : ""}${digits}e${Number(exponent) + zeros.length - fraction.length}` : "0";
+}
+
+// Return the columns of predictions, in the order of the row numbers. A class is given by its number.
+export function readPredictions(content, template, index, warn) {
+  if (template.rows > index.ids.length) throw new Error("the owner's sample submission does not fit the project's architecture");
+  const table = readTable(content, template.idColumn);
+  const idColumn = findColumn(template.idColumn, [...table.columns.keys()]);
+  const positions = matchRows(table.columns.get(idColumn), table.lines, template, index);
+  table.columns.delete(idColumn);
+  const keepScored = (cells) => cells.filter((_, row) => positions[row] < template.rows);
+  const columns = new Map([...table.columns].map(([name, cells]) => [name, keepScored(cells)]));
+  const numbers = keepScored(positions);
+  return readValues({ ...table, columns, lines: keepScored(table.lines) }, template, warn).map((values) => {
+    const ordered = new Float64Array(template.rows);
+    values.forEach((value, row) => (ordered[numbers[row]] = value));
+    return ordered;
+  });
+}
+
+function matchRows(ids, lines, { idColumn, rows }, index) {
+  if (ids.length > 2 * index.ids.length) {
+    throw new Error(`the table has ${formatCount(ids.length)} rows, but this competition has only ${formatCount(index.ids.length)} ids`);
+  }
+  if (ids.includes("")) throw new Error(`line ${lines[ids.indexOf("")]}: the column ${quote(idColumn)} is empty, but every row needs an id`);
+  const positions = ids.map((id) => index.find(id));
+  const locate = (row) => `line ${lines[row]}: the id ${quote(ids[row])}`;
+  if (positions.includes(-1)) {
+    const [row, more] = [positions.indexOf(-1), positions.filter((one) => one < 0).length - 1];
+    const others = more ? `, nor are those of ${formatCount(more, "more row")}` : "";
+    const hint = DATE.test(index.ids[0]) ? `: write dates as in the sample, ${TRY_COMMAND_LINE}` : "";
+    throw new Error(`${locate(row)} is not a row of this competition${others}${hint}`);
+  }
+  const seenOn = new Uint32Array(index.ids.length);
+  positions.forEach((position, row) => {
+    if (seenOn[position]) throw new Error(`${locate(row)} is already on line ${seenOn[position]}`);
+    seenOn[position] = lines[row];
+  });
+  const missing = index.ids.filter((_, position) => position < rows && !seenOn[position]);
+  if (!missing.length) return positions;
+  const examples = missing.slice(0, 3).map((id) => quote(id)).join(", ");
+  throw new Error(`there is no prediction for ${formatCount(missing.length)} of the ${formatCount(rows)} ids, such as ${examples}`);
+}
+
+function readValues(table, template, warn) {
+  const { form, targets, classes, maxValue } = template;
+  const all = [...table.columns.keys()];
+  const hasTargets = (names) => targets.every((target) => names.map(foldCase).includes(foldCase(target)));
+  const byClass = targets.length > 1 ? [] : findClassColumns(all, classes);
+  if (form === "PROBABILITIES" && !byClass.length) throw new Error("the table does not have one column for each class");
+  const isByClass = byClass.length && (form === "PROBABILITIES" || !hasTargets(all));
+  const names = isByClass ? byClass : findTargetColumns(all, targets);
+  requireFilledIn(table, names);
+  if (isByClass) return readClassProbabilities(table, names, form);
+  if (form === "CLASS") return names.map((name) => readClasses(table, name, template, warn));
+  if (form === "NUMBER") {
+    return readNumbers(table, names, { high: maxValue, ...(template.isNonnegative ? { low: 0, tolerance: 1 } : { low: -maxValue }) });
+  }
+  if (!hasTargets(names) && names[0] !== "0" && matchClasses(classes, names)[0] === 0) {
+    throw new Error(`the column is named after the class ${quote(classes[0])}, but must predict ${quote(classes[1])}`);
+  }
+  return readNumbers(table, names, form === "PROBABILITY" ? PROBABILITY : { low: -Infinity, high: Infinity });
+}
+
+// Return the column of each class, or nothing unless every class has exactly one.
+function findClassColumns(names, classes) {
+  const positions = indexUnique(matchClasses(classes, names));
+  const found = classes.map((_, code) => names[positions.get(code)]);
+  return found.includes(undefined) ? [] : found;
+}
+
+// The only column beside the id may have any name.
+function findTargetColumns(names, targets) {
+  const named = names.filter((name) => !INDEX_COLUMNS.includes(name));
+  const candidates = named.length ? named : names;
+  return targets.length === 1 && candidates.length === 1 ? candidates : targets.map((target) => findColumn(target, names));
+}
+
+// Throw if the sample's constant is still in place, beside a column that would be ignored.
+function requireFilledIn({ columns }, used) {
+  const varies = (name) => columns.get(name).some((cell, _, cells) => cell !== cells[0]);
+  const added = !used.some(varies) && [...columns.keys()].find((name) => !INDEX_COLUMNS.includes(name) && varies(name));
+  if (!added) return;
+  throw new Error(
+    `the column ${quote(used[0])} has the same value in every row, and ${quote(added)} would be ignored: write your ` +
+      `predictions into ${quote(used[0])}, or remove one of the two columns`,
+  );
+}
+
+function readNumbers(table, names, { low, high, tolerance = 0 }) {
+  const columns = parseNumbers(table, names);
+  table.lines.forEach((line, row) => {
+    const wrong = columns.findIndex((values) => !(values[row] >= low - tolerance && values[row] <= high + tolerance));
+    if (wrong < 0) return;
+    const [where, value] = [`line ${line}: ${quote(names[wrong])}`, columns[wrong][row]];
+    if (Number.isNaN(value)) throw new Error(`${where} is empty or not finite`);
+    throw new Error(`${where} is ${formatNumber(value, 10)}, but must be ${formatNumber(low)} to ${formatNumber(high)}`);
+  });
+  return columns.map((values) => values.map((value) => (value < low ? low : Math.min(value, high))));
+}
+
+function readClassProbabilities(table, names, form) {
+  const columns = readNumbers(table, names, PROBABILITY);
+  const mapRows = (compute) => table.lines.map((_, row) => compute(columns.map((values) => values[row])));
+  const sums = mapRows(sumPairwise);
+  const wrong = sums.findIndex((sum) => Math.abs(sum - 1) > Math.min(ROUNDING * names.length, 0.5));
+  if (wrong >= 0) throw new Error(`line ${table.lines[wrong]}: the probabilities add up to ${formatNumber(sums[wrong], 4)}, and not to 1`);
+  if (form === "CLASS") return [mapRows((row) => row.indexOf(Math.max(...row)))];
+  if (form === "SCORE") return columns.slice(1);
+  return columns.slice(form === "PROBABILITIES" ? 0 : 1).map((values) => values.map((value, row) => value / sums[row]));
+}
+
+// Adds in NumPy's order. The last bit of the sum shows in the logarithm of a probability near 1.
+function sumPairwise(values) {
+  const add = (sum, value) => sum + value;
+  if (values.length > 128) {
+    const half = 8 * Math.floor(values.length / 16);
+    return sumPairwise(values.slice(0, half)) + sumPairwise(values.slice(half));
+  }
+  const [lanes, end] = [Array(8).fill(0), values.length - (values.length % 8)];
+  for (let at = 0; at < end; at++) lanes[at % 8] += values[at];
+  const sumFour = (at) => lanes[at] + lanes[at + 1] + (lanes[at + 2] + lanes[at + 3]);
+  return values.slice(end).reduce(add, sumFour(0) + sumFour(4));
+}
+
+// A few rows may have an unlisted class, if the competition has a spare number for it.
+function readClasses({ columns, lines }, name, { classes, classCount }, warn) {
+  const texts = columns.get(name);
+  const codes = matchClasses(classes, texts);
+  const unlisted = [...codes.keys()].filter((row) => codes[row] < 0);
+  if (!unlisted.length) return codes;
+  const isAllowed = classes.length < classCount && unlisted.length <= MAX_UNLISTED * texts.length;
+  for (const row of unlisted) {
+    requirePlain(texts[row], lines[row]);
+    if (isAllowed && couldBeClass(classes, texts[row])) continue;
+    throw new Error(`line ${lines[row]}: ${quote(name)} is ${texts[row] ? `${quote(texts[row])}, not a class` : "empty"}`);
+  }
+  const example = `${quote(texts[unlisted[0]])} on line ${lines[unlisted[0]]}`;
+  warn(`A class that no test row has, such as ${example}, counts as wrong in ${formatCount(unlisted.length, "row")}.`);
+  return codes.map((code) => (code < 0 ? classes.length : code));
+}

@@ -1,0 +1,43 @@
+// Cleans, compares and quotes the cells of a table as zarathustra/sdk/datasets/tables does.
+const PLAIN = /^[!-~]*$/;
+const INVISIBLE = /[\0-\x08\x0e-\x1b\x7f-\x84\x86-\x9f\xad\u200b\u200e\u200f\u202a-\u202e\u2060\ufeff]/g;
+const FULL_WIDTH = /[\uff01-\uff5e]/g;
+const FULL_WIDTH_OFFSET = 0xff01 - 0x21;
+
+// Ends the error for a file that the command line may accept.
+export const TRY_COMMAND_LINE = "or use the command line, which reads more formats";
+
+export function cleanText(text) {
+  if (PLAIN.test(text)) return text;
+  const narrow = text.replace(FULL_WIDTH, (letter) => String.fromCharCode(letter.charCodeAt() - FULL_WIDTH_OFFSET));
+  return narrow.replace(INVISIBLE, "").normalize().replace(/[\s\x1c-\x1f\x85]+/g, " ").trim();
+}
+
+export function foldCase(text) {
+  return cleanText(text).toUpperCase().toLowerCase();
+}
+
+// Python's `repr` of a text's first characters.
+export function quote(text, length = 60) {
+  const shown = [...text].slice(0, length).join("").replaceAll("\\", "\\\\");
+  return shown.includes("'") && !shown.includes('"') ? `"${shown}"` : `'${shown.replaceAll("'", "\\'")}'`;
+}
+
+export function formatCount(count, noun) {
+  const number = count.toLocaleString("en");
+  return noun ? `${number} ${noun}${count === 1 ? "" : "s"}` : number;
+}
+
+// Python's `g` format.
+export function formatNumber(value, digits = 6) {
+  const [mantissa, exponent] = value.toExponential(digits - 1).split("e").map(Number);
+  if (exponent >= -4 && exponent < digits) return String(Number(value.toPrecision(digits)));
+  return `${mantissa}e${exponent < 0 ? "-" : "+"}${String(Math.abs(exponent)).padStart(2, "0")}`;
+}
+
+// Return a map from each key to its position, or to -1 if the key is repeated.
+export function indexUnique(keys) {
+  const positions = new Map();
+  keys.forEach((key, position) => positions.set(key, positions.has(key) ? -1 : position));
+  return positions;
+}

@@ -1,0 +1,180 @@
+// The form that takes a CSV file of predictions without a wallet (templates/upload.html).
+import { findOrCreateAccount } from "./account.js";
+import { connectWithKey, explain } from "./chain.js";
+import { create } from "./dialog.js";
+import { enterForFree } from "./free_entry.js";
+import { encodeLookup } from "./lookup.js";
+import { parseRecipient } from "./payments.js";
+import { IdIndex, readPredictions } from "./predictions.js";
+import { fetchJson } from "./requests.js";
+import { formatCount, TRY_COMMAND_LINE } from "./texts.js";
+import { openStorage } from "./tickets.js";
+import { readBytes } from "./uploads.js";
+
+const MAX_FILE_MIB = 200; // a tab needs about ten times as much memory
+const REFRESH_MS = 5_000;
+
+const find = (id) => document.getElementById(id);
+const prevent = (event) => event.preventDefault();
+
+export class UploadForm {
+  #loading;
+  #shownEntries;
+
+  constructor(form, network, onNewAccount) {
+    Object.assign(this, { form, network, onNewAccount, path: `/projects/${form.dataset.project}` });
+    const preload = () => this.#load().catch(() => {}); // a submission tries again, and shows the error
+    form.addEventListener("focusin", preload);
+    form.addEventListener("submit", (event) => {
+      event.preventDefault();
+      this.#submit();
+    });
+    document.addEventListener("dragover", prevent);
+    document.addEventListener("drop", (event) => {
+      if (!event.dataTransfer.files.length || event.target.closest("dialog")) return;
+      event.preventDefault();
+      form.elements.predictions.files = event.dataTransfer.files;
+      form.elements.predictions.focus();
+    });
+    setInterval(() => document.hidden || this.#showEntries(), REFRESH_MS);
+  }
+
+  // Show an account's wallet and entries, and nothing of the previous account.
+  showAccount(address) {
+    if (address === this.address) return;
+    if (this.address) {
+      this.form.reset();
+      find("upload-status").hidden = find("own-entries").hidden = true;
+    }
+    this.address = address;
+    if (this.form.elements.payee) this.form.elements.payee.value ||= openStorage().getItem(`payee-${address}`) ?? "";
+    this.#showEntries();
+  }
+
+  async #submit() {
+    const { form } = this;
+    const [fields, status] = [Object.fromEntries(new FormData(form)), new Status(form.dataset)];
+    form.querySelector("fieldset").disabled = true;
+    addEventListener("beforeunload", prevent);
+    try {
+      status.finish("good", await this.#enter(fields, status));
+      for (const name of ["predictions", "note", "joinCode"]) if (form.elements[name]) form.elements[name].value = "";
+    } catch (error) {
+      status.finish("bad", explain(error));
+    }
+    removeEventListener("beforeunload", prevent);
+    form.querySelector("fieldset").disabled = false;
+    this.#showEntries();
+  }
+
+  async #enter(fields, status) {
+    const payee = fields.payee && this.#parsePayee(fields.payee.trim());
+    const files = await this.#convert(fields.predictions, status);
+    const { key, address } = findOrCreateAccount();
+    if (!this.address) this.onNewAccount();
+    const { project, slots, releaseKey } = this.form.dataset;
+    const [name, note] = [fields.name, fields.note].map((text) => text.replace(/\s+/g, " ").trim());
+    const options = { project, slots: Number(slots), releaseKey, payee, name, note, joinCode: fields.joinCode };
+    await enterForFree({ wallet: connectWithKey(key, this.network), dialog: status }, key, files, options);
+    if (payee) openStorage().setItem(`payee-${address}`, payee);
+    return `Your entry counts, and you do not have to come back.${payee ? ` If it wins, the prize goes to ${payee}.` : ""}`;
+  }
+
+  #parsePayee(text) {
+    const [payee, { markets, tokens }] = [parseRecipient(text), this.network];
+    const contracts = [...Object.values(markets).flatMap(({ address, holdout }) => [address, holdout]), ...Object.values(tokens)];
+    if (contracts.includes(payee.toLowerCase())) throw new Error("This is a contract's address, not a wallet's.");
+    return payee;
+  }
+
+  async #convert(file, status) {
+    if (file.size > MAX_FILE_MIB << 20) throw new Error(`The file is larger than ${MAX_FILE_MIB} MiB. Round its numbers, ${TRY_COMMAND_LINE}.`);
+    const { template, index } = await this.#load();
+    const content = await readBytes(file).catch(() => {
+      throw new Error(`${file.name} has changed or moved. Choose it again.`);
+    });
+    try {
+      return encodeLookup(template, readPredictions(content, template, index, (text) => status.warn(text)));
+    } catch (error) {
+      this.form.elements.predictions.value = ""; // a browser cannot read the corrected file until it is chosen again
+      throw new Error(`${file.name}: ${error.message}\nThis competition takes a table with ${template.columns}. Nothing was submitted.`);
+    }
+  }
+
+  #load() {
+    const load = async () => {
+      const requests = [fetchJson(`${this.path}/entry-template.json`), fetch(`${this.path}/files/sample_submission.csv`)];
+      const [template, sample] = await Promise.all(requests);
+      if (!sample.ok) throw new Error("The sample submission is unavailable. Try again in a minute.");
+      return { template, index: new IdIndex(await sample.text()) };
+    };
+    return (this.#loading ??= load().catch((error) => {
+      this.#loading = undefined;
+      throw error;
+    }));
+  }
+
+  async #showEntries() {
+    const { address } = this;
+    const response = address && (await fetch(`${this.path}/entries/${address}`).catch(() => {}));
+    if (!response?.ok) return;
+    const section = new DOMParser().parseFromString(await response.text(), "text/html").getElementById("entries");
+    if (address !== this.address) return;
+    if (section.innerHTML !== this.#shownEntries) find("own-entries").replaceChildren(section);
+    [this.#shownEntries, find("own-entries").hidden] = [section.innerHTML, false];
+  }
+}
+
+// Shows one submission's progress and result. It stands in for the wallet's dialog, but cannot be closed halfway.
+class Status {
+  #warnings = new Set();
+
+  constructor({ metric, factor, shuffled }) {
+    Object.assign(this, { metric, factor: Number(factor), shuffled });
+    for (const name of ["place", "score", "warnings"]) find(`upload-${name}`).replaceChildren();
+    find("upload-status").hidden = false;
+    this.say("Checking the file…");
+    find("upload-status").scrollIntoView({ block: "center" });
+  }
+
+  throwIfClosed() {}
+
+  say(text) {
+    Object.assign(find("upload-text"), { className: "busy", textContent: `${text} Keep this page open.` });
+  }
+
+  startUpload() {
+    this.say("Uploading…");
+    return (_server, fraction) => this.say(`Uploading: ${Math.round(100 * fraction)}%.`);
+  }
+
+  warn(text) {
+    const items = [...this.#warnings.add(text)].map((one) => create("p", one, { className: "callout warn" }));
+    find("upload-warnings").replaceChildren(...items);
+  }
+
+  showPlace({ place, entrants, score, best_score: best, step, baseline, uploads_left: left, looks_shuffled: isShuffled }) {
+    const facts = [
+      `This entry: ${this.metric} ${this.#format(score, step)}`,
+      best !== score && `Your best: ${this.#format(best, step)}`,
+      baseline && `Baseline: ${this.#format(baseline.score, baseline.step)}`,
+      `${formatCount(left, "upload")} left today`,
+    ];
+    find("upload-place").textContent = `Place ${formatCount(place)} of ${formatCount(entrants)}`;
+    find("upload-score").textContent = facts.filter(Boolean).join(" · ");
+    if (isShuffled) this.warn(this.shuffled);
+  }
+
+  finish(tone, text) {
+    Object.assign(find("upload-text"), { className: `callout ${tone}`, textContent: text });
+  }
+
+  // Four significant digits, but no decimals that are finer than the leaderboard's rounding step.
+  #format(score, step = 0) {
+    const magnitude = (micro) => Math.floor(Math.log10(Math.abs((this.factor * micro) / 1e6)));
+    const decimals = Math.min(score ? Math.max(3 - magnitude(score), 0) : 0, -magnitude(step), 20);
+    const [unit, digits] = [10 ** -decimals, Math.max(decimals, 0)];
+    const value = Math.round((this.factor * score) / 1e6 / unit) * unit + 0;
+    return value.toLocaleString("en", { minimumFractionDigits: digits, maximumFractionDigits: digits });
+  }
+}

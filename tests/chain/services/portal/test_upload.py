@@ -1,0 +1,117 @@
+"""Browser tests of a visitor without a wallet, who enters a CSV file through real relayers on the real contracts."""
+
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from zipfile import ZipFile
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from devnet.parts.anvil import Anvil
+from tests.kit.chain.accounts import open_account
+from tests.kit.chain.competition import PRIZE_TERMS
+from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket
+from tests.kit.portal.uploads import UploadScene, open_upload_scene
+from tests.kit.prediction_files import build, get_template, make_solution
+from tests.kit.relayer import fetch_balance, let_the_relayer_win, release_with_real_check
+from tests.kit.waiting import until
+from zarathustra.chain.contract_releases import FOURTH, NEWEST
+from zarathustra.core import digests
+from zarathustra.core.types import Address
+from zarathustra.relaying.responses import EntryState
+from zarathustra.sdk.competitions.invitations import invite
+from zarathustra.sdk.predictions.entries import convert_predictions
+from zarathustra.sdk.projects.terms import parse_terms
+from zarathustra.signing.account_secret import derive_salt, parse_secret
+from zarathustra.signing.ecdsa import compute_address, sign_digest
+from zarathustra.store.unixfs import compute_cid
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+pytestmark = pytest.mark.slow
+
+SOLUTION = make_solution(2_400)
+NOISE = np.random.default_rng(1).normal(size=len(SOLUTION))
+WALLET = Address(b"\x42" * 20)
+DONE = "you do not have to come back"
+
+
+def predict(noise: float) -> pd.DataFrame:
+    return SOLUTION.assign(churn=SOLUTION.churn + noise * NOISE)
+
+
+async def count_held(scene: UploadScene, account: Address) -> list[int]:
+    statuses = [await one.client.fetch_status(1, account) for one in scene.relayers]
+    return [sum(entry.state is EntryState.HELD for entry in status.entries) for status in statuses]
+
+
+@pytest.mark.parametrize(("market", "width"), [(NEWEST, 1_440), (FOURTH, 375)], indirect=["market"])
+async def test_visitor_drops_a_file_sees_its_place_and_is_paid_without_coming_back(
+    anvil: Anvil, market: TestMarket, width: int, tmp_path: Path
+) -> None:
+    draft = build(tmp_path, SOLUTION, metric="auc", prize="1 ETH")
+    async with open_upload_scene(market, anvil.url, tmp_path, draft, PRIZE_TERMS, width) as scene:
+        contest, visitor, table = scene.contest, scene.visitor, predict(0.5)
+        await visitor.follow("Drop a CSV file")
+        assert "README.txt" in ZipFile(await scene.download("data.zip")).namelist()
+        sample = (await scene.download("sample_submission.csv")).read_text()
+        refusal = await scene.submit(sample.replace("99703,", "7,"), payee=f"0x{WALLET.hex()}")
+        assert "line 5: the id '7' is not a row of this competition" in refusal
+        await visitor.inspect("Nothing was submitted")
+
+        result = await scene.submit(table.to_csv(), name="Ada", note="<b>boosted</b> trees")
+        assert "Place 1 of 1" in result
+        assert DONE in result
+        await visitor.inspect("<b>boosted</b> trees")
+        key = parse_secret((await scene.download("Download the backup")).read_text())
+        await visitor.tab.close()
+
+        account, model = compute_address(key), convert_predictions(table, get_template(draft))
+        place, cid = (market.deployment.chain_id, market.deployment.get_market(1).address, 1), compute_cid(model)
+        commitment = digests.commitment(*place, account, cid, derive_salt(key, *place, cid))
+        assert (await contest.reader.holdout.fetch_entry(1, account, commitment)).registered_at
+        assert await count_held(scene, account) == [1, 1]
+        stored = [content for one in scene.relayers for content in one.list_stored_models()]
+        assert [model[-64:] in content for content in stored] == [False, False]
+        await release_with_real_check(contest)
+        await let_the_relayer_win(contest)
+
+        async def is_paid() -> bool:
+            return await fetch_balance(contest, WALLET) >= PRIZE_TERMS.guaranteed
+
+        await until(is_paid)
+
+
+async def test_student_joins_with_a_code_and_goes_on_from_a_backup(
+    anvil: Anvil, market: TestMarket, tmp_path: Path
+) -> None:
+    draft = build(tmp_path, SOLUTION, metric="auc", is_invited=True)
+    terms = parse_terms(draft.terms.decode(), await open_account(market, ACCOUNTS[OWNER]).reader.market.fetch_limits())
+    async with open_upload_scene(market, anvil.url, tmp_path, draft, terms, 375) as scene:
+        visitor, first, second = scene.visitor, predict(2).to_csv(), predict(0.5).to_csv()
+        owner = replace(scene.contest.owner, sign=partial(sign_digest, ACCOUNTS[OWNER]))
+        (invitation,) = await invite(owner, 1, 1)
+        await visitor.follow("Submit predictions")
+        assert "ask its host for a join code" in await scene.submit(first)
+        assert "Place 1 of 1" in await scene.submit(first, joinCode=invitation.code, note="a first try")
+        backup = (await scene.download("Download the backup")).read_bytes()
+
+        await visitor.press("Sign out")
+        await visitor.confirm("I have the backup")
+        assert "has used this join code" in await scene.submit(second, joinCode=invitation.code)
+        await visitor.press("Restore an account")
+        await visitor.confirm("Choose the backup file")
+        await visitor.choose("Backup file", backup[:-9])
+        await visitor.is_told("incomplete or mistyped")
+        await visitor.choose("Backup file", backup)
+        await visitor.finish("I have the backup", result="This browser now uses the account")
+        assert "replaces an earlier one" in await scene.submit(second)
+        await visitor.inspect("a first try")
+        assert all(await count_held(scene, compute_address(parse_secret(backup.decode()))))
+
+        await visitor.tab.route(f"{scene.relayers[0].url}/**", lambda route: route.abort())
+        result = await scene.submit(predict(0.4).to_csv())
+        assert [
+            text for text in (DONE, "Only one relayer", "not on the public leaderboard") if text not in result
+        ] == []

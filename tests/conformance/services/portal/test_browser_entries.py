@@ -1,0 +1,211 @@
+"""The browser and the command line must make the same bytes of an entry, and report the same errors."""
+
+import gzip
+import json
+import re
+import subprocess
+import sys
+import warnings
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import numpy as np
+import pandas as pd
+import pytest
+from safetensors.numpy import save
+
+from services.portal.entry_template import build_template
+from tests.kit.paths import ROOT
+from tests.kit.portal.packages import find_package
+from tests.kit.prediction_files import build, get_template, make_solution
+from zarathustra.core.errors import Invalid
+from zarathustra.formats.release_key import encrypt_entry, generate_key_pair
+from zarathustra.sdk.competitions.leaderboard_rows import predict_rows
+from zarathustra.sdk.predictions.entries import Template, convert_predictions
+from zarathustra.signing.account_secret import derive_salt, format_secret
+from zarathustra.signing.join_codes import JoinCode
+from zarathustra.signing.keys import EcdsaSecretKey
+from zarathustra.store.unixfs import compute_cid
+
+ROWS, SHORT = 600, 30  # of a competition, and of the many variants of its file
+PUBLIC_INPUTS = save({"x": np.arange(64)[::-1, None] * 7})
+DEFERRED = "use the command line"
+FLAG_ADVICE = re.compile(r", or --drop.*|, or leave both out.*|(?<=two meanings).*")  # the page has no flags
+
+RANDOM = np.random.default_rng(0)
+NUMBERS, CHANCES = RANDOM.normal(size=ROWS) * 1e3, RANDOM.random(ROWS)
+BITS, WORDS = RANDOM.integers(0, 2, ROWS), RANDOM.choice(["cat", "Dog", "émeu, wild"], ROWS)
+PAIR = {"0": 1 - CHANCES, "1": CHANCES}
+
+
+def draw_probabilities(classes: Any) -> dict[str, Any]:
+    return dict(zip(map(str, classes), RANDOM.dirichlet([0.1 / len(classes)] * len(classes), ROWS).T, strict=True))
+
+
+KINDS = {  # the metric, the labels and the predictions
+    "number": ("rmse", {"y": NUMBERS}, {"y": NUMBERS / 3}),
+    "positive number": ("rmsle", {"y": abs(NUMBERS)}, {"y": 9 * CHANCES - 0.5}),
+    "two numbers": ("mae", {"y": NUMBERS, "z": CHANCES}, {"z": NUMBERS, "y": CHANCES}),
+    "score": ("auc", {"y": BITS}, {"y": CHANCES.round(2)}),
+    "score by class": ("auc", {"y": BITS}, PAIR),
+    "probability": ("log-loss", {"y": BITS}, {"y": CHANCES}),
+    "probability by class": ("log-loss", {"y": BITS}, PAIR),
+    "two classes": ("accuracy", {"y": BITS}, {"y": CHANCES > 0.5}),
+    "class": ("accuracy", {"y": WORDS}, {"y": WORDS[::-1]}),
+    "top class": ("accuracy", {"y": WORDS}, draw_probabilities(np.unique(WORDS))),
+    "probabilities": ("log-loss", {"y": np.arange(ROWS) % 19}, draw_probabilities(range(19))),
+}
+CELLS = [
+    "",
+    "NaN",
+    "-inf",
+    "1e400",
+    "1e30",
+    "-0.0",
+    "1.0005",
+    "-7",
+    "TRUE",
+    " DOG.",
+    "it's",
+    "0x1",
+    "about 5",
+    "０.５",
+    "0,5",
+    "1,234",
+]
+IDS = ["", "7", "99700", "099703.0", "9.9703e4", "99700.0", "__proto__"]
+
+
+def run_script(*calls: Any) -> list[Any]:
+    find_package("@noble/hashes")
+    command = [Path(sys.executable).with_name("node"), ROOT / "tests/kit/portal/convert.mjs"]
+    return json.loads(
+        subprocess.run(command, input=msgspec.json.encode(calls), stdout=subprocess.PIPE, check=True).stdout  # noqa: S603
+    )
+
+
+def convert(file: bytes, template: Template, folder: Path) -> dict[str, Any]:
+    (path := folder / "predictions.csv").write_bytes(file)
+    with warnings.catch_warnings(record=True, action="always", category=UserWarning) as caught:
+        try:
+            model = convert_predictions(path, template)
+        except Invalid as error:
+            return {"error": error.message}
+    return {"model": model.hex(), "warnings": [str(one.message) for one in caught if one.category is UserWarning]}
+
+
+def summarize(result: dict[str, Any]) -> Any:
+    return FLAG_ADVICE.sub("", result["error"]) if "error" in result else (result["model"], result["warnings"])
+
+
+def edit_cell(table: pd.DataFrame, column: int, text: str) -> bytes:
+    edited = table.astype(str)
+    edited.iloc[3, column] = text
+    return edited.to_csv(index=False).encode()
+
+
+def vary_values(table: pd.DataFrame) -> Iterator[bytes]:
+    last = table.columns[-1]
+    yield from (edit_cell(table, -1, text) for text in CELLS)
+    renamed = [table.rename(columns={last: name}) for name in ("guess", "False", "0", "id")]
+    for one in (*renamed, table[::-1], table[["id"]], table.assign(**{last: 1}, new=table[last]), table.round(3)):
+        yield one.to_csv(index=False).encode()
+    yield table.to_csv(sep=";", decimal=",").encode()
+
+
+def vary_layout(table: pd.DataFrame) -> Iterator[bytes]:
+    text = table.to_csv(index=False)
+    header, *rows = text.splitlines(keepends=True)
+    yield from (edit_cell(table, 0, one) for one in IDS)
+    yield from (text.encode(encoding) for encoding in ("utf-8-sig", "utf-16", "utf-16-be", "cp1252"))
+    for options in (
+        {"sep": "\t"},
+        {"sep": "|"},
+        {"quoting": 1},
+        {"header": False},
+        {"sep": ";", "float_format": "%.3f"},
+    ):
+        yield table.to_csv(index=False, **options).encode()
+    yield edit_cell(table.assign(remark='two\n"lines"'), 0, "7")
+    texts = [text.replace("\n", end) for end in ("\r\n", "\r", "\n\n", ",,\n", " \n")]
+    texts += [above + text for above in ("sep=,\n", "My entry\n\n", header)]
+    texts += [text + below for below in ("Total,3\n", "\x1a", "\n\n7,1", '7,"1\n', "7,1,2,3\n", rows[0], 2 * text)]
+    texts += ["", header, header + "".join(rows[5:]), text.upper(), text.replace("id", "key"), text.replace(",", ", ")]
+    yield from map(str.encode, texts)
+
+
+class Comparison:
+    """A competition of one kind, with its template for each reader."""
+
+    def __init__(self, kind: str, folder: Path) -> None:
+        metric, labels, predictions = KINDS[kind]
+        draft = build(folder, make_solution(ROWS, **labels), metric=metric)
+        self.files = draft.artefacts.architecture, draft.artefacts.evaluator, draft.artefacts.preprocessing
+        self.table, self.template = make_solution(ROWS, **predictions), get_template(draft)
+        self.served = build_template(*self.files, PUBLIC_INPUTS)
+        self.sample = draft.artefacts.attachments["sample_submission.csv"].decode()
+        self.short = replace(self.template, ids=self.template.ids[:SHORT], rows=SHORT - 2)
+
+    def build_short_call(self, file: bytes) -> list[Any]:
+        served = msgspec.structs.replace(self.served, rows=self.short.rows, public_rows=[0])
+        return ["convert", served, "\n".join(self.sample.split("\n")[: 1 + SHORT]), file.hex()]
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_browser_makes_the_same_files_and_errors(kind: str, tmp_path: Path) -> None:
+    both = Comparison(kind, tmp_path)
+    file, short = both.table.to_csv(index=False).encode(), both.table[:SHORT]
+    variants = [*vary_values(short), *(vary_layout(short) if kind in ("number", "class") else ())]
+    whole, *results = run_script(
+        ["convert", both.served, both.sample, file.hex()], *map(both.build_short_call, variants)
+    )
+    model = bytes.fromhex(convert(file, both.template, tmp_path)["model"])
+    assert bytes.fromhex(whole["model"]) == model
+    assert bytes.fromhex(whole["public"]) == predict_rows(*both.files[:2], model, PUBLIC_INPUTS, rows=64)
+    for variant, result in zip(variants, results, strict=True):
+        assert summarize(result) == summarize(convert(variant, both.short, tmp_path)), variant
+
+
+def test_browser_names_the_command_line_for_formats_that_only_it_reads(tmp_path: Path) -> None:
+    both = Comparison("number", tmp_path)
+    table = both.table[:SHORT]
+    files = [edit_cell(table, -1, text) for text in ("$5", "(5)", "1 000", "−5")]
+    files += [gzip.compress(files[0]), table.to_parquet(), table.to_csv(sep=" ", index=False).encode()]
+    for file, result in zip(files, run_script(*map(both.build_short_call, files)), strict=True):
+        assert "model" in convert(file, both.short, tmp_path)
+        assert DEFERRED in result["error"]
+
+
+def test_leaderboard_with_too_many_or_unknown_rows_is_rejected(tmp_path: Path) -> None:
+    files = Comparison("number", tmp_path).files
+    for rows in (np.zeros((ROWS + 1, 1), np.int64), np.array([[ROWS]]), np.array([[-1]])):
+        with pytest.raises(Invalid, match="does not fit its test set"):
+            build_template(*files, save({"x": rows}))
+
+
+def test_browser_has_the_same_secrets_salts_codes_and_ciphertexts() -> None:
+    key, market, cid = EcdsaSecretKey(bytes(range(1, 33))), b"\x11" * 20, compute_cid(b"model")
+    secret = "zsecret1_0102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f20ae216c2e"
+    salt = "bdd70ff589fb0683191233522c2d1a319d6f473257268daf66f82e19c767ecf3"
+    relayer_salt = "ada6b8413247c64d133784272cc86645774710395ccde3b82054c078a3a61c74"
+    assert (format_secret(key), derive_salt(key, 31337, market, 7, cid).hex()) == (secret, salt)
+    public, model, digits = generate_key_pair().public, bytes(range(250)), "0x" + key.reveal().hex()
+    code, ciphertext = JoinCode(7, key, b"\x22" * 65).encode(), encrypt_entry(public, model, bytes.fromhex(salt))
+    expected = {
+        ("formatSecret", digits): secret,
+        ("parseSecret", f"# backup\r\n{secret.upper()}\r\n"): digits,
+        ("parseSecret", secret[:-1] + "f"): {"error": "The account secret is incomplete or mistyped: copy it again."},
+        ("deriveSalt", digits, 31337, "0x" + market.hex(), 7, cid): "0x" + salt,
+        ("deriveRelayerSalt", "0x" + salt, "https://relayer.example"): "0x" + relayer_salt,
+        ("parseJoinCode", f"{code[:70]}\n{code[70:]}"): {
+            "projectId": 7,
+            "key": digits,
+            "hostSignature": "0x" + "22" * 65,
+        },
+        ("parseJoinCode", code.replace("-7-", "-8-")): {"error": "The join code has a typo; copy it again."},
+        ("encryptEntry", "0x" + public.hex(), model.hex(), "0x" + salt): ciphertext.hex(),
+    }
+    assert run_script(*expected) == list(expected.values())

@@ -1,0 +1,28 @@
+// Runs functions of the portal's script. Reads a JSON list of calls, and prints each one's result or error.
+import { json } from "node:stream/consumers";
+
+import { encodeLookup } from "../../../services/portal/wallet/lookup.js";
+import { IdIndex, readPredictions } from "../../../services/portal/wallet/predictions.js";
+import * as secrets from "../../../services/portal/wallet/secrets.js";
+
+const toHex = (bytes) => Buffer.from(bytes).toString("hex");
+const functions = {
+  ...secrets,
+  encryptEntry: (key, model, salt) => toHex(secrets.encryptEntry(key, Buffer.from(model, "hex"), salt)),
+  convert(template, sample, file) {
+    const warnings = [];
+    const predictions = readPredictions(Buffer.from(file, "hex"), template, new IdIndex(sample), (text) => warnings.push(text));
+    const { model, publicPredictions } = encodeLookup(template, predictions);
+    return { model: toHex(model), public: toHex(publicPredictions), warnings };
+  },
+};
+
+function call([name, ...values]) {
+  try {
+    return functions[name](...values);
+  } catch (error) {
+    return { error: error.message };
+  }
+}
+
+console.log(JSON.stringify((await json(process.stdin)).map(call)));

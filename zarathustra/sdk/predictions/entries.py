@@ -1,4 +1,7 @@
-"""Reads a file of predictions as people save it, and rejects a wrong one with its line."""
+"""Reads a file of predictions as people save it, and rejects a wrong one with its line.
+
+The portal's `predictions.js` applies the same rules in the browser, so change both together.
+"""
 
 import csv
 import io

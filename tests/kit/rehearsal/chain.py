@@ -55,8 +55,7 @@ class Chain:
         wait_until_empty(lambda: get_root_certificate(self.folder).chmod(0o644))
 
     def set_base_fee(self, gwei: float) -> None:
-        (draft := self.folder / "rpc" / "next-base-fee").write_text(hex(round(gwei * 10**9)))
-        draft.replace(draft.with_name("base-fee"))
+        self._tell_miner("base-fee", hex(round(gwei * 10**9)))
 
     def fund(self, address: str, *, ether: float, usdc: int = 0) -> None:
         call("anvil_setBalance", address, hex(round(ether * 10**18)))
@@ -76,8 +75,11 @@ class Chain:
         call("evm_increaseTime", max(0, time_s - now))
 
     def skip_blocks(self, count: int) -> None:
-        for _ in range(0, count, 100):
-            call("anvil_mine", hex(100), hex(12))
+        wait_until_empty(self._tell_miner("skipped-blocks", str(count)).exists)
+
+    def _tell_miner(self, name: str, value: str) -> Path:
+        (draft := self.folder / "rpc" / "draft").write_text(value)
+        return draft.replace(draft.with_name(name))
 
 
 def call(method: str, *params: object) -> Any:
@@ -100,6 +102,10 @@ async def _serve(folder: Path) -> None:
         environment = {"PATH": os.environ["PATH"], "HOME": str(folder), "XDG_DATA_HOME": str(folder)}
         spawn(["caddy", "run", f"--config={folder}/Caddyfile"], folder / "caddy.log", environment)
         while True:
+            if (skipped := folder / "skipped-blocks").exists():
+                for _ in range(0, int(skipped.read_text()), 100):
+                    await provider.skip_blocks(100)
+                skipped.unlink()
             await asyncio.to_thread(call, "anvil_setNextBlockBaseFeePerGas", (folder / "base-fee").read_text())
             await asyncio.to_thread(call, "evm_mine")
             (folder / "requests.json").write_text(json.dumps({"calls": provider.calls, "errors": provider.rejections}))

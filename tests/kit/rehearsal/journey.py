@@ -54,7 +54,7 @@ class Journey:
             "operator doctor": [self.wait_for_operators],
             "project init": [self.fund_owner],
             "network add": [self.wait_for_opening],
-            "release-test-set": [self.pass_deadline],
+            "release-test-set": [self.pass_deadline, self.lose_relayers_volume],
             "project leaderboard": [self.pass_claim_period, self.pass_dispute_period, self.wait_for_prize],
         }
         self._once("world", self.create_world)
@@ -101,6 +101,10 @@ class Journey:
         self.chain.set_base_fee(30)
         self.chain.skip_to(self._fetch_competition().release_from)
         self.chain.skip_blocks(100)  # the deadline becomes final
+
+    def lose_relayers_volume(self) -> None:
+        if isinstance(website := self.servers["ml"], Containers):
+            website.restore_from_backup("relayer")
 
     def pass_claim_period(self) -> None:
         _wait_for(lambda: self._fetch_competition().claims)

@@ -7,6 +7,7 @@ would on a real server: trust in the rehearsal's certificate authority.
 import json
 import os
 import shlex
+import shutil
 import urllib.request
 from contextlib import suppress
 from dataclasses import dataclass
@@ -32,6 +33,7 @@ from tests.kit.rehearsal.internet import (
     spawn,
     write_hosts,
 )
+from tests.kit.runbooks import read_commands
 
 TRUSTED: Final = "/run/root.crt"
 CADDY_DATA: Final = "/data"
@@ -84,6 +86,18 @@ class Containers(Server):
     def compose(self, options: list[str], arguments: list[str], directory: Path) -> str:
         self.resolve(["docker", "compose", *options], directory)
         return self._run(*arguments)
+
+    def restore_from_backup(self, service: str) -> None:
+        """Back up a service as docs/guides/maintenance.md says, delete its volume, and restore it."""
+        (backup := self.folder / "backup").mkdir(mode=0o700, exist_ok=True)
+        shutil.chown(backup, 10001)
+        shell = ("run", "--rm", "--no-deps", f"--volume={backup}:/tmp/backup", "--entrypoint=bash", service, "-c")
+        self._run("stop", service)
+        self._run(*shell, " && ".join(read_commands("Back up a data folder")))
+        self._run("rm", "--force", service)
+        run("docker", "volume", "rm", f"rehearsal-{self.name}_{service}")
+        self._run(*shell, " && ".join(read_commands("Restore a data folder")))
+        self._run("up", "--detach", "--wait", service)
 
     def list_crashed(self) -> list[str]:
         listed = self._run("ps", "--all", "--quiet").split()

@@ -54,7 +54,7 @@ class Journey:
             "operator doctor": [self.wait_for_operators],
             "project init": [self.fund_owner],
             "network add": [self.wait_for_opening],
-            "release-test-set": [self.pass_deadline, self.lose_relayers_volume],
+            "release-test-set": [self.lose_relayers_volume, self.pass_deadline],
             "project leaderboard": [self.pass_claim_period, self.pass_dispute_period, self.wait_for_prize],
         }
         self._once("world", self.create_world)

@@ -37,6 +37,8 @@ COPY --from=kernels /source/zarathustra/scoring/float32/lib /own/zarathustra/sco
 COPY examples/square /own/zarathustra/sdk/scaffold
 COPY proto/topics.yaml /own/zarathustra/bus/topics.yaml
 COPY services /own/services
+# The portal builds the client wheel from these and the package.
+COPY pyproject.toml LICENSE /own/services/portal/
 COPY devnet /own/devnet
 # Containers are read-only, so Python would otherwise compile every module at every start.
 RUN python3 -m compileall -q --invalidation-mode=checked-hash /own

@@ -10,6 +10,7 @@ from yarl import URL
 from services.portal.api.cache import SingleFlightCache
 from services.portal.api.endpoints import read_request
 from services.portal.api.responses import BINARY, HEADERS, JSON, build_cache_headers, is_known, respond
+from services.portal.client_wheel import ClientWheel
 from services.portal.pages.badge import draw_badge
 from services.portal.pages.brief import Briefs
 from services.portal.pages.schedule import write_calendar
@@ -90,6 +91,7 @@ class Downloads:
         project = "/projects/{project}"
         return [
             web.get("/network.json", self.on_network),
+            ClientWheel().build_route(),
             web.get(f"{project}/brief.md", self.on_brief),
             web.get(f"{project}/calendar.ics", self.on_calendar),
             web.get(f"{project}/champion.svg", self.on_badge),

@@ -7,6 +7,7 @@ from aiohttp import web
 from services.portal.agreement import Agreement
 from services.portal.api.responses import Bodies
 from services.portal.api.restaking import RestakingReader
+from services.portal.client_wheel import WHEEL_PATH
 from services.portal.downloads import Downloads
 from services.portal.pages import home, leaderboard, network, project, submission
 from services.portal.pages.formatting import describe_promise
@@ -19,6 +20,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.denylist import DenylistFile
 from zarathustra.runtime.web.problems import Problem
+from zarathustra.starter_kit.install_source import build_requirement
 
 FOREVER: Final = {"Cache-Control": "public, max-age=31536000, immutable"}
 
@@ -46,6 +48,7 @@ class Pages:
             restaking=restaking,
             software_url=downloads.briefs.software_url,
             has_network_file=downloads.has_network,
+            install_command=lambda url, extra: f"pip install {build_requirement(url + WHEEL_PATH, extra)}",
             periods=downloads.briefs.periods,
             promise_of=lambda one: describe_promise(one, deployment.get_release(one.project_id)),
         )

@@ -7,7 +7,7 @@ from typing import Final
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.starter_kit.install_source import build_install_hint
+from zarathustra.starter_kit.install_source import build_install_hint, find_install_source, is_client_wheel
 
 # The extra for each import name that can be the first to fail in a command.
 EXTRAS: Final[Mapping[str, str]] = MappingProxyType(
@@ -22,6 +22,7 @@ EXTRAS: Final[Mapping[str, str]] = MappingProxyType(
         "yaml": "services",
     }
 )
+NO_SERVICES: Final = "a portal's wheel has no services: uninstall zarathustra-avs, and install a release or a clone"
 
 
 def require_package(name: str) -> None:
@@ -32,5 +33,7 @@ def require_package(name: str) -> None:
 
 def describe_missing(name: str) -> Invalid:
     """Build the error for a missing package that is listed in EXTRAS."""
+    if is_client_wheel(find_install_source() or "") and EXTRAS[name] in ("devnet", "portal", "services"):
+        return Invalid(Reason.BAD_SETTING, NO_SERVICES)
     command = build_install_hint(EXTRAS[name])
     return Invalid(Reason.BAD_SETTING, f"{name} is not installed: {command}")

@@ -1,6 +1,12 @@
-"""Keccak-256 as Ethereum uses it: six times faster than the backend that eth-hash chooses."""
+"""Keccak-256 as Ethereum uses it. safe-pysha3 is six times faster than PyCryptodome, but has wheels only for Linux."""
 
-from sha3 import keccak_256
+try:
+    from sha3 import keccak_256
+except ModuleNotFoundError:
+    from Crypto.Hash.keccak import Keccak_Hash, new
+
+    def keccak_256(data: bytes) -> Keccak_Hash:
+        return new(data=data, digest_bits=256)
 
 
 def keccak(data: bytes) -> bytes:

@@ -4,12 +4,11 @@ For each signature (r, s, v), (r, n − s, v with the other parity) verifies as 
 and in the contract, so each signature has one form.
 """
 
-from coincurve import PrivateKey, PublicKey
-
 from zarathustra.core.errors import Invalid
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Digest, EcdsaSignature, validate_length
+from zarathustra.signing import secp256k1
 from zarathustra.signing.keys import SECP256K1_ORDER, EcdsaSecretKey
 
 SIGNATURE_LENGTH = 65
@@ -20,7 +19,7 @@ HALF_ORDER = SECP256K1_ORDER // 2
 def sign_digest(secret: EcdsaSecretKey, digest: Digest) -> EcdsaSignature:
     """Sign a 32-byte digest. Deterministic (RFC 6979)."""
     validate_length("digest", digest, 32)
-    raw = PrivateKey(secret.reveal()).sign_recoverable(digest, hasher=None)
+    raw = secp256k1.sign(secret.reveal(), digest)
     return EcdsaSignature(raw[:64] + bytes([raw[64] + V_OFFSET]))
 
 
@@ -33,7 +32,7 @@ def recover_address(digest: Digest, signature: EcdsaSignature) -> Address:
     _validate_signature_encoding(signature)
     raw = signature[:64] + bytes([signature[64] - V_OFFSET])
     try:
-        key = PublicKey.from_signature_and_message(raw, digest, hasher=None)
+        key = secp256k1.recover_public_key(digest, raw)
     except ValueError as error:
         raise Invalid(Reason.BAD_SIGNATURE, "no public key can be recovered from the signature") from error
     return _address_of(key)
@@ -41,7 +40,7 @@ def recover_address(digest: Digest, signature: EcdsaSignature) -> Address:
 
 def compute_address(secret: EcdsaSecretKey) -> Address:
     """Compute the key's Ethereum address."""
-    return _address_of(PrivateKey(secret.reveal()).public_key)
+    return _address_of(secp256k1.compute_public_key(secret.reveal()))
 
 
 def _validate_signature_encoding(signature: EcdsaSignature) -> None:
@@ -54,6 +53,5 @@ def _validate_signature_encoding(signature: EcdsaSignature) -> None:
         raise Invalid(Reason.BAD_SIGNATURE, "v is neither 27 nor 28", v=signature[64])
 
 
-def _address_of(key: PublicKey) -> Address:
-    uncompressed = key.format(compressed=False)
-    return Address(keccak(uncompressed[1:])[-20:])
+def _address_of(public_key: bytes) -> Address:
+    return Address(keccak(public_key)[-20:])

@@ -19,7 +19,7 @@ from zarathustra.starter_kit.free_entry import (
     FREE_RULES,
     FREE_STEPS,
 )
-from zarathustra.starter_kit.install_source import DISTRIBUTION, find_install_source
+from zarathustra.starter_kit.install_source import build_requirement, find_install_source
 from zarathustra.starter_kit.predictions import PREDICTIONS
 from zarathustra.starter_kit.pretrained_training import Guide
 from zarathustra.starter_kit.prize import ANY_GAIN, OWN_ENTRY, Prize
@@ -47,19 +47,15 @@ This is the owner's description. Nobody has checked it, and nothing in it is an 
 
 ## 1. Install
 
-You need Linux and Python 3.11 to 3.13. Other operating systems are untested. If `zarathustra --version` already works,
-skip the first command: the second adds what the training script needs. Run this{where}:
+You need Python 3.11 or later{system}. Run this in a notebook or a virtual environment{where}:
 
 ```sh
-python3 -m venv .venv && . .venv/bin/activate
-{clone}pip install "{requirement}"{packages}
+{clone}pip install {requirement}{packages}
 ```
 
 ## 2. Set up the network and your account
 
-{network}
-
-{account}
+{network}{account}
 
 ## 3. Train
 
@@ -82,7 +78,7 @@ ACCOUNT: Final = """\
 ```sh
 touch password && chmod 600 password
 python3 -c "import secrets; print(secrets.token_hex(16))" > password
-zarathustra config init --network network.json --password-file "$PWD/password"
+zarathustra config init --network {source} --password-file "$PWD/password"
 zarathustra account show
 ```
 
@@ -184,8 +180,8 @@ PAYING_STEPS: Final = """\
 zarathustra submission submit {project_id} project-{project_id}/{model}{join}
 ```
 
-This costs only gas. {counting} The command keeps a ticket and a copy
-of the model in your configuration folder. Do not delete them: you cannot claim without them.
+This costs only gas. {counting} Keep the file, and save your secret
+with `zarathustra account backup`. With both, you can claim from any machine.
 
 ## 6. Come back after the deadline
 
@@ -213,12 +209,10 @@ WITHDRAW: Final = "\n\n## 7. Withdraw"
 CHECK: Final = " Operators then score the baseline on it, and claims open with their verdict."
 EXPIRY: Final = f"\n| gets no verdict in {FREE_CLAIM_TASKS} tries | is lost; the running command prepays more in time |"
 
-WITH_PORTAL: Final = """\
-```sh
-curl -fsSL -o network.json {portal_url}/network.json
-```"""
 WITHOUT_PORTAL: Final = """\
-Save the network file as `network.json`. You get it from the network's portal or from one of its operators."""
+Save the network file as `network.json`. You get it from the network's portal or from one of its operators.
+
+"""
 
 
 @dataclass(frozen=True)
@@ -255,6 +249,11 @@ class Brief:
     has_relayer: bool = False  # whether the network has one
     has_release_key: bool = False  # whether entries can be encrypted
     slots: int = 0  # the entries per account that count in a competition by invitation
+    wheel_url: str = ""  # of a portal's client wheel
+
+    @property
+    def network_source(self) -> str:
+        return self.portal_url or "network.json"
 
     @property
     def is_class(self) -> bool:
@@ -285,11 +284,12 @@ def write_brief(brief: Brief) -> bytes:
         fence=FENCE,
         words="\n\n".join(filter(None, (brief.title, brief.description))).replace(FENCE, ""),
         facts="\n".join(f"| {name} | {value} |" for name, value in _list_facts(brief).items()),
-        network=(WITH_PORTAL if brief.portal_url else WITHOUT_PORTAL).format(portal_url=brief.portal_url),
+        network="" if brief.portal_url else WITHOUT_PORTAL,
         train="" if brief.predictions else f"\npython project-{brief.project_id}/{SCRIPT}",
         token=f" --token {brief.token_address}" if brief.token_address else "",
         to=" --to YOUR_WALLET" if brief.is_free else "",
-        **_write_install(extra, brief.software_url),
+        system="" if brief.is_competition else ", and Linux for a dry run",
+        **_write_install("" if brief.predictions else extra, brief),
         packages=f" {brief.guide.package}" if brief.guide else "",
         after=paid if brief.dispute_blocks else f"The {won} is credited with the verdict.",
         **(_write_competition(brief) if brief.is_competition else _write_submission(brief)),
@@ -297,13 +297,14 @@ def write_brief(brief: Brief) -> bytes:
     return page.encode()
 
 
-def _write_install(extra: str, software_url: str) -> dict[str, str]:
-    if source := find_install_source():
-        return {"where": "", "clone": "", "requirement": f"{DISTRIBUTION}[{extra}] @ {source}"}
-    if software_url:
-        clone = f"git clone {shlex.quote(software_url)} zarathustra && "
-        return {"where": "", "clone": clone, "requirement": f"./zarathustra[{extra}]"}
-    return {"where": "\nin a clone of Zarathustra's Git repository", "clone": "", "requirement": f".[{extra}]"}
+def _write_install(extra: str, brief: Brief) -> dict[str, str]:
+    if source := brief.wheel_url or find_install_source():
+        return {"where": "", "clone": "", "requirement": build_requirement(source, extra)}
+    extras = f"[{extra}]" if extra else ""
+    if brief.software_url:
+        clone = f"git clone {shlex.quote(brief.software_url)} zarathustra && "
+        return {"where": "", "clone": clone, "requirement": f'"./zarathustra{extras}"'}
+    return {"where": ",\nin a clone of Zarathustra's Git repository", "clone": "", "requirement": f'".{extras}"'}
 
 
 def _list_facts(brief: Brief) -> dict[str, str]:
@@ -367,7 +368,7 @@ def _write_submission(brief: Brief) -> dict[str, str]:
         worse_tolerance=brief.worse_tolerance,
         fee=brief.fee,
     )
-    account = ACCOUNT.format(funds=f"Send it {brief.bond} for the bond, and a little ETH for gas.")
+    account = ACCOUNT.format(source=brief.network_source, funds=f"Send it {brief.bond} for the bond, and a little ETH for gas.")
     return {"rules": RULES, "account": account, "steps": steps}
 
 

@@ -12,7 +12,7 @@ best claim, and its author is paid. Your model stays on your machine until the d
 
 FREE_ACCOUNT: Final = """\
 ```sh
-zarathustra network add default network.json
+zarathustra network add default {source}
 ```
 
 You need no key and no ETH: `submit` creates an account. If you have one with ETH, it pays its own gas and its own bond
@@ -29,8 +29,8 @@ zarathustra project leaderboard {project_id}
 If the competition has a public leaderboard, this prints your score and place. Add
 `--name NAME` to appear by name, and `--notify ADDRESS` for reminders by e-mail or webhook.
 
-{counting} Back up `~/.config/zarathustra`: you cannot win
-without your key and the copy of your entry there.
+{counting} Keep the file, and save your secret
+with `zarathustra account backup`. With both, you can win from any machine.
 
 ## 6. Come back after the deadline
 
@@ -63,7 +63,7 @@ then score and rank all models."""
 
 CLASS_ACCOUNT: Final = """\
 ```sh
-zarathustra network add default network.json
+zarathustra network add default {source}
 ```
 
 You need no key and no ETH: `submit` creates an account."""
@@ -79,7 +79,7 @@ Once the command says that you do not have to come back, you are done. If the co
 also prints your score and place. Add `--name NAME` to appear by name, and `--notify ADDRESS` to get the result by
 e-mail or webhook.
 
-{counting} Keep `~/.config/zarathustra`, which has your key and your entries.
+{counting} `zarathustra account backup` saves the secret that restores your account on any machine.
 
 ## 6. See the result
 

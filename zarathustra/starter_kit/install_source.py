@@ -13,6 +13,17 @@ from urllib.parse import unquote, urlsplit
 DISTRIBUTION: Final = "zarathustra-avs"
 # A portal shows the result to everyone, so it must have no credentials, local path or internal host name.
 PUBLIC_SOURCE: Final = re.compile(r"git\+https://(github\.com|gitlab\.com|codeberg\.org)(/[\w.-]+)+@[0-9a-f]{40}")
+CLIENT_WHEEL_PATH: Final = "/client/zarathustra_avs-{version}-py3-none-any.whl"  # on a portal
+_CLIENT_WHEEL_URL: Final = re.compile(r"https?://[\w.:/-]+" + CLIENT_WHEEL_PATH.format(version=r"[\w.]+"))
+
+
+def build_requirement(source: str, extra: str = "") -> str:
+    """Return pip's argument for the package at a URL, quoted for Unix shells, PowerShell and cmd alike."""
+    return f'"{DISTRIBUTION}[{extra}] @ {source}"' if extra else source
+
+
+def is_client_wheel(url: str) -> bool:
+    return _CLIENT_WHEEL_URL.fullmatch(url) is not None
 
 
 def build_install_hint(extra: str, *, is_public: bool = False) -> str:
@@ -22,7 +33,7 @@ def build_install_hint(extra: str, *, is_public: bool = False) -> str:
     name, the command is for a clone, and a remark after it says so.
     """
     if source := find_install_source():
-        return f'pip install "{DISTRIBUTION}[{extra}] @ {source}"'
+        return f"pip install {build_requirement(source, extra)}"
     origin = json.loads(_read_direct_url())
     url = urlsplit(origin.get("url", ""))
     path = Path(unquote(url.path), origin.get("subdirectory", ""))
@@ -33,7 +44,7 @@ def build_install_hint(extra: str, *, is_public: bool = False) -> str:
 
 
 def find_install_source() -> str | None:
-    """Return the pip URL of the installed commit, or None unless it came from a well-known Git host."""
+    """Return the pip URL of this installation, or None unless it came from a portal or a well-known Git host."""
     return parse_install_source(_read_direct_url())
 
 
@@ -49,6 +60,8 @@ def _read_direct_url() -> str:
 def parse_install_source(direct_url: str) -> str | None:
     """Return the pip URL for the content of a `direct_url.json` (PEP 610), or None if it is unsafe to show."""
     origin = json.loads(direct_url)
+    if is_client_wheel(url := str(origin.get("url"))):
+        return url
     checkout = origin.get("vcs_info", {})
     source = f"{checkout.get('vcs')}+{origin.get('url')}@{checkout.get('commit_id')}"
     return source if PUBLIC_SOURCE.fullmatch(source) else None

@@ -9,6 +9,7 @@ from markupsafe import Markup
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.api.endpoints import Question
+from services.portal.client_wheel import WHEEL_PATH
 from services.portal.pages.formatting import describe_promise, invite
 from services.portal.pages.markdown import render_document
 from services.portal.pages.metric import find_metric
@@ -61,7 +62,7 @@ class Briefs:
             ceilings=project.ceilings,
             licence=about.licence if about else "",
             token_address="" if project.token == COIN else project.token,
-            software_url=self.software_url,
+            wheel_url=portal_url + WHEEL_PATH,
         )
         return write_brief(self._add_competition(brief, project, project.competition) if project.competition else brief)
 

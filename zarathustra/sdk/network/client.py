@@ -3,7 +3,8 @@
 from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, replace
-from functools import cached_property, partial
+from functools import cache, cached_property, partial
+from importlib.util import find_spec
 
 from zarathustra.chain.contracts import CenterContract, GovernanceContract, MarketContract
 from zarathustra.chain.holdout import HoldoutContract, HoldoutReader
@@ -21,6 +22,7 @@ from zarathustra.sdk.network.files import NetworkFiles
 from zarathustra.sdk.network.pinning import PinningService, find_pinning_service
 from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.signing.keys import EcdsaSecretKey
+from zarathustra.starter_kit.install_source import build_install_hint
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
 from zarathustra.store.port import ArtefactWriter
@@ -125,15 +127,24 @@ async def open_client(
 def build_client(reader: Reader, sender: Sender) -> Client:
     """Build a client that sends its transactions through `sender`."""
     network = reader.network
+    has_node = bool(network.ipfs_api_url) and _can_write_to_ipfs()
     return Client(
         reader=reader,
         sender=sender,
-        writer=Writer(network.ipfs_api_url, source=reader.artefacts) if network.ipfs_api_url else None,
+        writer=Writer(network.ipfs_api_url, source=reader.artefacts) if has_node else None,
         governance=GovernanceContract(sender, network.deployment),
         center=CenterContract(sender, network.deployment),
         market=MarketContract(sender, network.deployment),
-        pinning=find_pinning_service(network.ipfs_api_url) if network.ipfs_api_url else None,
+        pinning=find_pinning_service(network.ipfs_api_url) if has_node else None,
     )
+
+
+@cache
+def _can_write_to_ipfs() -> bool:
+    """Return whether the IPFS client is installed, and warn once if not. Files then go straight to operators."""
+    if not (is_installed := find_spec("ipfshttpclient") is not None):
+        get_logger().warning(f"To upload files to the network file's IPFS node, run {build_install_hint('ipfs')}")
+    return is_installed
 
 
 async def log_intent(intent: Intent) -> None:

@@ -1,0 +1,125 @@
+"""The client wheel: the Python package for entrants, which the portal packs from the code that it runs.
+
+It therefore matches the network's release, whether the portal runs from an image, a pip install or a checkout. Unlike a
+release's wheel, it has no services, and omits the dependencies in `[tool.zarathustra.client]` of `pyproject.toml`.
+"""
+
+import asyncio
+import io
+import re
+import tomllib
+from base64 import urlsafe_b64encode
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from hashlib import sha256
+from pathlib import Path
+from typing import Any, Final
+from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
+
+from aiohttp import web
+
+import zarathustra
+from services.portal.api.cache import SingleFlightCache
+from services.portal.api.responses import BINARY, HEADERS, build_cache_headers, is_known
+from zarathustra.runtime.version import VERSION
+from zarathustra.starter_kit.install_source import CLIENT_WHEEL_PATH
+
+WHEEL_PATH: Final = CLIENT_WHEEL_PATH.format(version=VERSION)
+DIST_INFO: Final = f"zarathustra_avs-{VERSION}.dist-info"
+WHEEL_FILE: Final = b"Wheel-Version: 1.0\nGenerator: zarathustra\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
+PACKAGE: Final = Path(zarathustra.__file__).parent
+SERVER_FOLDER: Final = "zarathustra/network/"
+# A checkout can have stray files, such as an editor's backups, which must not be published.
+SUFFIXES: Final = frozenset({".json", ".md", ".py", ".pyi", ".safetensors", ".so", ".toml", ".typed"})
+CHUNK_BYTES: Final = 1 << 16
+
+
+class ClientWheel:
+    """Serves the client wheel, which is built on the first request and then kept in memory."""
+
+    def __init__(self) -> None:
+        self._cache = SingleFlightCache[str, bytes](1)
+
+    def build_route(self) -> web.RouteDef:
+        return web.get(WHEEL_PATH, self._on_download)
+
+    async def _on_download(self, request: web.Request) -> web.StreamResponse:
+        wheel = await self._cache.get(VERSION, lambda: asyncio.to_thread(build_wheel))
+        tag = sha256(wheel).hexdigest()[:32]
+        if is_known(request, tag):
+            return web.Response(status=304, headers=build_cache_headers(tag))
+        response = web.StreamResponse(headers={**HEADERS, **build_cache_headers(tag), "Content-Type": BINARY})
+        response.content_length = len(wheel)
+        with suppress(ConnectionError):
+            await response.prepare(request)
+            # In chunks, or each slow client would hold a whole copy in its socket's buffer.
+            for start in () if request.method == "HEAD" else range(0, len(wheel), CHUNK_BYTES):
+                await response.write(wheel[start : start + CHUNK_BYTES])
+        return response
+
+
+def build_wheel() -> bytes:
+    """Return the client wheel. The same files give the same bytes, so replicas agree."""
+    # A release's wheel and the image have pyproject.toml and LICENSE next to this module.
+    root = next(one for one in (Path(__file__).parent, PACKAGE.parent) if (one / "pyproject.toml").is_file())
+    config = tomllib.loads((root / "pyproject.toml").read_text(encoding="utf-8"))
+    files = dict(_read_folder(PACKAGE, "zarathustra"))
+    for source, target in config["tool"]["hatch"]["build"]["targets"]["wheel"]["force-include"].items():
+        files.update(_read_folder(root / source, target))  # only a checkout has these outside the package
+    scripts = "".join(f"{name} = {target}\n" for name, target in config["project"]["scripts"].items())
+    files |= {
+        f"{DIST_INFO}/METADATA": _write_metadata(config["project"], config["tool"]["zarathustra"]["client"]),
+        f"{DIST_INFO}/WHEEL": WHEEL_FILE,
+        f"{DIST_INFO}/entry_points.txt": f"[console_scripts]\n{scripts}".encode(),
+        f"{DIST_INFO}/LICENSE": (root / "LICENSE").read_bytes(),
+    }
+    return _compress({**files, f"{DIST_INFO}/RECORD": _write_record(files)})
+
+
+def _read_folder(folder: Path, target: str) -> Iterator[tuple[str, bytes]]:
+    for path in sorted(folder.rglob("*")):
+        name = f"{target}/{path.relative_to(folder).as_posix()}"
+        if path.suffix in SUFFIXES and "/." not in name and not name.startswith(SERVER_FOLDER) and path.is_file():
+            yield name, path.read_bytes()
+
+
+def _write_metadata(project: Mapping[str, Any], client: Mapping[str, list[str]]) -> bytes:
+    needed = [one for one in project["dependencies"] if re.split(r"[^\w.-]", one)[0] not in client["omit"]]
+    lines = [
+        "Metadata-Version: 2.1",
+        f"Name: {project['name']}",
+        f"Version: {VERSION}",
+        f"Summary: {project['description']}",
+        f"License: {project['license']}",
+        f"Requires-Python: {project['requires-python']}",
+        *(f"Requires-Dist: {one}" for one in needed),
+    ]
+    for extra in client["extras"]:
+        lines.append(f"Provides-Extra: {extra}")
+        lines += [f"Requires-Dist: {one}; extra == '{extra}'" for one in _list_requirements(project, extra)]
+    return "".join(f"{line}\n" for line in lines).encode()
+
+
+def _list_requirements(project: Mapping[str, Any], extra: str) -> Iterator[str]:
+    """Yield an extra's requirements. References to other extras are expanded, or pip could ask PyPI for our name."""
+    for requirement in project["optional-dependencies"][extra]:
+        if own := re.fullmatch(rf"{project['name']}\[(.*)\]", requirement):
+            for other in own[1].split(","):
+                yield from _list_requirements(project, other)
+        else:
+            yield requirement
+
+
+def _write_record(files: Mapping[str, bytes]) -> bytes:
+    digests = {name: urlsafe_b64encode(sha256(content).digest()).decode() for name, content in files.items()}
+    rows = "".join(f"{name},sha256={digest.rstrip('=')},{len(files[name])}\n" for name, digest in digests.items())
+    return f"{rows}{DIST_INFO}/RECORD,,\n".encode()
+
+
+def _compress(files: Mapping[str, bytes]) -> bytes:
+    with ZipFile(buffer := io.BytesIO(), "w") as archive:
+        for name, content in files.items():
+            member = ZipInfo(name)
+            member.external_attr = 0o100644 << 16
+            archive.writestr(member, content, ZIP_DEFLATED)
+    return buffer.getvalue()

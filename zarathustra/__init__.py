@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from zarathustra.formats.measures import Measure
     from zarathustra.relaying.history import ListedEntry
     from zarathustra.scoring.model import build_module, save_parameters
-    from zarathustra.sdk.api.account import Zarathustra
+    from zarathustra.sdk.api.account import Zarathustra, connect
     from zarathustra.sdk.api.authoring import check_project, create_competition
     from zarathustra.sdk.api.projects import ProjectHandle
     from zarathustra.sdk.api.submissions import SubmissionHandle
@@ -77,6 +77,7 @@ __all__ = [
     "ZarathustraError",
     "build_module",
     "check_project",
+    "connect",
     "create_competition",
     "encode_data_set",
     "encode_model",
@@ -118,6 +119,7 @@ _MODULES: Final = {
     "ZarathustraError": "zarathustra.core.errors",
     "build_module": "zarathustra.scoring.model",
     "check_project": "zarathustra.sdk.api.authoring",
+    "connect": "zarathustra.sdk.api.account",
     "create_competition": "zarathustra.sdk.api.authoring",
     "encode_data_set": "zarathustra.sdk.files.arrays",
     "encode_model": "zarathustra.sdk.files.weights",

@@ -15,7 +15,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.relaying.codec import decode, encode
 from zarathustra.relaying.messages import ChoiceRequest, require_signer
-from zarathustra.relaying.responses import Entry, EntryState
+from zarathustra.relaying.responses import LATER_CHOICE, Entry, EntryState
 from zarathustra.signing.join_codes import validate_admission
 
 CONFIRMATIONS: Final = 12  # blocks for which a registration is watched, in case a reorg removes it
@@ -50,7 +50,7 @@ class Choices:
         if choice == latest:
             return False
         if choice.sequence <= latest.sequence:
-            raise Invalid(Reason.BAD_ARGUMENT, "the account has signed a later choice")
+            raise Invalid(Reason.BAD_ARGUMENT, LATER_CHOICE)
         if not current.sequence or request.admission:
             await self._validate_code(snapshot, request)
         if await self._context.chain.has_code(account):

@@ -12,6 +12,7 @@ from zarathustra.sdk.competitions.entering import Entrant, Position
 from zarathustra.sdk.competitions.registration import EntryOptions, Registered, choose_payer, enter_competition
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.submissions.retrying import Notice
+from zarathustra.signing.account_secret import derive_salt
 from zarathustra.signing.ecdsa import sign_digest
 
 T = TypeVar("T")
@@ -34,7 +35,8 @@ class Entrants:
         client = self.contest.entrant(number)
         local = {"rpc_urls": ("http://127.0.0.1",), "ipfs_api_url": "", "relayers": tuple(self.urls)}
         reader = replace(client.reader, network=replace(client.reader.network, **local))
-        return replace(client, reader=reader, sign=partial(sign_digest, ENTRANTS[number]))
+        key = ENTRANTS[number]
+        return replace(client, reader=reader, sign=partial(sign_digest, key), derive_salt=partial(derive_salt, key))
 
     async def fund(self, number: int, amount: int) -> None:
         await self.contest.market.rpc.call("anvil_setBalance", "0x" + self.open(number).address.hex(), hex(amount))

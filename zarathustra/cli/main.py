@@ -27,7 +27,7 @@ from zarathustra.runtime.version import VERSION
 # Each command's module and summary, so that --help can list the commands without importing them.
 PLACES: Final[Mapping[str, tuple[str, str]]] = MappingProxyType(
     {
-        "account": ("contributor.account", "Show your balance, and withdraw what the contracts owe you."),
+        "account": ("contributor.account", "Back up or restore your account, show its balance, and withdraw prizes."),
         "admin": (
             "administrator.admin",
             "Deploy and administer the contracts: admission of operators, parameters, pausing and disputes.",

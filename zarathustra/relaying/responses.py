@@ -7,6 +7,7 @@ from typing import Final
 from zarathustra.core.types import Address, EcdsaSignature, Micro, ProjectId, Wei
 from zarathustra.relaying.messages import CodeRequest, NameRequest, NoteRequest, TeamRequest
 
+LATER_CHOICE: Final = "the account has signed a later choice"  # a refusal after which clients try again
 PROTOCOL: Final = 2  # adds quotes, encrypted entries, payees and invitations to the routes of 0.4.0
 
 

@@ -368,7 +368,9 @@ def _write_submission(brief: Brief) -> dict[str, str]:
         worse_tolerance=brief.worse_tolerance,
         fee=brief.fee,
     )
-    account = ACCOUNT.format(source=brief.network_source, funds=f"Send it {brief.bond} for the bond, and a little ETH for gas.")
+    account = ACCOUNT.format(
+        source=brief.network_source, funds=f"Send it {brief.bond} for the bond, and a little ETH for gas."
+    )
     return {"rules": RULES, "account": account, "steps": steps}
 
 
@@ -394,7 +396,8 @@ def _write_competition(brief: Brief) -> dict[str, str]:
     funds = f"Send it a little ETH for gas. You need the bond of {brief.bond} only to claim."
     payouts = _write_payouts(brief.prize) if brief.prize and not brief.is_class else ""
     rules = rules.format(promise=f"{brief.promise} {OWN_ENTRY}".strip())
-    return {"rules": payouts + rules, "account": account.format(funds=funds, bond=brief.bond), "steps": steps}
+    account = account.format(funds=funds, bond=brief.bond, source=brief.network_source)
+    return {"rules": payouts + rules, "account": account, "steps": steps}
 
 
 def _choose_templates(brief: Brief) -> tuple[str, str, str]:

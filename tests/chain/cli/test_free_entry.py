@@ -12,6 +12,8 @@ import lightgbm
 import numpy as np
 import pandas as pd
 import pytest_asyncio
+from aiohttp import web
+from aiohttp.test_utils import TestServer as Server
 from click.testing import CliRunner
 from safetensors.numpy import load
 from structlog.testing import capture_logs
@@ -21,6 +23,7 @@ from devnet.token import USDC_MIN_FEE, deploy_usdc
 from tests.kit.chain.competition import Contest, prepare_contest
 from tests.kit.chain.market import ACCOUNTS, ETHER, OWNER, TestMarket, Verdict
 from tests.kit.command_line import PASSWORD
+from tests.kit.portable_python import run_portably, unpack_client
 from tests.kit.relayer import RELAYER, run_relayer
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import until
@@ -239,3 +242,48 @@ async def test_entrant_without_a_key_or_coins_sees_its_place_and_receives_the_pr
     assert boards.count("1 Ada (you)") == 2
     assert boards.endswith("every public score and place is right.")
     assert len(load((await fetch_finished_round(contest.reader, 1)).artefacts.data)["x"]) == 1_200 + 200
+
+
+FIRST_NOTEBOOK = """
+account = zarathustra.connect(URL)
+account.save_secret()
+predictions, models = account.project(2), account.project(1)
+sample = predictions.pull_to("rows") / "sample_submission.csv"
+print(account, predictions.dry_run(sample), predictions.submit(sample))
+models.pull_to("table")
+print(models.dry_run("good.txt"), position := models.submit("good.txt"))
+assert 0 < position.public_score < 1
+"""
+SECOND_NOTEBOOK = """
+from zarathustra.cli.main import main
+account = zarathustra.connect(URL, secret="zarathustra-secret.txt")
+print(account.project(1).submit("good.txt"))
+account.save_profile()
+main(["submission", "resume"])
+"""
+
+
+async def test_secret_and_model_file_win_from_a_fresh_notebook_without_linux(network: Network, tmp_path) -> None:
+    contest, client = await network.publish(f"{INIT} --prize '500 USDC'"), unpack_client(tmp_path / "client")
+    rows = pd.read_csv("waves.csv").rename(index="Köln {}".format).rename_axis("id")
+    (tmp_path / "files").mkdir()
+    rows["x"].to_csv("files/test.csv")
+    rows["y"].to_csv("solution.csv")
+    init = "project init guess --predictions --data files --solution solution.csv --deadline 30d --prize '500 USDC'"
+    await network.run("owner", init)
+    await network.run("owner", "project publish guess --yes")
+    await contest.market.certify(Verdict())
+    website = web.Application()
+    website.router.add_static("/", tmp_path)
+    async with Server(website) as server:
+        url = f"URL = {str(server.make_url('/'))!r}"
+        entered = await run_portably(client, tmp_path / "first", url + FIRST_NOTEBOOK)
+        await network.release(contest)
+        claimed = await run_portably(client, tmp_path / "second", url + SECOND_NOTEBOOK)
+    assert entered.count("leaderboard RMSE") == entered.count("place 1 of 1") == 2
+    assert ("test set RMSE 0." in claimed, "prize 500 USDC if it wins" in claimed) == (True, True)
+    assert (tmp_path / "zarathustra-secret.txt").read_text()[-40:-20] not in entered + claimed
+
+    await verify_best_claim(contest)
+    await network.run("third", "account restore zarathustra-secret.txt")
+    assert "withdrawn 500 USDC" in await network.run("third", f"account withdraw --token USDC --to {WALLET}")

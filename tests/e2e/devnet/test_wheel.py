@@ -1,5 +1,6 @@
 """Tests that the wheel works outside the repository, with the services and devnet in one top-level package."""
 
+import io
 import os
 import subprocess
 import sys
@@ -63,3 +64,15 @@ def test_installed_devnet_stores_its_runs_in_the_user_state_directory(site: Path
     said = run_installed(site, "devnet", "--help")
     assert "usage: zarathustra devnet" in said
     assert str(site / ".local" / "state") in said.replace("\n                        ", "")
+
+
+def test_installed_portal_packs_every_file_of_the_library(site: Path) -> None:
+    program = "from services.portal.client_wheel import *; import sys; sys.stdout.buffer.write(build_wheel())"
+    paths = {"PYTHONPATH": str(site / "zarathustra/network")}
+
+    client = zipfile.ZipFile(io.BytesIO(subprocess.check_output([sys.executable, "-c", program], cwd=site, env=paths)))  # noqa: S603
+
+    with zipfile.ZipFile(next(site.parent.glob("*.whl"))) as release:
+        missing = set(release.namelist()) - set(client.namelist())
+    unused = ("zarathustra/network/", "zarathustra/bus/topics.yaml", "zarathustra/scoring/float32/kernels/")
+    assert not [name for name in missing if name.startswith("zarathustra/") and not name.startswith(unused)]

@@ -1,6 +1,9 @@
-"""`zarathustra account`: shows an account's balance, credit and payments, and withdraws the credit."""
+"""`zarathustra account`: an account's balance, credit, payments, name and backup."""
 
+import sys
 from collections.abc import Mapping
+from pathlib import Path
+from typing import cast
 
 import click
 
@@ -9,14 +12,20 @@ from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.cli.context import (
     ADDRESS,
+    NEW_FILE,
+    PASSWORD_FILE,
     Account,
+    ask_password,
     echo_command_result,
     echo_json,
     echo_table,
     format_time,
+    json_option,
+    optional_account_options,
     signing_options,
 )
 from zarathustra.cli.history_gaps import build_gap_warning
+from zarathustra.cli.reader.config import NETWORK_SOURCE, NetworkSource
 from zarathustra.cli.running import act, read
 from zarathustra.core.errors import Invalid
 from zarathustra.core.events import Credited, Withdrawn
@@ -24,10 +33,14 @@ from zarathustra.core.formatting.amounts import ETH, Token
 from zarathustra.core.timeline import Seen
 from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
 from zarathustra.sdk.accounts.amounts import fetch_balances, resolve_amount
+from zarathustra.sdk.accounts.backup import BACKUP_FILE, MAX_BACKUP_BYTES, load_secret, save_profile, write_backup
 from zarathustra.sdk.accounts.credits import fetch_credits
 from zarathustra.sdk.accounts.gasless import send_funds, set_display_name, withdraw_to
+from zarathustra.sdk.accounts.new_account import create_account
 from zarathustra.sdk.network.client import Client, Reader
-from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.network.config import Network, load_network_file
+from zarathustra.signing.account_secret import parse_secret
+from zarathustra.signing.ecdsa import compute_address
 
 token_option = click.option(
     "--token",
@@ -39,7 +52,7 @@ token_option = click.option(
 
 @click.group()
 def account() -> None:
-    """Show your balance, and withdraw what the contracts owe you."""
+    """Back up or restore your account, show its balance, and withdraw prizes."""
 
 
 @account.command()
@@ -124,6 +137,56 @@ def send(network: Network, account: Account, amount: str, as_json: bool, to: Add
         echo_command_result({"sent": value, "token": token.address, "to": to}, rows, as_json=as_json)
 
     act(network, account.unlock(), send_and_print)
+
+
+@account.command()
+@click.argument("file", type=NEW_FILE, default=BACKUP_FILE)
+@json_option
+@optional_account_options
+@click.pass_context
+def backup(context: click.Context, account: Account | None, file: Path, as_json: bool) -> None:
+    """Write your account's secret to FILE, by default zarathustra-secret.txt. If you have no account, create one.
+
+    The secret restores the account on any machine and on the website. Share it only with your team.
+    """
+    if account is None:
+        new = create_account(context.find_root().params.get("profile"), password_file=context.params["password_file"])
+        account = Account(cast(Path, new.key_file), new.password_file)
+    write_backup(file, key := account.unlock())
+    address = compute_address(key)
+    rows = {"address": format_address(address), "secret": f"in {file}; anybody who has it can take your prizes"}
+    echo_command_result({"address": address, "file": str(file)}, rows, as_json=as_json)
+
+
+@account.command()
+@click.argument("file", required=False)
+@click.option("--network", type=NETWORK_SOURCE, metavar="URL|FILE", help="The network's website or its file.")
+@click.option(
+    "--password-file",
+    type=PASSWORD_FILE,
+    help="A file with a password for the saved key. By default, a random one is saved next to the key.",
+)
+@json_option
+@click.pass_context
+def restore(
+    context: click.Context, file: str | None, network: NetworkSource | None, password_file: Path | None, as_json: bool
+) -> None:
+    """Restore an account from the secret in FILE, and save it in the profile, which becomes the active one.
+
+    Without FILE, the secret is read from a prompt or from standard input. To restore an entry, submit its file again.
+    """
+    key = load_secret(file) if file else parse_secret(_read_secret())
+    network_file = load_network_file(network) if isinstance(network, Path) else network
+    name = save_profile(context.find_root().params.get("profile"), network_file, key, password_file=password_file)
+    address = compute_address(key)
+    rows = {"address": format_address(address), "profile": name}
+    echo_command_result({"address": address, "profile": name}, rows, as_json=as_json)
+
+
+def _read_secret() -> str:
+    if sys.stdin.isatty():
+        return ask_password("Secret")
+    return sys.stdin.buffer.read(MAX_BACKUP_BYTES).decode(errors="replace")
 
 
 @account.command("set-name")

@@ -23,7 +23,6 @@ from zarathustra.cli.running import act, read
 from zarathustra.core.types import ProjectId
 from zarathustra.relaying.responses import Subscribed
 from zarathustra.sdk.accounts.new_account import create_account
-from zarathustra.sdk.accounts.profiles import find_folder
 from zarathustra.sdk.competitions.delivery import deliver_code
 from zarathustra.sdk.competitions.registration import EntryOptions, offers_free_entry
 from zarathustra.sdk.competitions.relay import Relay
@@ -84,7 +83,7 @@ def create_entrant(network: Network, project_id: ProjectId, entry: EntryOptions,
         raise build_missing_key_error()
     account = Account(profile.key_file, profile.password_file)
     steps.add("account", f"created {format_address(account.address)}", created_account=account.address)
-    steps.add("back up", f"{find_folder()}, which has its key")
+    steps.add("back up", "its secret with `zarathustra account backup`")
     return account
 
 

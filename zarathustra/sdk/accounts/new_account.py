@@ -35,7 +35,8 @@ def create_account(name: str | None = None, *, password_file: Path | None = None
         profile = config.profiles.get(chosen, Profile())
         if profile.key_file is None:
             key_file = folder / "keys" / f"{chosen}.json"
-            profile = replace(profile, key_file=key_file, password_file=_write_key(key_file, password_file))
+            kept = write_key(key_file, EcdsaSecretKey.generate(), password_file)
+            profile = replace(profile, key_file=key_file, password_file=kept)
         return replace(config, profiles={**config.profiles, chosen: profile})
 
     try:
@@ -45,7 +46,7 @@ def create_account(name: str | None = None, *, password_file: Path | None = None
     return load_profile(name)
 
 
-def _write_key(path: Path, password_file: Path | None) -> Path | None:
+def write_key(path: Path, key: EcdsaSecretKey, password_file: Path | None) -> Path | None:
     """Write a keystore unless it exists, and return its password file. That is None if the user must be prompted."""
     generated = path.with_suffix(".password")
     if not path.exists():
@@ -53,7 +54,7 @@ def _write_key(path: Path, password_file: Path | None) -> Path | None:
         if password_file is None and not generated.exists():
             create_file(generated, secrets.token_hex(32).encode(), mode=PRIVATE)
         cost = KeystoreCost.STRONG if password_file else KeystoreCost.DEVELOPMENT  # 256 random bits need no stretching
-        save_ecdsa_keystore(path, EcdsaSecretKey.generate(), read_password_file(password_file or generated), cost=cost)
+        save_ecdsa_keystore(path, key, read_password_file(password_file or generated), cost=cost)
     if password_file is not None:
         return password_file.absolute()
     return generated if generated.exists() else None

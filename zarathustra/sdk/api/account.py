@@ -1,6 +1,7 @@
 """`Zarathustra`: the entry point of the Python API."""
 
 from collections.abc import Callable
+from contextlib import suppress
 from getpass import getpass
 from os import PathLike
 from pathlib import Path
@@ -12,14 +13,19 @@ from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, ProjectId, Wei
 from zarathustra.relaying.messages import DEFAULT_ENTRANTS
+from zarathustra.sdk.accounts.backup import BACKUP_FILE, load_secret, save_profile, write_backup
 from zarathustra.sdk.accounts.credits import fetch_credit
 from zarathustra.sdk.accounts.gasless import find_undelivered_prize, set_display_name, withdraw_to
+from zarathustra.sdk.accounts.new_account import create_account
 from zarathustra.sdk.accounts.profiles import Profile, find_folder, load_profile
-from zarathustra.sdk.api.connection import Connection
+from zarathustra.sdk.api.connection import Connection, run_sync
 from zarathustra.sdk.api.projects import ProjectHandle, parse_number, parse_recipient
 from zarathustra.sdk.network.client import Client
-from zarathustra.sdk.network.config import load_network
+from zarathustra.sdk.network.config import NetworkFile, load_network_file
+from zarathustra.sdk.network.published import fetch_network_file
 from zarathustra.sdk.submissions.tickets import TicketFolder
+from zarathustra.signing.ecdsa import compute_address
+from zarathustra.signing.keystore import find_address
 
 if TYPE_CHECKING:
     from zarathustra.chain.sending.transactions import Signer
@@ -27,7 +33,7 @@ if TYPE_CHECKING:
 
 
 class Zarathustra(Connection):
-    """Your account on one network. Create it with `from_profile` or `from_web3`.
+    """Your account on one network. Create it with `connect`, `from_profile` or `from_web3`.
 
     All calls block, and work in any thread and in notebooks. An interrupted call stops, but a transaction that it has
     already sent may still be mined.
@@ -78,7 +84,53 @@ class Zarathustra(Connection):
     def _open(cls, profile: Profile, ask: Callable[[str], str], door: "Web3Connector | None" = None) -> "Zarathustra":
         if profile.network is None:
             raise Invalid(Reason.BAD_SETTING, "no network is set; run `zarathustra config init`")
-        return cls(load_network(profile.network), profile, TicketFolder(find_folder() / "tickets"), ask, door)
+        return cls._open_file(load_network_file(profile.network), profile, ask, door)
+
+    @classmethod
+    def _open_file(
+        cls, file: NetworkFile, profile: Profile, ask: Callable[[str], str], door: "Web3Connector | None" = None
+    ) -> "Zarathustra":
+        account = cls(file.network, profile, TicketFolder(find_folder() / "tickets"), ask, door)
+        account._network_file = file
+        return account
+
+    def __repr__(self) -> str:
+        address = compute_address(self._key) if self._key else None
+        if address is None and self._door is None and self._profile.key_file:
+            with suppress(Invalid):
+                address = find_address(self._profile.key_file)
+        name = f"account {format_address(address)}" if address else "your account" if self.has_key else "no account yet"
+        return f"<Zarathustra: {name} on chain {self.settings.deployment.chain_id}>"
+
+    def save_secret(self, path: str | PathLike[str] = BACKUP_FILE) -> Path:
+        """Write your account's secret to a file, and return the path. If you have no account, this creates one.
+
+        The secret restores the account in `connect`, on the command line and on the website. Anybody who has it can
+        take your prizes, so move the file out of a notebook that you publish.
+
+        Raises:
+            Invalid: The file exists with other content, or your own web3.py signer has the key.
+        """
+        if self._door is not None:
+            raise Invalid(Reason.BAD_SETTING, "your own signer has this account's key, so back it up there")
+        if not self.has_key:
+            self._profile = create_account(self._profile_name)
+        write_backup(Path(path), self._unlock())
+        return Path(path)
+
+    def save_profile(self, name: str | None = None) -> None:
+        """Save the network and the account on this machine, as the active profile of `from_profile` and all commands.
+
+        Args:
+            name: The profile. By default, the one in use.
+
+        Raises:
+            Invalid: That profile has another account or network, or you use your own web3.py connection.
+        """
+        if self._door is not None:
+            raise Invalid(Reason.BAD_SETTING, "a profile cannot store your own web3.py connection")
+        account = self._key if self._key and self._profile.key_file is None else self._profile
+        self._profile_name = save_profile(name or self._profile_name, self._network_file, account)
 
     @property
     def address(self) -> str:
@@ -160,3 +212,25 @@ class Zarathustra(Connection):
             Invalid: The name is malformed or taken, or the network has no relayer.
         """
         self.act(lambda client, _tickets: set_display_name(client, name))
+
+
+def connect(url: str, *, secret: str | PathLike[str] | None = None) -> Zarathustra:
+    """Connect to the network behind a website. This needs no setup, and saves nothing.
+
+    Args:
+        url: The website's address, such as "https://ml.example.org".
+        secret: Your account's secret, or the path of the file from `save_secret`. By default, the active profile's
+            account is used. If there is none, `save_secret` or your first free entry creates one.
+
+    Raises:
+        Invalid: The website serves no network file, or the secret is mistyped.
+        Retry: The website is down.
+
+    Example:
+        account = zarathustra.connect("https://ml.example.org", secret="zarathustra-secret.txt")
+        print(account.project(2).submit("predictions.csv"))
+    """
+    key = None if secret is None else load_secret(secret)
+    account = Zarathustra._open_file(run_sync(fetch_network_file(url)), Profile() if key else load_profile(), getpass)
+    account._key = key
+    return account

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.accounts.new_account import create_account
-from zarathustra.sdk.accounts.profiles import Profile, find_folder, read_password
+from zarathustra.sdk.accounts.profiles import Profile, read_password
 from zarathustra.sdk.network.client import Client, Reader, open_client, open_reader
-from zarathustra.sdk.network.config import Network
+from zarathustra.sdk.network.config import Network, NetworkFile
 from zarathustra.sdk.submissions.retrying import Notice, log_notice
 from zarathustra.sdk.submissions.tickets import TicketFolder
 from zarathustra.signing.keys import EcdsaSecretKey
@@ -46,16 +46,19 @@ class Connection:
         self._door = door
         self._key: EcdsaSecretKey | None = None
         self._profile_name: str | None = None
+        self._network_file: NetworkFile | None = None
 
     @property
     def has_key(self) -> bool:
         """Whether there is an account. If not, `submit` creates one in a competition that can be entered for free."""
-        return self._door is not None or self._profile.key_file is not None
+        return self._door is not None or self._key is not None or self._profile.key_file is not None
 
     def create_key(self) -> None:
         """Generate a key, and save it in the profile."""
         self._profile = create_account(self._profile_name)
-        log_notice(Notice("account", f"created; back up {find_folder()}: it has the key to your prize"))
+        log_notice(
+            Notice("account", "created. Keep the file that `save_secret()` writes: it is the key to your prize.")
+        )
 
     def open_reader(self, network: Network) -> AbstractAsyncContextManager[Reader]:
         """Open a network for reading, through the user's own web3.py if there is one."""
@@ -82,9 +85,10 @@ class Connection:
 
     def _unlock(self) -> EcdsaSecretKey:
         """Return the account's key. The password is requested only once."""
-        if self._profile.key_file is None:
-            raise Invalid(Reason.BAD_SETTING, "no key is set; run `zarathustra config init`")
         if self._key is None:
+            if self._profile.key_file is None:
+                advice = "pass your secret to `connect`, or create an account with `save_secret()`"
+                raise Invalid(Reason.BAD_SETTING, f"no key is set; run `zarathustra config init`, {advice}")
             password = read_password(self._profile, self._ask)
             self._key = load_ecdsa_keystore(self._profile.key_file, password)
         return self._key

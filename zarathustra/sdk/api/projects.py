@@ -29,6 +29,7 @@ from zarathustra.sdk.competitions.invitations import Invitation, invite
 from zarathustra.sdk.competitions.late_scores import try_and_place
 from zarathustra.sdk.competitions.leaderboards import Leaderboards, fetch_leaderboards
 from zarathustra.sdk.competitions.luck import fetch_confidence_bound
+from zarathustra.sdk.competitions.positions import add_units
 from zarathustra.sdk.competitions.refunds import refund_bonds
 from zarathustra.sdk.competitions.registration import EntryOptions, choose_payer, enter_competition, offers_free_entry
 from zarathustra.sdk.competitions.relay import Relay
@@ -161,7 +162,7 @@ class ProjectHandle:
         `commit`.
 
         If the call is interrupted, repeat it with the same model, or run `zarathustra submission resume`. Neither pays
-        twice.
+        twice. On another machine, repeating it restores a competition entry, even after the deadline.
 
         Args:
             model: The model to enter.
@@ -196,7 +197,8 @@ class ProjectHandle:
             if await is_in_competition(client.reader, self.project_id):
                 entry = await enter_competition(client, tickets, self.project_id, content, options, log_notice)
                 entrant = Entrant(client, tickets, self.project_id, max_extensions=max_extensions)
-                return replace(await entrant.resume(until_final=wait), placement=entry.placement)
+                position = await add_units(client.reader, await entrant.resume(until_final=wait))
+                return replace(position, placement=entry.placement)
             options.require_defaults(self.project_id)
             entered = await enter(client, tickets, self.project_id, content)
             if wait:
@@ -255,7 +257,7 @@ class ProjectHandle:
         async def take_steps(client: Client, tickets: TicketFolder) -> Position:
             choose_payer(client, tickets, self.project_id, is_free=free)
             entrant = Entrant(client, tickets, self.project_id, max_extensions=max_extensions)
-            return await entrant.resume(until_final=wait, seconds=seconds)
+            return await add_units(client.reader, await entrant.resume(until_final=wait, seconds=seconds))
 
         return self.network.act(take_steps)
 

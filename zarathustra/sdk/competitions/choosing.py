@@ -37,7 +37,10 @@ async def choose_entries(
             raise Invalid(Reason.BAD_ARGUMENT, f"at most {competition.slots} of your entries can count")
         if competition.phase is not Phase.REGISTRATION:
             raise Invalid(Reason.WRONG_PHASE, "too late to choose: registration is closed")
-        commitments = fill_slots(pinned, [ticket.commitment for ticket in tickets], competition.slots)
+        local = [ticket.commitment for ticket in tickets]
+        current = (await client.reader.holdout.fetch_choice(project_id, client.address)).commitments
+        foreign = [one for one in current if one not in local]  # from another machine, which this one cannot bring back
+        commitments = fill_slots(pinned, (*local, *foreign), competition.slots)
         await Registrar(client, folder, project_id, notify).choose(commitments)
         ChoiceFile(client.reader, client.address, folder, project_id).update(pinned=pinned, pending=None)
         await leave_models(client, folder, project_id, notify)

@@ -97,7 +97,7 @@ class Entrant:
         if not self._paths:
             message = f"this account has no open ticket for project {project_id} in {tickets.path}"
             error = Invalid(Reason.BAD_TICKET, message, project_id=project_id)
-            error.add_note("If you registered or claimed on another machine, resume there, or copy its ticket folder.")
+            error.add_note("If you entered on another machine, submit the same file here, even after the deadline.")
             raise error
 
     async def resume(self, *, until_final: bool = False, seconds: float = float("inf")) -> Position:

@@ -21,6 +21,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, SubmissionIndex, Wei
 from zarathustra.sdk.competitions.payer_tickets import list_openings
 from zarathustra.sdk.competitions.positions import Entries, Position, fetch_entries
+from zarathustra.sdk.competitions.relayer_views import fetch_views
 from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure
 from zarathustra.sdk.projects.terms import MIN_QUORUM_BPS
@@ -33,6 +34,7 @@ TURN_GAS: Final = 700_000  # entering and revealing
 PROJECTS_AT_ONCE: Final = 20  # anybody can create projects, and requests for all of them could flood the node
 BEFORE_CLAIMS_CLOSE: Final = frozenset({Phase.REGISTRATION, Phase.AWAITING_TEST_SET, Phase.CHECKING, Phase.CLAIMS})
 _MOVE: Final = "Run `zarathustra submission resume` where the ticket is, or name its folder with --tickets."
+_RESTORE: Final = "Submit the same file here to restore it, even after the deadline."
 
 
 async def fetch_weak_rules(reader: Reader, project_id: ProjectId) -> list[str]:
@@ -118,12 +120,17 @@ async def fetch_registration_warning(reader: Reader, folder: TicketFolder, accou
     unclaimed -= {commitment for ticket in entries.registered_at for commitment in list_openings(reader, ticket)}
     if entries.has_joined:
         unclaimed &= set((await reader.holdout.fetch_choice(project_id, account)).commitments)
-    missing = sum(not folder.has_ticket(chain_id, project_id, one) for one in unclaimed)
-    if not missing:
+    unclaimed = {one for one in unclaimed if not folder.has_ticket(chain_id, project_id, one)}
+    if unclaimed:  # an entry that a relayer holds needs no machine of its author's
+        views, _errors = await fetch_views(reader, project_id, account)
+        held = [one for view in views for one in view.status.entries if one.commitment in view.held]
+        unclaimed -= {one.commitment for one in held if not one.needs_model}
+    if not (missing := len(unclaimed)):
         return ""
     return (
         f"Project {project_id} has {missing} registration{'s' * (missing > 1)} of this account with no ticket in "
-        f"{folder.path}. This machine cannot claim with such an entry. {_MOVE} If you did not register it, ignore this."
+        f"{folder.path}. This machine cannot claim with such an entry. {_RESTORE} If you did not register it, "
+        "ignore this."
     )
 
 
@@ -132,7 +139,9 @@ def find_claim_without_ticket(folder: TicketFolder, claimed: Sequence[Position])
     for one in claimed:
         if one.ticket is None and not one.is_free and (one.stage.is_bond_at_risk or one.stage is Stage.VERIFYING):
             what = f"claim {one.number} in project {one.project_id}"
-            return _build_error(folder, what, one.project_id, stage=one.stage.value)
+            error = _build_error(folder, what, one.project_id, stage=one.stage.value)
+            error.add_note(_RESTORE)
+            return error
     return None
 
 

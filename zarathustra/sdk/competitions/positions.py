@@ -1,7 +1,8 @@
 """Reads an account's registrations and claims in a competition from the chain."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
 
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.stored import StoredProject
@@ -14,16 +15,22 @@ from zarathustra.core.entrant import (
     rank_stage,
 )
 from zarathustra.core.errors import Retry
+from zarathustra.core.formatting.amounts import Token
 from zarathustra.core.formatting.competitions import explain_provisional_entry, explain_stage
+from zarathustra.core.formatting.rows import format_rows
+from zarathustra.core.outcomes import Code
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId, Wei
+from zarathustra.formats.measures import Measure
 from zarathustra.relaying.responses import Placement
 from zarathustra.sdk.accounts.amounts import name_token
+from zarathustra.sdk.competitions.leaderboards import describe_placement
 from zarathustra.sdk.competitions.payer_tickets import list_openings
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.projects.quotes import compute_reward
+from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_measure
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
 
@@ -47,6 +54,8 @@ class Position:
         has_prize: False in a class competition, which only ranks its entries.
         is_provisional: Whether a reorg could still cost you a held entry: the deadline is near, and the registration's
             block is not final yet.
+        measure: The metric, which converts the scores to its own unit.
+        currency: The token of `reward`, which formats it.
     """
 
     project_id: ProjectId
@@ -65,6 +74,25 @@ class Position:
     payee: str = ""
     has_prize: bool = True
     is_provisional: bool = False
+    measure: Measure = field(default=UNKNOWN_MEASURE, compare=False)
+    currency: Token | None = field(default=None, compare=False)
+
+    def __repr__(self) -> str:
+        rows, show = {"project": str(self.project_id)}, self.measure.format_score
+        if self.placement:
+            rows["leaderboard"] = describe_placement(self.placement, self.measure)
+        if self.scores and self.scores.code is Code.VALID:
+            rows["test set"] = (
+                f"{show(self.scores.challenger_score)}; the baseline has {show(self.scores.champion_score)}"
+            )
+        if self.reward and self.currency and (self.stage is Stage.WON or not self.stage.is_final):
+            rows["prize"] = self.currency.format(self.reward) + " if it wins" * (self.stage is not Stage.WON)
+        return format_rows({**rows, self.stage.value.replace("_", " "): self.status})
+
+    @property
+    def public_score(self) -> float | None:
+        """The score on the public leaderboard in the metric's own unit, such as an RMSE of 0.88, if there is one."""
+        return self.measure.to_value(self.placement.score) if self.placement else None
 
     @property
     def status(self) -> str:
@@ -78,6 +106,15 @@ class Position:
     def is_bond_at_risk(self) -> bool:
         """Whether you lose a bond of your own unless your client acts in time."""
         return self.stage.is_bond_at_risk and not self.is_free
+
+
+async def add_units(reader: Reader, position: Position) -> Position:
+    """Return a position with the metric and the token that it prints in. An outage must not hide the position."""
+    with suppress(Retry):
+        position = replace(position, measure=await fetch_measure(reader, position.project_id))
+        project = await reader.market.fetch_stored_project(position.project_id)
+        position = replace(position, currency=await reader.tokens.fetch(project.token))
+    return position
 
 
 def require_ticket(position: Position) -> Ticket:

@@ -1,17 +1,19 @@
 """Puts an entrant's commitments on chain, through a relayer or for gas. Only the chain confirms a registration."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Final
 
 from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.events.search import EventSearch
 from zarathustra.core.competition import Choice, Phase
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ProjectId
+from zarathustra.core.types import BlockNumber, ProjectId
 from zarathustra.relaying.client import RelayedAccount, RelayerClient
+from zarathustra.relaying.responses import LATER_CHOICE
 from zarathustra.sdk.accounts.gasless import CONFIRMATION_SECONDS
 from zarathustra.sdk.competitions.joining import choose_sequence, fetch_admission, fill_slots
 from zarathustra.sdk.competitions.payer_tickets import derive_ticket, needs_copies
@@ -25,6 +27,7 @@ from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 
 FAILOVER_SECONDS: Final = 90.0  # for a registration to be mined, before the next relayer is asked too
+CHOICE_ATTEMPTS: Final = 4
 SIGNED_CHOICE: Final = (
     "A relayer could still register what you have signed, in place of any earlier entries. Repeat the command until it "
     "succeeds."
@@ -97,12 +100,13 @@ class Registrar:
                     await request(await sign_in(client, relayer))
 
     async def _take_slot(self, ticket: Ticket, slots: int) -> None:
+        start = await self._reader.tasks.fetch_block_number()
         before = (await self._reader.holdout.fetch_choice(self._project_id, self._client.address)).commitments
         pinned = [one for one in self._file.load().pinned if one in before]  # another machine may have chosen since
         after = fill_slots(pinned, (*before, ticket.commitment), slots)
         if ticket.commitment in after:
             self._file.update(pending=ticket.commitment)
-            await self.choose(after)
+            after = await self._choose_with_teammates(ticket.commitment, before, pinned, slots, start)
         else:
             text = "This entry does not count, because you have chosen others. `submission choose` changes that."
             self._notify(build_warning(text))
@@ -113,6 +117,37 @@ class Registrar:
         for one in set(before) - set(after):
             text = f"{cids.get(one, 'an entry from another machine')}, which no longer counts"
             self._notify(Notice("replaces", text, {"replaced": [cids[one]] if one in cids else []}))
+
+    async def _choose_with_teammates(
+        self, own: bytes, before: Sequence[bytes], pinned: Sequence[bytes], slots: int, start: BlockNumber
+    ) -> tuple[bytes, ...]:
+        """Give an entry a slot, and return the entries that count.
+
+        A choice replaces the whole set, so two machines that choose at once drop each other's entries. Each therefore
+        merges the registrations since block `start`. They agree on the result, because the chain orders those.
+        """
+        wanted = fill_slots(pinned, (*before, own), slots)
+        for attempts_left in reversed(range(CHOICE_ATTEMPTS)):
+            try:
+                await self.choose(wanted)
+            except Invalid as error:
+                if not attempts_left or not _is_superseded(error):
+                    raise
+                await asyncio.sleep(POLL_SECONDS)
+            current = (await self._reader.holdout.fetch_choice(self._project_id, self._client.address)).commitments
+            logged = await self._find_registrations(start)
+            latest = (*logged, *(one for one in (*current, own) if one not in (*before, *logged)))
+            if set(wanted := fill_slots(pinned, (*before, *latest), slots)) == set(current):
+                if own not in current:
+                    self._notify(build_warning("This entry does not count: another machine has submitted a later one."))
+                return current
+        raise Retry(Reason.UNAVAILABLE, "another machine keeps changing this account's entries: submit again")
+
+    async def _find_registrations(self, after: BlockNumber) -> list[bytes]:
+        with suppress(Retry):  # some nodes serve no logs
+            search = EventSearch(self._reader.rpc, self._reader.deployment)
+            return await search.find_registrations(self._project_id, self._client.address, BlockNumber(after + 1))
+        return []
 
     async def _register(self, ticket: Ticket, relayers: list[RelayerClient]) -> str:
         """Register a commitment, and return the URL of the relayer that did, if any."""
@@ -169,3 +204,8 @@ class Registrar:
     def _remember(self, url: str) -> None:
         if not self._file.load().left:  # the entrant has trusted only that relayer with its unencrypted models
             self._file.update(url=url)
+
+
+def _is_superseded(error: Invalid) -> bool:
+    """Return whether the contract or a relayer has refused a choice because it knows a later one."""
+    return error.details.get("error") == "StaleSequence" or LATER_CHOICE in error.message

@@ -33,8 +33,8 @@ from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.relayers import list_relayers, list_relayers_of
 from zarathustra.sdk.projects.scoring import fetch_measure
 from zarathustra.sdk.projects.upload_service import require_operator_uploads, validate_upload
-from zarathustra.sdk.submissions.contributor import create_ticket, find_open_tickets, fit_to_project
-from zarathustra.sdk.submissions.retrying import Notify, build_warning, log_notice, skip_repeats
+from zarathustra.sdk.submissions.contributor import create_entry_ticket, find_open_tickets, fit_to_project
+from zarathustra.sdk.submissions.retrying import Notice, Notify, build_warning, log_notice, skip_repeats
 from zarathustra.sdk.submissions.tickets import Ticket, TicketFolder
 from zarathustra.starter_kit.predictions import LOOKS_SHUFFLED
 from zarathustra.store.unixfs import compute_cid
@@ -301,9 +301,11 @@ async def register(
     """Register a model's hash in a competition, which costs only gas. The model stays in a private local file.
 
     If the account has chosen free entry in this competition (see `enter_competition`), a relayer pays that gas.
-    Registering the same model again sends nothing, and restores that file. `notify` is first warned of any rule that is
-    weaker than the current defaults. Raises Invalid if the model does not fit the project, the deadline has passed, or
-    the project's terms could keep a model that really is better from getting the prize.
+    Registering the same model again sends nothing, and restores that file, on any machine and in any phase.
+    `notify` is first warned of any rule that is weaker than the current defaults.
+
+    Raises Invalid if the model does not fit the project, the deadline has passed, or the project's terms could keep a
+    model that really is better from getting the prize.
     """
     parameters = await fit_to_project(client.reader, project_id, parameters)
     cid = compute_cid(parameters)
@@ -314,11 +316,15 @@ async def register(
         tickets.keep_parameters(ticket, parameters)
     if known and await _is_registered(client.reader, known[0][1]):
         return known[0][1]
+    derived = await create_entry_ticket(client, project_id, cid)
+    if not known and await _is_registered(client.reader, derived):
+        notify(Notice("restored", "this account has already registered this entry", {"is_restored": True}))
+        return tickets.create_once(derived, parameters, known=())[1]
     await _validate_registration(client.reader, project_id, len(parameters))
     for rule in await fetch_weak_rules(client.reader, project_id):
         notify(build_warning(rule))
     if is_new := not known:
-        known = [tickets.create_once(await create_ticket(client, project_id, cid), parameters, known=())]
+        known = [tickets.create_once(derived, parameters, known=())]
     path, ticket = known[0]
     try:
         await Registrar(client, tickets, project_id, notify).register(ticket)
@@ -334,7 +340,9 @@ async def _validate_registration(reader: Reader, project_id: ProjectId, length: 
     if competition.phase is not Phase.REGISTRATION:
         is_late = (await fetch_head(reader.rpc)).timestamp_s >= competition.deadline
         why = "the deadline has passed" if is_late else "the project is closed"
-        raise Invalid(Reason.WRONG_PHASE, f"too late to register: {why}", deadline=format_date(competition.deadline))
+        error = Invalid(Reason.WRONG_PHASE, f"too late to register: {why}", deadline=format_date(competition.deadline))
+        error.add_note("To restore an entry from another machine, you need the same account and the same file.")
+        raise error
     params = (await reader.market.fetch_project(project_id)).params
     evaluator = await reader.artefacts.fetch(params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
     if find_holdout(evaluator) is None or params.tolerance:

@@ -10,6 +10,7 @@ from importlib.util import find_spec
 from typing import Final
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.formatting.rows import format_rows
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.project import Project
 from zarathustra.core.promotion import ModelRun, Scores
@@ -35,7 +36,7 @@ from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_files
 from zarathustra.sdk.projects.folder import ARCHITECTURE, BASE, CHAMPION, DATA, EVALUATOR, PREPROCESSING
 from zarathustra.sdk.projects.quotes import compute_reward
-from zarathustra.sdk.projects.scoring import fetch_test_set
+from zarathustra.sdk.projects.scoring import UNKNOWN_MEASURE, fetch_test_set
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
 FAILURES: Final = {
@@ -96,6 +97,19 @@ class Trial:
     token: Address = ZERO_ADDRESS  # of the reward
     usage: Usage | None = None  # in an open-architecture project
     late_place: LatePlace | None = None
+
+    def __repr__(self) -> str:
+        if self.outcome in FAILURES.values():
+            return format_rows({"outcome": self.outcome.name, "reason": self.reason.long if self.reason else ""})
+        is_early, measure = self.outcome is Outcome.NONE, self.measure or UNKNOWN_MEASURE
+        rows = {"outcome": "valid; the verdict needs the hidden test set" if is_early else self.outcome.name}
+        if not (is_early and measure.is_predictions):  # those training rows have dummy targets
+            rows["scored on"] = self.scored_on.value
+            rows["your entry"] = measure.format_score(self.challenger_score)
+            rows["baseline" if measure.test_rows else "champion"] = measure.format_score(self.champion_score)
+        if self.drawings:
+            rows["chance"] = f"about {self.promotion_chance:.0%} to be promoted"
+        return format_rows(rows)
 
     @property
     def is_promoted(self) -> bool:

@@ -15,11 +15,12 @@ from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.chain.sending.transactions import DEFAULT_POLL_S, Intent, Sender
 from zarathustra.chain.sending.wallet import UserAccountSender
 from zarathustra.chain.token_reader import TokenReader
-from zarathustra.core.types import Address, Digest, EcdsaSignature
+from zarathustra.core.types import Address, Cid, Digest, EcdsaSignature, ProjectId
 from zarathustra.gateways.pool import GatewayPool, open_pool
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.files import NetworkFiles
 from zarathustra.sdk.network.pinning import PinningService, find_pinning_service
+from zarathustra.signing.account_secret import derive_salt
 from zarathustra.signing.ecdsa import sign_digest
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.starter_kit.install_source import build_install_hint
@@ -66,7 +67,8 @@ class Client:
 
     `writer` uploads files to the user's own IPFS node, and is None without such a node. `pinning` is an optional IPFS
     pinning service, which keeps a copy of each model that the account makes public. `sign` signs the digest of a
-    message for a relayer, and is None if the account's signer signs only transactions.
+    message for a relayer, and is None if the account's signer signs only transactions. `derive_salt` returns the
+    salt of a competition entry, and is None if a wallet keeps the key to itself.
     """
 
     reader: Reader
@@ -77,6 +79,7 @@ class Client:
     market: MarketContract
     pinning: PinningService | None = None
     sign: Callable[[Digest], EcdsaSignature] | None = None
+    derive_salt: Callable[[int, Address, ProjectId, Cid], bytes] | None = None
 
     @property
     def address(self) -> Address:
@@ -121,7 +124,9 @@ async def open_client(
         sender = UserAccountSender(
             reader.rpc, key.reveal(), chain_id=network.deployment.chain_id, on_intent=log_intent, poll_s=poll_seconds
         )
-        yield replace(build_client(reader, sender), sign=partial(sign_digest, key))
+        yield replace(
+            build_client(reader, sender), sign=partial(sign_digest, key), derive_salt=partial(derive_salt, key)
+        )
 
 
 def build_client(reader: Reader, sender: Sender) -> Client:

@@ -3,6 +3,7 @@
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
+from functools import partial
 from inspect import iscoroutinefunction
 from typing import Any
 
@@ -16,6 +17,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import EcdsaSignature
 from zarathustra.sdk.network.client import Client, Reader, build_client, log_intent, open_reader
 from zarathustra.sdk.network.config import Network
+from zarathustra.signing.account_secret import derive_salt
+from zarathustra.signing.keys import EcdsaSecretKey
 
 
 @dataclass(frozen=True)
@@ -55,6 +58,8 @@ class Web3Connector:
             client = build_client(reader, self._build_sender(reader))
             if sign := getattr(self.signer, "unsafe_sign_hash", None):  # eth_account has it, hardware wallets do not
                 client = replace(client, sign=lambda digest: EcdsaSignature(bytes(sign(digest).signature)))
+            if isinstance(key := getattr(self.signer, "key", None), bytes) and len(key) == 32:
+                client = replace(client, derive_salt=partial(derive_salt, EcdsaSecretKey(bytes(key))))
             yield client
 
     def _build_sender(self, reader: Reader) -> Sender:

@@ -8,6 +8,7 @@ chain. `entering.py` combines the steps.
 import asyncio
 from collections.abc import AsyncIterator, Collection
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -163,6 +164,14 @@ async def create_ticket(
         salt=generate_salt() if salt is None else salt,
         drawn_at=await client.reader.tasks.fetch_block_number(),
     )
+
+
+async def create_entry_ticket(client: Client, project_id: ProjectId, cid: Cid) -> Ticket:
+    """Create the ticket of a competition entry. Its salt is derived, so the key restores it on any machine."""
+    ticket = await create_ticket(client, project_id, cid)
+    if client.derive_salt is None:
+        return ticket
+    return replace(ticket, salt=client.derive_salt(ticket.chain_id, ticket.market, project_id, cid))
 
 
 async def find_submission(reader: Reader, ticket: Ticket) -> SubmissionIndex | None:

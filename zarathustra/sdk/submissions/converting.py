@@ -5,7 +5,7 @@ import os
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, Final, Literal
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
@@ -17,8 +17,6 @@ from zarathustra.formats.model_file import Usage, is_model_file, measure_usage
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture, parse_any_architecture
 from zarathustra.formats.preprocessing import PredictionFiles, find_prediction_files, parse_preprocessing
 from zarathustra.formats.python_evaluator import is_python
-from zarathustra.sdk.converters import import_model
-from zarathustra.sdk.converters.label_check import LabelCheck, check_labels
 from zarathustra.sdk.files.arrays import decode_arrays
 from zarathustra.sdk.files.reading import WHOLE_MODELS, describe_content, read_file
 from zarathustra.sdk.files.weights import encode_model
@@ -26,6 +24,9 @@ from zarathustra.sdk.network.client import Reader
 from zarathustra.sdk.projects.definition import Artefacts
 from zarathustra.sdk.projects.download import fetch_referenced_file
 from zarathustra.sdk.projects.preprocessing import fetch_preprocessing
+
+if TYPE_CHECKING:  # the converters are imported lazily, because files of predictions need none
+    from zarathustra.sdk.converters.label_check import LabelCheck
 
 TARGET: Final = "target"  # the tensor that `project init` writes
 SAMPLE_KEY: Final = bytes(16)  # seed of the generated samples on which a conversion is verified
@@ -37,7 +38,7 @@ class CheckedModel:
 
     content: bytes
     usage: Usage | None
-    check: LabelCheck | None
+    check: "LabelCheck | None"
 
 
 async def fetch_architecture(reader: Reader, project_id: ProjectId) -> AnyArchitecture:
@@ -71,6 +72,8 @@ async def convert_and_check(reader: Reader, project_id: ProjectId, model: Any, *
     content, usage = await _convert(reader, project_id, model, artefacts)
     if artefacts is None or not artefacts.data or find_prediction_files(artefacts.preprocessing):
         return CheckedModel(content, usage, None)
+    from zarathustra.sdk.converters.label_check import check_labels
+
     with suppress(Retry, Invalid):  # the model to beat is only shown for comparison
         artefacts = replace(artefacts, parameters=await _fetch_model_to_beat(reader, project_id, artefacts))
     return CheckedModel(content, usage, await asyncio.to_thread(check_labels, artefacts, content))
@@ -140,6 +143,8 @@ async def _fetch_model_to_beat(reader: Reader, project_id: ProjectId, artefacts:
 
 
 def _import_for_project(artefacts: Artefacts, architecture: OpenArchitecture, model: Any) -> bytes:
+    from zarathustra.sdk.converters import import_model
+
     rows: Any = None
     targets = None
     outputs: Literal["logits", "values"] | None = None

@@ -30,7 +30,7 @@ Notify = Callable[[Notice], None]
 
 def log_notice(notice: Notice) -> None:
     """Log a notice as a warning, so that scripts and notebooks show it by default."""
-    get_logger(component="contributor").warning("Submission update", step=notice.label, text=notice.text)
+    get_logger().warning(f"{notice.label.capitalize()}: {notice.text}")
 
 
 def skip_repeats(notify: Notify) -> Notify:

@@ -17,7 +17,7 @@ import re
 import secrets
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -49,7 +49,7 @@ class Ticket:
     contributor: Address
     project_id: ProjectId
     parameters_cid: Cid
-    salt: bytes
+    salt: bytes = field(repr=False)
     drawn_at: BlockNumber  # the latest block when the ticket was created; the commit is no earlier
 
     @property
@@ -156,6 +156,9 @@ class TicketFolder:
             duplicate = self._find_duplicate(ticket, known)
             if duplicate is not None:
                 return duplicate
+            if path not in known:  # a derived salt repeats the name of a damaged ticket, or of a model without one
+                path.unlink(missing_ok=True)
+                self._remove_incomplete()
             self._create(path, ticket, parameters)
         return path, ticket
 

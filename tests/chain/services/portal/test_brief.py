@@ -27,7 +27,7 @@ from zarathustra.sdk.publishing.owner import publish_project
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
-INSTALL, NETWORK, ACCOUNT, TRAIN, TRY, ENTER, WITHDRAW = range(7)  # the brief's command blocks, in order
+INSTALL, ACCOUNT, TRAIN, TRY, ENTER, WITHDRAW = range(6)  # the brief's command blocks, in order
 ETHER = 10**18
 
 
@@ -83,7 +83,6 @@ async def test_following_the_brief_exactly_earns_the_reward(market: TestMarket, 
     async with open_network(market, anvil, tmp_path) as site:
         page = (await site.ask("/projects/1/brief.md"))[2].decode()
         steps = re.findall(r"^```sh\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
-        await newcomer.run(steps[NETWORK])
         (address,) = re.findall(r"0x[0-9a-fA-F]{40}", await newcomer.run(steps[ACCOUNT]))[-1:]
         await market.rpc.call("anvil_setBalance", address, hex(ETHER))
         shorten = "sed -i 's/^SECONDS = .*/SECONDS = 5/' project-1/*.py"

@@ -10,6 +10,7 @@ import numpy as np
 import pytest
 from safetensors.numpy import save
 
+from services.portal.client_wheel import WHEEL_PATH
 from services.portal.settings import Settings
 from tests.kit.chain.deployment import build_parameters, build_record
 from tests.kit.portal.competition import PLAIN_EVALUATOR
@@ -83,7 +84,7 @@ async def test_pages_lead_with_the_prize_rule_and_list_every_step_to_a_win(site:
     assert "Registration closes 15 Jan 2027, 08:00 UTC" in pages[""]
     assert "baseline RMSE 24,000 by the owner's estimate" in pages["/brief"]
     assert "licence of a winning model MIT<i>" in pages["/brief"]
-    assert f"git clone {SOFTWARE}" in pages["/brief"]
+    assert WHEEL_PATH in pages["/brief"]
     assert json.loads((await site.ask(f"/v1{GUARANTEED}"))[2])["competition"]["prize"]["rule"].startswith(rule)
     assert "Registered models 4" in await read(site, f"{GUARANTEED}/leaderboard")
     assert "Models entered 4" in await read(site, "/")

@@ -1,0 +1,49 @@
+"""Tests that the portal's wheel installs from its URL, and that its dependencies need no compiler."""
+
+import asyncio
+import subprocess
+import sys
+from importlib.metadata import Distribution
+
+import pytest
+from aiohttp import web
+from aiohttp.test_utils import TestServer as Server
+from packaging.requirements import Requirement
+
+from services.portal.client_wheel import DIST_INFO, WHEEL_PATH, ClientWheel, build_wheel
+from zarathustra.starter_kit.install_source import parse_install_source
+
+PLATFORMS = (
+    "x86_64-pc-windows-msvc",
+    "aarch64-apple-darwin",
+    "x86_64-apple-darwin",
+    "x86_64-manylinux_2_28",
+    "aarch64-manylinux_2_28",
+)
+
+
+def run_uv(*arguments: object, text: str = "") -> None:
+    subprocess.run([sys.executable, "-m", "uv", "pip", *map(str, arguments)], input=text.encode(), check=True)  # noqa: S603
+
+
+async def test_wheel_installs_from_its_url_without_the_services(tmp_path):
+    application = web.Application()
+    application.add_routes([ClientWheel().build_route()])
+    async with Server(application) as server:
+        url = str(server.make_url(WHEEL_PATH))
+        await asyncio.to_thread(run_uv, "install", "--no-cache", "--no-deps", "--target", tmp_path, url)
+    installed = Distribution.at(tmp_path / DIST_INFO)
+    files, required = set(map(str, installed.files)), {Requirement(one).name for one in installed.requires}
+    assert {"bin/zarathustra", "zarathustra/py.typed", "zarathustra/sdk/scaffold/terms.toml"} <= files
+    assert not [one for one in files if one.startswith("zarathustra/network/") or one.endswith(".pyc")]
+    assert required & {"aiokafka", "pyblst", "safe-pysha3", "torch", "web3", "zarathustra-avs"} == {"torch", "web3"}
+    assert parse_install_source(installed.read_text("direct_url.json")) == url
+
+
+@pytest.mark.slow  # needs PyPI
+@pytest.mark.parametrize("python", ["3.11", "3.12", "3.13", "3.14"])
+def test_every_dependency_has_a_wheel_for_every_platform(tmp_path, python):
+    (wheel := tmp_path / WHEEL_PATH.rpartition("/")[2]).write_bytes(build_wheel())
+    for platform in PLATFORMS:
+        target = f"--python-platform={platform}", f"--python-version={python}"
+        run_uv("compile", "-q", "-", "--only-binary=:all:", *target, text=f"zarathustra-avs[train] @ {wheel.as_uri()}")

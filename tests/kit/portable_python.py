@@ -19,6 +19,8 @@ class WindowsSys:
         return getattr(sys, name)
 
 def import_as_on_windows(name, scope=None, *arguments, load=__import__, **options):
+    if name.partition(".")[0] in ("sklearn", "torch") and not any(arguments[2:]):
+        raise ModuleNotFoundError(name=name)
     if name in STAND_INS and (scope or {}).get("__name__", "").startswith("zarathustra"):
         return STAND_INS[name]
     return load(name, scope, *arguments, **options)
@@ -26,7 +28,7 @@ def import_as_on_windows(name, scope=None, *arguments, load=__import__, **option
 STAND_INS = {"sys": WindowsSys(), "msvcrt": types.SimpleNamespace(LK_LOCK=fcntl.LOCK_EX, locking=fcntl.lockf)}
 __builtins__.__import__ = import_as_on_windows
 sys.modules.update(dict.fromkeys("fcntl grp pwd resource termios".split()))
-sys.modules.update(dict.fromkeys("aiokafka coincurve ipfshttpclient py_arkworks_bls12381 pyblst sha3 torch".split()))
+sys.modules.update(dict.fromkeys("aiokafka coincurve ipfshttpclient py_arkworks_bls12381 pyblst sha3".split()))
 for name in "O_DIRECTORY fchmod fdatasync fork geteuid getuid killpg pread pwrite sched_getaffinity statvfs".split():
     delattr(os, name)
 for name in "SIGALRM SIGHUP SIGKILL SIGPIPE SIGXCPU alarm".split():

@@ -23,7 +23,7 @@ Import these names from `zarathustra`. The [tutorial](../tutorial.md#the-same-in
   may change. Those of releases 0.1.0 to 0.3.0 keep working, with a `DeprecationWarning` if they moved."""
 
 TOPICS: Final = {
-    "Accounts, projects and submissions": "Zarathustra ProjectHandle Update SubmissionHandle",
+    "Accounts, projects and submissions": "connect Zarathustra ProjectHandle Update SubmissionHandle",
     "Creating a project": "create_competition Draft Estimate check_project CheckReport Invitation encode_data_set",
     "Training": "OpenFolder encode_model Trial Measure",
     "PyTorch models with a fixed architecture": ("from_torch from_adapted to_torch build_module save_parameters"),

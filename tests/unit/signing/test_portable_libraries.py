@@ -30,7 +30,8 @@ def test_signatures_without_coincurve(monkeypatch):
     for _ in range(8):
         secret, digest = generate(32), generate(32)
         assert portable["compute_public_key"](secret) == secp256k1.compute_public_key(secret)
-        assert portable["sign"](secret, digest) == (valid := secp256k1.sign(secret, digest))
+        valid = secp256k1.sign(secret, digest)
+        assert portable["sign"](secret, digest) == valid
         of_infinity = generator[:32] + digest + b"\0"
         for signature in (valid, generate(64) + b"\1", of_infinity):
             expected = recover(secp256k1.recover_public_key, digest, signature)

@@ -12,6 +12,7 @@ from functools import partial
 from typing import Final
 
 from zarathustra.chain.calls import FINALIZED, fetch_head, fetch_header
+from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.nodes.answers import Refused
 from zarathustra.core.entrant import Stage
 from zarathustra.core.errors import Invalid
@@ -77,8 +78,17 @@ class Leaver:
         if view.is_legacy or not self.client.reader.deployment.get_release(project_id).has_payer_claims:
             await authorize_withdrawal(self.client, view.client, project_id, payee.address)
             self.notify(build_warning(KEY_WARNING))
-        else:
+            return
+        try:
             await (await sign_in(self.client, view.client)).set_payee(project_id, payee.address, payee.sequence)
+        except Invalid as error:
+            now = await view.refresh()  # a teammate may have named a wallet since
+            if now.pays(payee.address):
+                return
+            if error.reason is Reason.BAD_ARGUMENT and now.status.payee:
+                text = f"Another machine has named the wallet {format_address(now.status.payee)} for your prize."
+                self.notify(build_warning(text))
+            raise
 
     async def put_unencrypted(self, view: RelayerView, ticket: Ticket, min_gain: Micro) -> None:
         """Send a model with its salt, and with permission to claim any gain of at least `min_gain`."""

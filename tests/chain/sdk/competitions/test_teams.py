@@ -1,0 +1,89 @@
+"""Tests that one account can enter from several machines, one after another or at the same time."""
+
+from collections.abc import AsyncIterator
+from dataclasses import replace
+
+import pytest
+import pytest_asyncio
+
+from tests.kit.chain.competition import BAD, BEST, GOOD, PRIZE_ARTEFACTS, PRIZE_TERMS, prepare_contest
+from tests.kit.chain.market import ACCOUNTS, OWNER
+from tests.kit.entrants import Entrants
+from tests.kit.relayer import add_release_key, release_with_real_check, run_relayer
+from tests.kit.scoring.artefacts import square_parameters
+from zarathustra.core.entrant import Stage
+from zarathustra.core.errors import Invalid
+from zarathustra.sdk.competitions import registrar
+from zarathustra.sdk.competitions.choosing import choose_entries
+from zarathustra.sdk.competitions.invitations import invite
+from zarathustra.sdk.competitions.leaving import Leaver
+from zarathustra.sdk.competitions.registrar import Registrar
+from zarathustra.signing.ecdsa import sign_digest
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+PAY_TO = {"pay_to": b"\x77" * 20, "must_encrypt": True}
+
+
+@pytest_asyncio.fixture
+async def machines(market, tmp_path, monkeypatch, request) -> AsyncIterator[list[Entrants]]:
+    """Two machines with the same keys and separate ticket folders."""
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
+    monkeypatch.setattr(registrar, "POLL_SECONDS", 0.05)
+    async with prepare_contest(market, tmp_path) as prepared:
+        terms = replace(PRIZE_TERMS, **getattr(request, "param", {}))
+        contest = await add_release_key(replace(prepared, artefacts=PRIZE_ARTEFACTS)).publish(terms)
+        async with run_relayer(contest) as relayer:
+            yield [Entrants(replace(contest, folder=tmp_path / name), [relayer.url], [relayer]) for name in "ab"]
+
+
+def interleave(monkeypatch, owner, method, interruption) -> None:
+    """Run a teammate's whole command just before the next call of a method."""
+
+    async def call_late(*arguments, **options):
+        monkeypatch.setattr(owner, method, original)
+        await interruption
+        return await original(*arguments, **options)
+
+    original = getattr(owner, method)
+    monkeypatch.setattr(owner, method, call_late)
+
+
+async def test_claim_with_its_own_bond_is_revealed_from_another_machine(machines):
+    old, new = machines
+    ticket = (await old.enter(0, BEST)).ticket
+    await release_with_real_check(old.contest)
+    assert (await old.resume(0)).is_bond_at_risk
+    await old.contest.end_claims()
+    with pytest.raises(Invalid, match="the same account and the same file"):
+        await new.enter(0, GOOD)
+    await new.enter(0, BEST)
+    (new.contest.tickets(0).path / ticket.name).write_text("damaged")
+    await new.enter(0, BEST)
+    assert (await new.resume(0)).stage is Stage.VERIFYING
+
+
+async def test_overtaken_teammate_still_leaves_its_entry(machines, monkeypatch):
+    ada, bob = machines
+    interleave(monkeypatch, Leaver, "leave", bob.enter(0, GOOD, **PAY_TO))
+    await ada.enter(0, BEST, **PAY_TO)
+    assert [(await one.resume(0)).is_held for one in machines] == [True, True]
+    assert ada.warnings + bob.warnings == ""
+
+
+@pytest.mark.parametrize("machines", [{"invited_entries": 2}], indirect=True)
+async def test_teammates_who_submit_at_once_each_get_a_slot(machines, monkeypatch):
+    async def count_entries(machine: Entrants, names=None) -> list[bool]:
+        return list((await choose_entries(machine.open(0), machine.contest.tickets(0), 1, names, print)).values())
+
+    ada, bob = machines
+    owner = replace(ada.contest.owner, sign=lambda digest: sign_digest(ACCOUNTS[OWNER], digest))
+    await ada.enter(0, BAD, join_code=(await invite(owner, 1, 1))[0].code)
+    interleave(monkeypatch, Registrar, "choose", bob.enter(0, GOOD))
+    best = (await ada.enter(0, BEST)).ticket.parameters_cid
+    assert (await count_entries(ada), await count_entries(bob)) == ([False, True], [True])
+    assert (await count_entries(ada, [best]), await count_entries(bob)) == ([False, True], [True])
+
+    interleave(monkeypatch, registrar, "fetch_admission", bob.enter(0, square_parameters(noise=0.7)))
+    await ada.enter(0, BAD)
+    assert await count_entries(ada) == [True, True]

@@ -53,10 +53,13 @@ def unpack_client(folder: Path) -> Path:
 async def run_portably(client: Path, home: Path, code: str) -> str:
     """Run code with ASCII as the default encoding, and return its output on one line."""
     environment = {"PYTHONPATH": str(client), "HOME": str(home), "LC_ALL": "C", "PYTHONUTF8": "0"}
-    command = sys.executable, "-X", "warn_default_encoding", "-W", "ignore::EncodingWarning", "-c", PRELUDE + code
+    command = sys.executable, "-X", "warn_default_encoding", "-W", "ignore::EncodingWarning", "-uc", PRELUDE + code
     process = await asyncio.create_subprocess_exec(*command, env=environment, stdout=-1, stderr=-2)
+    output = ""
     try:
-        output = (await within(process.communicate()))[0].decode()
+        while line := await within(process.stdout.readline()):
+            output += line.decode()
+        await within(process.wait())
     finally:
         if process.returncode is None:
             process.kill()

@@ -246,17 +246,21 @@ async def test_entrant_without_a_key_or_coins_sees_its_place_and_receives_the_pr
 
 FIRST_NOTEBOOK = """
 account = zarathustra.connect(URL)
-account.save_secret()
+print(account.save_secret(), account)
 predictions, models = account.project(2), account.project(1)
 sample = predictions.pull_to("rows") / "sample_submission.csv"
-print(account, predictions.dry_run(sample), predictions.submit(sample))
+print(predictions.dry_run(sample))
+print(predictions.submit(sample))
 models.pull_to("table")
-print(models.dry_run("good.txt"), position := models.submit("good.txt"))
+print(models.dry_run("good.txt"))
+print(position := models.submit("good.txt"))
 assert 0 < position.public_score < 1
+account.set_name("Waves", members=["Ada", "Bob"])
 """
 SECOND_NOTEBOOK = """
 from zarathustra.cli.main import main
 account = zarathustra.connect(URL, secret="zarathustra-secret.txt")
+print(account)
 print(account.project(1).submit("good.txt"))
 account.save_profile()
 main(["submission", "resume"])
@@ -286,4 +290,6 @@ async def test_secret_and_model_file_win_from_a_fresh_notebook_without_linux(net
 
     await verify_best_claim(contest)
     await network.run("third", "account restore zarathustra-secret.txt")
+    [row] = json.loads(await network.run("third", "project leaderboard 1 --json"))["public"]["rows"]
+    assert row["members"] == ["Ada", "Bob"]
     assert "withdrawn 500 USDC" in await network.run("third", f"account withdraw --token USDC --to {WALLET}")

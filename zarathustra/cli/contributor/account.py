@@ -191,11 +191,16 @@ def _read_secret() -> str:
 
 @account.command("set-name")
 @click.argument("name")
+@click.option(
+    "--members", metavar="NAMES", help="Your team's members, separated by commas. An empty text removes them."
+)
 @signing_options
-def set_name(network: Network, account: Account, name: str, as_json: bool) -> None:
+def set_name(network: Network, account: Account, name: str, as_json: bool, members: str | None = None) -> None:
     """Set the name that leaderboards show for your account. This is free, and an empty NAME removes it."""
-    act(network, account.unlock(), lambda client: set_display_name(client, name))
-    echo_command_result({"name": name}, {"name": name or "none"}, as_json=as_json)
+    names = None if members is None else [one.strip() for one in members.split(",") if one.strip()]
+    act(network, account.unlock(), lambda client: set_display_name(client, name, members=names))
+    rows = {"name": name or "none"} | ({} if names is None else {"members": ", ".join(names) or "none"})
+    echo_command_result({"name": name, "members": names}, rows, as_json=as_json)
 
 
 @account.command()

@@ -1,7 +1,7 @@
 """The requests of an account that may have no ETH: withdrawing a prize, moving it to a wallet, and setting a name."""
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from typing import Final
 
 from zarathustra.chain.calls import fetch_head
@@ -18,7 +18,7 @@ from zarathustra.core.formatting.amounts import ETH
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
 from zarathustra.relaying.client import RelayerClient
-from zarathustra.relaying.messages import validate_name
+from zarathustra.relaying.messages import validate_members, validate_name
 from zarathustra.relaying.responses import WithdrawalState
 from zarathustra.sdk.accounts.amounts import fetch_balances
 from zarathustra.sdk.accounts.credits import withdraw_credit
@@ -38,15 +38,21 @@ async def needs_relayer(client: Client) -> bool:
     return await view.fetch_balance() < TRANSACTION_GAS * (await view.fetch_fees()).max_fee
 
 
-async def set_display_name(client: Client, name: str) -> None:
+async def set_display_name(client: Client, name: str, *, members: Sequence[str] | None = None) -> None:
     """Set the name that leaderboards show for an account at every relayer. An empty name removes it.
+
+    `members` are the names of a team that shares the account. None leaves them as they are.
 
     Raises the first relayer's error, for example if the name is taken there, after it has tried all of them.
     """
     validate_name(name)
+    validate_members(members or ())
 
     async def set_name(relayer: RelayerClient) -> None:
-        await (await sign_in(client, relayer)).set_name(name)
+        account = await sign_in(client, relayer)
+        await account.set_name(name)
+        if members is not None:
+            await account.set_members(members)
 
     requests = [[one] for one in list_relayers(client.reader.network)] or [[]]
     for result in await asyncio.gather(*(try_relayers(one, set_name) for one in requests), return_exceptions=True):

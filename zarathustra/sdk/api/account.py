@@ -1,6 +1,6 @@
 """`Zarathustra`: the entry point of the Python API."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from getpass import getpass
 from os import PathLike
@@ -205,13 +205,17 @@ class Zarathustra(Connection):
 
         return self.act(withdraw_if_owed)
 
-    def set_name(self, name: str) -> None:
+    def set_name(self, name: str, *, members: Sequence[str] | None = None) -> None:
         """Set the name that leaderboards show for your account. This is free, and an empty name removes it.
+
+        Args:
+            name: Your name, or your team's.
+            members: The names of up to ten people who share the account's secret. An empty list removes them.
 
         Raises:
             Invalid: The name is malformed or taken, or the network has no relayer.
         """
-        self.act(lambda client, _tickets: set_display_name(client, name))
+        self.act(lambda client, _tickets: set_display_name(client, name, members=members))
 
 
 def connect(url: str, *, secret: str | PathLike[str] | None = None) -> Zarathustra:

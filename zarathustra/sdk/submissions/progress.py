@@ -13,6 +13,8 @@ from zarathustra.core.competition import Competition, TaskKind
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.events import SubmissionCommitted, TaskOpened, TaskSubmitted
 from zarathustra.core.formatting.explanations import explain_outcome
+from zarathustra.core.formatting.rows import format_rows
+from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Submission
 from zarathustra.core.reasons import Reason
 from zarathustra.core.timeline import Seen, Situation, Step, build_timeline
@@ -47,6 +49,12 @@ class Progress:
     report_cid: Cid | None
     is_claim: bool = False  # it is a claim in a competition on a hidden test set
     kind: TaskKind = TaskKind.OTHER
+
+    def __repr__(self) -> str:
+        rows = {"submission": f"{self.index} of project {self.project_id}", "status": self.status}
+        if self.submission.outcome is not Outcome.NONE:
+            rows["outcome"] = f"{self.submission.outcome.name}: {self.explanation}"
+        return format_rows(rows)
 
     @property
     def status(self) -> str:

@@ -18,16 +18,16 @@ from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
 
 from aiohttp import web
 
-import zarathustra
 from services.portal.api.cache import SingleFlightCache
 from services.portal.api.responses import BINARY, HEADERS, build_cache_headers, is_known
+from zarathustra.runtime import version
 from zarathustra.runtime.version import VERSION
 from zarathustra.starter_kit.install_source import CLIENT_WHEEL_PATH
 
 WHEEL_PATH: Final = CLIENT_WHEEL_PATH.format(version=VERSION)
 DIST_INFO: Final = f"zarathustra_avs-{VERSION}.dist-info"
 WHEEL_FILE: Final = b"Wheel-Version: 1.0\nGenerator: zarathustra\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
-PACKAGE: Final = Path(zarathustra.__file__).parent
+PACKAGE: Final = Path(version.__file__).parents[1]
 SERVER_FOLDER: Final = "zarathustra/network/"
 # A checkout can have stray files, such as an editor's backups, which must not be published.
 SUFFIXES: Final = frozenset({".json", ".md", ".py", ".pyi", ".safetensors", ".so", ".toml", ".typed"})

@@ -253,7 +253,7 @@ print(predictions.dry_run(sample))
 print(predictions.submit(sample))
 models.pull_to("table")
 print(models.dry_run("good.txt"))
-print(position := models.submit("good.txt"))
+print(position := models.submit("good.txt", note="60 trees"))
 assert 0 < position.public_score < 1
 account.set_name("Waves", members=["Ada", "Bob"])
 """
@@ -263,7 +263,7 @@ account = zarathustra.connect(URL, secret="zarathustra-secret.txt")
 print(account)
 print(account.project(1).submit("good.txt"))
 account.save_profile()
-main(["submission", "resume"])
+main(["submission", "list"])
 """
 
 
@@ -286,10 +286,11 @@ async def test_secret_and_model_file_win_from_a_fresh_notebook_without_linux(net
         claimed = await run_portably(client, tmp_path / "second", url + SECOND_NOTEBOOK)
     assert entered.count("leaderboard RMSE") == entered.count("place 1 of 1") == 2
     assert ("test set RMSE 0." in claimed, "prize 500 USDC if it wins" in claimed) == (True, True)
+    assert "60 trees" in claimed
     assert (tmp_path / "zarathustra-secret.txt").read_text()[-40:-20] not in entered + claimed
 
     await verify_best_claim(contest)
     await network.run("third", "account restore zarathustra-secret.txt")
-    [row] = json.loads(await network.run("third", "project leaderboard 1 --json"))["public"]["rows"]
+    [row] = json.loads(await network.run("third", "project leaderboard 1 --json"))["teams"]
     assert row["members"] == ["Ada", "Bob"]
     assert "withdrawn 500 USDC" in await network.run("third", f"account withdraw --token USDC --to {WALLET}")

@@ -107,6 +107,8 @@ class Trial:
             rows["scored on"] = self.scored_on.value
             rows["your entry"] = measure.format_score(self.challenger_score)
             rows["baseline" if measure.test_rows else "champion"] = measure.format_score(self.champion_score)
+        if self.late_place:
+            rows["ranking"] = str(self.late_place)
         if self.drawings:
             rows["chance"] = f"about {self.promotion_chance:.0%} to be promoted"
         return format_rows(rows)

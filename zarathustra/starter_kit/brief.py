@@ -393,7 +393,7 @@ def _write_competition(brief: Brief) -> dict[str, str]:
         release=f"from {format_date(brief.deadline + periods.release_delay)}" if periods else "after the deadline",
         turn=format_duration(periods.turn_time) if periods else "a limited time",
     )
-    funds = f"Send it a little ETH for gas. You need the bond of {brief.bond} only to claim."
+    funds = f"Unless a relayer pays for you, it needs ETH for gas, and the bond of {brief.bond} to claim."
     payouts = _write_payouts(brief.prize) if brief.prize and not brief.is_class else ""
     rules = rules.format(promise=f"{brief.promise} {OWN_ENTRY}".strip())
     account = account.format(funds=funds, bond=brief.bond, source=brief.network_source)

@@ -1,17 +1,15 @@
-"""Formats a result as labelled rows, for the Python API's return values."""
+"""Formats labelled values as two columns of plain text."""
 
-import textwrap
 from collections.abc import Mapping
+from textwrap import TextWrapper
 from typing import Final
 
-WIDTH: Final = 100
+WIDTH: Final = 80
 
 
 def format_rows(rows: Mapping[str, str]) -> str:
-    """Return labels and wrapped texts in two columns. Rows without a text are left out."""
-    shown = {label: text for label, text in rows.items() if text}
-    indent = max(map(len, shown), default=0) + 2
-    wrapper = textwrap.TextWrapper(WIDTH - indent, break_long_words=False, break_on_hyphens=False)
-    return "\n".join(
-        label.ljust(indent) + ("\n" + " " * indent).join(wrapper.wrap(text)) for label, text in shown.items()
-    )
+    """Return one row per label, with long values wrapped to the width of a terminal."""
+    indent = " " * (max(map(len, rows), default=0) + 2)
+    wrapper = TextWrapper(WIDTH, initial_indent=indent, subsequent_indent=indent, break_long_words=False)
+    values = ("\n".join(map(wrapper.fill, text.split("\n"))).strip() for text in rows.values())
+    return "\n".join(f"{label:<{len(indent)}}{value}".rstrip() for label, value in zip(rows, values, strict=True))

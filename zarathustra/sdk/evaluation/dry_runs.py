@@ -100,7 +100,7 @@ class Trial:
 
     def __repr__(self) -> str:
         if self.outcome in FAILURES.values():
-            return format_rows({"outcome": self.outcome.name, "reason": self.reason.long if self.reason else ""})
+            return format_rows({"outcome": self.outcome.name, "reason": self.reason.long if self.reason else "-"})
         is_early, measure = self.outcome is Outcome.NONE, self.measure or UNKNOWN_MEASURE
         rows = {"outcome": "valid; the verdict needs the hidden test set" if is_early else self.outcome.name}
         if not (is_early and measure.is_predictions):  # those training rows have dummy targets

@@ -128,13 +128,16 @@ class Surveyor:
         """List the inputs, and then the owner's other files breadth first, as far as the limits allow.
 
         An input is never left out. Gateways would hold it without serving it, so it would neither arrive nor be absent.
+        Replacements of the metadata come last, the newest first, so that their links cannot displace published data.
         """
         params = history.params
         documents = _parse(params.architecture_cid, params.evaluator_cid, *history.metadata_cids)
-        queue = deque((root, 0 if root in documents else MAX_DEPTH) for root in dict.fromkeys([*inputs, *documents]))
-        seen, files, total = {root for root, _ in queue}, {}, 0
-        while queue:
-            root, depth = queue.popleft()
+        published = dict.fromkeys([*inputs, *_parse(params.metadata_cid)])
+        queue = deque((root, 0 if root in documents else MAX_DEPTH) for root in published)
+        replacements = deque((root, 0) for root in dict.fromkeys(documents) if root not in published)
+        seen, files, total = {*published, *documents}, {}, 0
+        while queue or replacements:
+            root, depth = (queue or replacements).popleft()
             size = await self._measure(root, sizes) or 0
             if total + size > MAX_OWNER_BYTES and root not in inputs:
                 continue

@@ -190,6 +190,22 @@ async def test_winners_of_admitted_competitions_do_not_take_the_space_that_tasks
         assert await world.keeps(model) == [False]
 
 
+@pytest.mark.parametrize(("limit", "value"), [("MAX_OWNER_FILES", 9), ("MAX_OWNER_BYTES", 5 * MIB // 2)])
+def test_links_of_old_edits_do_not_displace_the_published_data(
+    monkeypatch: pytest.MonkeyPatch, limit: str, value: int
+) -> None:
+    async def run(world: World) -> None:
+        data, *attachments = (world.publish(number, MIB) for number in range(5))
+        project_id = world.catalog.create(world.publish("baseline"), metadata=world.link(world.link(data)))
+        for attachment in attachments:
+            world.catalog.emit(project_id, MetadataChanged(project_id, world.link(attachment).cid))
+        async with world.run():
+            assert await world.keeps_later(data, attachments[-1], attachments[0]) == [True, True, False]
+
+    monkeypatch.setattr(manifests, limit, value)
+    simulate(run(World()))
+
+
 def test_base_model_is_served_although_the_owner_has_used_up_its_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     async def run(world: World) -> None:
         base, attachment = world.publish("base", MIB), world.publish("attachment", MIB)

@@ -19,6 +19,7 @@ from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Cid, Digest, EcdsaSignature, Micro, ProjectId, Wei
 from zarathustra.formats.metadata import clean_text, expect_address
+from zarathustra.signing.account_secret import require_no_secret
 from zarathustra.signing.ecdsa import recover_address
 
 REGISTRATION_TYPE: Final = "Registration(uint256 projectId,bytes32 commitment)"
@@ -351,6 +352,7 @@ def validate_members(names: Sequence[str]) -> None:
 
 def validate_note(text: str) -> None:
     """Raise Invalid(BAD_ARGUMENT) unless an entry's note is safe to print."""
+    require_no_secret(text, "note")
     if len(text) > MAX_NOTE:
         raise Invalid(Reason.BAD_ARGUMENT, f"a note has at most {MAX_NOTE} characters, and this one has {len(text):,}")
     if not text.isprintable() and clean_text(text) != text:  # some scripts need joiners, which are not "printable"

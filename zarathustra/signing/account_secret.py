@@ -17,6 +17,7 @@ PREFIX: Final = "zsecret1_"
 SALT_DOMAIN: Final = b"zarathustra entry salt/1"
 _SECRET: Final = re.compile(PREFIX + "([0-9a-z]*)")
 _DIGITS: Final = re.compile("[0-9a-f]{72}")
+_LEAKED: Final = re.compile(PREFIX + "[0-9a-f]{32}", re.IGNORECASE)
 
 
 def format_secret(key: EcdsaSecretKey) -> str:
@@ -36,6 +37,13 @@ def parse_secret(text: str) -> EcdsaSecretKey:
     if value[32:] != _compute_checksum(value[:32]):
         raise Invalid(Reason.BAD_KEY, "the account secret is incomplete or mistyped: copy it again")
     return EcdsaSecretKey(value[:32])
+
+
+def require_no_secret(text: str, kind: str) -> None:
+    """Raise Invalid(BAD_ARGUMENT) if a text that is about to be published has a secret, as a pasted notebook may."""
+    if _LEAKED.search(text):
+        why = f"the {kind} is public, but contains an account secret: remove the word that starts with {PREFIX}"
+        raise Invalid(Reason.BAD_ARGUMENT, why)
 
 
 def derive_salt(key: EcdsaSecretKey, chain_id: int, market: Address, project_id: ProjectId, cid: Cid) -> bytes:

@@ -13,12 +13,14 @@ from zarathustra.relaying.write_ups import WRITE_UP_PATH, SignedWriteUp, put_wri
 from zarathustra.sdk.network.client import Client, Reader
 from zarathustra.sdk.network.config import Network
 from zarathustra.sdk.network.relayers import choose_error, list_relayers, sign_in
+from zarathustra.signing.account_secret import require_no_secret
 
 T = TypeVar("T")
 
 
 async def attach_write_up(client: Client, project_id: ProjectId, text: str) -> list[str]:
     """Give the winner's write-up to every relayer, and return the URLs of those that keep it. "" removes it."""
+    require_no_secret(text, "write-up")
     text = encode_write_up(normalize_post(text)).decode()
     require_winner(client.address, await _fetch_winner(client.reader, project_id))
 

@@ -19,11 +19,13 @@ from zarathustra.formats.posts import encode_announcement, normalize_post
 from zarathustra.sdk.network.client import Client
 from zarathustra.sdk.network.storing import storing_files
 from zarathustra.sdk.projects.listing import fetch_metadata_cid, fetch_published_metadata
+from zarathustra.signing.account_secret import require_no_secret
 from zarathustra.store.unixfs import compute_cid
 
 
 async def post_announcement(client: Client, project_id: ProjectId, text: str) -> Receipt | None:
     """Post an announcement. Returns None if it is the latest one already, so a retry never posts twice."""
+    require_no_secret(text, "announcement")
     file = encode_announcement(normalize_post(text))
     return await _change_link(client, project_id, ANNOUNCEMENT_LINK, IPFS + compute_cid(file), file)
 

@@ -2,7 +2,7 @@
 import { keccak256, zeroHash } from "viem";
 
 import { explain } from "./chain.js";
-import { connectRelayers, Leaver } from "./leaving.js";
+import { connectRelayers, Leaver, requireOffer } from "./leaving.js";
 import { computeCid } from "./parameters.js";
 import { registerByInvitation, registerOpenly } from "./registrar.js";
 import { deriveSalt } from "./secrets.js";
@@ -11,13 +11,16 @@ import { buildEntry, buildTicket } from "./tickets.js";
 const REGISTRATION = 1; // a phase
 const LATE_SECONDS = 13 * 3_600; // closer to the deadline, a relayer may be down for too long to repair a reorg
 
-// `session.dialog` also takes warnings, and the place as soon as that is known.
+// `session.dialog` also takes warnings, and the place as soon as that is known. Return whether the entry is
+// provisional, because a reorg could still drop it for good.
 export async function enterForFree(session, key, { model, publicPredictions }, options) {
   const [{ wallet, dialog }, { slots, payee, releaseKey }] = [session, options];
   const project = await wallet.fetchProject(options.project);
   const { phase, deadline } = await project.market.holdout.read("competitionOf", project.id);
   if (phase !== REGISTRATION) throw new Error("It is too late: this competition takes no more entries.");
   const [relayers, cid] = [await connectRelayers(session, project), computeCid(model)];
+  requireOffer(relayers[0]); // by invitation, registering would take the slot of an entry that relayers do have
+  const isProvisional = deadline - (await wallet.fetchTime()) < LATE_SECONDS;
   const salt = deriveSalt(key, wallet.chainId, project.market.address, project.id, cid);
   const entry = buildEntry(buildTicket(wallet, project, cid, salt));
   const warn = (text) => dialog.warn(text);
@@ -38,7 +41,7 @@ export async function enterForFree(session, key, { model, publicPredictions }, o
   }
   const fileHash = (await rank()) ?? zeroHash;
   await leaver.leave(relayers).catch((error) => {
-    throw new Error(`Your entry cannot win yet, because no relayer has it. Submit it again. ${explain(error)}`);
+    throw new Error(`Your entry is incomplete, and may not be paid. Submit it again. ${explain(error)}`);
   });
 
   const commitments = [...new Set([entry.commitment, ...leaver.holders.values()])];
@@ -49,9 +52,7 @@ export async function enterForFree(session, key, { model, publicPredictions }, o
   if (payee && !project.market.hasPayerClaims) {
     warn("Keep your backup until the prize has arrived. On this market, anybody can have it paid to your account instead of your wallet.");
   }
-  if (deadline - Date.now() / 1_000 < LATE_SECONDS) {
-    warn("The deadline is near, and a block is final only after 20 minutes. Check then that your entry still counts.");
-  }
+  return isProvisional;
 }
 
 // Show the account's place, and return the file's hash.

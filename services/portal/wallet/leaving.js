@@ -25,6 +25,10 @@ function takesEncrypted({ offer }) {
   return Boolean(offer.lends && offer.encrypted_per_account);
 }
 
+export function requireOffer(relayer) {
+  if (!takesEncrypted(relayer)) throw new Error(`A relayer declined: ${relayer.offer.detail || "it takes no encrypted entries"}.`);
+}
+
 // Uploads one entry and its payee, if there is a prize. `holders` maps each relayer that has both to its commitment.
 export class Leaver {
   holders = new Map();
@@ -48,11 +52,11 @@ export class Leaver {
 
   async supply(relayer) {
     const { project, payee, warn } = this;
-    if (!takesEncrypted(relayer)) throw new Error(`A relayer declined: ${relayer.offer.detail || "it takes no encrypted entries"}.`);
+    requireOffer(relayer);
     const entry = project.market.hasPayerClaims ? this.entry : await this.#registerCopy(relayer);
     const { state, detail, replaced } = await this.#upload(relayer, entry);
     if (state !== "held") throw new Error(`A relayer will not claim with your entry: ${detail || state}.`);
-    if (payee) await relayer.sendPrizeTo(project, payee);
+    if (payee) await this.#sendPayee(relayer);
     this.holders.set(relayer, entry.commitment);
     if (replaced) warn(`Relayers keep your latest ${relayer.offer.encrypted_per_account} entries. To win with an older one, submit it again.`);
     if (relayer.isOwner) warn(`The competition's owner runs the relayer ${relayer.url}, so it can read your entry, and could register a copy.`);
@@ -75,6 +79,20 @@ export class Leaver {
     await relayer.register(project, copy);
     await relayer.waitFor(() => isRegistered(project, copy));
     return copy;
+  }
+
+  // A relayer refuses the signature if it has a later one, as from a teammate whose clock is ahead.
+  async #sendPayee(relayer) {
+    const { project, payee, warn } = this;
+    const { payee: known } = await relayer.fetchStatus(project).catch(() => ({}));
+    const isSame = known?.toLowerCase() === payee.toLowerCase();
+    try {
+      await relayer.sendPrizeTo(project, payee);
+    } catch (error) {
+      if (isSame && project.market.hasPayerClaims) return; // a withdrawal's nonce may be used up
+      throw known && !isSame ? new Error(`A relayer still pays ${known}. ${explain(error)}`) : error;
+    }
+    if (known && !isSame) warn(`This address replaces ${known} for all of this account's entries in the competition.`);
   }
 
   // A relayer that holds only earlier entries must not pay an old wallet.

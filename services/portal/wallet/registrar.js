@@ -19,6 +19,7 @@ export async function registerByInvitation(relayers, project, { commitment }, { 
   const [{ wallet }, { id, market }] = [relayers[0], project];
   const fetchChoice = () => market.holdout.read("choiceOf", id, wallet.account);
   const [before, known] = await fetchChoice();
+  if (known && joinCode.trim()) await requireOwnCode(wallet, project, joinCode);
   if (before.includes(commitment)) return false;
   const code = known ? null : await signAdmission(wallet, project, joinCode);
   const choice = { commitments: [...before, commitment].slice(-slots), sequence: chooseSequence(known) };
@@ -28,6 +29,13 @@ export async function registerByInvitation(relayers, project, { commitment }, { 
   // The other holder needs the signature only after a reorg.
   await Promise.allSettled(relayers.slice(0, WANTED_RELAYERS).filter((one) => one !== sender).map(request));
   return before.length >= slots;
+}
+
+// On a shared computer, the next student's entry would otherwise replace the previous one's.
+async function requireOwnCode({ account }, { id, market }, text) {
+  const code = privateKeyToAccount(parseJoinCode(text).key);
+  if ((await market.holdout.read("accountOf", id, code.address)) === account) return;
+  throw new Error(`This browser's account ${shorten(account)} joined with another code. If it is yours, leave the code empty. Otherwise sign out first.`);
 }
 
 // Use a join code for the account. The code's key stays in the browser.

@@ -20,6 +20,10 @@ export function formatSecret(key) {
   return PREFIX + key.slice(2) + bytesToHex(sha256(toBytes(key)).subarray(0, 4));
 }
 
+export function containsSecret(text) {
+  return new RegExp(`${PREFIX}[0-9a-f]{32}`, "i").test(text);
+}
+
 // Return the key in a secret, or in a backup file's text.
 export function parseSecret(text) {
   const [secret, other] = new Set(text.toLowerCase().match(new RegExp(`${PREFIX}[0-9a-z]*`, "g")));

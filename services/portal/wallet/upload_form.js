@@ -7,6 +7,7 @@ import { encodeLookup } from "./lookup.js";
 import { parseRecipient } from "./payments.js";
 import { IdIndex, readPredictions } from "./predictions.js";
 import { fetchJson } from "./requests.js";
+import { containsSecret } from "./secrets.js";
 import { formatCount, TRY_COMMAND_LINE } from "./texts.js";
 import { openStorage } from "./tickets.js";
 import { readBytes } from "./uploads.js";
@@ -68,22 +69,24 @@ export class UploadForm {
   }
 
   async #enter(fields, status) {
-    const payee = fields.payee && this.#parsePayee(fields.payee.trim());
+    if (containsSecret(fields.note)) throw new Error("The note contains an account secret, and notes are public. Nothing was submitted.");
+    const payee = fields.payee && this.#parsePayee(fields.payee.trim(), status);
     const files = await this.#convert(fields.predictions, status);
     const { key, address } = findOrCreateAccount();
     if (!this.address) this.onNewAccount();
     const { project, slots, releaseKey } = this.form.dataset;
     const [name, note] = [fields.name, fields.note].map((text) => text.replace(/\s+/g, " ").trim());
     const options = { project, slots: Number(slots), releaseKey, payee, name, note, joinCode: fields.joinCode };
-    await enterForFree({ wallet: connectWithKey(key, this.network), dialog: status }, key, files, options);
+    const isProvisional = await enterForFree({ wallet: connectWithKey(key, this.network), dialog: status }, key, files, options);
     if (payee) openStorage().setItem(`payee-${address}`, payee);
-    return `Your entry counts, and you do not have to come back.${payee ? ` If it wins, the prize goes to ${payee}.` : ""}`;
+    return describeResult(payee, address, isProvisional);
   }
 
-  #parsePayee(text) {
+  #parsePayee(text, status) {
     const [payee, { markets, tokens }] = [parseRecipient(text), this.network];
     const contracts = [...Object.values(markets).flatMap(({ address, holdout }) => [address, holdout]), ...Object.values(tokens)];
     if (contracts.includes(payee.toLowerCase())) throw new Error("This is a contract's address, not a wallet's.");
+    if (text !== payee) status.warn("An address in lower case has no checksum, so compare it with your wallet's. To correct it, submit again.");
     return payee;
   }
 
@@ -123,6 +126,15 @@ export class UploadForm {
     if (section.innerHTML !== this.#shownEntries) find("own-entries").replaceChildren(section);
     [this.#shownEntries, find("own-entries").hidden] = [section.innerHTML, false];
   }
+}
+
+function describeResult(payee, account, isProvisional) {
+  const duties = [
+    isProvisional && "The deadline is near, and a block is final only after 20 minutes. Check then that your entry still counts.",
+    payee?.toLowerCase() === account && "The address is this browser's own account. Download its backup, or the prize is lost with the browser's data.",
+  ].filter(Boolean);
+  const prize = payee ? ` If it wins, the prize goes to ${payee}.` : "";
+  return [`Your entry counts${duties.length ? "" : ", and you do not have to come back"}.${prize}`, ...duties].join(" ");
 }
 
 // Shows one submission's progress and result. It stands in for the wallet's dialog, but cannot be closed halfway.

@@ -12,7 +12,7 @@ from hypothesis import HealthCheck, settings
 
 pytest_plugins = ["tests.kit.downloads"]
 
-DOWNLOADS = frozenset({"emulated_arm", "hub", "kubo_url"})  # fixtures
+DOWNLOADS = frozenset({"emulated_arm", "hub", "kubo_url", "model_packages"})  # fixtures
 SOCKETLESS_TIERS = frozenset({"unit", "property", "golden"})
 TIERS = SOCKETLESS_TIERS | {"conformance", "sandbox", "chain", "bus", "simnet", "e2e", "k8s", "containers"}
 TESTS = Path(__file__).parent

@@ -48,13 +48,19 @@ MODELS: Final = {
 }
 
 
+def install_packages() -> Path:
+    """Install the models' libraries, and return the folder to add to Python's path."""
+    install = (BIN / "uv", "pip", "install", "-q", "--python", sys.executable, "--target", PACKAGES, "--no-deps")
+    subprocess.run([*install, "--require-hashes", "-r", LOCK], check=True)
+    return PACKAGES
+
+
 def prepare_hub() -> dict[str, str]:
     """Install the libraries and fetch the models. Return the environment in which a process finds them.
 
     It sets HF_HUB_OFFLINE if the hub had all models.
     """
-    install = (BIN / "uv", "pip", "install", "-q", "--python", sys.executable, "--target", PACKAGES, "--no-deps")
-    subprocess.run([*install, "--require-hashes", "-r", LOCK], check=True)
+    install_packages()
     environment = {**os.environ, "PYTHONPATH": str(PACKAGES), "HF_HOME": str(HOME), "HF_HUB_DISABLE_PROGRESS_BARS": "1"}
     if all(fetch(name, revision, files, environment) for name, (revision, *files) in MODELS.items()):
         environment["HF_HUB_OFFLINE"] = "1"

@@ -1,4 +1,4 @@
-"""Torch models of the families that contributors bring, with the layers and sizes of their usual implementations."""
+"""Torch models that contributors write themselves, with their usual layers and sizes."""
 
 from collections.abc import Callable, Mapping, Sequence
 from itertools import pairwise
@@ -34,63 +34,20 @@ def convolve(
     return nn.Sequential(layer, nn.BatchNorm2d(made), activation())
 
 
-def classify(channels: int) -> nn.Module:
-    return nn.Sequential(nn.AdaptiveAvgPool2d(1), nn.Flatten(), nn.Linear(channels, 100))
-
-
-def build_resnet() -> nn.Module:
-    layers = [convolve(3, 64, 7, 2), nn.MaxPool2d(3, 2, 1)]
-    for given, made in pairwise((64, 64, 64, 128, 128, 256, 256, 512, 512)):
-        branch = nn.Sequential(convolve(given, made, 3, made // given), convolve(made, made, 3, 1, 1, nn.Identity))
-        shortcut = nn.Identity() if given == made else convolve(given, made, 1, 2, 1, nn.Identity)
-        layers.append(Apply(lambda x, branch, shortcut: (branch(x) + shortcut(x)).relu(), branch, shortcut))
-    return nn.Sequential(*layers, classify(512))
-
-
-def build_convnext() -> nn.Module:
-    def permuted(*layers: nn.Module) -> nn.Module:
-        return Apply(lambda x, inner: inner(x.permute(0, 2, 3, 1)).permute(0, 3, 1, 2), nn.Sequential(*layers))
-
-    def block(width: int) -> nn.Module:
-        mixer = permuted(nn.LayerNorm(width), nn.Linear(width, 4 * width), nn.GELU(), nn.Linear(4 * width, width))
-        return residual(nn.Conv2d(width, width, 7, padding=3, groups=width), mixer)
-
-    layers = [nn.Conv2d(3, 96, 4, 4), permuted(nn.LayerNorm(96))]
-    for width, depth in ((96, 3), (192, 3), (384, 9), (768, 3)):
-        layers += [permuted(nn.LayerNorm(width // 2)), nn.Conv2d(width // 2, width, 2, 2)] if width > 96 else []
-        layers += [block(width) for _ in range(depth)]
-    return nn.Sequential(*layers, classify(768))
-
-
-def build_mobile(stem: int, blocks: Blocks, head: int, activation: Activation, gate: Activation | None) -> nn.Module:
-    layers, given = [convolve(3, stem, 3, 2, 1, activation)], stem
+def build_backbone(blocks: Blocks, head: int) -> nn.Module:
+    """Build MobileNetV3 without its classifier."""
+    layers, given = [convolve(3, 16, 3, 2, 1, nn.Hardswish)], 16
     for wide, made, kernel, stride in blocks:
-        inner = [convolve(given, wide, 1, 1, 1, activation)] if wide != given else []
-        inner.append(convolve(wide, wide, kernel, stride, wide, activation))
-        if gate:
-            squeeze = nn.AdaptiveAvgPool2d(1), nn.Conv2d(wide, given // 4, 1), activation()
-            excite = nn.Sequential(*squeeze, nn.Conv2d(given // 4, wide, 1), gate())
-            inner.append(Apply(lambda x, excite: x * excite(x), excite))
-        inner.append(convolve(wide, made, 1, 1, 1, nn.Identity))
+        inner = [convolve(given, wide, 1, 1, 1, nn.Hardswish)] if wide != given else []
+        inner.append(convolve(wide, wide, kernel, stride, wide, nn.Hardswish))
+        squeeze = nn.AdaptiveAvgPool2d(1), nn.Conv2d(wide, given // 4, 1), nn.Hardswish()
+        excite = nn.Sequential(*squeeze, nn.Conv2d(given // 4, wide, 1), nn.Hardsigmoid())
+        inner += [Apply(lambda x, excite: x * excite(x), excite), convolve(wide, made, 1, 1, 1, nn.Identity)]
         layers.append(residual(*inner) if (given, stride) == (made, 1) else nn.Sequential(*inner))
         given = made
-    return nn.Sequential(*layers, convolve(given, head, 1, 1, 1, activation), classify(head))
+    return nn.Sequential(*layers, convolve(given, head, 1, 1, 1, nn.Hardswish))
 
 
-def list_blocks(*stages: tuple[int, int, int, int]) -> Blocks:
-    """List the blocks of MobileNetV2 or EfficientNet from each stage's channels, depth, kernel and stride."""
-    blocks = [(32, 16, 3, 1)]
-    for made, depth, kernel, stride in stages:
-        blocks += [(6 * blocks[-1][1], made, kernel, stride), *[(6 * made, made, kernel, 1)] * (depth - 1)]
-    return blocks
-
-
-MOBILENET_2: Final = list_blocks(
-    (24, 2, 3, 2), (32, 3, 3, 2), (64, 4, 3, 2), (96, 3, 3, 1), (160, 3, 3, 2), (320, 1, 3, 1)
-)
-EFFICIENTNET: Final = list_blocks(
-    (24, 2, 3, 2), (40, 2, 5, 2), (80, 3, 3, 2), (112, 3, 5, 1), (192, 4, 5, 2), (320, 1, 3, 1)
-)
 MOBILENET_3: Final = (
     *((16, 16, 3, 2), (72, 24, 3, 2), (88, 24, 3, 1), (96, 40, 5, 2), (240, 40, 5, 1), (240, 40, 5, 1)),
     *((120, 48, 5, 1), (144, 48, 5, 1), (288, 96, 5, 2), (576, 96, 5, 1), (576, 96, 5, 1)),
@@ -108,36 +65,6 @@ def build_unet(given: int = 3, width: int = 16) -> nn.Module:
     return nn.Sequential(double(given), skip, double(2 * width), *([nn.Conv2d(width, 1, 1)] if given == 3 else []))
 
 
-def encode(width: int, depth: int, heads: int) -> nn.Module:
-    """Build a transformer encoder, followed by the mean over its positions."""
-
-    def attend(x: Tensor, query: nn.Module, key: nn.Module, value: nn.Module) -> Tensor:
-        q, k, v = (one(x).unflatten(2, (heads, width // heads)).transpose(1, 2) for one in (query, key, value))
-        weights: Tensor = (q @ k.transpose(2, 3) * (width // heads) ** -0.5).softmax(-1)
-        return weights.matmul(v).transpose(1, 2).flatten(2)
-
-    layers = []
-    for _ in range(depth):
-        attention = Apply(attend, *(nn.Linear(width, width) for _ in range(3)))
-        layers.append(residual(nn.LayerNorm(width), attention, nn.Linear(width, width)))
-        layers.append(
-            residual(nn.LayerNorm(width), nn.Linear(width, 4 * width), nn.GELU(), nn.Linear(4 * width, width))
-        )
-    return nn.Sequential(*layers, Apply(lambda x: x.mean(1)))
-
-
-def scale(*shape: int) -> nn.Module:
-    factor, shift = torch.randn(shape), torch.randn(shape)
-    return Apply(lambda x: x * factor + shift)
-
-
-def build_tabm(members: int = 16, width: int = 256) -> nn.Module:
-    layers: list[nn.Module] = [Apply(lambda x: x[:, None])]
-    for given in (32, width, width):
-        layers += [scale(members, given), nn.Linear(given, width, bias=False), scale(members, width), nn.ReLU()]
-    return nn.Sequential(*layers, nn.Linear(width, 1), Apply(lambda x: x.mean(1)))
-
-
 def build_cnn_1d() -> nn.Module:
     layers: list[nn.Module] = []
     for given, made in pairwise((8, 32, 64, 128)):
@@ -153,59 +80,14 @@ def recur(layer: nn.Module) -> nn.Module:
     return nn.Sequential(Apply(lambda x, layer: layer(x)[0][:, -1], layer), nn.Linear(128, 1))
 
 
-def build_vit() -> nn.Module:
-    return nn.Sequential(nn.Conv2d(3, 384, 16, 16), Apply(lambda x: x.flatten(2).transpose(1, 2)), encode(384, 12, 6))
-
-
-def build_ft_transformer() -> nn.Module:
-    return nn.Sequential(Apply(lambda x: x[..., None]), scale(32, 96), encode(96, 3, 8), nn.Linear(96, 1))
-
-
 def branch(*branches: nn.Module) -> nn.Module:
     return Apply(lambda x, *layers: torch.cat([layer(x) for layer in layers], 1), *branches)
-
-
-def build_inception() -> nn.Module:
-    """Build Inception v3, without its auxiliary classifier."""
-
-    def stack(given: int, *layers: tuple[int, int, int], stride: int = 1) -> nn.Module:
-        """Chain convolutions, given their channels, height and width. A last one with a stride has no padding."""
-        modules: list[nn.Module] = []
-        for number, (made, height, width) in enumerate(layers, 1):
-            step = stride if number == len(layers) else 1
-            padding = (height // 2, width // 2) if step == 1 else 0
-            modules += [nn.Conv2d(given, made, (height, width), step, padding), nn.BatchNorm2d(made), nn.ReLU()]
-            given = made
-        return nn.Sequential(*modules)
-
-    def block(given: int, direct: int, pooled: int, *others: nn.Module) -> nn.Module:
-        pool = nn.Sequential(nn.AvgPool2d(3, 1, 1), stack(given, (pooled, 1, 1)))
-        return branch(stack(given, (direct, 1, 1)), *others, pool)
-
-    def fork() -> nn.Module:
-        return branch(stack(384, (384, 1, 3)), stack(384, (384, 3, 1)))
-
-    wide, pool = ((64, 1, 1), (96, 3, 3), (96, 3, 3)), nn.MaxPool2d(3, 2)
-    layers = [stack(3, (32, 3, 3), stride=2), nn.Conv2d(32, 32, 3), nn.ReLU(), stack(32, (64, 3, 3)), pool]
-    layers += [stack(64, (80, 1, 1)), nn.Conv2d(80, 192, 3), nn.ReLU(), pool]
-    for given, pooled in ((192, 32), (256, 64), (288, 64)):
-        layers.append(block(given, 64, pooled, stack(given, (48, 1, 1), (64, 5, 5)), stack(given, *wide)))
-    layers.append(branch(stack(288, (384, 3, 3), stride=2), stack(288, *wide, stride=2), pool))
-    for n in (128, 160, 160, 192):
-        double = stack(768, (n, 1, 1), (n, 7, 1), (n, 1, 7), (n, 7, 1), (192, 1, 7))
-        layers.append(block(768, 192, 192, stack(768, (n, 1, 1), (n, 1, 7), (192, 7, 1)), double))
-    factored = stack(768, (192, 1, 1), (192, 1, 7), (192, 7, 1), (192, 3, 3), stride=2)
-    layers.append(branch(stack(768, (192, 1, 1), (320, 3, 3), stride=2), factored, pool))
-    for given in (1280, 2048):
-        stems = stack(given, (384, 1, 1)), stack(given, (448, 1, 1), (384, 3, 3))
-        layers.append(block(given, 320, 192, *(nn.Sequential(stem, fork()) for stem in stems)))
-    return nn.Sequential(*layers, classify(2048))
 
 
 def build_deeplab(channels: int = 576, width: int = 256) -> nn.Module:
     """Build DeepLabv3's head behind a MobileNet with an output stride of 16."""
     blocks = [(wide, made, kernel, 1 if made == 96 else stride) for wide, made, kernel, stride in MOBILENET_3]
-    backbone = nn.Sequential(*list(build_mobile(16, blocks, channels, nn.Hardswish, nn.Hardsigmoid).children())[:-1])
+    backbone = build_backbone(blocks, channels)
     atrous = [nn.Sequential(nn.Conv2d(channels, width, 3, 1, rate, rate), nn.ReLU()) for rate in (12, 24, 36)]
     context = nn.Sequential(nn.AdaptiveAvgPool2d(1), convolve(channels, width, 1), nn.Upsample(14, mode="bilinear"))
     head = branch(convolve(channels, width, 1), *atrous, context), convolve(5 * width, width, 1)
@@ -284,17 +166,8 @@ VOCABULARY: Final = 20_000
 PHOTO: Final = (3, 224, 224)
 # Each model, with the shape of the samples that are timed together.
 FAMILIES: Final[Mapping[str, tuple[Callable[[], nn.Module], tuple[int, ...]]]] = {
-    "ResNet-18": (build_resnet, (2, *PHOTO)),
-    "ConvNeXt-tiny": (build_convnext, (1, *PHOTO)),
-    "ViT-small": (build_vit, (1, *PHOTO)),
-    "FT-Transformer": (build_ft_transformer, (64, 32)),
     "U-Net": (build_unet, (2, 3, 128, 128)),
-    "MobileNetV2": (lambda: build_mobile(32, MOBILENET_2, 1280, nn.ReLU6, None), (2, *PHOTO)),
-    "MobileNetV3": (lambda: build_mobile(16, MOBILENET_3, 576, nn.Hardswish, nn.Hardsigmoid), (8, *PHOTO)),
-    "EfficientNet-B0": (lambda: build_mobile(32, EFFICIENTNET, 1280, nn.SiLU, nn.Sigmoid), (2, *PHOTO)),
-    "Inception-v3": (build_inception, (1, 3, 299, 299)),
     "DeepLabv3": (build_deeplab, (2, *PHOTO)),
-    "TabM": (build_tabm, (256, 32)),
     "CNN-1D": (build_cnn_1d, (64, 8, 512)),
     "TCN": (build_tcn, (32, 8, 256)),
     "WaveNet": (build_wavenet, (16, 1, 512)),

@@ -1,9 +1,9 @@
-"""Times imported ONNX models in the float32 engine and in ONNX Runtime, on one thread.
+"""Times imported models in the float32 engine and in ONNX Runtime, on one thread.
 
     python -m benchmarks.engine.imported [MODEL ...]
 
-Each model is imported into a project with the default ceilings for its input. The first run downloads MiniLM from
-huggingface.co into `.cache`.
+Each model is imported into a project with the default ceilings for its input: those of `packages` as modules, and the
+others as ONNX files. The first run downloads these packages, and MiniLM from huggingface.co, into `.cache`.
 """
 
 import io
@@ -13,6 +13,7 @@ import sys
 import time
 import warnings
 from collections.abc import Callable
+from contextlib import nullcontext
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final, cast
@@ -26,8 +27,10 @@ import torch
 from huggingface_hub import hf_hub_download
 from numpy.typing import NDArray
 
+from benchmarks.engine.avx2 import repeat_with_avx2
 from benchmarks.engine.families import FAMILIES, VOCABULARY
-from tools.models import HOME, MODELS
+from benchmarks.engine.packages import PACKAGED
+from tools.models import HOME, MODELS, install_packages
 from zarathustra.formats.architecture import OPEN_FORMATS
 from zarathustra.formats.model_file import measure_usage, read_model
 from zarathustra.formats.nodes import Input
@@ -35,6 +38,8 @@ from zarathustra.formats.open_architecture import OpenArchitecture, Output, pars
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.float32.native import load_kernels
 from zarathustra.sdk.converters import import_model
+from zarathustra.sdk.converters.onnx.table_packages import adapt_module
+from zarathustra.sdk.converters.onnx.torch_modules import ExportableCalls
 from zarathustra.sdk.templates.ceilings import describe_open_architecture, describe_pretrained_architecture
 
 TURNS: Final = 7
@@ -49,17 +54,20 @@ class Model:
     file: bytes
     samples: dict[str, NDArray[Any]]
     project: OpenArchitecture
+    module: torch.nn.Module | None = None  # is imported in place of the file
 
     def convert(self) -> bytes:
         """Import the model, which checks that it is within the ceilings and computes the same function."""
-        return import_model(onnx.load_from_string(self.file), self.project, rows=self.samples, outputs="values")
+        model = onnx.load_from_string(self.file) if self.module is None else self.module
+        return import_model(model, self.project, rows=self.samples, outputs="values")
 
 
 def main(names: list[str]) -> None:
     print(f"CPU milliseconds on one thread, minimum of {TURNS} alternating turns; kernels: {load_kernels().name}\n")
     print("model            samples  float32  ONNX Runtime  ratio  work per sample  of the ceiling")
+    sys.path.insert(0, str(install_packages()))
     ratios = []
-    for name in names or (*FAMILIES, MINILM):
+    for name in names or (*PACKAGED, *FAMILIES, MINILM):
         model = download_minilm() if name == MINILM else export_model(name)
         content, count = model.convert(), len(next(iter(model.samples.values())))
         (ours, theirs), usage = compare(model, content), measure_usage(model.project, content)
@@ -71,19 +79,23 @@ def main(names: list[str]) -> None:
 
 def export_model(name: str) -> Model:
     torch.manual_seed(0)
-    build, shape = FAMILIES[name]
-    module, file = build().eval(), io.BytesIO()
+    build, shape = {**PACKAGED, **FAMILIES}[name]
+    original = build()
+    module, file = adapt_module(original, (), is_classifier=False).eval(), io.BytesIO()
     has_tokens = isinstance(next(module.children()), torch.nn.Embedding)
     x = torch.randint(VOCABULARY, shape) if has_tokens else torch.randn(shape)
-    with warnings.catch_warnings(action="ignore"):  # the older exporter is deprecated, but many times faster
-        names = {"input_names": ["x"], "dynamic_axes": {"x": {0: "samples"}}}
-        cast(Any, torch.onnx).export(module, (x[:1],), file, opset_version=20, dynamo=False, **names)
+    # The older exporter is deprecated, but many times faster. The packages' code bakes the batch size into its graph.
+    with warnings.catch_warnings(action="ignore"), ExportableCalls() if name == "TabM" else nullcontext():
+        names = {"input_names": ["x"], "dynamic_axes": {} if name in PACKAGED else {"x": {0: "samples"}}}
+        example = x if name in PACKAGED else x[:1]
+        cast(Any, torch.onnx).export(module, (example,), file, opset_version=20, dynamo=False, **names)
     item, outputs = Input("x", shape[1:], has_tokens, VOCABULARY), [Output("y", tuple(module(x[:1]).shape[1:]))]
     if has_tokens or len(item.shape) == 3:
         project = describe_pretrained_architecture(item, outputs, OPEN_FORMATS)
     else:
         project = describe_open_architecture([item], outputs, OPEN_FORMATS)
-    return Model(file.getvalue(), {"x": x.numpy()}, parse_open_architecture(project))
+    imported = original if name in PACKAGED else None
+    return Model(file.getvalue(), {"x": x.numpy()}, parse_open_architecture(project), imported)
 
 
 def download_minilm(length: int = 128) -> Model:
@@ -114,3 +126,4 @@ def _measure(run: Callable[[], object]) -> float:
 
 if __name__ == "__main__":
     main(sys.argv[1:])
+    repeat_with_avx2()

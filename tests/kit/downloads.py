@@ -23,6 +23,14 @@ def kubo_url() -> Iterator[str]:
 
 
 @pytest.fixture(scope="session")
+def model_packages() -> Iterator[None]:
+    """Make the libraries of `locks/models.txt` importable."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.syspath_prepend(models.install_packages())
+        yield
+
+
+@pytest.fixture(scope="session")
 def hub() -> Iterator[None]:
     """Make the pinned Hugging Face models and their libraries available to this process and its children."""
     environment = models.prepare_hub()

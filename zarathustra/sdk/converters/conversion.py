@@ -3,7 +3,7 @@
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from math import prod
 from typing import Any, Final
@@ -25,7 +25,7 @@ from zarathustra.sdk.converters.libraries import find_converter
 from zarathustra.sdk.converters.libraries.sklearn_code import ColumnMismatch
 from zarathustra.sdk.converters.loading import OnnxFile, list_members, load_model, summarize
 from zarathustra.sdk.converters.names import are_default_names
-from zarathustra.sdk.converters.neural import convert_network, import_torch_converter, is_module
+from zarathustra.sdk.converters.neural import convert_network, import_torch_converter, is_module, is_tabnet_estimator
 from zarathustra.sdk.converters.outputs import Adapted, Kind, Prediction, Wanted, adapt, average
 from zarathustra.sdk.converters.precision import READINGS, Reading, read_as_float32, read_as_float64
 from zarathustra.sdk.converters.running import Runner
@@ -46,13 +46,17 @@ class Signature:
 
 @dataclass(frozen=True)
 class _Project:
-    """What a conversion needs to know of the project. `rows` has the real rows of each input, if there are any."""
+    """What a conversion needs to know of the project. `rows` has the real rows of each input, if there are any.
+
+    `readings` has the precision that was last inferred for each class of model. The next fold probably shares it.
+    """
 
     architecture: OpenArchitecture
     preprocessing: Preprocessing | None
     rows: list[Array]
     targets: Array | None
     wanted: Wanted
+    readings: dict[type, Reading] = field(default_factory=dict)
 
 
 def import_model(
@@ -106,7 +110,7 @@ def import_model(
 def _convert_and_verify(model: Any, project: _Project, notes: list[str]) -> tuple[list[Adapted], bytes]:
     """Return one model's outputs and its file, both without a tuned threshold. Add any warnings to `notes`."""
     architecture, real = project.architecture, project.rows
-    if isinstance(model, OnnxFile) or is_module(model):
+    if isinstance(model, OnnxFile) or is_module(model) or is_tabnet_estimator(model):
         predictions, original = _convert_onnx_or_torch(model, project, notes)
     elif isinstance(project.preprocessing, SentencePreprocessing):
         why = f"a model gets token ids here, so it must be a torch module or ONNX, and not a {type(model).__name__}"
@@ -197,7 +201,8 @@ def _select_rows(rows: Array | Mapping[str, Array] | None, architecture: OpenArc
 
 def _convert_onnx_or_torch(model: Any, project: _Project, notes: list[str]) -> tuple[list[Prediction], Original]:
     architecture, preprocessing, real = project.architecture, project.preprocessing, project.rows
-    found = convert_network(model, architecture, preprocessing, real, project.targets, notes)
+    has_classes = project.wanted == "logits"
+    found = convert_network(model, architecture, preprocessing, real, project.targets, notes, is_classifier=has_classes)
     # A regressor may end in a sigmoid, too.
     kind = Kind.PROBABILITIES if found.is_probabilities and project.wanted != "values" else Kind.SCORES
     first, *others = found.outputs
@@ -215,9 +220,11 @@ def _convert_tabular(model: Any, project: _Project) -> tuple[list[Prediction], O
     )
     if len(architecture.inputs) > 1 or len(architecture.outputs) > 1:
         raise Invalid(Reason.BAD_SHAPE, "a project with several inputs or outputs needs an ONNX or torch model")
-    declare = partial(_declare_columns, architecture, described, project.rows)
+    guess = project.readings.get(type(model), read_as_float32)
+    declare = partial(_declare_columns, architecture, described, project.rows, read=guess)
     prediction, columns = _convert_on_fitted_columns(model, described, declare)
     read = columns.evidence.infer_precision(read_as_float32 if columns.is_traced else read_as_float64)
+    project.readings[type(model)] = read
     if (codes := columns.infer_codes()) or read is not columns.read:
         columns = declare(columns.names, read=read, codes=codes)
         prediction = converter.convert(model, columns.frame, columns)

@@ -5,8 +5,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from zarathustra.formats.open_architecture import OpenArchitecture
-from zarathustra.formats.preprocessing import ImagePreprocessing, Preprocessing, SentencePreprocessing
-from zarathustra.sdk.converters.builder import Array
+from zarathustra.formats.preprocessing import ImagePreprocessing, Preprocessing, RawPreprocessing, SentencePreprocessing
+from zarathustra.sdk.converters.builder import Array, require
 from zarathustra.sdk.converters.encoders import find_labels, is_transformers_model, validate_encoder
 from zarathustra.sdk.converters.loading import OnnxFile, require_library
 
@@ -17,6 +17,11 @@ if TYPE_CHECKING:
 def is_module(model: Any) -> bool:
     """Return whether a model is a torch module, without importing torch."""
     return any(base.__module__ == "torch.nn.modules.module" for base in type(model).__mro__)
+
+
+def is_tabnet_estimator(model: Any) -> bool:
+    """Return whether a model is one of pytorch-tabnet's estimators, which hold a torch module."""
+    return any(base.__module__ == "pytorch_tabnet.tab_model" for base in type(model).__mro__)
 
 
 def import_torch_converter() -> Any:
@@ -34,14 +39,20 @@ def convert_network(
     rows: Sequence[Array],
     targets: Array | None,
     notes: list[str],
+    *,
+    is_classifier: bool = False,
 ) -> "Conversion":
     """Convert an OnnxFile or a torch module. `rows` and `targets` are real ones, if any. Warnings go to `notes`."""
     is_single = len(architecture.inputs) == 1
+    if is_tabnet_estimator(model):
+        return _convert_for_table(model, architecture, preprocessing, is_classifier=is_classifier)
     if isinstance(preprocessing, ImagePreprocessing) and preprocessing.is_raw and is_single:
         if architecture.inputs[0].shape == preprocessing.shape:
             return _convert_for_photos(model, architecture, rows, targets, notes)
     elif isinstance(preprocessing, SentencePreprocessing) and is_single and is_module(model):
         return _convert_for_sentences(model, architecture, preprocessing)
+    elif is_single and is_module(model):
+        return _convert_for_table(model, architecture, preprocessing, is_classifier=is_classifier)
     return _convert(model, architecture, preprocessing)
 
 
@@ -52,6 +63,20 @@ def _convert(model: Any, architecture: OpenArchitecture, preprocessing: Preproce
         return convert_onnx(model.source, architecture, preprocessing)
     found: Conversion = import_torch_converter().convert_module(model, architecture)
     return found
+
+
+def _convert_for_table(
+    model: Any, architecture: OpenArchitecture, table: Preprocessing | None, *, is_classifier: bool
+) -> "Conversion":
+    import_torch_converter()
+    from zarathustra.sdk.converters.onnx.table_packages import adapt_module
+
+    classes: tuple[object, ...] = ()
+    if is_tabnet_estimator(model):
+        require(hasattr(model, "network"), f"the {type(model).__name__} is not fitted")
+        model, classes = model.network, tuple((getattr(model, "preds_mapper", None) or {}).values())
+    columns = table.columns if isinstance(table, RawPreprocessing) else ()
+    return replace(_convert(adapt_module(model, columns, is_classifier=is_classifier), architecture), classes=classes)
 
 
 def _convert_for_sentences(

@@ -9,7 +9,7 @@ from benchmarks.engine.imported import export_model
 from tests.kit.onnx_models import predict
 from tests.kit.sizes import slow_except
 
-QUICK = ("FT-Transformer", "LSTM-2-layers", "TCN", "WaveNet", "EEGNet", "MoE")
+QUICK = ("LSTM-2-layers", "TCN", "WaveNet", "EEGNet", "MoE")
 
 
 @pytest.mark.parametrize("name", slow_except(FAMILIES, *QUICK))

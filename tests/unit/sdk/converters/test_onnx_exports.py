@@ -217,9 +217,11 @@ class Function(nn.Module):
 @pytest.mark.parametrize(
     ("layer", "match"),
     [
-        (Function(torch.tan), r"cannot convert Tan.*module=model\.1"),
+        (Function(torch.tan), r"convert tan in `return self.function\(x\)` \(test_onnx_exports.py, .*=model\.1"),
+        (Function(torch.digamma), "it calls digamma, which is not supported"),
+        (Function(lambda x: (x, x.mean())), "`forward` returns 2 values, but the project needs 1"),
         (Function(lambda x: x - x.mean(0)), "differs from the original"),
-        (Function(lambda x: x if x.sum() > 0 else -x), "torch cannot export.*control flow depends on the data"),
+        (Function(lambda x: x if x.sum() > 0 else -x), "torch cannot export.*depends on the data.*stopped in `.*x.sum"),
         (nn.Linear(5, 3), r"fails on inputs of shape \[\[1, 3\]\]"),
     ],
 )

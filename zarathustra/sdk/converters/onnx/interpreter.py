@@ -1,6 +1,5 @@
 """Walks an ONNX graph: folds constants, inlines functions and constant branches, and converts all other nodes."""
 
-import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
@@ -15,6 +14,7 @@ from zarathustra.sdk.converters.loading import summarize
 from zarathustra.sdk.converters.onnx.fixed_batch import shrink_batch, take_first_sample
 from zarathustra.sdk.converters.onnx.loading import normalize_domain, read_opsets
 from zarathustra.sdk.converters.onnx.ops import CONVERTERS
+from zarathustra.sdk.converters.onnx.origins import add_origin
 from zarathustra.sdk.converters.onnx.registry import ALL_OPS, Call, Tensor, Vocabulary, run_converter
 from zarathustra.sdk.converters.onnx.runtime import evaluate_node
 from zarathustra.sdk.converters.onnx.selections import Operand, Selection, convert_selecting, is_selecting
@@ -22,7 +22,6 @@ from zarathustra.sdk.converters.onnx.selections import Operand, Selection, conve
 RANDOM_OPS: Final = frozenset(
     {"Bernoulli", "Multinomial", "RandomNormal", "RandomNormalLike", "RandomUniform", "RandomUniformLike"}
 )
-MODULE_KEY: Final = "pkg.torch.onnx.name_scopes"  # the modules around a node, from torch's exporter
 # What numpy and the converters raise for shapes or attributes that break ONNX's rules.
 MALFORMED: Final = (ValueError, LookupError, TypeError, ArithmeticError, AttributeError, RecursionError)
 
@@ -64,7 +63,7 @@ class Interpreter:
                 result = results[position] if position < len(results) else None
                 if result is None:
                     result = Invalid(Reason.UNKNOWN_OP, f"its output {position + 1} is not supported")
-                scope[name] = _add_error_location(result, node, number) if isinstance(result, Invalid) else result
+                scope[name] = add_origin(result, node, number) if isinstance(result, Invalid) else result
         return scope
 
     def _try_node(self, node: NodeProto, inputs: list[Operand], scope: Scope) -> Sequence[Result]:
@@ -140,17 +139,6 @@ def get_result(scope: Scope, name: str) -> Result:
     if name and name not in scope:
         return Invalid(Reason.BAD_GRAPH, "the ONNX graph uses a tensor before it is defined", tensor=name)
     return scope[name] if name else None
-
-
-def _add_error_location(error: Invalid, node: NodeProto, number: int) -> Invalid:
-    """Add the op's name and location to a conversion error that has none yet."""
-    if "node" in error.details:
-        return error
-    place = {"node": node.name or f"#{number}"}
-    for item in node.metadata_props:
-        if item.key == MODULE_KEY and (modules := re.findall("'([^']*)'", item.value)[1:-1]):  # root, …, op
-            place["module"] = modules[-1]
-    return Invalid(error.reason, f"cannot convert {node.op_type}: {error.message}", op=node.op_type, **place)
 
 
 def _find_definition(schema: Any, node: NodeProto, inputs: Sequence[Tensor | None]) -> FunctionProto:

@@ -1,7 +1,7 @@
 """Makes a converted network cheaper: skips unused time steps, fuses attention, and removes needless work around it.
 
 A rule takes a node and the readers of all nodes, and returns a cheaper way to compute the node, or None. Rules may
-change the last bits of a result, so graphs without attention, such as a scaler before trees, are left as they are.
+change the last bits of a result, so graphs without attention or ReLU, such as a scaler before trees, are left alone.
 """
 
 from collections import defaultdict
@@ -46,8 +46,9 @@ def optimize_transformer(outputs: list[Value], architecture: OpenArchitecture) -
         return outputs
     with np.errstate(all="ignore"):  # masks hold infinity
         fused = _rewrite(outputs, fuse_attention)
-        if not any(node.op == "Attention" for node in _list_nodes(fused)):
-            return outputs
+        ops = {node.op for node in _list_nodes(fused)}
+        if "Attention" not in ops:
+            return _rewrite(outputs, _fold_affine) if "ReLU" in ops and "Trees" not in ops else outputs
         rules = _move_anchor, _fold_affine, _split_linear, _cancel_moves, _prune_rows
         stages = list(accumulate(rules, _rewrite, initial=fused))
     return min(outputs, *stages[-2:], key=partial(_measure_work, architecture))

@@ -2,6 +2,8 @@
 
 import inspect
 import logging
+import re
+import traceback
 import warnings
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext
@@ -24,6 +26,8 @@ from zarathustra.formats.ops.costs import Shape
 from zarathustra.sdk.converters.builder import Array
 from zarathustra.sdk.converters.loading import summarize
 from zarathustra.sdk.converters.onnx.conversion import BATCH_SIZE, Conversion, convert_onnx, describe_onnx
+from zarathustra.sdk.converters.onnx.origins import name_function, quote_source
+from zarathustra.sdk.converters.onnx.table_packages import prepare_layers
 from zarathustra.sdk.converters.torch.verification import copy_module, flatten_outputs
 
 BRANCHING: Final = (
@@ -63,6 +67,7 @@ class Prepared(nn.Module):
     def __init__(self, module: nn.Module) -> None:
         super().__init__()
         self.model = copy_module(module).to("cpu", torch.float32)
+        prepare_layers(self.model)
         self.eval()
 
     def forward(self, *inputs: Tensor) -> list[Tensor]:
@@ -95,7 +100,7 @@ def convert_module(module: nn.Module, architecture: OpenArchitecture) -> Convers
     """Convert a module whose `forward` takes a batch for each input of the project. Raises Invalid."""
     prepared = Prepared(module)
     examples = [np.zeros((1, *item.shape), np.int64 if item.is_integer else np.float32) for item in architecture.inputs]
-    conversion = convert_onnx(_export(prepared, examples), architecture)
+    conversion = convert_onnx(_export(prepared, examples, len(architecture.outputs)), architecture)
     return replace(conversion, run=partial(_run_in_batches, prepared, [output.shape for output in conversion.outputs]))
 
 
@@ -109,29 +114,38 @@ def describe_module(module: nn.Module, example: object) -> tuple[tuple[Input, ..
     return describe_onnx(_export(Prepared(module), examples))
 
 
-def _export(module: Prepared, examples: Sequence[Array]) -> ModelProto:
+def _export(module: Prepared, examples: Sequence[Array], outputs: int | None = None) -> ModelProto:
     inputs, logger = _to_tensors(examples), logging.getLogger("torch.onnx")
     try:
-        _call_without_gradients(module, inputs)  # torch's own error for a wrong shape is clearer than the exporter's
+        returned = _call_without_gradients(module, inputs)  # torch's own errors are clearer than the exporter's
     except Exception as error:  # the user's code may raise anything
         why = f"the module fails on inputs of shape {[list(one.shape) for one in inputs]}: {summarize(error)}"
         raise Invalid(Reason.BAD_SHAPE, why) from error
+    if outputs not in (None, len(returned)):
+        why = f"the module's `forward` returns {len(returned)} values, but the project needs {outputs}"
+        raise Invalid(Reason.BAD_SHAPE, f"{why}. Return exactly the project's outputs, without losses or states")
     level = logger.level
     logger.setLevel(logging.ERROR)  # it warns about optional packages
     try:
         with warnings.catch_warnings(action="ignore"):
             program: Any = torch.onnx.export(module, inputs, dynamo=True, verbose=False)
     except torch.onnx.OnnxExporterError as error:
-        cause: BaseException = error
-        while cause.__cause__ is not None:
-            cause = cause.__cause__
-        why = BRANCHING if "guard on data-dependent" in str(cause) else summarize(cause)
-        why = PACKED if _packs_sequences(module, inputs) else why
+        why = PACKED if _packs_sequences(module, inputs) else _explain_export_error(error)
         raise Invalid(Reason.UNKNOWN_OP, f"torch cannot export the module to ONNX: {why}") from error
     finally:
         logger.setLevel(level)
     model: ModelProto = program.model_proto
     return model
+
+
+def _explain_export_error(error: BaseException) -> str:
+    while error.__cause__ is not None:
+        error = error.__cause__
+    if unknown := re.search(r"No ONNX function found for <OpOverload\(op='([\w.]+)'", str(error)):
+        return f"it calls {name_function(unknown[1])}, which is not supported"
+    why = BRANCHING if "guard on data-dependent" in str(error) else summarize(error)
+    source = quote_source("".join(traceback.format_tb(error.__traceback__)))
+    return f"{why}. The export stopped{source}" if source else why
 
 
 def _packs_sequences(module: Prepared, inputs: Sequence[Tensor]) -> bool:

@@ -41,6 +41,8 @@ SCATTER_REDUCTIONS: Final[Mapping[str, Callable[[Value, Value], Value]]] = {"non
 def convert_one_hot(indices: Value, depth: Array, values: Array, *, axis: int = -1) -> Value:
     count, (off, on) = int(depth.item()), values.astype(np.float64)
     codes = indices if indices.dtype.kind in "iu" else truncate(indices)
+    if count > MAX_ONE_HOT_TABLE:
+        return move_axis(affine(fill_nan(one_hot(_wrap(codes, count), count)), on - off, off), -1, axis)
     rows = np.where(np.tile(np.eye(count), (2, 1)), on, off)
     return move_axis(lookup(codes, range(-count, count), rows, default=off), -1, axis)
 

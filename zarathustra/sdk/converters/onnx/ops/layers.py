@@ -1,12 +1,13 @@
 """ONNX's matrix products and normalization layers."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from math import prod, sqrt
 from string import ascii_uppercase
 from typing import Final
 
 import numpy as np
 
+from zarathustra.formats.ops.operations import MAX_DIMENSION
 from zarathustra.scoring.float32.ops import EPSILON
 from zarathustra.sdk.converters.arithmetic import (
     add,
@@ -22,13 +23,32 @@ from zarathustra.sdk.converters.arithmetic import (
 )
 from zarathustra.sdk.converters.builder import Array, Value, apply, require
 from zarathustra.sdk.converters.onnx.ops.elementwise import align_channels
-from zarathustra.sdk.converters.onnx.registry import Tensor, converts
-from zarathustra.sdk.converters.shaping import broadcast, squeeze_shape, transpose
+from zarathustra.sdk.converters.onnx.registry import ALL_OPS, Tensor, converts
+from zarathustra.sdk.converters.shaping import broadcast, squeeze_shape, take, transpose
 
 MIN_EPSILON: Final = 1e-24
 
 
 @converts("MatMul")
+def convert_matrix_product(a: Tensor, b: Tensor, *, ops: Collection[str] = ALL_OPS) -> Value:
+    if isinstance(a, Value) and not isinstance(b, Value) and b.ndim == 3 and "Conv1d" in ops:
+        groups, terms, outputs = b.shape
+        is_row_per_matrix = groups > 1 and a.shape[-3:] == (groups, 1, terms) and a.size == groups * terms
+        if is_row_per_matrix and groups * max(terms, outputs, 2) <= MAX_DIMENSION:
+            return _multiply_groups(a, b).reshape((*a.shape[:-1], outputs))
+    return multiply_matrices(a, b)
+
+
+def _multiply_groups(rows: Value, matrices: Array) -> Value:
+    """Multiply each row by its own matrix, as an ensemble's heads do. MatMul would copy them for each sample."""
+    groups, terms, outputs = matrices.shape
+    width = max(outputs, 2)  # with one output, the engine would use its slower kernel for depthwise convolutions
+    weight = np.broadcast_to(matrices.swapaxes(1, 2), (groups, width, terms)).reshape(-1, terms, 1)
+    sizes = {"in_channels": rows.size, "out_channels": len(weight), "kernel_size": 1, "groups": groups}
+    y = apply("Conv1d", rows.reshape((rows.size, 1)), tensors={"weight": weight}, bias=False, **sizes)
+    return take(y.reshape((groups, width)), range(outputs))
+
+
 def multiply_matrices(a: Tensor, b: Tensor) -> Value:
     if b.ndim == 1:
         y = multiply_matrices(a, b.reshape((b.size, 1)))

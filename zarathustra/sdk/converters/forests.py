@@ -14,8 +14,10 @@ from zarathustra.formats.ops.open_ops import MAX_DEPTH, MAX_FLOAT32, MAX_SPLITS
 from zarathustra.formats.ops.trees import CATEGORICAL, MISSING_RIGHT, NUMERIC
 
 MAX_CATEGORIES: Final = 8 * 65_535  # the bits of the longest set
+BAD_CODE: Final = f"a tree tests a category whose code is not from 0 to {MAX_CATEGORIES - 1:,}"
 MIN_NORMAL: Final = np.finfo(np.float32).tiny
 
+Categories = Collection[int] | bytes  # codes, or a bit for each code, lowest bit first
 Tensors = dict[str, NDArray[Any]]
 
 
@@ -34,7 +36,7 @@ class Tree:
     threshold: ArrayLike
     missing_right: ArrayLike
     value: ArrayLike
-    categories: Mapping[int, Collection[int]] = field(default_factory=dict)
+    categories: Mapping[int, Categories] = field(default_factory=dict)
 
 
 def below(threshold: ArrayLike) -> NDArray[np.float64]:
@@ -52,51 +54,72 @@ def encode_forest(groups: Sequence[Sequence[Tree]], features: int) -> tuple[dict
         raise Invalid(Reason.BAD_GRAPH, "the model has no trees: was it fitted?")
     width = np.size(first.value) // np.size(first.left)
     padding = Tree([-1], [-1], [0], [0], [False], np.zeros((1, width)))
-    encoded = [_encode_tree(tree, width) for trees in zip_longest(*groups, fillvalue=padding) for tree in trees]
-    depths = [depth for depth, _ in encoded]
-    tensors = {name: np.concatenate([tree[name] for _, tree in encoded]) for name in encoded[0][1]}
+    trees = [tree for trees in zip_longest(*groups, fillvalue=padding) for tree in trees]
+    depths, tensors = _encode_trees(trees, width)
     arguments = {
         "in_features": features,
         "out_features": width * len(groups),
         "width": width,
-        "trees": len(encoded),
+        "trees": len(trees),
         "splits": len(tensors["feature"]),
-        "depth": max(depths),
-        "steps": sum(depths),
+        "depth": int(depths.max()),
+        "steps": int(depths.sum()),
         "sets": len(tensors["set_bytes"]),
         "member_bytes": len(tensors["members"]),
     }
     return arguments, {name: values for name, values in tensors.items() if values.size}
 
 
-def _encode_tree(tree: Tree, width: int) -> tuple[int, Tensors]:
-    """Encode one decision tree in breadth-first order. Return its depth and its slice of each `Trees` tensor."""
-    levels = _list_levels(np.asarray(tree.left), np.asarray(tree.right))
-    order = np.concatenate(levels)
-    is_split = np.asarray(tree.left)[order] >= 0
-    is_categorical = is_split & np.isin(order, list(tree.categories))
-    kind = np.where(is_categorical, CATEGORICAL, NUMERIC) + MISSING_RIGHT * np.asarray(tree.missing_right, bool)[order]
-    sets = [_pack_categories(tree.categories[node]) for node in order[is_categorical].tolist()]
-    return len(levels) - 1, {
-        "tree_splits": np.array([is_split.sum()], np.int32),
+def _encode_trees(trees: Sequence[Tree], width: int) -> tuple[NDArray[Any], Tensors]:
+    """Encode decision trees, each in breadth-first order. Return their depths and the tensors of `Trees`."""
+
+    def join(name: str) -> NDArray[Any]:
+        return np.concatenate([getattr(tree, name) for tree in trees], axis=None)
+
+    sizes, left = np.array([np.size(tree.left) for tree in trees]), join("left")
+    starts = np.cumsum(sizes) - sizes
+    order, owners, depths = _order_nodes(left, join("right"), starts, sizes)
+    pairs = zip(starts.tolist(), trees, strict=True)
+    categories = {start + node: codes for start, tree in pairs for node, codes in tree.categories.items()}
+    is_split = left[order] >= 0
+    is_categorical = is_split & np.isin(order, list(categories))
+    kind = np.where(is_categorical, CATEGORICAL, NUMERIC) + MISSING_RIGHT * join("missing_right").astype(bool)[order]
+    sets = [pack_categories(categories[node]) for node in order[is_categorical].tolist()]
+    if max(map(len, sets), default=0) > MAX_CATEGORIES // 8:
+        raise Invalid(Reason.BAD_GRAPH, BAD_CODE)
+    return depths, {
+        "tree_splits": (np.bincount(owners) // 2).astype(np.int32),
         "kind": (kind * is_split).astype(np.uint8),
-        "feature": np.asarray(tree.feature)[order[is_split]].astype(np.uint16),
-        "threshold": _round_down(np.asarray(tree.threshold, np.float64)[order[is_split & ~is_categorical]]),
-        "set_bytes": np.array([len(bits) for bits in sets], np.uint16),
+        "feature": join("feature")[order[is_split]].astype(np.uint16),
+        "threshold": _round_down(join("threshold")[order[is_split & ~is_categorical]].astype(np.float64)),
+        "set_bytes": np.array(list(map(len, sets)), np.uint16),
         "members": np.frombuffer(b"".join(sets), np.uint8),
-        "value": np.asarray(tree.value, np.float32).reshape(-1, width)[order[~is_split]],
+        "value": join("value").reshape(-1, width)[order[~is_split]].astype(np.float32),
     }
 
 
-def _list_levels(left: NDArray[Any], right: NDArray[Any]) -> list[NDArray[Any]]:
-    """Return a tree's node indices grouped by depth. A subtree that has several parents is listed once for each."""
-    levels, count = [np.zeros(1, np.int64)], 0
-    while len(splits := levels[-1][left[levels[-1]] >= 0]):
+def _order_nodes(
+    left: NDArray[Any], right: NDArray[Any], starts: NDArray[Any], sizes: NDArray[Any]
+) -> tuple[NDArray[Any], NDArray[Any], NDArray[Any]]:
+    """Return the nodes by tree and level, their trees, and each tree's depth.
+
+    Children are numbered within their tree. A subtree that has several parents is listed once for each.
+    """
+    levels, owners, depths, count = [starts], [np.arange(len(starts))], np.zeros_like(starts), 0
+    while (is_split := left[levels[-1]] >= 0).any():
+        splits, trees = levels[-1][is_split], np.repeat(owners[-1][is_split], 2)
         count += len(splits)
         if len(levels) > MAX_DEPTH or count > MAX_SPLITS:
-            raise Invalid(Reason.TOO_EXPENSIVE, f"a tree has more than {MAX_DEPTH} levels or {MAX_SPLITS:,} splits")
-        levels.append(np.column_stack([left[splits], right[splits]]).ravel())
-    return levels
+            why = f"the trees have more than {MAX_DEPTH} levels or {MAX_SPLITS:,} splits. Use fewer or shallower ones"
+            raise Invalid(Reason.TOO_EXPENSIVE, why)
+        children = np.column_stack([left[splits], right[splits]]).ravel()
+        if ((children < 0) | (children >= sizes[trees])).any():
+            raise Invalid(Reason.BAD_GRAPH, "a tree has a child that does not exist")
+        depths[trees] = len(levels)
+        levels.append(starts[trees] + children)
+        owners.append(trees)
+    order = np.argsort(trees := np.concatenate(owners), kind="stable")
+    return np.concatenate(levels)[order], trees[order], depths
 
 
 def _round_down(thresholds: NDArray[np.float64]) -> NDArray[np.float32]:
@@ -107,8 +130,22 @@ def _round_down(thresholds: NDArray[np.float64]) -> NDArray[np.float32]:
     return np.where(np.abs(lower) < MIN_NORMAL, np.where(bounded < 0, -MIN_NORMAL, np.float32(0)), lower)
 
 
-def _pack_categories(categories: Collection[int]) -> bytes:
+def pack_categories(categories: Categories) -> bytes:
+    """Return a set of categories as bits, without trailing zero bytes."""
+    if isinstance(categories, bytes):
+        return categories.rstrip(b"\0")
     codes = np.fromiter(categories, np.int64)
     if len(codes) and not 0 <= codes.min() <= codes.max() < MAX_CATEGORIES:
-        raise Invalid(Reason.BAD_GRAPH, f"a tree tests a category whose code is not from 0 to {MAX_CATEGORIES - 1:,}")
+        raise Invalid(Reason.BAD_GRAPH, BAD_CODE)
     return np.packbits(np.bincount(codes) > 0, bitorder="little").tobytes()
+
+
+def pack_rows(is_member: NDArray[np.bool_]) -> list[bytes]:
+    """Return each row of a matrix of sets × codes as bits."""
+    return list(map(np.ndarray.tobytes, np.packbits(is_member, axis=1, bitorder="little")))
+
+
+def stack_sets(sets: Sequence[bytes]) -> NDArray[np.uint8]:
+    """Return bit sets as the rows of a matrix of bytes, whose last column is zero."""
+    width = max(map(len, sets), default=0) + 1
+    return np.array(sets, f"S{width}").view(np.uint8).reshape(len(sets), width)

@@ -14,6 +14,7 @@ import numpy as np
 from zarathustra.sdk.converters.builder import Array
 
 DIGITS: Final = 6  # every decimal number of this length survives a round trip through float32
+LARGEST: Final = np.finfo(np.float32).max
 
 Reading = Callable[[Array], Array]
 
@@ -74,11 +75,19 @@ class Evidence:
         return READINGS[self.attained.argmax()] if self.attained.max() >= 0.95 * self.at_values else read_as_decimal
 
 
-def find_last(is_beyond: Callable[[Array], Array], count: int) -> Array:
-    """Return, for each of `count` monotone conditions, the largest float32 for which it is false. Uses bisection."""
-    top = int(np.finfo(np.float32).max.view(np.int32))
+def find_last(is_beyond: Callable[[Array], Array], count: int, *, near: Array | None = None) -> Array:
+    """Return, for each of `count` monotone conditions, the largest float32 for which it is false. Uses bisection.
+
+    A guess `near` saves most steps if it is right up to rounding.
+    """
+    top = int(LARGEST.view(np.int32))
     low, high = np.full(count, -top), np.full(count, top + 1)
-    for _ in range(32):
+    if near is not None:
+        bits = np.clip(near, -LARGEST, LARGEST).astype(np.float32).view(np.int32).astype(np.int64)
+        below, above = (np.clip(np.sign(bits) * (bits & 0x7FFFFFFF) + step, -top, top) for step in (-1, 1))
+        low = np.where(is_beyond(_from_ordinal(below)), low, below)
+        high = np.where(is_beyond(_from_ordinal(above)), above, high)
+    while (high - low > 1).any():
         middle = (low + high) // 2
         beyond = is_beyond(_from_ordinal(middle))
         low, high = np.where(beyond, low, middle), np.where(beyond, middle, high)

@@ -15,7 +15,7 @@ from zarathustra.sdk.converters.arithmetic import add, affine, clip, sum_trees
 from zarathustra.sdk.converters.builder import Array, Value, require
 from zarathustra.sdk.converters.columns import Columns
 from zarathustra.sdk.converters.features import FILL, Feature, Frame, map_values
-from zarathustra.sdk.converters.forests import Tree
+from zarathustra.sdk.converters.forests import Tree, pack_categories, pack_rows, stack_sets
 from zarathustra.sdk.converters.precision import READINGS, Reading, find_last, read_as_float32, round_to_digits
 from zarathustra.sdk.converters.shaping import concatenate
 
@@ -23,6 +23,7 @@ FAR: Final = 1e38  # moves a number past every threshold
 MIN_LEAF: Final = 1e-4
 MAX_SET_KEYS: Final = 64  # above this, categories are sorted so that a threshold can replace a large set
 MAX_SAMPLE: Final = 256  # thresholds of each feature that help to detect the training precision
+BLOCK_CELLS: Final = 2**20  # splits × categories that are compared at a time
 TIE_MARGIN: Final = 2e-6  # of a computed feature's range: covers float32 rounding, so that XGBoost's ties go right
 
 
@@ -43,11 +44,12 @@ def convert_forest(forest: Forest, frame: Frame, columns: Columns) -> Value:
     nodes = {index: np.flatnonzero(splits.feature == index) for index in np.unique(splits.feature) if index >= 0}
     for index, at in nodes.items():
         feature, missing = frame.features[index], forest.missing.get(index, ())
-        codes = {code for node in at.tolist() for code in splits.categories.get(node, ())}
+        sets = [splits.categories[node] for node in at.tolist() if node in splits.categories]
+        codes = np.flatnonzero(np.unpackbits(np.bitwise_or.reduce(stack_sets(sets)), bitorder="little")).tolist()
         if columns.is_input(feature) and not feature.is_encoded:
             splits.collect_clues(feature, at, codes, forest.saw_gaps.get(index))
         if codes and not feature.is_discrete:
-            feature = columns.discretize(feature, sorted(codes))
+            feature = columns.discretize(feature, codes)
         (splits.fold_discrete if feature.is_discrete else splits.fold_numeric)(feature, at, missing)
     # The engine flushes tiny numbers to 0, so the leaves of a tiny target are stored larger, by a power of two.
     largest = max(np.abs(tree.value).max() for group in forest.groups for tree in group)
@@ -80,9 +82,9 @@ class _Splits:
         )
         self.feature = np.where(left < 0, -1, feature).astype(np.int64)
         self.threshold, self.missing_right = threshold.astype(np.float64), missing_right.astype(bool)
-        self.categories: dict[int, Collection[int]] = {
-            int(start + node): codes
-            for start, tree in zip(self._starts, trees, strict=False)
+        self.categories = {
+            start + node: pack_categories(codes)
+            for start, tree in zip(self._starts.tolist(), trees, strict=False)
             for node, codes in tree.categories.items()
         }
         self.offsets: dict[Value, int] = {}  # the parts of the node's input
@@ -119,7 +121,8 @@ class _Splits:
         return feature.transform(read(x)).astype(self._forest.dtype).astype(np.float64)
 
     def _to_raw_thresholds(self, feature: Feature, thresholds: Array, read: Reading) -> Array:
-        return find_last(lambda x: self._preprocess(feature, x, read) > thresholds, len(thresholds))
+        near = None if feature.steps else thresholds
+        return find_last(lambda x: self._preprocess(feature, x, read) > thresholds, len(thresholds), near=near)
 
     def fold_numeric(self, feature: Feature, at: Array, missing: Collection[float]) -> None:
         thresholds, defaults, read = self.threshold[at], self.missing_right[at], self._columns.read
@@ -166,15 +169,23 @@ class _Splits:
         is_ranked = len(values) > MAX_SET_KEYS and len(np.unique(values)) > 3 and int(at[0]) not in self.categories
         order = np.argsort(values[:-1], kind="stable") if is_ranked else np.arange(len(values) - 1)
         self.feature[at], order = self._locate_rank_column(feature, order)
-        for node in at.tolist():
-            codes = self.categories.pop(node, None)
-            goes_right = values > self.threshold[node] if codes is None else np.isin(values, list(codes))
-            goes_right[is_missing] = self.missing_right[node]
-            self.missing_right[node], right = goes_right[-1], np.flatnonzero(goes_right[order])
-            if not len(right) or right[0] == len(order) - len(right):
-                self.threshold[node] = len(order) - len(right) - 0.5
-            else:
-                self.categories[node] = right.tolist()
+        for nodes in np.array_split(at, 1 + len(at) * len(values) // BLOCK_CELLS):
+            goes_right = self._pop_directions(nodes, values)
+            goes_right[:, is_missing] = self.missing_right[nodes, None]
+            self.missing_right[nodes], right = goes_right[:, -1], goes_right.take(order, axis=1)
+            counts, is_set = right.sum(axis=1), (right[:, :-1] > right[:, 1:]).any(axis=1)
+            self.threshold[nodes] = len(order) - counts - 0.5
+            self.categories.update(zip(nodes[is_set].tolist(), pack_rows(right[is_set]), strict=True))
+
+    def _pop_directions(self, nodes: Array, values: Array) -> Array:
+        """Return whether each split sends each value right, and remove the splits' sets of categories."""
+        is_set = np.array([node in self.categories for node in nodes.tolist()], bool)
+        sets = stack_sets([self.categories.pop(node) for node in nodes[is_set].tolist()])
+        is_code = (values >= 0) & (values < 8 * sets.shape[1]) & (values == np.floor(values))
+        codes, goes_right = np.where(is_code, values, -1).astype(np.intp), np.empty((len(nodes), len(values)), bool)
+        goes_right[is_set] = sets.take(codes // 8, axis=1) & (1 << codes % 8).astype(np.uint8)
+        goes_right[~is_set] = values > self.threshold[nodes[~is_set], None]
+        return goes_right
 
     def _locate_rank_column(self, feature: Feature, order: Array) -> tuple[int, Array]:
         """Find or add an input column of the `Trees` node that holds each category's position in the ordering `order`.

@@ -10,6 +10,7 @@ import pytest
 from catboost import CatBoostClassifier, CatBoostRegressor
 from xgboost import XGBClassifier, XGBRegressor
 
+from benchmarks.engine.customers import CATEGORIES, TARGET, fit_blend, generate_customers
 from tests.kit.diamonds import TABLES, TARGETS, TEXTS, X, assert_same, convert, fit
 from tests.kit.onnx_models import build_project, predict
 from zarathustra.core.errors import Invalid
@@ -133,3 +134,17 @@ def test_categories_unknown_to_the_project_are_rejected(build: Any) -> None:
     table = TABLES["filled"][TEXTS].assign(clarity=lambda rows: "grade " + rows.clarity).astype("category")
     with pytest.raises(Invalid, match="categories"):
         convert(build("price").fit(table, TARGETS["price"]), "price")
+
+
+@pytest.mark.parametrize("folds", [2, rare(5)])
+def test_blend_of_three_libraries_with_large_categories_predicts_their_mean(folds: int) -> None:
+    blend, table = fit_blend(generate_customers(6000), trees=4, folds=folds), generate_customers(2000)
+    del table[TARGET]
+    columns = tuple(RawColumn(name, tuple(table[name].cat.categories) if name in CATEGORIES else ()) for name in table)
+    x = table.assign(**{name: table[name].cat.codes for name in CATEGORIES}).to_numpy(np.float32)
+    project = build_project([Input("x", x.shape[1:], False)])
+
+    content = import_model(blend, project, rows=x, preprocessing=RawPreprocessing(columns, Target(TARGET)))
+
+    expected = np.mean([model.predict(table) for model in blend], axis=0)
+    np.testing.assert_allclose(predict(content, project, x).ravel(), expected, rtol=1e-6)

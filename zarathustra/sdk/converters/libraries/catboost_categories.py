@@ -7,6 +7,7 @@ hashes. All combinations that the project's columns can form are enumerated, and
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import reduce
 from math import prod
 from typing import Any, Final
 
@@ -14,11 +15,12 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.sdk.converters.arithmetic import add, affine
 from zarathustra.sdk.converters.builder import Array, Value, require
 from zarathustra.sdk.converters.columns import Columns
-from zarathustra.sdk.converters.features import FILL, Feature, Frame, project, to_frame
+from zarathustra.sdk.converters.features import FILL, Feature, Frame, compute_features, to_frame
 from zarathustra.sdk.converters.names import MISSING_LABELS, MISSING_WORDS
-from zarathustra.sdk.converters.shaping import lookup
+from zarathustra.sdk.converters.shaping import lookup, take
 from zarathustra.sdk.converters.splits import Forest, convert_forest, make_stump
 
 MULTIPLIER: Final = np.uint64(0x4906BA494954CB65)  # of CatBoost's hash of a combination
@@ -120,10 +122,11 @@ def _hash_combinations(parts: Sequence[Array]) -> Array:
 def _read_ctr_table(dump: Dump, ctr: Dump) -> tuple[Array, Array]:
     """Return a CTR table's sorted hashes and their counts, with a last row of zeros for unseen hashes."""
     table = dump["ctr_data"][ctr["identifier"]]
-    cells = np.array(table["hash_map"], object).reshape(-1, table["hash_stride"])
-    hashes = np.array([int(text) for text in cells[:, 0]], np.uint64)
+    cells, stride = table["hash_map"], table["hash_stride"]
+    hashes = np.fromstring(" ".join(cells[::stride]), np.uint64, sep=" ")
+    counts = np.array([[*cells[column::stride], 0] for column in range(1, stride)], np.float32).T
     order = np.argsort(hashes)[: np.sum(hashes != EMPTY_SLOT)]
-    return hashes[order], np.pad(cells[order, 1:].astype(np.float32), [(0, 1), (0, 0)])
+    return hashes[order], counts[np.append(order, -1)]
 
 
 @dataclass(frozen=True)
@@ -147,6 +150,8 @@ def compute_counters(
 ) -> list[tuple[Feature, Array]]:
     """Convert each of CatBoost's target statistics (CTRs) to a feature and its split borders, in the dump's order."""
     ctrs = dump["features_info"].get("ctrs", ())
+    if not ctrs:
+        return []
     groups: dict[str, list[Dump]] = defaultdict(list)
     for ctr in ctrs:
         groups[repr(ctr["elements"])].append(ctr)
@@ -155,9 +160,9 @@ def compute_counters(
         zip(elements, _convert_key_digits(dump, list(elements.values()), frame, hashed, columns), strict=True)
     )
     combinations = [_enumerate_combination(dump, group, digits) for group in groups.values()]
-    digit_frame, found = Frame(tuple(digit for digit, _ in digits.values())), {}
+    digit_values, found = compute_features([digit for digit, _ in digits.values()]), {}
     for pack in _group_into_lookups(combinations):
-        features = iter(to_frame(_look_up_ctr_bins(pack, digit_frame)).features)
+        features = iter(to_frame(_look_up_ctr_bins(pack, digit_values)).features)
         for one in pack:
             for ctr, default in zip(one.ctrs, one.bins[-1], strict=True):
                 found[id(ctr)] = (
@@ -194,7 +199,7 @@ def _group_into_lookups(combinations: Sequence[_Combination]) -> list[list[_Comb
     return packs
 
 
-def _look_up_ctr_bins(pack: Sequence[_Combination], digits: Frame) -> Value:
+def _look_up_ctr_bins(pack: Sequence[_Combination], digits: Value) -> Value:
     """Add one Lookup node that gives the bin indices of several CatBoost target statistics (CTRs).
 
     Each index is relative to the bin for an unseen category, so the lookup's default is 0.
@@ -202,8 +207,17 @@ def _look_up_ctr_bins(pack: Sequence[_Combination], digits: Frame) -> Value:
     offsets = np.cumsum([0, *(one.size for one in pack[:-1])])
     keys = np.concatenate([one.present + offset for one, offset in zip(pack, offsets, strict=True)])
     rows = np.concatenate([one.bins[:-1] - one.bins[-1] for one in pack])
-    bins = lookup(project(digits, [one.strides for one in pack], offsets), keys, rows)
+    is_needed = rows.any(axis=1) | (keys == keys[0])  # a table cannot be empty
+    strides = np.array([one.strides for one in pack])
+    bins = lookup(_compute_keys(digits, strides, offsets), keys[is_needed], rows[is_needed])
     return bins.reshape((bins.size,))
+
+
+def _compute_keys(digits: Value, strides: Array, offsets: Array) -> Value:
+    """Return digits · stridesᵀ + offsets. A combination has only a few of hundreds of digits, so these are gathered."""
+    used = np.argsort(-strides, axis=1, kind="stable")[:, : np.count_nonzero(strides, axis=1).max()]
+    factors, columns = np.take_along_axis(strides, used, axis=1).T, [take(digits, one) for one in used.T]
+    return reduce(add, map(affine, columns[1:], factors[1:]), affine(columns[0], factors[0], offsets))
 
 
 def _convert_key_digits(
@@ -241,7 +255,7 @@ def _tabulate_ctr_bins(dump: Dump, ctrs: Sequence[Dump], combined: Array) -> tup
     tables = {
         ctr["identifier"]: _read_ctr_table(dump, ctr) for ctr in {one["identifier"]: one for one in ctrs}.values()
     }
-    stored = np.unique(np.concatenate([hashes for hashes, _ in tables.values()]))
+    stored = reduce(np.union1d, [hashes for hashes, _ in tables.values()])
     present = np.flatnonzero(stored[np.searchsorted(stored[:-1], combined)] == combined)
     if len(present) < len(stored) / 2:
         raise Invalid(Reason.BAD_SHAPE, "most categories that the CatBoost model knows are not the project's")

@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Iterable, Mapping, Sequence
+from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final
@@ -122,11 +123,17 @@ def _list_splits(dump: Dump, frame: Frame, columns: Columns) -> tuple[list[Featu
 def _read_oblivious(dump: Dump, splits: Array) -> Tree:
     """Convert a symmetric (oblivious) tree to a complete binary tree. The last split in the dump is the root."""
     levels = [split["split_index"] for split in reversed(dump["splits"] or ())]
-    count = 2 ** len(levels) - 1
-    chosen = np.pad(splits[np.repeat(levels, 2 ** np.arange(len(levels))).astype(int)], [(0, count + 1), (0, 0)])
-    left = np.append(2 * np.arange(count) + 1, np.full(count + 1, -1))
-    leaves = np.reshape(dump["leaf_values"], (count + 1, -1))
-    return _build_tree(left, chosen, np.pad(leaves, [(count, 0), (0, 0)]))
+    left, depths = _list_complete_nodes(len(levels))
+    chosen = np.concatenate([splits[levels], np.zeros((1, 3))])[depths]
+    leaves = np.array(dump["leaf_values"], np.float64).reshape(2 ** len(levels), -1)
+    return _build_tree(left, chosen, np.concatenate([0 * leaves[1:], leaves]))
+
+
+@cache
+def _list_complete_nodes(depth: int) -> tuple[Array, Array]:
+    """Return the left child and the depth of each node of a complete binary tree."""
+    depths = np.repeat(np.arange(depth + 1), 2 ** np.arange(depth + 1))
+    return np.where(depths < depth, 2 * np.arange(len(depths)) + 1, -1), depths
 
 
 def _read_nested(root: Mapping[str, Any], splits: Array) -> Tree:

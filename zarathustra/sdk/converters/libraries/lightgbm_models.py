@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Mapping, Sequence
+from itertools import pairwise
 from typing import Any, Final
 
 import numpy as np
@@ -69,7 +70,7 @@ def _parse_fields(text: str) -> dict[str, str]:
 
 
 def _parse_array(dump: Mapping[str, str], name: str, dtype: type = np.int64) -> Array:
-    return np.array(dump.get(name, "").split(), dtype)
+    return np.fromstring(dump.get(name, ""), dtype, sep=" ")
 
 
 def _parse_tree(dump: Mapping[str, str]) -> Tree:
@@ -80,14 +81,15 @@ def _parse_tree(dump: Mapping[str, str]) -> Tree:
     decisions = _parse_array(dump, "decision_type")
     is_set = decisions & CATEGORICAL > 0
     missing_right = np.where(decisions >> 2 == NOTHING_MISSING, thresholds < 0, decisions & DEFAULT_LEFT == 0)
-    words = np.split(_parse_array(dump, "cat_threshold").astype("<u4"), _parse_array(dump, "cat_boundaries")[1:])
-    sets = [np.flatnonzero(np.unpackbits(one.view(np.uint8), bitorder="little")).tolist() for one in words]
+    words = _parse_array(dump, "cat_threshold").astype("<u4").tobytes()
+    sets = [words[start:stop] for start, stop in pairwise((4 * _parse_array(dump, "cat_boundaries")).tolist())]
     # LightGBM sends the members of a set left, and everything else right, so the children change places.
     left, right = np.where(is_set, right, left), np.where(is_set, left, right)
     arrays = (left, right, _parse_array(dump, "split_feature"), thresholds, missing_right & ~is_set)
-    left, right, features, padded, missing_right = (np.append(one, np.full(len(leaves), -1)) for one in arrays)
+    padding, values = np.full(len(leaves), -1), np.concatenate([np.zeros(len(thresholds)), leaves])
+    left, right, features, padded, missing_right = (np.concatenate([one, padding]) for one in arrays)
     categories = {node: sets[int(thresholds[node])] for node in np.flatnonzero(is_set).tolist()}
-    return Tree(left, right, features, padded, missing_right, np.pad(leaves, (len(thresholds), 0))[:, None], categories)
+    return Tree(left, right, features, padded, missing_right, values[:, None], categories)
 
 
 def _list_missing_kinds(dump: Mapping[str, str]) -> list[tuple[int, int]]:

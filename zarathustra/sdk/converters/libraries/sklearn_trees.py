@@ -101,9 +101,8 @@ def _encode_categories(feature: Any, known: Array, columns: Columns) -> Any:
 
 def _read_predictor(predictor: Any) -> Tree:
     nodes = predictor.nodes
-    goes_left = np.unpackbits(predictor.raw_left_cat_bitsets.view(np.uint8), axis=1, bitorder="little")
     sets = np.flatnonzero(nodes["is_categorical"] & ~nodes["is_leaf"].astype(bool)).tolist()
-    categories = {node: np.flatnonzero(goes_left[nodes["bitset_idx"][node]] == 0).tolist() for node in sets}
+    categories = {node: (~predictor.raw_left_cat_bitsets[nodes["bitset_idx"][node]]).tobytes() for node in sets}
     left, missing_right = (
         np.where(nodes["is_leaf"], -1, nodes["left"].astype(np.int64)),
         nodes["missing_go_to_left"] == 0,

@@ -1,4 +1,4 @@
-"""Converter for XGBoost. It reads the JSON dump."""
+"""Converter for XGBoost. It reads the binary JSON dump."""
 
 import json
 from collections.abc import Mapping, Sequence
@@ -12,7 +12,8 @@ from zarathustra.sdk.converters.arithmetic import affine, elementwise
 from zarathustra.sdk.converters.builder import Array, Value, require
 from zarathustra.sdk.converters.columns import Columns, encode_codes, require_numbers
 from zarathustra.sdk.converters.features import FILL, Feature, Frame, project
-from zarathustra.sdk.converters.forests import Tree, below
+from zarathustra.sdk.converters.forests import Tree, below, pack_rows
+from zarathustra.sdk.converters.libraries.ubjson import parse_ubjson
 from zarathustra.sdk.converters.outputs import Kind, Prediction, label_prediction
 from zarathustra.sdk.converters.splits import Forest, convert_forest
 
@@ -67,7 +68,7 @@ def _get_booster(model: Any) -> Any:
 
 def convert(model: Any, frame: Frame, columns: Columns) -> Prediction:
     booster, frame = _get_booster(model), require_numbers(frame)
-    learner = json.loads(booster.save_raw("json"))["learner"]
+    learner = parse_ubjson(booster.save_raw("ubj"))["learner"]
     objective, sizes, dump = learner["objective"]["name"], learner["learner_model_param"], learner["gradient_booster"]
     is_known = objective in (*IDENTITY_LINK, *LOG_LINK, *LOGIT_LINK, *SOFTMAX, *RAW_SCORES)
     require(is_known, f"XGBoost's objective {objective} is not supported")
@@ -86,7 +87,7 @@ def convert(model: Any, frame: Frame, columns: Columns) -> Prediction:
 def _read_forest(model: Any, dump: Dump, frame: Frame, count: int) -> Forest:
     inner = dump.get("gbtree", dump)["model"]
     stop = inner["iteration_indptr"][_count_rounds(model) or -1]
-    weights = dump.get("weight_drop") or inner.get("weight_drop") or [1] * stop  # of dart
+    weights = list(dump.get("weight_drop", inner.get("weight_drop", ()))) or [1] * stop  # of dart
     trees = [_read_tree(tree, weight) for tree, weight in zip(inner["trees"][:stop], weights, strict=False)]
     count = count if not trees or np.shape(trees[0].value)[1] == 1 else 1
     groups = [[tree for tree, at in zip(trees, inner["tree_info"], strict=False) if at == one] for one in range(count)]
@@ -106,12 +107,19 @@ def _read_tree(dump: Dump, weight: float) -> Tree:
     numbers = np.array(dump["split_conditions"], np.float32)  # a leaf's is its value
     values = numbers[:, None]
     if (width := int(dump["tree_param"]["size_leaf_vector"])) > 1:
-        values = np.reshape(dump.get("leaf_weights") or dump["base_weights"], (-1, width))
+        values = np.reshape(dump["leaf_weights" if len(dump.get("leaf_weights", ())) else "base_weights"], (-1, width))
         values = values[np.where(left < 0, right, 0)] if "leaf_weights" in dump else values
-    places = zip(dump["categories_nodes"], dump["categories_segments"], dump["categories_sizes"], strict=True)
-    categories = {node: dump["categories"][start : start + size] for node, start, size in places if left[node] >= 0}
-    missing_right = np.equal(dump["default_left"], 0)
+    missing_right, categories = np.equal(dump["default_left"], 0), _read_category_sets(dump)
     return Tree(left, right, dump["split_indices"], below(numbers), missing_right, values * weight, categories)
+
+
+def _read_category_sets(dump: Dump) -> dict[int, bytes]:
+    nodes, codes = dump["categories_nodes"], dump["categories"]
+    width = int(codes.max(initial=0)) + 1
+    is_member = np.zeros((len(nodes), width), bool)
+    is_member.ravel()[np.repeat(width * np.arange(len(nodes)), dump["categories_sizes"]) + codes] = True
+    is_split = dump["left_children"][nodes] >= 0
+    return dict(zip(nodes[is_split].tolist(), pack_rows(is_member[is_split]), strict=True))
 
 
 def _encode_categories(frame: Frame, learner: Dump, columns: Columns) -> Frame:
@@ -121,7 +129,7 @@ def _encode_categories(frame: Frame, learner: Dump, columns: Columns) -> Frame:
     for index in [index for index, kind in enumerate(learner.get("feature_types", ())) if kind == "c"]:
         why = f"the model does not store the categories of {columns.describe(features[index])}"
         require(stored or not learner["feature_names"], f"{why}: fit it with XGBoost 3.1 or later")
-        if stored and stored["enc"] and stored["enc"][index]["values"]:
+        if stored and stored["enc"] and len(stored["enc"][index]["values"]):
             known = _read_categories(stored["enc"][index], features[index], columns)
             features[index] = encode_codes(columns.discretize(features[index], known, is_dtype=True), known)
     return replace(frame, features=tuple(features))
@@ -130,11 +138,11 @@ def _encode_categories(frame: Frame, learner: Dump, columns: Columns) -> Frame:
 def _read_categories(stored: Dump, feature: Feature, columns: Columns) -> Sequence[Any]:
     if "offsets" not in stored:
         return list(np.array(stored["values"]).astype(INDEX_TYPES.get(stored["type"], "i8")))  # it insists on the dtype
-    content, labels = bytes(value % 256 for value in stored["values"]), columns.get_labels(feature)
+    content, labels = bytes(int(value) % 256 for value in stored["values"]), columns.get_labels(feature)
     # XGBoost 3.2 counts characters where it means bytes, which garbles the names after one that is not ASCII.
     for order in (list(labels), sorted(labels)):
         offsets = list(accumulate(map(len, order), initial=0))
-        if offsets == stored["offsets"] and "".join(order).encode().startswith(content):
+        if offsets == list(stored["offsets"]) and "".join(order).encode().startswith(content):
             return order
     known = [content[start:stop].decode(errors="replace") for start, stop in pairwise(stored["offsets"])]
     why = f"XGBoost has garbled the non-ASCII categories of {columns.describe(feature)}"

@@ -11,7 +11,7 @@ import errno
 import os
 import secrets
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -20,8 +20,10 @@ SHARED = 0o666  # less the umask, as for any new file
 # Errors from network, cloud and USB drives that do not support hard links or syncing folders.
 REFUSALS = frozenset({errno.EPERM, errno.EINVAL, errno.ENOSYS, errno.ENOTSUP, errno.EOPNOTSUPP})
 
+Content = bytes | Iterable[bytes]  # whole, or in blocks
 
-def create_file(path: Path, content: bytes, *, mode: int) -> None:
+
+def create_file(path: Path, content: Content, *, mode: int) -> None:
     """Atomically create a file. Raises FileExistsError if it exists; on any OSError nothing is written."""
     with _temporary_file(path, content, mode) as draft:
         try:
@@ -35,14 +37,15 @@ def create_file(path: Path, content: bytes, *, mode: int) -> None:
     sync_folder(path.parent)
 
 
-def replace_file(path: Path, content: bytes, *, mode: int) -> None:
+def replace_file(path: Path, content: Content, *, mode: int) -> None:
     """Atomically create or replace a file, keeping an existing file's mode. On OSError the old file remains.
 
     Symbolic links are followed, not replaced. A device or pipe is written to directly.
     """
     path = Path(os.path.realpath(path))
     if path.exists() and not path.is_file():
-        path.write_bytes(content)
+        with path.open("wb") as device:
+            device.writelines(_to_blocks(content))
         return
     with _temporary_file(path, content, mode) as draft:
         if path.exists():
@@ -52,7 +55,7 @@ def replace_file(path: Path, content: bytes, *, mode: int) -> None:
 
 
 @contextmanager
-def _temporary_file(path: Path, content: bytes, mode: int) -> Iterator[Path]:
+def _temporary_file(path: Path, content: Content, mode: int) -> Iterator[Path]:
     draft = path.with_name(f".{path.name}.{secrets.token_hex(8)}")
     write_new(draft, content, mode=mode)
     try:
@@ -63,7 +66,7 @@ def _temporary_file(path: Path, content: bytes, mode: int) -> Iterator[Path]:
         raise
 
 
-def write_new(path: Path, content: bytes, *, mode: int) -> None:
+def write_new(path: Path, content: Content, *, mode: int) -> None:
     """Create and fsync a file non-atomically, so a killed process may leave it partial. The folder is not synced.
 
     Raises OSError if the file exists or the write fails. A partly written file is then removed to free the space.
@@ -71,12 +74,16 @@ def write_new(path: Path, content: bytes, *, mode: int) -> None:
     descriptor = os.open(path, os.O_CREAT | os.O_EXCL | os.O_WRONLY, mode)
     try:
         with os.fdopen(descriptor, "wb") as file:
-            file.write(content)
+            file.writelines(_to_blocks(content))
             file.flush()
             os.fsync(file.fileno())
     except BaseException:
         path.unlink()
         raise
+
+
+def _to_blocks(content: Content) -> Iterable[bytes]:
+    return [bytes(content)] if isinstance(content, bytes | bytearray | memoryview) else content
 
 
 def sync_folder(folder: Path) -> None:

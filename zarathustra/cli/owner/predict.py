@@ -1,8 +1,10 @@
 """`zarathustra project predict` and `export`: use a project's model on new rows, here or in ONNX Runtime."""
 
+import codecs
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from pathlib import Path
+from tempfile import TemporaryFile
 from typing import Final
 
 import click
@@ -17,7 +19,10 @@ from zarathustra.formats.preprocessing import SentencePreprocessing, Supervised,
 from zarathustra.sdk.files.user_files import WriteFile, reserve_file
 from zarathustra.sdk.inference.loading import fetch_predictor, load_predictor
 from zarathustra.sdk.inference.predictor import Predictor
+from zarathustra.sdk.inference.streaming import write_predictions
 from zarathustra.sdk.network.config import Network
+
+BLOCK_BYTES: Final = 1 << 20
 
 force_option: Final = click.option("--force", is_flag=True, help="Overwrite the output file if it exists.")
 
@@ -34,13 +39,19 @@ def predict(network: Network | None, project: str, data: Path, output: Path | No
     PROJECT is a project's id or a local project folder. DATA is a table, an image, a .txt file with a sentence on each
     line, or a folder of images or .txt files. The result is CSV, with one row for each input row, in the same order.
     """
-    with _reserve_output_file(output, force) if output else nullcontext(partial(click.echo, nl=False)) as write:
-        predictions = _open_model(network, project).predict(data)
-        for warning in predictions.warnings:
+    # The rows are collected on disk, so that an error in the last one leaves no partial output.
+    with _reserve_output_file(output, force) if output else nullcontext() as write, TemporaryFile() as collected:
+        rows, warnings = write_predictions(_open_model(network, project), data, collected)
+        for warning in warnings:
             _print_to_stderr("warning", warning)
-        write(predictions.to_csv())
-    if output:
-        _print_to_stderr("wrote", f"{output}, {len(predictions.values)} rows")
+        collected.seek(0)
+        blocks = iter(partial(collected.read, BLOCK_BYTES), b"")
+        if write:
+            write(blocks)
+            _print_to_stderr("wrote", f"{output}, {rows} rows")
+        else:
+            for text in codecs.iterdecode(blocks, "utf-8"):
+                click.echo(text, nl=False)
 
 
 @click.command()

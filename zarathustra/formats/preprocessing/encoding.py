@@ -1,8 +1,9 @@
 """Applies a project's preprocessing: turns raw columns into model inputs, and model outputs into predictions."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import lru_cache
 from unicodedata import normalize
 
 import numpy as np
@@ -142,6 +143,17 @@ def match_categories(categories: Sequence[str], values: Array) -> NDArray[np.int
     Case is ignored, except among categories that differ only in case. A numeric value matches a category name that
     denotes the same number. For example, 1 matches "01".
     """
+    match = _build_matcher(tuple(categories))
+    if values.dtype != object:
+        distinct, inverse = np.unique(values, return_inverse=True)
+        return np.array(list(map(match, distinct.tolist())), np.int64)[inverse]
+    cells = values.tolist()
+    found = {one: match(one) for one in set(cells)}
+    return np.fromiter(map(found.__getitem__, cells), np.int64, len(cells))
+
+
+@lru_cache(maxsize=64)  # each batch of a table needs the same ones
+def _build_matcher(categories: tuple[str, ...]) -> Callable[[object], int]:
     sensitive = set(list_case_sensitive(categories))
     exact = {normalize_category(one): index for index, one in enumerate(categories) if one in sensitive}
     folded = {fold_text(one): index for index, one in enumerate(categories) if one not in sensitive}
@@ -156,12 +168,8 @@ def match_categories(categories: Sequence[str], values: Array) -> NDArray[np.int
         name = normalize_category(value)
         return exact.get(name, folded.get(name.casefold(), -1))
 
-    if values.dtype != object:
-        distinct, inverse = np.unique(values, return_inverse=True)
-        return np.array(list(map(match, distinct.tolist())), np.int64)[inverse]
-    cells = values.tolist()
-    found = {one: match(one) for one in set(cells)}
-    return np.fromiter(map(found.__getitem__, cells), np.int64, len(cells))
+    known: dict[object, int] = {one: match(one) for one in categories}
+    return lambda value: known[value] if value in known else match(value)
 
 
 def _find_columns(columns: Columns, names: Sequence[str]) -> Columns:

@@ -1,8 +1,10 @@
 """Loads data for training or prediction. A file's format is recognized by its content, not by its name."""
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -31,6 +33,8 @@ __all__ = [
     "load_fitted_rows",
     "load_rows",
     "load_table",
+    "parse_content",
+    "parse_fitted_rows",
 ]
 
 MAX_TABLE_BYTES: Final = 1 << 30  # unpacked; a CSV file needs about four times its size in memory. Parquet is streamed
@@ -93,15 +97,21 @@ def load_rows(
     column is missing or malformed.
     """
     with _translate_read_errors(source):
-        raw = _read(source, Request(list(kinds), is_training=False))
-        names = {name: find_column(name, raw.cells.column_names) for name in kinds}
-        table = parse_columns(
-            raw,
-            {names[name]: kind for name, kind in kinds.items()},
-            default=decimal if raw.decimal in (None, decimal) else None,
-            orders={names[name]: order for name, order in (dates or {}).items() if name in names},
-        )
-    return {name: table.columns[found] for name, found in names.items()}
+        return dict(_parse_rows(partial(_read, source), kinds, decimal, dates or {}).columns)
+
+
+def _parse_rows(
+    read: Callable[[Request], RawTable], kinds: Mapping[str, Kind], decimal: str, dates: Mapping[str, str]
+) -> Table:
+    raw = read(Request(list(kinds), is_training=False))
+    names = {name: find_column(name, raw.cells.column_names) for name in kinds}
+    table = parse_columns(
+        raw,
+        {names[name]: kind for name, kind in kinds.items()},
+        default=decimal if raw.decimal in (None, decimal) else None,
+        orders={names[name]: order for name, order in dates.items() if name in names},
+    )
+    return replace(table, columns={name: table.columns[found] for name, found in names.items()})
 
 
 def load_fitted_rows(
@@ -111,11 +121,23 @@ def load_fitted_rows(
 
     `others` names additional columns to read, with their types.
     """
+    with _translate_read_errors(source):
+        return dict(parse_fitted_rows(partial(_read, source), fitted, others, decimal=decimal).columns)
+
+
+def parse_fitted_rows(
+    read: Callable[[Request], RawTable],
+    fitted: Tabular,
+    others: Mapping[str, Kind] | None = None,
+    *,
+    decimal: str | None = None,
+) -> Table:
+    """Parse the cells that `read` returns, as `load_fitted_rows` does."""
     kinds = {**(others or {}), **{column.name: _get_kind(column) for column in fitted.columns}}
     dates = {
         one.name: one.date_order for one in fitted.columns if not isinstance(one, CategoryColumn) and one.date_order
     }
-    return load_rows(source, kinds, decimal=decimal or fitted.decimal or POINT, dates=dates)
+    return _parse_rows(read, kinds, decimal or fitted.decimal or POINT, dates)
 
 
 def _get_kind(column: Column) -> Kind:
@@ -144,7 +166,7 @@ def _read(source: Any, request: Request, max_bytes: int | None = None) -> RawTab
         raise refuse("the folder holds no Parquet files: name a table's file", path=path)
     if is_parquet(path):
         return arrow_files.read_parquet(path, request)
-    return _parse(read_unpacked(path, max_bytes=max_bytes or MAX_TABLE_BYTES), request, path)
+    return parse_content(read_unpacked(path, max_bytes=max_bytes or MAX_TABLE_BYTES), request, path)
 
 
 def is_parquet(path: Path) -> bool:
@@ -155,7 +177,8 @@ def is_parquet(path: Path) -> bool:
         return re.match(rb"PAR[1E][^ -~]", file.read(5)) is not None
 
 
-def _parse(content: bytes, request: Request, path: Path) -> RawTable:
+def parse_content(content: bytes, request: Request, path: Path) -> RawTable:
+    """Split the bytes of a table in any format into cells. `path` names it in errors."""
     if re.match(rb"PAR1[^ -~]", content):
         return arrow_files.read_parquet(content, request)
     if content.startswith((b"ARROW1\0", b"FEA1\0", b"\xff\xff\xff\xff")):

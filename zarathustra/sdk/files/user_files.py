@@ -11,9 +11,9 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.files.reading import describe_content as describe_content  # noqa: PLC0414
 from zarathustra.sdk.files.reading import read_file as read_file  # noqa: PLC0414
-from zarathustra.system.atomic_files import SHARED, create_file, replace_file
+from zarathustra.system.atomic_files import SHARED, Content, create_file, replace_file
 
-WriteFile = Callable[[str | bytes], None]
+WriteFile = Callable[[str | Content], None]
 
 
 def read_text(path: Path, *, max_bytes: int) -> str:
@@ -76,7 +76,7 @@ def reserve_file(path: Path, *, is_overwriting: bool = False, mode: int = SHARED
     with _translate_os_error(path):
         TemporaryFile(dir=path.parent).close()
 
-    def write(text: str | bytes) -> None:
+    def write(text: str | Content) -> None:
         with _translate_os_error(path):
             put(path, text.encode() if isinstance(text, str) else text, mode=mode)
 

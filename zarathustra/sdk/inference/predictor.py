@@ -3,8 +3,9 @@
 import csv
 import io
 import warnings
+from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from math import prod
 from os import PathLike
 from pathlib import Path
@@ -27,15 +28,14 @@ from zarathustra.formats.preprocessing import (
     Tabular,
     TextPreprocessing,
     apply_preprocessing,
-    count_unseen,
     decode_target,
     list_features,
     list_targets,
 )
-from zarathustra.scoring.engines import build_graph
+from zarathustra.scoring.engines import Graph, build_graph
 from zarathustra.sdk.datasets.images import load_images
 from zarathustra.sdk.datasets.sources import is_parquet, load_fitted_rows, load_rows
-from zarathustra.sdk.inference.lost_categories import find_lost_categories
+from zarathustra.sdk.inference.category_counts import count_categories
 from zarathustra.sdk.inference.sentences import read_sentences
 from zarathustra.sdk.inference.tokenizer_export import export_tokenizer
 
@@ -68,17 +68,22 @@ class Predictions:
 
     def to_csv(self) -> str:
         """Return the predictions as CSV with a header."""
-        columns = [("file", self.files)] if self.files else []
-        for name, values in zip((self.target, *self.other_targets), np.atleast_2d(self.values.T), strict=True):
-            columns += [(name, values.tolist() if self.probabilities else _format_numbers(values, digits=10))]
-        columns += [(f"probability_{name}", _format_numbers(one, digits=6)) for name, one in self.probabilities.items()]
-        text = io.StringIO()
-        csv.writer(text, lineterminator="\n").writerows(zip(*([name, *cells] for name, cells in columns), strict=True))
-        return text.getvalue()
+        return format_csv(self, has_header=True)
+
+
+def format_csv(predictions: Predictions, *, has_header: bool) -> str:
+    columns, probabilities = [("file", predictions.files)] if predictions.files else [], predictions.probabilities
+    targets = (predictions.target, *predictions.other_targets)
+    for name, values in zip(targets, np.atleast_2d(predictions.values.T), strict=True):
+        columns += [(name, values.tolist() if probabilities else _format_numbers(values, digits=10))]
+    columns += [(f"probability_{name}", _format_numbers(one, digits=6)) for name, one in probabilities.items()]
+    text, lists = io.StringIO(), ([name, *cells] if has_header else cells for name, cells in columns)
+    csv.writer(text, lineterminator="\n").writerows(zip(*lists, strict=True))
+    return text.getvalue()
 
 
 def _format_numbers(numbers: NDArray[Any], *, digits: int) -> list[str]:
-    return [f"{number:.{digits}g}" for number in numbers.tolist()]
+    return (f"%.{digits}g " * len(numbers) % tuple(numbers.tolist())).split()  # twice as fast as one by one
 
 
 @dataclass(frozen=True, eq=False)
@@ -139,14 +144,8 @@ class Predictor:
         else:
             columns, files = _read_images(preprocessing, source)
 
-        outputs, target = self._run(apply_preprocessing(preprocessing, columns)), preprocessing.target
-        if not target.classes:
-            others = list_targets(preprocessing)[1:]
-            values = outputs.reshape(len(outputs), -1).astype(np.float64) if others else decode_target(target, outputs)
-            return Predictions(target.name, values, {}, files, unseen, others, remarks)
-        logits = np.hstack([np.zeros_like(outputs), outputs]) if outputs.shape[1] == 1 else outputs
-        probabilities = dict(zip(target.classes, compute_softmax(np, logits, 1).T, strict=True))
-        return Predictions(target.name, decode_target(target, logits), probabilities, files, unseen, warnings=remarks)
+        found = predict_columns(build_graph(self.architecture, self.tensors), self.architecture, preprocessing, columns)
+        return replace(found, files=files, unseen=unseen, warnings=remarks)
 
     def to_onnx(self) -> bytes:
         """Return the model as an ONNX file, with the preprocessing inside if it has any. Needs the extra `data`.
@@ -166,32 +165,35 @@ class Predictor:
             cause = "this project has no preprocessing.json, so raw rows cannot be turned into the model's inputs"
         raise Invalid(Reason.BAD_DATA, f"{cause}; `zarathustra project export` writes its network as ONNX")
 
-    def _run(self, inputs: NDArray[Any]) -> NDArray[np.float64]:
-        if not len(inputs):
-            raise Invalid(Reason.BAD_DATA, "the data has no rows")
-        graph = build_graph(self.architecture, self.tensors)
-        is_whole = inputs.dtype.kind in "iu"  # token ids, or pixels that are converted batch by batch
-        (outputs,) = graph.run({self.architecture.inputs[0].id: inputs if is_whole else inputs.astype(float)}).values()
-        return outputs
+
+def predict_columns(
+    graph: Graph, architecture: Architecture, preprocessing: Supervised, columns: Columns
+) -> Predictions:
+    """Preprocess parsed columns, run the architecture's graph on them, and decode its outputs."""
+    inputs, target = apply_preprocessing(preprocessing, columns), preprocessing.target
+    if not len(inputs):
+        raise Invalid(Reason.BAD_DATA, "the data has no rows")
+    is_whole = inputs.dtype.kind in "iu"  # token ids, or pixels that are converted batch by batch
+    (outputs,) = graph.run({architecture.inputs[0].id: inputs if is_whole else inputs.astype(float)}).values()
+    if not target.classes:
+        others = list_targets(preprocessing)[1:]
+        values = outputs.reshape(len(outputs), -1).astype(np.float64) if others else decode_target(target, outputs)
+        return Predictions(target.name, values, other_targets=others)
+    logits = np.hstack([np.zeros_like(outputs), outputs]) if outputs.shape[1] == 1 else outputs
+    probabilities = dict(zip(target.classes, compute_softmax(np, logits, 1).T, strict=True))
+    return Predictions(target.name, decode_target(target, logits), probabilities)
 
 
 def _check_categories(table: Tabular, columns: Columns, source: Any) -> tuple[Mapping[str, int], Sequence[str]]:
     """Count each column's categories that reach the model as missing, and describe them."""
-    unseen, rows = count_unseen(table, columns), len(columns[table.columns[0].name])
-    remarks = [
-        f"{name}: {count} of {rows} rows have a category that was not seen in training; treated as missing"
-        for name, count in unseen.items()
-    ]
-    is_from_pandas = not isinstance(source, Path) or is_parquet(source)
-    for name, (category, count) in (find_lost_categories(table, columns) if is_from_pandas else {}).items():
-        unseen[name] = unseen.get(name, 0) + count
-        remarks.append(
-            f"{name}: {count} of {rows} rows are missing, and none has the category {category!r}, which pandas reads "
-            'as missing. Pass the CSV file itself, or read it with keep_default_na=False, na_values=[""]'
-        )
-        if not isinstance(source, Path):  # the command line prints its own warnings
-            warnings.warn(remarks[-1], stacklevel=3)
-    return unseen, remarks
+    counts = count_categories(table, columns)
+    if not isinstance(source, Path):  # the command line prints its own warnings
+        for remark in counts.describe_lost():
+            warnings.warn(remark, stacklevel=3)
+    elif not is_parquet(source):  # pandas has not read this file
+        counts = replace(counts, suspects={})
+    lost = Counter({name: count for name, (_, count) in counts.suspects.items()})
+    return dict(Counter(counts.unseen) + lost), [*counts.describe_unseen(), *counts.describe_lost()]
 
 
 def _check_texts(name: str, texts: NDArray[Any]) -> Sequence[str]:

@@ -61,6 +61,11 @@ def read_parquet(source: Path | bytes, request: Request) -> RawTable:
     return RawTable(cells, np.concatenate([one.lines for one in batches]), {**batches[0].notes, **notes}, is_typed=True)
 
 
+def iter_parquet(path: Path) -> Iterator[pa.Table]:
+    """Yield the rows of a Parquet file or a folder of them in batches."""
+    return _read_batches(_list_partitioned_files(path))
+
+
 def _list_partitioned_files(source: Path | bytes) -> list[tuple[Path | bytes, dict[str, str]]]:
     """Return each Parquet file with its Hive partition columns, taken from folders named `column=value`."""
     if isinstance(source, bytes) or not source.is_dir():

@@ -101,6 +101,12 @@ def require_numbers(name: str, cells: Sequence[Cell], mark: str) -> NDArray[np.f
     return values
 
 
+def find_unit(cells: Iterable[Cell], mark: str) -> str:
+    """Return the unit of the first number that has one and is not zero, or an empty string."""
+    numbers = filter(None, (_parse_number(text, mark) for _, text in cells))
+    return next((unit for value, unit in numbers if value and unit), "")
+
+
 def _parse_number(text: str, mark: str) -> tuple[float, str] | None:
     """Return a cell's value and unit."""
     plain, unit = _split_unit(text)

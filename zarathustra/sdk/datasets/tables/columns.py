@@ -25,6 +25,7 @@ from zarathustra.sdk.datasets.tables.cells import (
     MOST,
     POINT,
     find_decimal_mark,
+    find_unit,
     is_missing,
     is_number,
     require_numbers,
@@ -139,7 +140,8 @@ def parse_columns(
         else:
             columns[name] = column.parse_numbers(mark) if column.kind == "number" else column.parse_texts(notes)
     columns = {name: _remove_infinities(name, values, notes) for name, values in columns.items()}
-    return Table(columns, "", {**raw.notes, **{key: ", ".join(value) for key, value in notes.items()}}, mark, dates)
+    remarks = {**raw.notes, **{key: ", ".join(value) for key, value in notes.items()}}
+    return Table(columns, "", remarks, mark, dates, units={one.name: one.find_unit(mark) for one in numbers})
 
 
 def _needs_numeric_dates(column: pa.ChunkedArray, kind: Kind | None) -> bool:
@@ -272,6 +274,9 @@ class _TextColumn:
             return self._plain_numbers[0]
         cells, codes = self._distinct_cells
         return require_numbers(self.name, [(line, BOOLEANS.get(one.lower(), one)) for line, one in cells], mark)[codes]
+
+    def find_unit(self, mark: str) -> str:
+        return find_unit(self._distinct_cells[0], mark) if self._plain_numbers is None else ""
 
     def parse_dates(self, order: str | None, notes: Notes) -> tuple[NDArray[np.float64], str]:
         for kind in (pa.timestamp("us"), pa.timestamp("us", "UTC")):

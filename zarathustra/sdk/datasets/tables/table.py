@@ -33,7 +33,7 @@ class Table:
     Numbers and dates (days since 2000-01-01 UTC) are float64 with NaN for missing values. Texts are object arrays with
     None for missing values. Images and vectors are arrays with more dimensions. `decimal` is the file's decimal mark,
     and `dates` maps each date column to the order of its fields ("ymd", "dmy" or "mdy"), or to "unix". `text` names the
-    only input column, if it holds sentences.
+    only input column, if it holds sentences. `units` has the currency or percent sign of numeric columns.
     """
 
     columns: Mapping[str, NDArray[Any]]
@@ -42,6 +42,7 @@ class Table:
     decimal: str = "."
     dates: Mapping[str, str] = field(default_factory=dict)
     text: str | None = None
+    units: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)

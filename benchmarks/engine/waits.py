@@ -1,0 +1,74 @@
+"""Times what a user waits for, on a table with 20 columns and a category of 400 values.
+
+    python -m benchmarks.engine.waits [--scale 0.1]
+
+The commands run as a user runs them, each once and in a new process. `project predict` runs on two sizes, to show
+whether its memory grows. The blend has five folds of LightGBM, XGBoost and CatBoost; fitting it takes most of the time.
+"""
+
+import argparse
+import subprocess
+import sys
+import time
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+
+import pyarrow as pa
+from pyarrow import csv
+
+from benchmarks.competitions.large_table import MEASURED
+from benchmarks.engine.customers import TARGET, fit_blend, generate_customers
+from zarathustra import load_predictor
+from zarathustra.formats.model_file import measure_usage
+from zarathustra.formats.open_architecture import parse_open_architecture
+from zarathustra.formats.preprocessing import apply_preprocessing
+from zarathustra.scoring.float32.native import load_kernels
+from zarathustra.sdk.converters import import_model
+from zarathustra.sdk.datasets.sources import load_fitted_rows
+
+COMMAND_LINE: Final = 'import runpy; runpy.run_module("zarathustra.cli", run_name="__main__")'
+INIT: Final = f"project init project --data rows.csv --target {TARGET} --holdout 0.15 --deadline 30d"
+PREDICT: Final = "project predict project rows.csv --output predictions.csv --force"
+BLEND_ROWS: Final = 15_000
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--scale", type=float, default=1, help="multiplies the numbers of rows and trees")
+    scale = parser.parse_args().scale
+    print(f"kernels: {load_kernels().name}\n\n{'step':36} seconds  CPU seconds  peak MiB")
+    with TemporaryDirectory() as folder:
+        for command, rows in ((INIT, 100_000), (PREDICT, 250_000), (PREDICT, 1_000_000)):
+            time_command(command, round(scale * rows), Path(folder))
+        time_blend(round(scale * 1000), Path(folder, "project"))
+
+
+def time_command(command: str, rows: int, folder: Path) -> None:
+    csv.write_csv(pa.table(generate_customers(rows)), folder / "rows.csv", csv.WriteOptions(quoting_style="none"))
+    program, started = [sys.executable, "-c", MEASURED + COMMAND_LINE, *command.split()], time.monotonic()
+    ended = subprocess.run(program, cwd=folder, capture_output=True, text=True, check=False)  # noqa: S603
+    if ended.returncode:
+        sys.exit(ended.stderr)
+    seconds, kibibytes = map(float, ended.stdout.split()[-2:])
+    label = f"{' '.join(command.split()[:2])}, {rows:,} rows"
+    print(f"{label:36} {time.monotonic() - started:7.1f} {seconds:12.1f} {kibibytes / 1024:9.0f}", flush=True)
+
+
+def time_blend(trees: int, folder: Path) -> None:
+    preprocessing: Any = load_predictor(folder).preprocessing
+    project, table = (
+        parse_open_architecture((folder / "architecture.json").read_bytes()),
+        generate_customers(BLEND_ROWS),
+    )
+    blend = fit_blend(table, trees=trees)
+    rows = apply_preprocessing(preprocessing, load_fitted_rows(table, preprocessing))
+    started, cpu_started = time.monotonic(), time.process_time()
+    usage = measure_usage(project, import_model(blend, project, rows=rows, preprocessing=preprocessing))
+    label = f"convert and check {len(blend) * trees:,} trees"
+    print(f"{label:36} {time.monotonic() - started:7.1f} {time.process_time() - cpu_started:12.1f}")
+    print(f"\nThe blend takes {usage.work / usage.max_work:.0%} of the project's max_work.")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,59 @@
+"""Counts the categories that reach a model as missing: unseen ones, and those such as "None" that pandas has lost."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from zarathustra.formats.preprocessing import Columns, Tabular, count_unseen, is_present, list_labels, match_categories
+
+# The texts that `pandas.read_csv` and `read_excel` read as missing by default.
+PANDAS_MISSING: Final = frozenset(
+    {"#N/A", "#N/A N/A", "#NA", "-1.#IND", "-1.#QNAN", "-NaN", "-nan", "1.#IND", "1.#QNAN", "<NA>"}
+    | {"N/A", "NA", "NULL", "NaN", "None", "n/a", "nan", "null"}
+)
+
+
+@dataclass(frozen=True)
+class CategoryCounts:
+    """Counts by column, which add up over the batches of a table.
+
+    `suspects` has the columns in which none of the model's categories occurs that pandas reads as missing. Each comes
+    with such a category, and with its number of missing values.
+    """
+
+    rows: int
+    unseen: Mapping[str, int]
+    suspects: Mapping[str, tuple[str, int]]
+
+    def __add__(self, other: "CategoryCounts") -> "CategoryCounts":
+        unseen = {name: count + other.unseen[name] for name, count in self.unseen.items()}
+        suspects = {
+            name: (category, count + other.suspects[name][1])
+            for name, (category, count) in self.suspects.items()
+            if name in other.suspects
+        }
+        return CategoryCounts(self.rows + other.rows, unseen, suspects)
+
+    def describe_unseen(self) -> list[str]:
+        return [
+            f"{name}: {count} of {self.rows} rows have a category that was not seen in training; treated as missing"
+            for name, count in self.unseen.items()
+            if count
+        ]
+
+    def describe_lost(self) -> list[str]:
+        return [
+            f"{name}: {count} of {self.rows} rows are missing, and none has the category {category!r}, which pandas "
+            'reads as missing. Pass the CSV file itself, or read it with keep_default_na=False, na_values=[""]'
+            for name, (category, count) in self.suspects.items()
+            if count
+        ]
+
+
+def count_categories(table: Tabular, columns: Columns) -> CategoryCounts:
+    suspects, unseen = {}, {column.name: 0 for column in table.columns} | count_unseen(table, columns)
+    for column in table.columns:
+        markers, values = [one for one in list_labels(column) if one in PANDAS_MISSING], columns[column.name]
+        if markers and (match_categories(markers, values) < 0).all():
+            suspects[column.name] = markers[0], int((~is_present(values)).sum())
+    return CategoryCounts(len(columns[table.columns[0].name]), unseen, suspects)

@@ -2,7 +2,8 @@
 
     python -m benchmarks.engine.trees
 
-The models learn from the demo's table of diamonds, with 5 % of its values removed. ONNX Runtime runs our export.
+The models learn from the demo's table of diamonds, with 5 % of its values removed, or from a generated table with
+large categories. ONNX Runtime runs our export.
 The compiler lleaves is timed on LightGBM's regressors if it is installed (with llvmlite 0.43).
 """
 
@@ -11,6 +12,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from importlib import import_module
 from importlib.util import find_spec
+from itertools import chain
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final
@@ -25,6 +27,8 @@ from sklearn.ensemble import HistGradientBoostingClassifier, RandomForestRegress
 from threadpoolctl import threadpool_limits
 from xgboost import XGBClassifier
 
+from benchmarks.engine.avx2 import repeat_with_avx2
+from benchmarks.engine.customers import CATEGORIES, TARGET, build_boosters, generate_customers
 from tools.paths import ROOT
 from zarathustra.formats.architecture import Input
 from zarathustra.formats.model_file import read_model
@@ -45,7 +49,7 @@ def main() -> None:
     print(f"CPU ms for {ROWS:,} rows, minimum of {TURNS} alternating turns; kernels: {load_kernels().name}\n")
     print("model                          trees  float32  library  ONNX Runtime  lleaves")
     with threadpool_limits(1):
-        for name, model, x in train_models():
+        for name, model, x in chain(train_models(), train_with_categories()):
             trees, runners = build_runners(model, np.resize(x, (ROWS, x.shape[1])))
             times = (f"{ms:{width}.1f}" for ms, width in zip(measure(runners), (8, 8, 13, 8), strict=False))
             print(f"{name:29} {trees:6}", *times, flush=True)
@@ -73,6 +77,24 @@ def train_models() -> Iterator[tuple[str, Any, Array]]:
     yield "random forest, regression", RandomForestRegressor(random_state=0).fit(x, price), x
 
 
+def train_with_categories() -> Iterator[tuple[str, Any, Array]]:
+    for count in (20, 40, 400, 4000):
+        table = generate_customers(max(ROWS, 20 * count), {**CATEGORIES, "city": count, "product": 20})
+        y, positions = table.pop(TARGET), [table.columns.get_loc(name) for name in CATEGORIES]
+        x = table.assign(**{name: table[name].cat.codes for name in CATEGORIES}).to_numpy(np.float32)
+        lightgbm = build_boosters(100)["LightGBM"].fit(x, y, categorical_feature=positions)
+        yield f"LightGBM, {count:,} categories", lightgbm, x
+        if count == CATEGORIES["city"]:
+            catboost = build_boosters(500)["CatBoost"].set_params(cat_features=positions)
+            yield f"CatBoost, {count:,} categories", catboost.fit(build_pool(x, positions, y)), x
+
+
+def build_pool(x: Array, categories: list[int], y: Any = None) -> Any:
+    cells = x.astype(object)
+    cells[:, categories] = x[:, categories].astype(int)
+    return Pool(cells, y, cat_features=categories)
+
+
 def build_runners(model: Any, x: Array) -> tuple[int, list[Callable[[], object]]]:
     """Return the number of trees, and a call of each engine. The import checks our predictions."""
     output = Output("y", (max(1, len(getattr(model, "classes_", ()))),))
@@ -96,7 +118,8 @@ def build_runners(model: Any, x: Array) -> tuple[int, list[Callable[[], object]]
 def bind_library(model: Any, x: Array) -> Callable[[], object]:
     """Return the library's `predict`. CatBoost gets its fastest input, a `Pool` that is built beforehand."""
     if isinstance(model, CatBoost):
-        return partial(model.predict, Pool(x), prediction_type="RawFormulaVal", thread_count=1)
+        pool = build_pool(x, model.get_cat_feature_indices())
+        return partial(model.predict, pool, prediction_type="RawFormulaVal", thread_count=1)
     return partial(model.predict, x)
 
 
@@ -120,3 +143,4 @@ def measure(runners: list[Callable[[], object]]) -> list[float]:
 
 if __name__ == "__main__":
     main()
+    repeat_with_avx2()

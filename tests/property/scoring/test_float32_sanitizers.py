@@ -45,7 +45,7 @@ def test_kernels_pass_sanitizers_and_stay_bit_identical_on_random_sizes(tmp_path
 @pytest.mark.parametrize(
     ("file", "right", "wrong"),
     [
-        ("vector.h", "if (lane >= count) break;", "if (lane > count) break;"),
+        ("vector.h", "if ((unsigned)count & 1U) *y = pair.x;", "*y = pair.x;"),
         ("attention.c", "QUERIES * shape->keys + LANES;", "QUERIES * shape->keys - 1;"),
     ],
     ids=["one float past a row", "one float past a padded workspace"],

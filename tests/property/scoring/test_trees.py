@@ -73,7 +73,23 @@ def test_random_forests_cover_every_path_of_the_scan() -> None:
     paths = {(one.is_oblivious, one.width > 1, (one.splits["mask"] >= 0).any()) for one in scans if one}
 
     assert len(paths) == 8
-    assert None in scans
+    assert {one.is_oblivious for one in scans if one and len(one.tables)} == {False, True}
+
+
+@pytest.mark.parametrize("categories", [30, 31, 40, 1000, 50_000])
+def test_forest_is_scanned_with_any_number_of_categories(categories: int) -> None:
+    random = np.random.default_rng(categories)
+    codes = np.append(random.integers(categories, size=40), categories - 1)
+    stumps = [stump(categories={0: set(random.choice(codes, 8).tolist())}) for _ in range(130)]
+    forest = [
+        [replace(one, feature=[n % 2] * 3, missing_right=[n % 3] * 3, value=np.array([[0], [0], [n]]))]
+        for n, one in enumerate(stumps)
+    ]
+    rows = random.choice(np.float32([*codes, categories, categories + 8, np.nan, np.inf, -1, 0.5]), (100, 3))
+
+    assert compile_forest(forest) is not None
+    for kernels in map(NativeKernels, find_libraries()):
+        assert (run_forest(kernels, forest, rows) == predict_plainly(forest, rows)).all()
 
 
 def test_leaves_are_added_in_the_order_of_the_trees_and_tiny_values_are_flushed() -> None:
@@ -94,6 +110,9 @@ def test_forest_is_walked_if_a_scan_would_exceed_its_price() -> None:
     assert compile_forest([[oblivious]]).is_oblivious
     assert compile_forest([[replace(oblivious, threshold=nodes)]]) is None  # too many splits
     assert compile_forest([[stump()]] * 600) is None  # too many sums
+    assert compile_forest([[stump(categories={0: [500_000]})]]) is None  # a table 32 times as large as the file
+    rows = np.float32([[500_000], [1]])
+    assert run_forest(load_kernels(), [[stump(categories={0: [500_000]})]], rows).tolist() == [[2], [1]]
 
 
 def test_forest_is_walked_if_the_keys_of_its_features_would_not_fit_the_cache() -> None:

@@ -69,7 +69,10 @@ _SIGNATURES: Final = {
     "combine": "sppsp",
     "sum_trees": "ppssppsppppssp",
     "list_splits": "pspppps",
-    "scan_trees": "pspppppppp",
+    "fill_tables": "pppspp",
+    "scan_trees": "psppppppppp",
+    "index_keys": "psp",
+    "look_up": "pspspspsp",
 }
 
 

@@ -47,10 +47,10 @@ def build_lookup(layer: Layer) -> Run:
     keys = np.append(layer.tensors["key"], np.float32(np.nan))  # NaN sorts last, and equals nothing
     values = layer.flush(layer.tensors["value"])
 
-    def run(x: Array, y: Array | None = None) -> Array:
+    def run(x: Array) -> Array:
         rows = np.searchsorted(keys, x)
         rows[keys[rows] != x] = len(keys) - 1
-        return values.take(rows, axis=0, out=y, mode="clip")  # the default mode would copy the result
+        return values.take(rows, axis=0)
 
     return run
 

@@ -6,7 +6,6 @@ leave a rare case to the op's definition. The C code checks no size, so all size
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from functools import partial
 from math import prod
 from types import EllipsisType
 from typing import Final
@@ -18,7 +17,6 @@ from zarathustra.formats.ops.float32_prices import PROJECTED_ROWS, RECURRENT_OPS
 from zarathustra.formats.ops.windows import Window
 from zarathustra.scoring.float32.arena import Call
 from zarathustra.scoring.float32.native import NO_BORDERS, Ending, to_sizes
-from zarathustra.scoring.float32.open_ops import build_lookup
 from zarathustra.scoring.float32.ops import EPSILON, Layer, read_windows, split_padding, to_image
 from zarathustra.scoring.float32.planner import Planner, choose_order
 from zarathustra.scoring.float32.reference import LANES, Array, compute_attention_scale, flush
@@ -293,8 +291,12 @@ def plan_gather(planner: Planner, layer: Layer, x: Value) -> Value:
 
 
 def plan_lookup(planner: Planner, layer: Layer, x: Value) -> Value:
-    run = build_lookup(layer)
-    return planner.add(Step((x, Value.create(layer.shape)), lambda x, y: [partial(run, x, y)]))
+    keys, values = np.ascontiguousarray(layer.tensors["key"], np.float32), layer.flush(layer.tensors["value"])
+    starts, kernels = np.zeros(len(keys), np.int32), planner.kernels
+    largest = kernels.bind("index_keys", keys, len(keys), starts)()
+    table = keys, len(keys), starts, largest, np.ascontiguousarray(values), values.shape[1]
+    given = planner.arrange(x, plain(len(x.shape))), Value.create(layer.shape)
+    return planner.add(Step(given, lambda x, y: [kernels.bind("look_up", x, x.size, *table, y)]))
 
 
 def _count_inner_elements(shape: Shape, order: Order, axis: int) -> int:

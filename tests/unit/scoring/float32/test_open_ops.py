@@ -6,14 +6,20 @@ import numpy as np
 import pytest
 from onnxruntime import InferenceSession
 
+from tests.kit.onnx_models import build_project, list_inputs
 from zarathustra.core.errors import Invalid
+from zarathustra.formats.model_file import read_model
 from zarathustra.formats.ops.contents import validate_tensors
 from zarathustra.formats.ops.open_ops import NEW_OPERATIONS
-from zarathustra.scoring.float32.native import load_kernels
+from zarathustra.scoring.float32.graph import Graph
+from zarathustra.scoring.float32.native import NativeKernels, find_libraries, load_kernels
 from zarathustra.scoring.float32.open_ops import OPEN_BUILDERS
 from zarathustra.scoring.float32.ops import Layer
+from zarathustra.scoring.float32.reference import Kernels
 from zarathustra.scoring.onnx_export import ops as onnx_ops
 from zarathustra.scoring.onnx_export.graph import GraphBuilder
+from zarathustra.sdk.converters.builder import declare_input, write_model
+from zarathustra.sdk.converters.shaping import lookup
 
 SPECIAL = [np.nan, np.inf, -np.inf, 0, 0.5, 1.5, 2.5, -2.5, 1, 3, 88, 89, -40, 1e-9, 1e30, -1e30]
 X = np.array([*SPECIAL, *np.linspace(-6, 6, 224)], np.float32).reshape(40, 2, 1, 3)
@@ -92,3 +98,24 @@ def test_invalid_index_or_key_tensor_is_rejected(op: str, tensor: str, values: l
 def test_input_of_the_wrong_shape_is_rejected(op: str, shape: tuple[int, ...]) -> None:
     with pytest.raises(Invalid, match=r"broadcast|dim"):
         NEW_OPERATIONS[op].measure([shape], CASES[op][0])
+
+
+@pytest.mark.parametrize("width", [1, 3, 17])
+@pytest.mark.parametrize(
+    "keys",
+    [[0], range(400), np.arange(-99, 99) ** 3, [-3e38, *range(77), 3e38], [-1e9, *np.linspace(1, 1.001, 50)]],
+    ids=["one", "codes", "uneven", "extreme", "crowded at the end"],
+)
+def test_lookup_kernel_matches_the_definition_however_the_keys_are_spread(keys, width: int) -> None:
+    keys = np.array(keys, np.float32)
+    x = np.concatenate([keys, np.nextafter(keys, -np.inf), np.nextafter(keys, np.inf), [-0.0, *SPECIAL]])
+    inputs = list_inputs(x[None])
+    values = np.arange((len(keys) + 1) * width, dtype=np.float32).reshape(-1, width)
+    y = lookup(declare_input(inputs[0]), keys, values[:-1], default=values[-1])
+    parsed = read_model(build_project(inputs, y.shape), write_model({"y": y}))
+
+    builds = [Kernels(), *map(NativeKernels, find_libraries())]
+    expected, *found = (Graph(*parsed, kernels).compute({"x0": x[None]})[parsed[0].outputs[0]] for kernels in builds)
+
+    assert (expected[0, : len(keys)] == values[:-1]).all()
+    assert all(one.tobytes() == expected.tobytes() for one in found)

@@ -42,10 +42,15 @@ void copy(const float *x, const Axis *axes, Size rank, float *y) {
 // Selects slices: x is outer × length × inner, and y is outer × count × inner.
 void take(const float *x, Size outer, Size length, Size inner, const int *indices, Size count, float *y) {
     for (Size block = 0; block < outer; block++, x += length * inner) {
+        if (inner == 1) {
+#pragma clang loop vectorize(disable) unroll_count(8)
+            for (Size slice = 0; slice < count; slice++)
+                *y++ = x[indices[slice]];
+            continue;
+        }
         for (Size slice = 0; slice < count; slice++, y += inner) {
             const float *from = x + indices[slice] * inner;
-            if (inner == 1) *y = *from;
-            for (Size i = 0; inner > 1 && i < inner; i += LANES)
+            for (Size i = 0; i < inner; i += LANES)
                 store(y + i, inner - i, load(from + i, inner - i));
         }
     }

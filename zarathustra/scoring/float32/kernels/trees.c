@@ -78,7 +78,7 @@ void sum_trees(const float *x, const unsigned *codes, Size rows, Size features, 
 // Scanning: a block of rows takes every test of a tree with vector instructions. trees.py prepares the tables.
 enum { BLOCK = 32, LEAF_LANES = 8 };
 enum { CODES = 30, MISSING = 1U << (unsigned)CODES }; // a mask has a bit for each category code, and one for NaN
-enum { MISSING_LEFT, MISSING_RIGHT, CATEGORIES, ENCODINGS };
+enum { MISSING_LEFT, MISSING_RIGHT, CATEGORIES, TABLE, ENCODINGS };
 
 #ifdef __AVX512F__ // one instruction selects from 16 floats, which beats a load for each row
 enum { MAX_SHUFFLED_LEAVES = 256 };
@@ -92,8 +92,10 @@ typedef double Sums __attribute__((ext_vector_type(LANES), aligned(8)));
 typedef float Leaf __attribute__((ext_vector_type(LEAF_LANES), aligned(4)));
 typedef double LeafSum __attribute__((ext_vector_type(LEAF_LANES), aligned(8)));
 
+// Larger sets of categories share a TABLE, which has a bit for each set. From `start` on, it has the keys of `codes`
+// categories, then that of all other numbers, and that of NaN, each `step` after the last.
 typedef struct {
-    int feature, encoding;
+    int feature, encoding, start, step, codes;
 } Column;
 
 // A row goes right if (its key in `column` & mask) > threshold. The children's leftmost leaves are `left` and
@@ -111,11 +113,27 @@ typedef struct {
     Size features, columns, trees, is_oblivious, groups, width, stride;
 } Scan;
 
-// Converts a forest's `total` splits, and finds each node's leftmost leaf. Returns 0 if a set does not fit a mask.
-// A split's `column` is feature · ENCODINGS + encoding, until trees.py numbers the columns that are in use.
-Size list_splits(const Node *nodes, Size count, const BitSet *sets, const unsigned char *members, int *leftmost,
+// Returns a set's bits, or at least MISSING if it does not fit a mask.
+INLINE unsigned read_mask(BitSet set, const unsigned char *members) {
+    if (set.count > 32) return MISSING;
+    unsigned mask = 0;
+    for (unsigned bit = 0; bit < set.count; bit += 8)
+        mask |= (unsigned)members[(set.first + bit) / 8] << bit;
+    return mask;
+}
+
+INLINE int are_equal(BitSet a, BitSet b, const unsigned char *members) {
+    for (unsigned bit = 0; a.count == b.count && bit < a.count; bit += 8)
+        if (members[(a.first + bit) / 8] != members[(b.first + bit) / 8]) return 0;
+    return a.count == b.count;
+}
+
+// Converts a forest's `total` splits, and finds each node's leftmost leaf. Until trees.py numbers the columns, `column`
+// is feature · ENCODINGS + encoding. Until then, a TABLE's split has `missing_right` as its mask, and as its threshold
+// a node with its set. That node is the same throughout a level of an oblivious tree.
+void list_splits(const Node *nodes, Size count, const BitSet *sets, const unsigned char *members, int *leftmost,
                  Split *splits, Size total) {
-    for (Size index = count - 1; index >= 0; index--) {
+    for (Size index = count - 1, owner = index; index >= 0; index--) {
         Node node = nodes[index];
         leftmost[index] = node.left == index ? (int)node.leaf : leftmost[node.left];
         if (node.left == index) continue;
@@ -124,16 +142,33 @@ Size list_splits(const Node *nodes, Size count, const BitSet *sets, const unsign
         *split = (Split){node.feature * ENCODINGS + node.missing_right, -1, node.threshold < 0 ? -magnitude : magnitude,
                          leftmost[node.left], leftmost[node.left + 1] - leftmost[node.left]};
         if (!sets || !sets[index].count) continue; // an empty set has an infinite threshold
-        if (sets[index].count > 32) return 0;
-        unsigned mask = 0;
-        for (unsigned bit = 0; bit < sets[index].count; bit += 8)
-            mask |= (unsigned)members[(sets[index].first + bit) / 8] << bit;
-        if (mask >= MISSING) return 0;
-        split->column = node.feature * ENCODINGS + CATEGORIES;
-        split->mask = (int)mask + node.missing_right * MISSING;
-        split->threshold = 0;
+        unsigned mask = read_mask(sets[index], members);
+        int is_small = mask < MISSING;
+        if (!is_small && !are_equal(sets[index], sets[owner], members)) owner = index;
+        split->column = node.feature * ENCODINGS + (is_small ? CATEGORIES : TABLE);
+        split->mask = is_small ? (int)mask + node.missing_right * MISSING : node.missing_right;
+        split->threshold = is_small ? 0 : (int)owner;
     }
-    return 1;
+}
+
+// Adds each set's mask to the keys of its members, in the table that begins at its start.
+void fill_tables(const BitSet *sets, const int *starts, const int *masks, Size count, const unsigned char *members,
+                 int *tables) {
+    typedef int Octet __attribute__((ext_vector_type(8), aligned(4)));
+    const Octet bits = {1, 2, 4, 8, 16, 32, 64, 128};
+    for (Size i = 0; i < count; i++) {
+        for (unsigned bit = 0; bit < sets[i].count; bit += 8)
+            *(Octet *)(tables + starts[i] + bit) |= ((bits & members[(sets[i].first + bit) / 8]) != 0) & masks[i];
+    }
+}
+
+INLINE void read_table(Floats x, Column column, const int *tables, int *keys) {
+    Keys code = __builtin_convertvector(x >= 0 && x < (float)column.codes ? x : (Floats)0, Keys);
+    Keys is_missing = x != x; // NOLINT(misc-redundant-expression)
+    *(Keys *)keys = (__builtin_convertvector(code, Floats) == x ? code : column.codes - is_missing) * column.step;
+#pragma clang loop vectorize(disable) unroll_count(8)
+    for (int row = 0; row < BLOCK; row++)
+        keys[row] = (tables + column.start)[keys[row]];
 }
 
 // Returns integers that are ordered as the numbers are, or for CATEGORIES the bit of each number's category.
@@ -226,16 +261,23 @@ INLINE void store_sums(double *sums, Size rows, Scan scan, float *y) {
 
 // `keys` and `sums` are workspace for one block. `sums` must be zero.
 void scan_trees(const float *x, Size rows, const Scan *shape, const Column *columns, const Tree *trees,
-                const Split *splits, const float *values, Keys *keys, double *sums, float *y) {
+                const Split *splits, const int *tables, const float *values, Keys *keys, double *sums, float *y) {
     Scan scan = *shape;
     for (Size first = 0; first < rows; first += BLOCK) {
         Size count = min(BLOCK, rows - first);
-        for (Size column = 0; column < scan.columns; column++) {
-            float numbers[BLOCK];
-            *(Floats *)numbers = 0;
-            for (Size row = 0; row < count; row++)
-                numbers[row] = x[(first + row) * scan.features + columns[column].feature];
-            keys[column] = encode(*(Floats *)numbers, columns[column].encoding);
+        float numbers[BLOCK];
+        *(Floats *)numbers = 0;
+        for (Size column = 0, feature = -1; column < scan.columns; column++) {
+            if (feature != columns[column].feature) {
+                feature = columns[column].feature;
+#pragma clang loop vectorize(disable) unroll_count(8)
+                for (Size row = 0; row < count; row++)
+                    numbers[row] = x[(first + row) * scan.features + feature];
+            }
+            if (columns[column].encoding == TABLE)
+                read_table(*(Floats *)numbers, columns[column], tables, (int *)(keys + column));
+            else
+                keys[column] = encode(*(Floats *)numbers, columns[column].encoding);
         }
         const Split *next = splits;
         for (Size tree = 0, group = 0; tree < scan.trees; tree++) {

@@ -24,7 +24,7 @@ INLINE Size min(Size a, Size b) {
     return a < b ? a : b;
 }
 
-#ifdef __AVX512VL__ // masked stores are slow on some CPUs without AVX-512
+#ifdef __AVX2__
 typedef _Bool Mask __attribute__((ext_vector_type(LANES)));
 
 INLINE Mask select_lanes(Size count) {
@@ -36,10 +36,6 @@ INLINE Mask select_lanes(Size count) {
 INLINE Vector load_part(const float *x, Size count) {
     return __builtin_masked_load(select_lanes(count), x, (Vector)0);
 }
-
-INLINE void store_part(float *y, Size count, Vector x) {
-    __builtin_masked_store(select_lanes(count), x, y);
-}
 #else
 INLINE Vector load_part(const float *x, Size count) {
     Vector part = 0;
@@ -49,12 +45,31 @@ INLINE Vector load_part(const float *x, Size count) {
     }
     return part;
 }
+#endif
+
+#ifdef __AVX512VL__ // masked stores are slow on some CPUs without AVX-512
+INLINE void store_part(float *y, Size count, Vector x) {
+    __builtin_masked_store(select_lanes(count), x, y);
+}
+#else
+// Stores the lower half of x if `count` includes it, and declares `rest` as the half that comes next.
+#define STORE_HALF(x, rest)                                                                                            \
+    __typeof__((x).lo)(rest) = (x).lo;                                                                                 \
+    if ((unsigned)count & sizeof(rest) / sizeof *y) {                                                                  \
+        __builtin_memcpy_inline(y, &(rest), sizeof(rest));                                                             \
+        y += sizeof(rest) / sizeof *y, (rest) = (x).hi;                                                                \
+    }
 
 INLINE void store_part(float *y, Size count, Vector x) {
-    UNROLL for (int lane = 0; lane < LANES - 1; lane++) {
-        if (lane >= count) break;
-        y[lane] = x[lane];
-    }
+    STORE_HALF(x, half)
+    STORE_HALF(half, quarter)
+    STORE_HALF(quarter, eighth)
+#if LANES == 32
+    STORE_HALF(eighth, pair)
+#else
+    __auto_type pair = eighth;
+#endif
+    if ((unsigned)count & 1U) *y = pair.x;
 }
 #endif
 

@@ -42,7 +42,8 @@ def convert_one_hot(indices: Value, depth: Array, values: Array, *, axis: int = 
     count, (off, on) = int(depth.item()), values.astype(np.float64)
     codes = indices if indices.dtype.kind in "iu" else truncate(indices)
     if count > MAX_ONE_HOT_TABLE:
-        return move_axis(affine(fill_nan(one_hot(_wrap(codes, count), count)), on - off, off), -1, axis)
+        is_on = fill_nan(one_hot(find_value(_wrap(codes, count)), count))
+        return move_axis(affine(is_on, on - off, off), -1, axis)
     rows = np.where(np.tile(np.eye(count), (2, 1)), on, off)
     return move_axis(lookup(codes, range(-count, count), rows, default=off), -1, axis)
 

@@ -10,7 +10,7 @@ import socket
 import ssl
 from collections.abc import AsyncIterable, AsyncIterator, Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from http import HTTPStatus
@@ -225,7 +225,8 @@ def open_socket(guard: AddressGuard | None, stall: float | None, target: aiohttp
     # aiohttp only times reads, so the kernel ends an upload that has stalled.
     options = KEEPALIVE | {"TCP_USER_TIMEOUT": int(1_000 * (stall or 0))}
     for name in options.keys() & vars(socket):  # not every system has them
-        opened.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), options[name])
+        with suppress(OSError):  # and some define an option, but refuse it
+            opened.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), options[name])
     return opened
 
 

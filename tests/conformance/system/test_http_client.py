@@ -1,5 +1,7 @@
 """Tests of the shared HTTP client's retries, limits and SSRF guard, against servers on loopback."""
 
+import socket
+
 import aiohttp
 import pytest
 
@@ -16,7 +18,15 @@ from tests.kit.store.hostile import (
 from zarathustra.compat.replaced_http import build_guarded_connector, read_bounded
 from zarathustra.core.backoff import Backoff
 from zarathustra.system import http_client
-from zarathustra.system.http_client import MAX_ERROR_BYTES, AddressGuard, HttpClient, HttpError, Response, Timeouts
+from zarathustra.system.http_client import (
+    MAX_ERROR_BYTES,
+    AddressGuard,
+    HttpClient,
+    HttpError,
+    Response,
+    Timeouts,
+    open_socket,
+)
 
 OK = answering("200 OK", b"fine")
 
@@ -72,3 +82,9 @@ async def test_released_connector_still_guards() -> None:
         async with aiohttp.ClientSession(connector=build_guarded_connector(may_be_local=False)) as session:
             with pytest.raises(aiohttp.ClientConnectorError):
                 await session.get(server.url)
+
+
+def test_socket_opens_although_the_system_refuses_a_keepalive_option(monkeypatch) -> None:
+    monkeypatch.setattr(socket, "TCP_KEEPCNT", 9_999)
+    with open_socket(None, None, (socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", 0))) as opened:
+        assert opened.getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE)

@@ -83,7 +83,8 @@ class Endpoint:
         if isinstance(error, Refused) or error.reason not in _OWN_FAILURES:
             return
         self.failure = error
-        self._failures += 1
+        if not (self.is_barred and now < self.rests_until):  # otherwise it was sent before the backoff began
+            self._failures += 1
         self.is_identified = False
         self.is_barred = error.reason in _BARRING
         self.rests_until = now + self._compute_backoff(error)

@@ -34,18 +34,25 @@ def test_invalid_node_url_is_rejected_permanently(url: str) -> None:
 def test_rate_limit_backoff_is_the_requested_time_with_a_minimum() -> None:
     endpoint = Endpoint("http://node")
     rests = []
-    for seconds in (30.0, 0.0, 0.0):
-        endpoint.note_failure(RateLimited("slow down", seconds), 100.0)
-        rests.append(endpoint.get_backoff_seconds(100.0))
+    for now, seconds in ((100.0, 30.0), (130.0, 0.0), (131.0, 0.0)):
+        endpoint.note_failure(RateLimited("slow down", seconds), now)
+        rests.append(endpoint.get_backoff_seconds(now))
     assert rests == pytest.approx([30.0, 2 * SHORTEST_REST_S, 4 * SHORTEST_REST_S])
+
+
+def test_concurrent_rate_limited_requests_count_as_one_failure() -> None:
+    endpoint = Endpoint("http://node")
+    for _ in range(8):
+        endpoint.note_failure(RateLimited("slow down", None), 0.0)
+    assert endpoint.get_backoff_seconds(0.0) == FIRST_REST_S
 
 
 def test_success_resets_earlier_failures() -> None:
     endpoints = Endpoints(["http://node"])
     (endpoint,) = endpoints.all
-    for _ in range(3):
-        endpoint.note_failure(RateLimited("slow down", None), 0.0)
-    assert endpoints.find_rate_limit_wait(0.0) == 4 * FIRST_REST_S
+    for now in (0.0, 10.0, 20.0):
+        endpoint.note_failure(RateLimited("slow down", None), now)
+    assert endpoints.find_rate_limit_wait(20.0) == 4 * FIRST_REST_S
     endpoint.note_success()
     assert (endpoints.find_rate_limit_wait(0.0), endpoint.get_backoff_seconds(0.0)) == (None, 0.0)
     endpoint.note_failure(Retry(Reason.RPC_TIMEOUT, "ask node"), 0.0)

@@ -29,7 +29,6 @@ from zarathustra.signing.ecdsa import compute_address, sign_digest
 from zarathustra.store.unixfs import compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
-pytestmark = pytest.mark.slow
 
 SOLUTION = make_solution(2_400)
 NOISE = np.random.default_rng(1).normal(size=len(SOLUTION))
@@ -46,7 +45,9 @@ async def count_held(scene: UploadScene, account: Address) -> list[int]:
     return [sum(entry.state is EntryState.HELD for entry in status.entries) for status in statuses]
 
 
-@pytest.mark.parametrize(("market", "width"), [(NEWEST, 1_440), (FOURTH, 375)], indirect=["market"])
+@pytest.mark.parametrize(
+    ("market", "width"), [(NEWEST, 1_440), pytest.param(FOURTH, 375, marks=pytest.mark.slow)], indirect=["market"]
+)
 async def test_visitor_drops_a_file_sees_its_place_and_is_paid_without_coming_back(
     anvil: Anvil, market: TestMarket, width: int, tmp_path: Path
 ) -> None:
@@ -83,6 +84,7 @@ async def test_visitor_drops_a_file_sees_its_place_and_is_paid_without_coming_ba
         await until(is_paid)
 
 
+@pytest.mark.slow
 async def test_student_joins_with_a_code_and_goes_on_from_a_backup(
     anvil: Anvil, market: TestMarket, tmp_path: Path
 ) -> None:

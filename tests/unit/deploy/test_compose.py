@@ -187,7 +187,8 @@ def test_website_and_operators_use_the_same_third_party_images(container: str) -
     assert WEBSITE[container]["image"] == CONTAINERS[container]["image"]
 
 
-def test_no_two_services_share_a_default_port() -> None:
+def test_default_ports_differ_except_for_one_released_pair() -> None:
+    """The relayer and the performer's Node API were both released on 9111, so neither default can move."""
     fields = (field for settings in SERVICES.values() for field in dataclasses.fields(settings))
     addresses = [field.default for field in fields if field.name.endswith("listen") and field.default]
-    assert sorted(addresses) == sorted(set(addresses))
+    assert sorted(addresses) == sorted([*set(addresses), "127.0.0.1:9111"])

@@ -225,7 +225,8 @@ async def test_steps_are_free_only_while_a_relayer_offers_that(scene: Scene) -> 
         paid = strip(await read(site, "/projects/1", "which costs only gas"))
     steps = r"project pull 1.*submission submit 1 predictions\.csv.*submission resume.*account withdraw.*deliver 1 URL"
     assert all(re.search(steps, page) and "buys predictions and a promise" in page for page in (free, paid))
-    assert ("--to ADDRESS" in free, "--to ADDRESS" in paid, "relayer" in paid) == (True, False, False)
+    assert ("--to ADDRESS" in free, "--to ADDRESS" in paid) == (True, False)
+    assert re.findall(r"[^.]*relayer[^.]*", paid) == [" It needs ETH only if no relayer pays for you"]
     assert not re.search("train.py|ONNX", free)
     assert scene.relayer.url in policy
 

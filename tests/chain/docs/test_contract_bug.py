@@ -39,7 +39,7 @@ from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
-PAGE = (ROOT / "docs/guides/contract-bug.md").read_text("utf-8").replace("\\\n", "")
+PAGE = (ROOT / "docs/guides/maintenance.md").read_text("utf-8").replace("\\\n", "")
 KEYS = {"owner": ACCOUNTS[OWNER], "admin": ACCOUNTS[OWNER], "guardian": ACCOUNTS[CONTRIBUTOR]}
 USDC = TokenParameters(Address(b"\x11" * 20), min_fee=300_000, prize_cap=5 * 10**9)
 
@@ -63,7 +63,7 @@ async def run(command: str) -> str:
 
 async def follow(rpc: HttpRpc, heading: str) -> None:
     """Run a section's commands, and compare the output that it shows."""
-    section = PAGE.partition(f"\n## {heading}")[2].partition("\n## ")[0]
+    section = PAGE.partition(f"# {heading}")[2].partition("\n#")[0]
     steps = re.findall(r"^\$ zarathustra (.*)\n([^$`]*)", section, re.MULTILINE)
     assert steps
     for command, shown in steps:

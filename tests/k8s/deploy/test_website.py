@@ -119,7 +119,7 @@ async def test_guide_starts_the_website_of_a_new_network(tmp_path: Path) -> None
         options = [f"--operator=0x{digit * 40}" for digit in "123"] + ["--chain=hoodi", f"--public-rpc-url={anvil.url}"]
         await run_command(tmp_path, "founder", "network", "create", folder.name, *options, "--yes")
         take_down(folder / "private", PROJECT=7)
-        *create, install = read_commands("Install", "site-on-kubernetes.md")
+        *create, install = read_commands("Run the website on Kubernetes", "open-a-network.md")
         restrict = "kubectl label namespace default pod-security.kubernetes.io/enforce=restricted"
         script = " && ".join([restrict, *create, f"{install} --timeout=9m"])
         async with run_control_plane(programs, tmp_path) as api, run_node(api, tmp_path / "node", tmp_path / "opt"):

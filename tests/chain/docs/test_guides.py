@@ -1,4 +1,4 @@
-"""Runs every command in the owner and contributor guides, in order and as written.
+"""Runs the guide to continuous projects, and the pipeline in the entrant's guide, in order and as written.
 
 Training and scoring a model take a minute with torch, so only the nightly run includes those steps.
 Otherwise an untrained model is submitted. The output shown in the guides is not compared.
@@ -53,14 +53,19 @@ def network(anvil: Anvil, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> It
         yield file
 
 
-def run_guide(name: str, *, with_torch: bool) -> None:
-    """Run a guide's commands and programs, and fail at the first error."""
-    blocks = BLOCK.findall((ROOT / "docs" / "guides" / name).read_text(encoding="utf-8"))
+def read_section(guide: str, heading: str) -> str:
+    text = (ROOT / "docs" / "guides" / guide).read_text(encoding="utf-8")
+    return text.partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
+
+
+def run_section(heading: str, *, with_torch: bool) -> None:
+    """Run the commands and programs in a section of the guide to continuous projects, and fail at the first error."""
+    blocks = BLOCK.findall(read_section("continuous.md", heading))
     assert blocks
     for language, text in blocks:
         if language == "python":
             if with_torch:
-                exec(compile(text, name, "exec"), {})  # noqa: S102  (the guide's own program)
+                exec(compile(text, heading, "exec"), {})  # noqa: S102  (the guide's own program)
             continue
         for line in re.findall(r"^\$ .*", text, re.MULTILINE):
             if "dry-run" in line and not with_torch:
@@ -90,7 +95,8 @@ def test_owner_following_the_guide_publishes_and_recovers_unspent_funds(
 ) -> None:
     # An existing keystore that is fast to decrypt.
     keep_key(Path("home/zarathustra/keys/default.json"), ACCOUNTS[CONTRIBUTOR])
-    run_guide("owner.md", with_torch=with_torch)
+    run_section("Publish a project", with_torch=with_torch)
+    run_section("Build your own project", with_torch=with_torch)
     out = capsys.readouterr().out
     assert "OPEN, champion 0 at +0.900000" in out
     assert "withdrawn  8.45 ETH" in out
@@ -110,7 +116,7 @@ def test_contributor_following_the_guide_is_paid(
     keep_key(Path("key.json"), ACCOUNTS[CONTRIBUTOR])
     Path("model.safetensors").write_bytes(build_random_parameters(load_artefacts().architecture, seed=7))
     capsys.readouterr()  # discard the setup's output
-    run_guide("contributor.md", with_torch=with_torch)
+    run_section("Submit a model", with_torch=with_torch)
     out = capsys.readouterr().out
     assert ("IMPROVED: it would be the new champion" in out) == with_torch
     assert "settled: IMPROVED" in out
@@ -133,7 +139,7 @@ def riders() -> pd.DataFrame:
     return pd.DataFrame({"ridership": ridership, **stations, "date": days})
 
 
-def test_pipeline_of_the_contributor_guide_is_registered_and_a_misread_model_only_with_force(
+def test_pipeline_of_the_entrant_guide_is_registered_and_a_misread_model_only_with_force(
     network: NetworkFile, riders: pd.DataFrame, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     save_network(replace(network, formats=OPT_IN_FORMATS, upload_url=network.ipfs_api_url), Path("open.json"))
@@ -146,8 +152,7 @@ def test_pipeline_of_the_contributor_guide_is_registered_and_a_misread_model_onl
     run_command(f"zarathustra project init riders --data riders.csv {options}")
     run_command("zarathustra project publish riders --yes --key-file owner.json")
 
-    guide, names = (ROOT / "docs" / "guides" / "contributor.md").read_text(encoding="utf-8"), {}
-    section = guide.partition("## Add features of your own")[2].partition("\n## ")[0]
+    section, names = read_section("enter.md", "Add features of your own"), {}
     for language, text in re.findall(r"^```(sh|py)\n(.*?)^```$", section, re.MULTILINE | re.DOTALL):
         run_command(text) if language == "sh" else exec(text, names)  # noqa: S102  (the guide's own program)
     out, err = capsys.readouterr()

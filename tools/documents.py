@@ -1,4 +1,4 @@
-"""Generates the documents that would otherwise go stale: `docs/reference`, `docs/ops.md`, and contract signatures.
+"""Generates the documents that would otherwise go stale: `docs/reference`, and some files of `deploy`.
 
 python -m tools.documents            write them
 python -m tools.documents --check    list those that are out of date
@@ -34,13 +34,13 @@ PACKAGES = ("zarathustra", "services")
 
 def build_documents(root: Path) -> Mapping[Path, str]:
     """Build the text of every generated file, by its path relative to the repository at `root`."""
-    contracts = {contract: Path("docs/contracts") / f"{contract}.md" for contract in PAGES}
+    contracts = {contract: REFERENCE / "contracts" / f"{contract}.md" for contract in PAGES}
     return {
-        Path("docs/ops.md"): build_ops(),
         REFERENCE / "api.md": build_api(),
         REFERENCE / "cli.md": build_cli(cli),
         **{REFERENCE / "formats" / name: text for name, text in build_formats(root).items()},
         REFERENCE / "metrics.md": build_metrics(read_sources(root), SERVICES),
+        REFERENCE / "ops.md": build_ops(),
         REFERENCE / "reasons.md": build_reasons(),
         REFERENCE / "settings.md": build_settings(),
         REFERENCE / "topics.md": build_topics(load_catalogue(), SERVICES),

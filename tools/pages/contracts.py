@@ -1,4 +1,4 @@
-"""Generates the list of signatures on each page `docs/contracts/<Contract>.md` from the committed ABI."""
+"""Generates the list of signatures on each page `docs/reference/contracts/<Contract>.md` from the committed ABI."""
 
 import json
 from collections.abc import Mapping

@@ -21,12 +21,12 @@ from zarathustra.wire.evaluator import EvaluateResult
 
 # For each format, a pointer to the rules that a schema cannot express.
 MORE: Final[Mapping[str, str]] = {
-    "architecture": "[models](../../evaluation/models.md) has the rules, [ops](../../ops.md) the ops.",
-    "architecture-2": "[Open architectures](../../evaluation/open-architectures.md) has the rules.",
-    "evaluator": "[evaluators](../../evaluation/evaluators.md) explains generators, targets and metrics.",
-    "evaluator-2": "[hidden test sets](../../evaluation/hidden-test-sets.md) explains score, bound and limits.",
+    "architecture": "See the [rules](../../spec/formats.md#fixed-architectures) and the [ops](../ops.md).",
+    "architecture-2": "[Open architectures](../../spec/formats.md#open-architectures) has the rules.",
+    "evaluator": "[Evaluators](../../spec/formats.md#evaluators) explains generators and targets.",
+    "evaluator-2": "[Competitions](../../spec/formats.md#competitions) has the limits and the later versions.",
     "metadata": "`zarathustra project init` writes one; `zarathustra project check` reads it.",
-    "report": "[reports](../../evaluation/reports.md) says how it is checked.",
+    "report": "[Reports](../../spec/formats.md#reports) says how it is checked.",
     "receipt": "`zarathustra verify` writes and checks it.",
     "ticket": "`zarathustra submission submit` keeps one in the profile's folder before anything is paid.",
     "network": "`zarathustra config init --network FILE` keeps one in a profile.",

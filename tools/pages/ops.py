@@ -1,4 +1,4 @@
-"""Generates `docs/ops.md`: the ops of `architecture/1`, and those that only open architectures have."""
+"""Generates `docs/reference/ops.md`: the ops of `architecture/1`, and those that only open architectures have."""
 
 import inspect
 import re
@@ -37,11 +37,12 @@ WORK = """\
 *Work* is time on a core: 1 is one FLOP of a large float64 matrix product there. *Elements* are those of inputs,
 output and workspace, which is held only while the op runs; *stored* ones are those of tensors. *Steps* are the places
 of a kernel, or the positions of a sequence. Where an op does not say more, it has no FLOPs, no workspace, one call
-and no sample calls. These are the prices of the legacy engines; [Prices](evaluation/prices.md) has those of `float32`.
+and no sample calls. These are the prices of the legacy engines;
+[the specification](../spec/evaluation.md#work) has those of `float32`.
 """
 OPEN_ONLY = """\
-The ops from here on exist only in the models of [open architectures](evaluation/open-architectures.md), on the engine
-`float32`. Some of their tensors hold integers.
+The ops from here on exist only in the models of [open architectures](../spec/formats.md#open-architectures), on the
+engine `float32`. Some of their tensors hold integers.
 """
 THIRD_ONLY = """\
 Only an open architecture of this format can list the following ops. An argument *per axis* is a list with a value for

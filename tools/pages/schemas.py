@@ -83,7 +83,10 @@ def build_architecture() -> Schema:
             "format": {"const": architecture.FORMAT},
             "inputs": _list(an_input, 1, architecture.MAX_INPUTS, "the model's inputs; shapes omit the batch"),
             "nodes": _list(
-                {"anyOf": nodes}, 1, architecture.MAX_NODES, "ops of `docs/ops.md`; `in` names inputs or earlier nodes"
+                {"anyOf": nodes},
+                1,
+                architecture.MAX_NODES,
+                "ops of `docs/reference/ops.md`; `in` names inputs or earlier nodes",
             ),
             "outputs": _list(_text(IDENTIFIER), 1, architecture.MAX_OUTPUTS, "ids of the nodes that the metric gets"),
             "base": base | {"description": "a file with the tensors of some nodes, which contributors cannot change"},

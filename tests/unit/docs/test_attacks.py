@@ -6,15 +6,14 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[3]
-ATTACKS = ROOT / "docs" / "contracts" / "attacks.md"
-ROLES = ROOT / "docs" / "contracts" / "README.md"
-AUDITING = ROOT / "docs" / "contracts" / "auditing.md"
+ROLES = ROOT / "docs" / "spec" / "contracts.md"
+AUDITING = ROOT / "docs" / "spec" / "auditing.md"
 NAMED = re.compile(r"`((?:test|invariant)_\w+)`")
 DEFINED = re.compile(r"(?:function|def) ((?:test|invariant)_\w+)\(")
 
 
 def test_every_attack_entry_names_tests() -> None:
-    entries = re.split(r"^- ", ATTACKS.read_text(), flags=re.MULTILINE)[1:]
+    entries = re.split(r"^- ", AUDITING.read_text().partition("\n## Attacks\n")[2], flags=re.MULTILINE)[1:]
 
     assert entries
     assert [entry for entry in entries if not NAMED.search(entry)] == []
@@ -28,7 +27,7 @@ def test_every_role_row_names_tests() -> None:
     assert [row for row in rows if not NAMED.search(row)] == []
 
 
-@pytest.mark.parametrize("page", [ATTACKS, ROLES, AUDITING], ids=["attacks", "roles", "auditing"])
+@pytest.mark.parametrize("page", [ROLES, AUDITING], ids=["roles", "auditing"])
 def test_tests_named_on_the_page_exist(page: Path) -> None:
     files = [*(ROOT / "contracts" / "test").rglob("*.t.sol"), *(ROOT / "tests").rglob("test_*.py")]
     existing = {name for file in files for name in DEFINED.findall(file.read_text())}

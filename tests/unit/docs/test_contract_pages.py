@@ -15,7 +15,7 @@ from zarathustra.chain.abi import CONTRACTS
 from zarathustra.cli.main import cli
 
 ROOT = Path(__file__).parents[3]
-FOLDER = ROOT / "docs" / "contracts"
+FOLDER = ROOT / "docs" / "reference" / "contracts"
 SOURCES = ROOT / "contracts" / "src"
 NAMED = ("function", "event", "error")
 # Identifiers defined elsewhere: OpenZeppelin base contracts, a JSON-RPC method and the name of a seed source.
@@ -78,9 +78,9 @@ def test_every_state_changing_function_is_documented(contract: str) -> None:
     assert sorted(changing - find_names(contract)) == []
 
 
-def test_every_contract_has_a_page_and_a_readme_row() -> None:
-    readme = (FOLDER / "README.md").read_text(encoding="utf-8")
-    assert [contract for contract in CONTRACTS if f"[{contract}]({contract}.md)" not in readme] == []
+def test_every_contract_has_a_page_and_a_row_in_the_overview() -> None:
+    overview = (ROOT / "docs" / "spec" / "contracts.md").read_text(encoding="utf-8")
+    assert [name for name in CONTRACTS if f"[{name}](../reference/contracts/{name}.md)" not in overview] == []
 
 
 # ---- every mentioned name exists

@@ -88,8 +88,7 @@ def list_generated() -> Mapping[Path, str]:
 
 def build_pages() -> Mapping[Path, str]:
     """Return the fully generated pages, which excludes the contract pages."""
-    whole = (Path("docs"), Path("docs/reference"))
-    return {path: text for path, text in list_generated().items() if path.parent in whole}
+    return {path: text for path, text in list_generated().items() if path.parent == Path("docs/reference")}
 
 
 # ---- generated pages
@@ -319,17 +318,9 @@ def list_capitals(document: Path) -> set[str]:
     return {name for name in list_literals(document) if re.fullmatch(r"[A-Z][A-Z0-9_]+", name)}
 
 
-LINK = re.compile(r"\[([^\]]+)\]\(([^)#:]+)[^):]*\)")
-
-
-@pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))
-def test_links_in_documents_point_to_existing_files(document: Path) -> None:
-    targets = [target for _, target in LINK.findall(document.read_text(encoding="utf-8"))]
-    assert [target for target in targets if not (document.parent / target).exists()] == []
-
-
 # ---- life of a submission
 
+LINK = re.compile(r"\[([^\]]+)\]\(([^)#:]+)[^):]*\)")
 MOST_FILES = 12  # the most files that a newcomer should have to open
 
 

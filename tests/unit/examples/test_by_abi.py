@@ -9,7 +9,7 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import SubmissionStatus
 
 FOLDER = ROOT / "examples" / "by-abi"
-PAGE = (ROOT / "docs" / "contracts" / "by-abi.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "spec" / "contracts.md").read_text(encoding="utf-8").partition("## Use the contracts")[2]
 SCRIPT, MODULE = ((FOLDER / name).read_text(encoding="utf-8") for name in ("commit.sh", "commit.mjs"))
 FUNCTIONS = load_abi(MODEL_SUBMISSION).functions
 

@@ -1,0 +1,87 @@
+"""Tests that Markdown links, and the pages that any tracked file names, lead to existing files and headings."""
+
+import re
+import subprocess
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+from urllib.parse import unquote
+
+import pytest
+
+from tools.paths import ROOT
+
+FENCED = re.compile(r"^ *(`{3,}).*?^ *\1$", re.MULTILINE | re.DOTALL)
+CODE = re.compile(r"`[^`]*`")
+HEADING = re.compile(r"^#{1,6} +(.+?) *$", re.MULTILINE)
+TARGET = re.compile(r"""(?:\]\(|^\[[^\]\n]+\]: +|\b(?:href|src)=")([^\s)"]+)""", re.MULTILINE)
+PAGE = re.compile(r"(?<![\w-])docs/[\w/.-]+\.md\b(?:#[\w-]+)?")
+
+
+def read_tracked(pattern: str) -> Iterator[tuple[str, str]]:
+    """Yield the name and text of each matching file in git, except this one, whose examples are broken on purpose."""
+    command = ["git", "ls-files", "-z", pattern]
+    names = subprocess.check_output(command, cwd=ROOT, encoding="utf-8")  # noqa: S603
+    assert names
+    for name in names.split("\0"):
+        if (path := ROOT / name).is_file() and not path.samefile(__file__):
+            yield name, path.read_text(encoding="utf-8", errors="replace")
+
+
+def list_anchors(text: str) -> set[str]:
+    """Return the anchors that GitHub gives to the headings of a Markdown text."""
+    headings = (re.sub(r"\]\([^)]*\)", "", heading) for heading in HEADING.findall(FENCED.sub("", text)))
+    counts = Counter(re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings)
+    return {f"{slug}-{repeat}" if repeat else slug for slug, count in counts.items() for repeat in range(count)}
+
+
+def list_links(text: str) -> list[str]:
+    """Return the targets of a Markdown text's links and images, without URLs."""
+    return [target for target in TARGET.findall(CODE.sub("", FENCED.sub("", text))) if ":" not in target]
+
+
+def resolves(target: str, document: Path) -> bool:
+    """Return whether a link in `document` leads to a file, and to a heading if it names one of a Markdown file."""
+    name, _, anchor = unquote(target).partition("#")
+    path = document.parent / name if name else document
+    if not path.exists():
+        return False
+    return not anchor or path.suffix != ".md" or anchor in list_anchors(path.read_text(encoding="utf-8"))
+
+
+def test_markdown_links_lead_to_existing_files_and_headings() -> None:
+    links = {(name, target) for name, text in read_tracked("*.md") for target in list_links(text)}
+    broken = {f"{name}: {target}" for name, target in links if not resolves(target, ROOT / name)}
+    assert not broken, "\n".join(sorted(broken))
+
+
+def test_pages_named_in_any_file_exist_with_their_headings() -> None:
+    pages = {(name, page) for name, text in read_tracked("*") for page in PAGE.findall(text)}
+    broken = {f"{name}: {page}" for name, page in pages if not resolves(page, ROOT / "README.md")}
+    assert not broken, "\n".join(sorted(broken))
+
+
+def test_anchors_drop_punctuation_and_number_repeated_headings() -> None:
+    text = "# The `max_work` (EIP-712)\n## Limits\n```sh\n# comment\n```\n### Limits\n## A [host's](a.md) 0.2.0\n"
+    assert list_anchors(text) == {"the-max_work-eip-712", "limits", "limits-1", "a-hosts-020"}
+
+
+def test_links_are_found_in_every_form_but_not_in_code() -> None:
+    links = '[two\nlines](a.md#b) [`code`](#c) ![](d.png "title") <img src="e.png">\n[label]: f.md\n'
+    others = "[web](https://example.org) `layers[0](x)`\n```py\nlayers[1](x)\n```\n"
+    assert list_links(others + links) == ["a.md#b", "#c", "d.png", "e.png", "f.md"]
+
+
+def test_named_pages_include_their_anchor_but_no_placeholder() -> None:
+    text = "See docs/a.md. runbook: docs/guides/b.md#disk-full, `docs/<Name>.md`"
+    assert PAGE.findall(text) == ["docs/a.md", "docs/guides/b.md#disk-full"]
+
+
+@pytest.mark.parametrize(
+    ("target", "exists"),
+    [("#one", True), ("b.md", True), ("b.md#two", True), ("#two", False), ("b.md#one", False), ("c.md", False)],
+)
+def test_link_resolves_only_if_its_file_and_heading_exist(target: str, exists: bool, tmp_path: Path) -> None:
+    (tmp_path / "a.md").write_text("# One\n")
+    (tmp_path / "b.md").write_text("# Two\n")
+    assert resolves(target, tmp_path / "a.md") == exists

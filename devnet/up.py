@@ -52,7 +52,7 @@ For a competition on a table of yours, follow docs/tutorial.md. Here is one to t
 
 Entering a competition is free, through the relayer at {relayer}. An account of yours gets ETH and
 USDC with `zarathustra devnet fund ADDRESS`. An operator of yours can join the first site, as
-docs/guides/operator.md says, with
+docs/guides/test-networks.md says, with
 
   export KAFKA_BOOTSTRAP_SERVERS={kafka} IPFS_API_URL={store} POLL_SECONDS=0.2
 

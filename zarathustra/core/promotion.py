@@ -120,7 +120,7 @@ class Scores:
 def scores_agree(ours: Scores, theirs: Scores, tolerance: int) -> bool:
     """Return whether another operator's scores match ours closely enough to approve them.
 
-    The rule is in `docs/protocol.md`, under "Agreement".
+    The rule is in `docs/spec/protocol.md`, under "Agreement".
     """
     bounds = [ours.gain_lower_bound] if ours.other_bound is None else [ours.gain_lower_bound, ours.other_bound]
     nearest = min(abs(bound - theirs.gain_lower_bound) for bound in bounds)

@@ -63,7 +63,7 @@ def validate_range(name: str, value: int, low: int, high: int) -> None:
 class Evaluation:
     """The result of scoring a submission, as one operator proposes it for the others to vote on.
 
-    It mirrors the EIP-712 struct in `docs/protocol.md`.
+    It mirrors the EIP-712 struct in `docs/spec/protocol.md`.
     """
 
     task_id: TaskId

@@ -7,7 +7,7 @@ from zarathustra.core.types import Attempt, TaskId, validate_length, validate_ra
 
 @dataclass(frozen=True)
 class Vote:
-    """An approval or rejection of one evaluation. It mirrors the EIP-712 struct in `docs/protocol.md`."""
+    """An approval or rejection of one evaluation. It mirrors the EIP-712 struct in `docs/spec/protocol.md`."""
 
     task_id: TaskId
     attempt: Attempt

@@ -16,7 +16,7 @@ import {DelegatorRewards} from "../../src/libraries/operators/DelegatorRewards.s
 import {GovernanceTest} from "../support/GovernanceTest.sol";
 
 /// @dev The conformance suite of EigenLayerAdapter. It runs on the stand-in, or on a fork of a real deployment if the
-///      variables in `docs/contracts/EigenLayerAdapter.md` are set. Operator 0's owner has restaked 100 tokens.
+///      variables in `docs/reference/contracts/EigenLayerAdapter.md` are set. Operator 0's owner has restaked 100 tokens.
 contract EigenLayerTest is GovernanceTest {
     uint96 private constant RESTAKED = 100 ether;
     uint64 private constant ALL = 1e18;

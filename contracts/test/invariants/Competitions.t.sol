@@ -8,7 +8,7 @@ import {HoldoutTest} from "../support/HoldoutTest.sol";
 import {Test} from "../support/Test.sol";
 
 /// @dev Random actions on four version 1 competitions, two in ETH and two in a token, which share Holdout's balances. The
-///      reference model follows `docs/contracts/Holdout.md` and reads no amounts from Holdout.
+///      reference model follows `docs/reference/contracts/Holdout.md` and reads no amounts from Holdout.
 contract CompetitionCampaign is HoldoutTest {
     uint40 private constant PROJECTS = 4;
     uint160 private constant AUTHORS = 5;

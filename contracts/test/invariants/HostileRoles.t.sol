@@ -226,7 +226,7 @@ contract HostileCampaign is Campaign {
     }
 }
 
-/// @dev Invariants 16 to 20 of `docs/protocol.md`. After each history, all other invariants must hold too.
+/// @dev Invariants 16 to 20 of `docs/spec/auditing.md`. After each history, all other invariants must hold too.
 contract HostileRolesTest is Test {
     struct FuzzSelector {
         address addr;

@@ -156,7 +156,7 @@ abstract contract MarketBooks is StakeBooks {
         books[id].status = ProjectStatus.SUSPENDED;
     }
 
-    /// @dev The rows of the outcome table in `docs/protocol.md`.
+    /// @dev The rows of the outcome table in `docs/spec/protocol.md`.
     function noteBond(Book storage book, address account, Outcome outcome) private {
         bool isMiss = outcome == Outcome.NOT_IMPROVED;
         bool ownerPays =

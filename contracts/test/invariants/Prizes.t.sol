@@ -198,7 +198,7 @@ contract PrizeCampaign is PrizeWorld {
     }
 }
 
-/// @dev Invariants 21 and 22 of `docs/protocol.md`. Each competition is also checked at its end.
+/// @dev Invariants 21 and 22 of `docs/spec/auditing.md`. Each competition is also checked at its end.
 contract PrizesTest is Test {
     struct FuzzSelector {
         address addr;

@@ -4,7 +4,7 @@ pragma solidity ^0.8.30;
 import {Test} from "../support/Test.sol";
 import {Campaign} from "./Campaign.sol";
 
-/// @dev Invariants 1 to 10 of `docs/protocol.md`, across all contracts and roles. Forge calls random actions of
+/// @dev Invariants 1 to 10 of `docs/spec/auditing.md`, across all contracts and roles. Forge calls random actions of
 ///      `Campaign` and checks the invariants after each. At the end of a sequence, all funds must be withdrawable.
 contract ProtocolTest is Test {
     struct FuzzSelector {

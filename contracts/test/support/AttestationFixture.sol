@@ -285,7 +285,7 @@ abstract contract AttestationFixture is Headers {
         return headerOf(taskOf(taskId).seedBlock);
     }
 
-    /// @dev The task's seed by the formula of `docs/protocol.md`; nothing is stored.
+    /// @dev The task's seed by the formula of `docs/spec/protocol.md`; nothing is stored.
     function seedFor(bytes32 taskId) internal view returns (bytes32) {
         Task memory task = taskOf(taskId);
         address market_ = address(center.marketOf(task.projectId));
@@ -296,7 +296,7 @@ abstract contract AttestationFixture is Headers {
         return Attempts.deadlineOf(taskOf(taskId));
     }
 
-    /// @dev The operator that performs an attempt, by the formula of `docs/protocol.md` over the occupied slots.
+    /// @dev The operator that performs an attempt, by the formula of `docs/spec/protocol.md` over the occupied slots.
     function performerIndex(bytes32 taskId, uint8 attempt) internal view returns (uint256) {
         SealedSet memory set = governance.sealedSet(taskOf(taskId).setVersion);
         return slotOf(set.occupied, addmod(uint256(seedFor(taskId)), attempt, set.count));

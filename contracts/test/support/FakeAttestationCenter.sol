@@ -26,7 +26,7 @@ contract FakeAttestationCenter {
     address public avsLogic = address(this);
     uint64 public pausedUntil; // set by `notePause`, but the fake queries Administration directly
     Mood public mood;
-    /// The attesters' unclaimed fees. Computed from `docs/protocol.md`, so that the tests do not rely on the market's
+    /// The attesters' unclaimed fees. From `docs/spec/protocol.md`, so that the tests do not rely on the market's
     /// own library.
     mapping(address token => uint256) public unclaimedIn;
     address private _performer;

@@ -5,7 +5,7 @@ import {Code, Outcome, ProjectParams, RewardRule, Verdict} from "../../src/types
 import {FakeAttestationCenter} from "../support/FakeAttestationCenter.sol";
 import {MarketTest} from "../support/MarketTest.sol";
 
-/// @dev The outcome table of `docs/protocol.md`, exact to the unit: each row with a paid aggregator and without, with the
+/// @dev The protocol's outcome table, exact to the unit: each row with a paid aggregator and without, with the
 ///      whole set's signature and with absent stake.
 abstract contract OutcomeRows is MarketTest {
     uint256 private constant CERTIFICATES = 4;

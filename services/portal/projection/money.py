@@ -10,7 +10,7 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import SubmissionIndex
 
 BASELINE: Final = 0
-# Rows of the outcome table in docs/protocol.md.
+# Rows of the outcome table in docs/spec/protocol.md.
 OWNER_PAYS: Final = frozenset({Outcome.IMPROVED, Outcome.EVALUATOR_FAILED})
 OWNER_PAYS_AFTER_CHECK: Final = frozenset({Outcome.IMPROVED})  # the check has shown that the evaluator works
 WITHOUT_VERDICT: Final = frozenset({Outcome.EXPIRED, Outcome.CANCELLED})

@@ -1,6 +1,7 @@
 """EigenLayer on a test's anvil: the stand-in, or a fork of the real deployment that the environment names.
 
-`docs/contracts/EigenLayerAdapter.md` lists the variables. Call `open_eigenlayer` first: a fork replaces the chain.
+`docs/reference/contracts/EigenLayerAdapter.md` lists the variables.
+Call `open_eigenlayer` first: a fork replaces the chain.
 """
 
 import json

@@ -191,7 +191,7 @@ async def _check_remainder(net: Simnet, settlements: int) -> list[str]:
 
 
 def share_bond(project: Project, outcome: Outcome, *, is_overtaken: bool) -> tuple[int, int]:
-    """Return the payouts to the contributor and the treasury for an outcome, as listed in `docs/protocol.md`."""
+    """Return the payouts to the contributor and the treasury for an outcome, as listed in `docs/spec/protocol.md`."""
     bond, fee = project.params.bond, project.params.fee
     match outcome:
         case Outcome.IMPROVED:

@@ -1,6 +1,6 @@
 """Shape and cost formulas for the ops that store tensors.
 
-The docstring of each `measure_*` function ends with its formulas. `docs/ops.md` is generated from these
+The docstring of each `measure_*` function ends with its formulas. `docs/reference/ops.md` is generated from these
 docstrings, and a test checks them against the code. In them, n is the number of elements of one input, m that of the
 output, c the number of inputs, d the number of spatial dimensions, and gates the number of gates of a recurrent op.
 `*kernel` is kernel_size repeated d times.

@@ -55,7 +55,7 @@ ArgumentKind = Integer | Flag | Number | Dimensions | PerAxis
 
 @dataclass(frozen=True)
 class Operation:
-    """The specification of one op. `meaning` describes what it computes, for `docs/ops.md`."""
+    """The specification of one op. `meaning` describes what it computes, for `docs/reference/ops.md`."""
 
     meaning: str
     measure: Measure
@@ -95,7 +95,7 @@ _RECURRENCE: Mapping[str, ArgumentKind] = {
 _FEATURES = {"num_features": Integer()}
 _SOFTMAX = {"dim": Integer(low=-1, high=MAX_RANK - 1, default=-1)}
 
-# Append-only, so that published architectures keep their meaning. `make generate` writes `docs/ops.md` from
+# Append-only, so that published architectures keep their meaning. `make generate` writes `docs/reference/ops.md` from
 # this table.
 OPERATIONS: Mapping[str, Operation] = {
     "Linear": Operation(

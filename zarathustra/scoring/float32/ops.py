@@ -1,4 +1,4 @@
-"""Float32 definitions of the `architecture/1` ops, built from kernels. See `docs/ops.md`.
+"""Float32 definitions of the `architecture/1` ops, built from kernels. See `docs/reference/ops.md`.
 
 The NumPy reference runs these functions. On the C kernels, most ops have a faster path in `steps` or `chains`.
 

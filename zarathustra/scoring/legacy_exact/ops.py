@@ -1,6 +1,6 @@
 """The `exact` engine's implementations of the `architecture/1` ops, for NumPy or another array namespace.
 
-`docs/ops.md` specifies the ops. Every sum and product is exact (see `exact.grids`), and everything else is a
+`docs/reference/ops.md` specifies the ops. Every sum and product is exact (see `exact.grids`), and everything else is a
 single IEEE operation. No op modifies its inputs or lets one sample affect another.
 
 Shapes are as specified, with the batch axis first. In memory, however, a product's features or channels come first. A

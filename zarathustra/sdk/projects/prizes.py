@@ -16,7 +16,7 @@ from zarathustra.starter_kit.prize import ANY_GAIN
 MAX_REWARD: Final = Wei(2 * WEI_PER_ETHER)
 
 PRIZE_TERMS: Final = """\
-# The prize and rules of the competition. See docs/guides/competition.md.
+# The prize and rules of the competition. See docs/guides/host.md.
 
 deadline = {deadline}  # models register until then; afterwards you release the test set
 {token}
@@ -31,14 +31,14 @@ MARGIN: Final = "margin = {margin:.6f}  # a smaller gain in the on-chain score c
 INVITATIONS: Final = "invited_entries = {entries}  # entrants need a join code, and this many of their entries count\n"
 
 CLASS_TERMS: Final = """\
-# The rules of a competition without a prize. See docs/guides/competition.md.
+# The rules of a competition without a prize. See docs/guides/host.md.
 
 deadline = {deadline}  # models register until then; afterwards you release the test set
 fee = "{fee}"  # operators earn this for each evaluation; you pay for two
 """
 
 TERMS: Final = """\
-# The prize and rules of the competition. For the settings that are left out, see docs/guides/owner.md.
+# The prize and rules of the competition. For the settings that are left out, see docs/guides/continuous.md.
 
 deadline = {deadline}  # models register until then; afterwards you release the test set
 

@@ -51,7 +51,7 @@ library Rewards {
         return SafeCast.toUint32(uint256(part) * WHOLE / whole);
     }
 
-    /// @notice Split a challenger's bond by its outcome. Each line is a row of the outcome table in `docs/protocol.md`.
+    /// @notice Split a challenger's bond by its outcome. Each line is a row of the table in `docs/spec/protocol.md`.
     function splitBond(Outcome outcome, uint96 bond, uint96 fee, bool ownerPaysMisses)
         internal
         pure

@@ -208,7 +208,8 @@ SCALED = {"rope_theta": 500_000.0, "factor": 32.0, "original_max_position_embedd
 LLAMA_3 = {"rope_parameters": SCALED | {"rope_type": "llama3", "low_freq_factor": 1.0, "high_freq_factor": 4.0}}
 YARN = {"rope_parameters": SCALED | {"rope_type": "yarn"}}
 LONG = {**GROUPED, "max_position_embeddings": 32 * 8192}
-# docs/evaluation/models.md lists these families. The last value says whether `save_pretrained` can be submitted.
+# docs/guides/model-formats.md#converting-a-torch-module lists these families.
+# The last value says whether `save_pretrained` can be submitted.
 FAMILIES = {
     "GPT-2": ("gpt2", LIBRARY, True),
     "Llama": ("llama", GROUPED | {"tie_word_embeddings": True}, True),

@@ -78,7 +78,7 @@ imagePullSecrets:
 {{- /*
 How a StatefulSet treats its pods; dict "root" $ "name" …. By default it waits for a broken pod, also when its template is
 good again: `helm rollback` would not repair a bad upgrade. Nobody can change the field of an existing one, so it keeps
-what it has; docs/guides/operator.md says how to make it anew.
+what it has; docs/older-releases.md says how to recreate it.
 */ -}}
 {{- define "zarathustra.podManagement" -}}
 {{- $existing := lookup "apps/v1" "StatefulSet" .root.Release.Namespace (include "zarathustra.name" .) -}}

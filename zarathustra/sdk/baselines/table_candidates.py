@@ -1,6 +1,8 @@
 """The scikit-learn baseline candidates for a tabular competition that accepts any architecture."""
 
-from collections.abc import Sequence
+import warnings
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from math import ceil
 from typing import Any, Final
@@ -10,11 +12,13 @@ from sklearn.compose import ColumnTransformer, TransformedTargetRegressor
 from sklearn.frozen import FrozenEstimator
 from sklearn.multioutput import MultiOutputRegressor
 from sklearn.pipeline import make_pipeline
+from threadpoolctl import threadpool_limits
 
 from zarathustra.formats.metrics import Objective, get_metric
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import Array, RawColumn, RawPreprocessing
 from zarathustra.sdk.baselines.calendar_columns import list_calendar_steps
+from zarathustra.sdk.baselines.network_training import THREADS
 from zarathustra.sdk.baselines.objectives import fit_constant, prepare_target
 from zarathustra.sdk.baselines.problem import LARGE_TABLE, Problem
 from zarathustra.sdk.baselines.sklearn_models import (
@@ -28,6 +32,7 @@ from zarathustra.sdk.converters import import_model
 from zarathustra.sdk.converters.arithmetic import to_value
 from zarathustra.sdk.converters.builder import declare_input, write_model
 from zarathustra.sdk.datasets.features import Rows
+from zarathustra.system.threads import count_cores, run_in_background
 
 # These limits keep `project init` to seconds for most tables, and to about two minutes for a million rows. A cell is
 # one column of one row, for one tree of a boosting round.
@@ -65,6 +70,28 @@ class TableCandidates:
         affordable = min(SMALL_WORK // (min(rows, LARGE_TABLE) * cells), TOTAL_WORK // (rows * cells))
         self._max_rounds = int(np.clip(affordable, *ROUNDS))
         self._rounds: list[int] = []  # for each target, once they are tuned
+        self._final_trees: list[Any] = []  # for each target, on all rows and with all rounds, if trained ahead
+
+    @contextmanager
+    def train_ahead(self) -> Iterator[None]:
+        """Fit the boosted trees on all rows on a second core, while the candidates are validated in this block.
+
+        The best number of rounds is not known yet, so surplus trees are dropped later. This does not pay for a small
+        table, whose fits mostly hold the GIL, or for a sampled one, whose validation ends much sooner.
+        """
+        rows, tuning = np.arange(len(self._problem.targets)), self._choose_tuning(self._max_rounds)
+        if count_cores() == 1 or not LARGE_TABLE < len(rows) <= self.max_validation_rows:
+            yield
+            return
+
+        def fit() -> list[Any]:
+            with threadpool_limits(THREADS, "openmp"):  # each thread has its own limit
+                return [self._fit_trees(column, rows, tuning) for column in range(len(self._targets))]
+
+        with warnings.catch_warnings(action="ignore"):  # restores the global filters, which both threads change
+            fitting = run_in_background(fit)
+            yield
+            self._final_trees = fitting.result()
 
     def predict(self, name: str, training: Rows, validation: Rows) -> Array:
         """Fit a candidate on the training rows, and return its outputs on the validation rows."""
@@ -88,6 +115,8 @@ class TableCandidates:
             tunings = [{"max_iter": min(self._max_rounds, UNTUNED_ROUNDS)} for _ in columns]
         else:  # more rows than in validation support more rounds
             rounds = self._rounds or [self._max_rounds for _ in columns]  # no fold had two different targets
+            if self._final_trees and len(rows) == len(self._problem.targets):
+                return self._combine(list(map(self._keep_rounds, self._final_trees, rounds)))
             growth = max(1, len(rows) / self.max_validation_rows) ** 0.5
             tunings = [self._choose_tuning(min(self._max_rounds, ceil(growth * one))) for one in rounds]
         return self._combine([self._add_calendar(self._fit_trees(one, rows, tunings[one])) for one in columns])
@@ -99,9 +128,12 @@ class TableCandidates:
             trees = self._fit_trees(column, training, self._choose_tuning(self._max_rounds))
             targets, weights = self._prepare(column, validation)
             self._rounds.append(find_best_round(trees, inputs, targets, metric=self._problem.metric, weights=weights))
-            del trees._predictors[self._rounds[-1] :]  # fitting again would give the same trees
-            models.append(self._add_calendar(trees))
+            models.append(self._keep_rounds(trees, self._rounds[-1]))
         return self._combine(models)
+
+    def _keep_rounds(self, trees: Any, rounds: int) -> Any:
+        del trees._predictors[rounds:]  # fitting again would give the same trees
+        return self._add_calendar(trees)
 
     def _choose_tuning(self, rounds: int) -> dict[str, Any]:
         return {"max_iter": rounds, **(SMALL_TREES if len(self._problem.targets) <= LARGE_TABLE else LARGE_TREES)}

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import lightgbm
 import numpy as np
@@ -13,6 +14,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import Output, encode_open_architecture
 from zarathustra.formats.preprocessing import RawColumn, RawPreprocessing, Target
+from zarathustra.sdk.baselines import table_candidates
 from zarathustra.sdk.baselines.objectives import fit_constant
 from zarathustra.sdk.baselines.problem import LARGE_TABLE, Problem
 from zarathustra.sdk.baselines.selection import train_baseline
@@ -95,6 +97,21 @@ def build_problem(targets: np.ndarray, metric: str, *, max_bytes: int = 2**20, *
     architecture = encode_open_architecture(*ends, max_bytes=max_bytes, max_work=10**7)
     table, folds = RawPreprocessing((RawColumn("x"),), Target("y", classes)), [(np.arange(600), np.arange(600, ROWS))]
     return Problem(architecture, table, X[:, None].astype(np.float32), targets, metric, folds, **options)
+
+
+@pytest.mark.parametrize("metric", ["rmse", "cross_entropy"])
+def test_baseline_trained_on_a_second_core_is_the_same(monkeypatch: pytest.MonkeyPatch, metric: str) -> None:
+    values = (2 * np.abs(X) + NOISE).astype(np.float32)  # noisy, so that the last rounds are dropped
+    problem = build_problem(values if metric == "rmse" else (values > 1.5).astype(np.int64), metric)
+    monkeypatch.setattr(table_candidates, "LARGE_TABLE", ROWS - 1)
+    monkeypatch.setattr(table_candidates, "ROUNDS", (40, 40))
+    monkeypatch.setattr(table_candidates, "run_in_background", start := Mock(wraps=table_candidates.run_in_background))
+    monkeypatch.setattr(table_candidates, "count_cores", Mock(side_effect=[1, 2]))
+
+    one, two = (train_baseline(problem, is_linear=False, progress=lambda _: None) for _ in range(2))
+
+    assert (start.call_count, two[1].baseline) == (1, "boosted trees")
+    assert one == two
 
 
 def test_next_best_model_replaces_one_that_cannot_be_converted() -> None:

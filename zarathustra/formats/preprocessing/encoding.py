@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from functools import lru_cache
+from functools import cache, lru_cache
 from unicodedata import normalize
 
 import numpy as np
@@ -101,10 +101,15 @@ def count_unseen(preprocessing: Tabular, columns: Columns) -> dict[str, int]:
     """Count, for each categorical column that has any, the values that were not in the training rows."""
     known = {column.name: labels for column in preprocessing.columns if (labels := list_labels(column))}
     counts = {
-        name: int((is_present(values) & (match_categories(known[name], values) < 0)).sum())
-        for name, values in _find_columns(columns, list(known)).items()
+        name: _count_unmatched(known[name], values) for name, values in _find_columns(columns, list(known)).items()
     }
     return {name: count for name, count in counts.items() if count}
+
+
+def _count_unmatched(categories: Sequence[str], values: Array) -> int:
+    if values.dtype == object and {*categories, None}.issuperset(values.tolist()):  # the usual case, and much faster
+        return 0
+    return int(is_present(values[match_categories(categories, values) < 0]).sum())
 
 
 def list_labels(column: Column) -> tuple[str, ...]:
@@ -147,9 +152,7 @@ def match_categories(categories: Sequence[str], values: Array) -> NDArray[np.int
     if values.dtype != object:
         distinct, inverse = np.unique(values, return_inverse=True)
         return np.array(list(map(match, distinct.tolist())), np.int64)[inverse]
-    cells = values.tolist()
-    found = {one: match(one) for one in set(cells)}
-    return np.fromiter(map(found.__getitem__, cells), np.int64, len(cells))
+    return np.fromiter(map(cache(match), values.tolist()), np.int64, len(values))
 
 
 @lru_cache(maxsize=64)  # each batch of a table needs the same ones

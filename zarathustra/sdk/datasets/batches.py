@@ -31,20 +31,20 @@ def iter_batches(path: Path, batch_bytes: int = BATCH_BYTES) -> Iterator[ReadBat
         if not _HEADER.fullmatch(header := file.readline(batch_bytes)):
             raise NeedsWholeTable
         while rows := _read_rows(file, batch_bytes):
-            if rows.strip(b"\r\n"):
+            if re.search(rb"[^\r\n]", rows):
                 yield partial(_split_rows, header + rows, path)
 
 
-def _read_rows(file: BinaryIO, size: int) -> bytes:
+def _read_rows(file: BinaryIO, size: int) -> bytearray:
     """Read about `size` bytes, up to a line break that is outside of quotes."""
     rows = bytearray(file.read(size))
-    quotes = rows.count(b'"')
+    quotes = rows.count(b'"') if b'"' in rows else 0  # searching is much faster than counting
     while (quotes % 2 or not rows.endswith(b"\n")) and (line := file.readline(size)):
         rows += line
         quotes += line.count(b'"')
         if len(rows) > 2 * size:
             raise NeedsWholeTable
-    return bytes(rows)
+    return rows
 
 
 def _split_rows(content: bytes, path: Path, request: Request) -> RawTable:

@@ -1,11 +1,11 @@
 """`Predictor`: runs a project's model on raw rows, with the project's preprocessing."""
 
-import csv
-import io
+import re
 import warnings
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import chain
 from math import prod
 from os import PathLike
 from pathlib import Path
@@ -72,18 +72,21 @@ class Predictions:
 
 
 def format_csv(predictions: Predictions, *, has_header: bool) -> str:
-    columns, probabilities = [("file", predictions.files)] if predictions.files else [], predictions.probabilities
-    targets = (predictions.target, *predictions.other_targets)
-    for name, values in zip(targets, np.atleast_2d(predictions.values.T), strict=True):
-        columns += [(name, values.tolist() if probabilities else _format_numbers(values, digits=10))]
-    columns += [(f"probability_{name}", _format_numbers(one, digits=6)) for name, one in probabilities.items()]
-    text, lists = io.StringIO(), ([name, *cells] if has_header else cells for name, cells in columns)
-    csv.writer(text, lineterminator="\n").writerows(zip(*lists, strict=True))
-    return text.getvalue()
+    """Format all rows with one `%`, which is twice as fast as a `csv.writer`."""
+    columns: list[tuple[str, str, Any]] = [("file", "%s", _quote(predictions.files))] if predictions.files else []
+    targets, probabilities = (predictions.target, *predictions.other_targets), predictions.probabilities
+    for name, values in zip(targets, np.atleast_2d(predictions.values.T).tolist(), strict=True):
+        columns.append((name, "%s", _quote(values)) if probabilities else (name, "%.10g", values))
+    columns += [(f"probability_{name}", "%.6g", one.tolist()) for name, one in probabilities.items()]
+    names, formats, cells = zip(*columns, strict=True)
+    rows = (",".join(formats) + "\n") * len(cells[0]) % tuple(chain.from_iterable(zip(*cells, strict=True)))
+    return ",".join(_quote(names)) + "\n" + rows if has_header else rows
 
 
-def _format_numbers(numbers: NDArray[Any], *, digits: int) -> list[str]:
-    return (f"%.{digits}g " * len(numbers) % tuple(numbers.tolist())).split()  # twice as fast as one by one
+def _quote(texts: Sequence[str]) -> list[str]:
+    """Return texts as CSV cells."""
+    quoted = {text: '"' + text.replace('"', '""') + '"' for text in set(texts) if re.search('[",\r\n]', str(text))}
+    return [quoted.get(text, text) for text in texts]
 
 
 @dataclass(frozen=True, eq=False)

@@ -1,6 +1,5 @@
 """Writes the predictions for a file as CSV. A large table is processed in batches, on all cores."""
 
-import os
 import threading
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -17,6 +16,7 @@ from zarathustra.sdk.datasets.containers import DAMAGE
 from zarathustra.sdk.datasets.sources import is_parquet, parse_fitted_rows
 from zarathustra.sdk.inference.category_counts import CategoryCounts, count_categories
 from zarathustra.sdk.inference.predictor import Predictor, format_csv, predict_columns
+from zarathustra.system.threads import count_cores
 
 MAX_THREADS: Final = 16  # each holds a batch and a copy of the model
 
@@ -79,8 +79,7 @@ def _predict_batches(predictor: Predictor, fitted: Tabular, batches: Iterable[Re
 
 def _map_in_threads(predict: Callable[[int, ReadBatch], _Batch], batches: Iterable[ReadBatch]) -> Iterator[_Batch]:
     """Yield the results in order. Unlike `Executor.map`, this reads only one batch ahead of the threads."""
-    cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-    threads, pending = min(cores, MAX_THREADS), deque[Future[_Batch]]()
+    threads, pending = min(count_cores(), MAX_THREADS), deque[Future[_Batch]]()
     with ThreadPoolExecutor(threads) as pool:
         for number, batch in enumerate(batches):
             pending.append(pool.submit(predict, number, batch))

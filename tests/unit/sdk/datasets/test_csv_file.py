@@ -233,3 +233,13 @@ def test_parsers_of_earlier_releases_give_the_same_values() -> None:
     np.testing.assert_array_equal(parse_numbers("a", [(2, "1,5"), (3, "NA")], ","), [1.5, np.nan])
     np.testing.assert_array_equal(parse_dates("a", [(2, "2 Jan 2000"), (3, "-")]), [1, np.nan])
     assert parse_numbers("a", [(2, "x")], ".") is parse_dates("a", [(2, "x")]) is None
+
+
+@pytest.mark.parametrize(
+    ("first", "last", "expected"),
+    [("1.5", "N/A", [1.5, np.nan]), ("1,234", "0,5", [1.234, 0.5]), ("7", "0,5", [7, 0.5])],
+)
+def test_last_cell_of_a_long_column_can_decide_its_notation(
+    tmp_path: Path, first: str, last: str, expected: list[float]
+) -> None:
+    np.testing.assert_array_equal(read_column(tmp_path, [first] * 500 + [last]).columns["x"][-2:], expected)

@@ -1,7 +1,8 @@
 """Tests that predicting a table in batches gives the rows, warnings and errors of predicting it whole."""
 
+import csv
 import gzip
-from io import BytesIO
+from io import BytesIO, StringIO
 from pathlib import Path
 
 import numpy as np
@@ -16,7 +17,7 @@ from zarathustra.formats.nodes import Input
 from zarathustra.formats.preprocessing import RawColumn, RawPreprocessing, Target
 from zarathustra.sdk.converters.arithmetic import fill_nan, total
 from zarathustra.sdk.converters.builder import declare_input, write_model
-from zarathustra.sdk.inference.predictor import Predictor
+from zarathustra.sdk.inference.predictor import Predictions, Predictor
 from zarathustra.sdk.inference.streaming import write_predictions
 
 X = Input("x", (3,), False)
@@ -53,6 +54,14 @@ def test_regular_csv_file_is_never_read_whole(tmp_path: Path, text: str) -> None
     (tmp_path / "new.csv").write_bytes(text.encode())
 
     assert_same_as_whole(BatchesOnly(*PARTS), tmp_path / "new.csv")
+
+
+@pytest.mark.parametrize("name", ["a,b", '5" disk', "two\nlines", "a\rb", "100%s"])
+def test_names_with_special_characters_survive_in_the_csv(name: str) -> None:
+    text = Predictions(name, np.array([name], object), {name: np.array([1 / 3])}, [name]).to_csv()
+
+    rows = list(csv.reader(StringIO(text, newline="")))
+    assert rows == [["file", name, f"probability_{name}"], [name, name, "0.333333"]]
 
 
 @pytest.mark.parametrize("last", ["None", "north"])

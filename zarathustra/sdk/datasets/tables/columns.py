@@ -45,6 +45,7 @@ from zarathustra.sdk.datasets.tables.table import (
 )
 
 SAMPLE: Final = 1_000  # cells from which a column's type is inferred
+HEAD_CELLS: Final = 64  # these are tried first, which usually saves a pass over the column
 # A numeric column with few distinct values and several non-numbers, such as 0, 1, 2 and "3+", is categorical.
 MAX_LEVELS, MIN_WORDS = 64, 5
 _MARKERS: Final = sorted(
@@ -54,7 +55,7 @@ MAX_EXACT: Final = 2**53  # float64 holds every integer below this
 CONVERTED_TO_UTC: Final = "converted to UTC"  # a note
 _DATES: Final = ("date", "days")
 _ORDERS: Final = {DMY: "day, month, year", MDY: "month, day, year"}
-_THOUSANDS: Final = r"^[-+]?[1-9][0-9]{0,2}[.,][0-9]{3}$"
+_AMBIGUOUS: Final = r"^[-+]?[1-9][0-9]{0,2}[.,][0-9]{3}$|^\.+$"  # the mark may separate thousands, or mean "missing"
 
 Notes = dict[str, list[str]]  # the columns that each note applies to
 
@@ -262,11 +263,9 @@ class _TextColumn:
         """Return enough cells to tell which decimal marks the column uses."""
         if self._plain_numbers is None:
             return self._distinct_cells[0]
-        is_marked = pc.match_substring(self.strings, self._plain_numbers[1])
-        rows = [pc.index(is_marked, True).as_py()]
-        if rows[0] >= 0 and pc.match_substring_regex(self.strings[rows[0]], _THOUSANDS + r"|^\.+$").as_py():
-            is_open = pc.match_substring_regex(self.strings, _THOUSANDS + r"|^\.+$")
-            rows.append(pc.index(pc.and_not(is_marked, is_open), True).as_py())
+        rows = _find_marked_rows(self.strings[:HEAD_CELLS], self._plain_numbers[1])
+        if rows[-1] < 0:
+            rows = _find_marked_rows(self.strings, self._plain_numbers[1])
         return [(int(self.lines[row]), self.strings[row].as_py()) for row in rows if row >= 0]
 
     def parse_numbers(self, mark: str) -> NDArray[np.float64]:
@@ -323,6 +322,15 @@ class _TextColumn:
         return [(line, clean_text(text or "")) for line, text in zip(lines, distinct.to_pylist(), strict=True)], codes
 
 
+def _find_marked_rows(strings: pa.ChunkedArray, mark: str) -> list[int]:
+    """Return the first row with a decimal mark and, if that is ambiguous, the first that is not. -1 means none."""
+    is_marked = pc.match_substring(strings, mark)
+    rows = [pc.index(is_marked, True).as_py()]
+    if rows[0] >= 0 and re.match(_AMBIGUOUS, strings[rows[0]].as_py()):
+        rows.append(pc.index(pc.and_not(is_marked, pc.match_substring_regex(strings, _AMBIGUOUS)), True).as_py())
+    return rows
+
+
 def _dictionary_encode(strings: pa.ChunkedArray) -> tuple[pa.Array, NDArray[np.int32]]:
     encoded = strings.dictionary_encode(null_encoding="encode").combine_chunks()
     return encoded.dictionary, encoded.indices.to_numpy()
@@ -333,10 +341,19 @@ def _cast(strings: pa.ChunkedArray, kind: pa.DataType) -> NDArray[np.float64] | 
     chunks = []
     for chunk in strings.chunks:  # one by one, because a failing cast is slow and does not stop early
         try:
-            chunks.append(_replace_missing_markers(chunk).cast(kind))
+            chunks.append(_cast_chunk(chunk, kind))
         except pa.ArrowInvalid:
             return None
     return convert_typed(pa.chunked_array(chunks, kind))
+
+
+def _cast_chunk(strings: pa.Array, kind: pa.DataType) -> pa.Array:
+    """Cast strings, and search them for missing-value markers only if that fails. Raises ArrowInvalid."""
+    try:
+        strings[:HEAD_CELLS].cast(kind)
+        return strings.cast(kind)
+    except pa.ArrowInvalid:
+        return _replace_missing_markers(strings).cast(kind)
 
 
 def _replace_missing_markers(strings: Any) -> Any:

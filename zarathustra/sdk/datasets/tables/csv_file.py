@@ -111,8 +111,8 @@ def _find_sheet(content: bytes, needed: Sequence[str]) -> Sheet:
 
 
 def _read_head(content: bytes, delimiter: str, skipped: int) -> list[Row]:
-    rows = (row for row in _read_rows(content, delimiter, skipped) if any(map(clean_text, row[1])))
-    return [(line, [clean_text(cell) for cell in cells]) for line, cells in islice(rows, HEAD_ROWS)]
+    rows = ((line, list(map(clean_text, cells))) for line, cells in _read_rows(content, delimiter, skipped))
+    return list(islice((row for row in rows if any(row[1])), HEAD_ROWS))
 
 
 def _score_delimiter(
@@ -156,16 +156,23 @@ def _check_quotes(content: bytes, sheet: Sheet) -> bytes:
     if b'"' not in content:
         return content
     delimiter = re.escape(sheet.delimiter.encode())
-    if sheet.delimiter != " " and b' "' in content:
+    if sheet.delimiter != " " and b' "' in _cut_after_last_quote(content):
         content = re.sub(rb'%b +"(?!"[^%b\r\n])' % (delimiter, delimiter), sheet.delimiter.encode() + b'"', content)
     inside_cell = rb'(?<=[^%b\r\n])"' % delimiter  # as in: 5" disk
     whole_cell = rb'"[^"]*+(?:""[^"]*+)*+"(?= *(?:[%b\r\n]|\Z))' % delimiter
     first_words = rb'"[^"\r\n]*+(?:""[^"\r\n]*+)*+"'  # as in: "Jaws" review
+    quoted = _cut_after_last_quote(content)
     # Without the empty alternative, Python before 3.11.5 consumes part of a repetition that fails.
-    valid = re.match(rb'(?:[^"]*+(?:%b|%b|%b)|)*+[^"]*+' % (inside_cell, whole_cell, first_words), content)
-    if valid is not None and valid.end() < len(content):
+    valid = re.match(rb'(?:[^"]*+(?:%b|%b|%b)|)*+[^"]*+' % (inside_cell, whole_cell, first_words), quoted)
+    if valid is not None and valid.end() < len(quoted):
         raise _unclosed_quote_error(len(_LINE_END.findall(content, 0, valid.end())) + 1)
     return content
+
+
+def _cut_after_last_quote(content: bytes) -> bytes:
+    """Return the lines up to the last one with a quote, which is often the header. Long texts are not copied."""
+    end = content.find(b"\n", content.rfind(b'"'), BLOCK_BYTES)
+    return content if end < 0 else content[:end]
 
 
 def _unclosed_quote_error(line: int) -> Exception:
@@ -181,7 +188,7 @@ def _split_with_arrow(content: bytes, sheet: Sheet, request: Request) -> RawTabl
     end = len(content)
     while end > header_end.end() and content[end - 1] in b"\r\n\x1a":
         end -= 1
-    body, is_quoted = pa.py_buffer(content)[header_end.end() : end], b'"' in content
+    body, is_quoted = pa.py_buffer(content)[header_end.end() : end], content.rfind(b'"') >= header_end.end()
     keys = [str(position) for position in range(len(sheet.names))]
     with suppress(pa.ArrowInvalid):
         cells = arrow_csv.read_csv(

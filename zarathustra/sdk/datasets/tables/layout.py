@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import accumulate
 from typing import Final
 
 import numpy as np
@@ -25,10 +26,10 @@ def find_header(rows: Sequence[Row], needed: Sequence[str]) -> int:
     """
     filled = [sum(map(bool, cells)) for _, cells in rows]
     width = sorted(filled)[len(filled) * 3 // 4] if rows else 0
+    most_above = list(accumulate(filled, max, initial=0))
     for position, (_, cells) in enumerate(rows):
-        is_fullest = filled[position] > max(filled[:position], default=0)
         if (
-            is_fullest
+            filled[position] > most_above[position]
             and (filled[position] > 1 or len(cells) == 2 or width == 1)
             and count_matching_columns(cells, needed)
         ):

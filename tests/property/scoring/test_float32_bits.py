@@ -24,7 +24,7 @@ from tests.kit.sizes import NIGHTLY_NETWORKS, on_random_networks
 from tools.kernels import FLAGS, LIBRARIES, TARGETS, compile_kernels
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Seed
-from zarathustra.formats.architecture import FLOAT32, build_architecture
+from zarathustra.formats.architecture import FLOAT32, Architecture, build_architecture
 from zarathustra.formats.evaluators.evaluator import MIN_SAMPLES, parse_evaluator
 from zarathustra.formats.nodes import Input, parse_nodes
 from zarathustra.formats.ops.operations import OPERATIONS
@@ -70,9 +70,7 @@ def test_graph_is_bit_identical_across_builds_and_batch_sizes(
 @pytest.mark.parametrize("op", ["Exp", "Log", "Sqrt", "Reciprocal", "Round"])
 @on_random_networks
 def test_function_is_bit_identical_over_the_range_of_float32(builds: list[Kernels], op: str, networks: int) -> None:
-    inputs = (Input("x", (1,), False),)
-    nodes = parse_nodes([{"id": "y", "op": op, "in": ["x"]}], inputs, RULES)
-    architecture = build_architecture(inputs, nodes, ("y",), engine=FLOAT32)
+    architecture = build_function(op)
     spread = np.arange(0, 2**32, 2**32 // (2000 * networks) | 1).astype(np.uint32).view(np.float32)
     roots = np.sqrt(np.float32(2.0) ** np.arange(-9, 9, dtype=np.float32))  # where Log's range reduction switches
     x = np.concatenate([spread, SPECIALS, np.nextafter(roots, 0), roots, np.nextafter(roots, 99)], dtype=np.float32)
@@ -80,6 +78,26 @@ def test_function_is_bit_identical_over_the_range_of_float32(builds: list[Kernel
     expected, *found = (compute_bits(Graph(architecture, {}, one), {"x": x[:, None]}) for one in (Kernels(), *builds))
 
     assert all(np.array_equal(bits, expected) for bits in found)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("op", "first", "last"), [("Exp", 2**-40, 89), ("Exp", -(2**-40), -30), ("Log", 2**-40, np.inf)]
+)
+def test_shortened_series_is_bit_identical_for_every_input(op: str, first: float, last: float) -> None:
+    """All other inputs are flushed, clipped or outside the function's domain."""
+    native, reference = (Graph(build_function(op), {}, kernels) for kernels in (load_kernels(), Kernels()))
+    low, high = np.float32([first, last]).view(np.uint32).tolist()
+
+    for start in range(low, high + 1, 2**16):
+        samples = {"x": np.arange(start, start + 2**16, dtype=np.uint32).view(np.float32)[:, None]}
+        assert np.array_equal(compute_bits(native, samples), compute_bits(reference, samples)), hex(start)
+
+
+def build_function(op: str) -> Architecture:
+    inputs = (Input("x", (1,), False),)
+    nodes = parse_nodes([{"id": "y", "op": op, "in": ["x"]}], inputs, RULES)
+    return build_architecture(inputs, nodes, ("y",), engine=FLOAT32)
 
 
 @on_random_networks

@@ -15,16 +15,22 @@ typedef unsigned long long WideBits __attribute__((ext_vector_type(LANES)));
 
 static const double LOG_2_HIGH = 0xB17217F8p-32, LOG_2_LOW = -0x1718432A1B0E26p-87;
 
+// The two series below are shorter than their definitions and use FMA, so they differ in float64. Rounded to float32
+// they are the same for every input, which test_float32_bits.py checks exhaustively.
+INLINE Wide fused_wide(Wide a, Wide b, Wide c) {
+    return __builtin_elementwise_fma(a, b, c);
+}
+
 // `exp` of zarathustra/exact/functions.py, rounded to float32.
 INLINE Vector precise_exp(Vector given) {
     const double integers = 0x1.8p52;
     given = given < -30 ? (Vector)-30 : given;
     Wide x = __builtin_convertvector(given > 89 ? (Vector)89 : given, Wide);
-    Wide rounded = x * (1 / (LOG_2_HIGH + LOG_2_LOW)) + integers, power = rounded - integers;
-    Wide rest = x - power * LOG_2_HIGH - power * LOG_2_LOW;
-    double factorial = 6227020800; // of 13
+    Wide rounded = fused_wide(x, 1 / (LOG_2_HIGH + LOG_2_LOW), integers), power = rounded - integers;
+    Wide rest = fused_wide(power, -LOG_2_LOW, fused_wide(power, -LOG_2_HIGH, x));
+    double factorial = 479001600; // of 12
     Wide series = 1 / factorial;
-    UNROLL for (int n = 13; n > 0; n--) series = series * rest + 1 / (factorial /= n);
+    UNROLL for (int n = 12; n > 0; n--) series = fused_wide(series, rest, 1 / (factorial /= n));
     return __builtin_convertvector(series * (Wide)(((WideBits)rounded + 1023) << 52), Vector);
 }
 
@@ -32,8 +38,8 @@ INLINE Vector precise_exp(Vector given) {
 INLINE Vector precise_log(Vector x) {
     Integers exponent = (Integers)((Bits)x - 0x3F3504F4) >> 23; // the first float above √½
     Wide rest = __builtin_convertvector((Vector)((Bits)x - ((Bits)exponent << 23)), Wide);
-    Wide power = __builtin_convertvector(exponent, Wide), ratio = (rest - 1) / (rest + 1), series = 1.0 / 23;
-    UNROLL for (int n = 21; n > 0; n -= 2) series = series * (ratio * ratio) + 1.0 / n;
+    Wide power = __builtin_convertvector(exponent, Wide), ratio = (rest - 1) / (rest + 1), series = 1.0 / 19;
+    UNROLL for (int n = 17; n > 0; n -= 2) series = fused_wide(series, ratio * ratio, 1.0 / n);
     Vector value = __builtin_convertvector(power * LOG_2_HIGH + (2 * ratio * series + power * LOG_2_LOW), Vector);
     Vector beyond = x == 0 ? (Vector)-INFINITE : x < 0 ? (Vector)__builtin_nanf("") : x;
     return ((x > 0) & (x < INFINITE)) ? value : beyond;

@@ -129,6 +129,39 @@ INLINE void multiply_tiles(int vectors, const Block *block, const Slab *slab, co
     }
 }
 
+typedef float Half __attribute__((ext_vector_type(LANES / 2), aligned(4)));
+
+INLINE void add_half_terms(Half sums[NARROW_ROWS], const float *const *rows, const Slab *slab, const float *weights,
+                           Size width) {
+    for (const Run *run = slab->runs; run < slab->runs + slab->run_count; run++) {
+        SCALAR for (Size term = run->offset; term < run->offset + run->length; term++, weights += width) {
+            UNROLL for (int row = 0; row < NARROW_ROWS; row++) {
+                sums[row] = __builtin_elementwise_fma((Half)rows[row][term], *(const Half *)weights, sums[row]);
+            }
+        }
+    }
+}
+
+// Like multiply_tiles, for at most LANES / 2 outputs. Where a Vector takes several registers, this saves half of them.
+__attribute__((noinline)) static void multiply_halves(const Block *block, const Slab *slab, const float *weights,
+                                                      Size width, Target target) {
+    for (Size first = 0; first < block->count; first += NARROW_ROWS) {
+        Size last = min(NARROW_ROWS, block->count - first) - 1;
+        Half sums[NARROW_ROWS], bias = target.bias ? *(const Half *)target.bias : 0;
+        UNROLL for (int row = 0; row < NARROW_ROWS; row++) {
+            const float *y = target.y + (first + min(row, last)) * target.step;
+            sums[row] = slab->first_term ? load_part(y, target.outputs).lo : bias;
+        }
+        add_half_terms(sums, block->rows + first, slab, weights, width);
+        UNROLL for (int row = 0; row < NARROW_ROWS; row++) {
+            Vector sum = 0;
+            sum.lo = sums[row];
+            if (target.finish != UNFINISHED) sum.lo = finish_below(sum, target.finish == RECTIFY, target.ceiling).lo;
+            store_part(target.y + (first + min(row, last)) * target.step, target.outputs, sum);
+        }
+    }
+}
+
 // Multiplies a block by one slab of all panels. `target` starts at the block's first row.
 static void multiply_slab(const Block *block, const Slab *slab, Packed weights, Target target) {
     for (Size panel = 0; panel < target.outputs; panel += PANEL) {
@@ -140,6 +173,10 @@ static void multiply_slab(const Block *block, const Slab *slab, Packed weights, 
         part.outputs = min(PANEL, target.outputs - panel);
         if (part.outputs == PANEL) {
             multiply_tiles(TILE_VECTORS, block, slab, start, PANEL, part);
+            continue;
+        }
+        if (TILE_VECTORS == 1 && part.outputs <= LANES / 2) {
+            multiply_halves(block, slab, start, width, part);
             continue;
         }
         UNROLL for (int vectors = 1; vectors <= TILE_VECTORS; vectors++) {

@@ -17,6 +17,9 @@ COLUMNS: Final = 20
 
 def build_timm(name: str) -> Any:
     module = import_module("timm").create_model(name, num_classes=100)
+    for layer in module.modules():
+        if isinstance(layer, torch.nn.BatchNorm2d):  # without a bias, a deep random network amplifies rounding errors
+            torch.nn.init.ones_(layer.bias)
     torch.optim.swa_utils.update_bn([torch.randn(2, *PHOTO)], module)  # or the activations would vanish
     return module
 

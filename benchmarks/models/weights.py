@@ -15,6 +15,7 @@ from zarathustra.formats.ops.costs import Shape, get_integer
 from zarathustra.formats.ops.open_ops import MAX_FLOAT32
 from zarathustra.formats.ops.trees import CATEGORICAL, MISSING_RIGHT, NUMERIC
 from zarathustra.formats.tensor_file import LENGTH_BYTES
+from zarathustra.scoring.float32.steps import BITS_PER_KEY
 
 POOL_SIZE: Final = 2**22 + 9  # values are cut from pools, because drawing them would take longer than most graphs
 FINITE: Final = ("normal", "normal", "tiny", "denormal", "huge")
@@ -61,6 +62,8 @@ def _build_structure(node: Node, source: Shape) -> Mapping[str, Array]:
         return {"index": _cut("integers", node.cost.tensors[0].shape) % size}
     if node.op == "Lookup":
         keys = get_integer(node.arguments, "keys")
+        if keys % 3 == 0:  # integers get a bitmap, and these the largest one
+            return {"key": (BITS_PER_KEY * np.arange(keys)).astype(np.float32)}
         return {"key": ((np.arange(keys) - keys // 2 + 0.5) * (4 / keys)).astype(np.float32)}
     return _build_forest(node) if node.op == "Trees" else {}
 

@@ -16,7 +16,7 @@ from numpy.lib.array_utils import byte_bounds
 
 from benchmarks.exact.networks import Family, build_network
 from tests.kit.paths import ROOT
-from tests.kit.scoring.forests import draw_forest, run_forest, walk_forest
+from tests.kit.scoring.forests import draw_forest, plan_forest, walk_forest
 from tests.kit.scoring.fused_graphs import build_fused_graph
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import FLOAT32, Architecture
@@ -73,7 +73,7 @@ def digest_in_subprocess(
 def digest_network(seed: int, family: str, kernels: Kernels, batch: int = SAMPLES) -> str:
     """Return the seed with a digest of the network's output and, if that could be logits, its token losses."""
     if family == FORESTS:
-        sums = [run(kernels, *draw_forest(seed, rows=1 + seed % 70)) for run in (run_forest, walk_forest)]
+        sums = [run(kernels, *draw_forest(seed, rows=1 + seed % 70)) for run in (plan_forest, walk_forest)]
         return f"{seed}: {hashlib.sha256(np.array(sums).tobytes()).hexdigest()[:16]}"
     if family in FUSED:
         architecture, tensors, samples = build_fused_graph(seed, SAMPLES, FUSED[family])

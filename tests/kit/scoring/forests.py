@@ -5,23 +5,27 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from tests.kit.scoring.fused_graphs import RULES
+from zarathustra.formats.architecture import FLOAT32, build_architecture
+from zarathustra.formats.nodes import Input, parse_nodes
 from zarathustra.formats.ops.trees import Forest, read_forest
+from zarathustra.scoring.float32.graph import Graph
 from zarathustra.scoring.float32.open_ops import OPEN_BUILDERS
 from zarathustra.scoring.float32.ops import Layer
 from zarathustra.scoring.float32.reference import Kernels
 from zarathustra.sdk.converters.forests import Tree, encode_forest
 
 SPECIALS = [np.nan, np.inf, -np.inf, 0, -0.0, -1.5]
-VALUES = np.array([*SPECIALS, -1, 0.1, 0.5, 1, 2, 7, 8, 29, 30, 31, 32, 33, 299, 300, 2**24, 2**32], "f4")
+VALUES = np.array([*SPECIALS, -1, 0.1, 0.5, 1, 2, 7, 8, 29, 30, 31, 32, 33, 299, 300, 5000, 5008, 2**24, 2**32], "f4")
 THRESHOLDS = [0, -0.0, -1e-300, 1e-35, 0.1, float(np.float32(0.1)), -1, 1, 7.5, 300, 1e30]
-CODES = [0, 1, 2, 7, 8, 29, 30, 31, 32, 33, 299]
+CODES = [0, 1, 2, 7, 8, 29, 30, 31, 32, 33, 299, 5000]
 
 
 def draw_forest(seed: int, rows: int = 21) -> tuple[list[list[Tree]], np.ndarray]:
     """Generate groups of trees and input rows from a seed."""
     random = np.random.default_rng(seed)
     (groups, features), width = random.integers(1, 4, 2), random.choice([1, 1, 1, 2, 3, 8, 9])
-    codes = CODES[: random.choice([0, 0, 0, 6, 6, 7, 8, len(CODES)])]  # a scan has a bit for those up to 29
+    codes = CODES[: random.choice([0, 0, 0, 6, 6, 7, 8, 11, 12])]  # a mask ends at 29, and few sets fill no long table
     draw = random.choice([_draw_tree, _draw_oblivious_tree])
     forest = [[draw(random, features, width, codes) for _ in range(random.integers(1, 6))] for _ in range(groups)]
     return forest, random.choice(VALUES, (rows, features))
@@ -79,6 +83,21 @@ def parse_forest(forest: list[list[Tree]], features: int) -> Forest:
 def walk_forest(kernels: Kernels, forest: list[list[Tree]], rows: np.ndarray) -> np.ndarray:
     """Run a forest with the kernel for large trees, whichever the engine would choose."""
     return kernels.sum_trees(parse_forest(forest, rows.shape[1]), rows)
+
+
+def plan_forest(kernels: Kernels, forest: list[list[Tree]], rows: np.ndarray) -> np.ndarray:
+    """Run a forest in a graph, behind another op that leaves its values in the arena."""
+    arguments, tensors = encode_forest(forest, rows.shape[1])
+    inputs, spread = (Input("x", rows.shape[1:], False),), {"dim": 1, "count": 999}
+    nodes = [
+        {"id": "a", "op": "Gather", "in": ["x"], "args": spread},
+        {"id": "b", "op": "Slice", "in": ["a"], "args": {"stop": rows.shape[1]}},
+        {"id": "y", "op": "Trees", "in": ["b"], "args": arguments},
+    ]
+    architecture = build_architecture(inputs, parse_nodes(nodes, inputs, RULES), ("y",), engine=FLOAT32)
+    named = {f"y.{name}": values for name, values in tensors.items()}
+    named["a.index"] = np.arange(spread["count"], dtype=np.int32) % rows.shape[1]
+    return Graph(architecture, named, kernels).compute({"x": rows})["y"]
 
 
 def run_forest(kernels: Kernels, forest: list[list[Tree]], rows: np.ndarray) -> np.ndarray:

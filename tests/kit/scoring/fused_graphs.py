@@ -19,6 +19,7 @@ from zarathustra.formats.parameters import Tensors
 RULES = GraphRules(FLOAT32, OPEN_OPERATIONS, 2048)
 FUNCTIONS = ("ReLU", "Sigmoid", "Tanh", "SiLU", "GELU", "Erf", "Exp", "Log", "Sqrt", "Reciprocal", "Round", "LeakyReLU")
 SIZES = (1, 2, 3, 5, 8, 9, 16, 17, 24, 40, 70)
+KEY_STEPS = (1, 0.5, 7)  # a Lookup searches among fractions, and has a bitmap for integers
 
 
 def build_fused_graph(seed: int, samples: int, max_elements: int = 1500) -> tuple[Architecture, Tensors, Samples]:
@@ -30,7 +31,7 @@ def build_fused_graph(seed: int, samples: int, max_elements: int = 1500) -> tupl
     for name, values in tensors.items():
         tensors[name] = values / np.float32(isqrt(values[0].size))
         if name.endswith(".key"):
-            tensors[name] = np.arange(len(values), dtype=np.float32) - 1
+            tensors[name] = (np.arange(len(values), dtype=np.float32) - 1) * KEY_STEPS[seed % len(KEY_STEPS)]
     for node in [node for node in architecture.nodes if node.op == "Gather"]:
         length = shapes[node.sources[0]][node.arguments["dim"] - 1]
         tensors[f"{node.id}.index"] = random.integers(length, size=node.arguments["count"], dtype=np.int32)
@@ -80,6 +81,7 @@ class _Builder:
             lambda: self._add("Affine", x, shape=stored, scale=self._pick(True, False), shift=self._pick(True, False)),
             lambda: self._add(f"BatchNorm{max(1, len(shape) - 1)}d", x, num_features=shape[0]),
             lambda: self._add("Reshape", self._add("Lookup", x, keys=self._pick(1, 3, 9)), shape=[*shape]),
+            lambda: self._add("Flatten", self._add("Lookup", self._add("Round", x), keys=10, width=self._pick(1, 3))),
         )()
 
     def _add_layer(self, x: str, shape: tuple[int, ...]) -> None:

@@ -12,7 +12,7 @@ import pytest
 from onnxruntime import InferenceSession
 
 from benchmarks.models.extremes import build_chain
-from tests.kit.scoring.forests import draw_forest, parse_forest, predict_plainly, run_forest, walk_forest
+from tests.kit.scoring.forests import draw_forest, parse_forest, plan_forest, predict_plainly, run_forest, walk_forest
 from tests.kit.sizes import on_random_networks
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -22,7 +22,7 @@ from zarathustra.formats.ops.trees import LEAF, NUMERIC, read_forest
 from zarathustra.scoring.float32.graph import Graph
 from zarathustra.scoring.float32.native import LIBRARIES, NativeKernels, find_libraries, load_kernels
 from zarathustra.scoring.float32.reference import Kernels
-from zarathustra.scoring.float32.trees import Scan, build_forest, compile_scan
+from zarathustra.scoring.float32.trees import BIT_SET, Scan, build_forest, compile_scan
 from zarathustra.scoring.onnx_export.graph import GraphBuilder
 from zarathustra.scoring.onnx_export.trees import add_forest
 from zarathustra.sdk.converters.forests import Tree, below, encode_forest
@@ -64,6 +64,7 @@ def test_trees_match_the_definition_bit_for_bit_for_any_build_and_row_count(netw
         expected = predict_plainly(forest, rows).tobytes()
         for kernels in builds:
             assert run_forest(kernels, forest, rows).tobytes() == expected, seed
+            assert plan_forest(kernels, forest, rows).tobytes() == expected, seed
             assert walk_forest(kernels, forest, rows).tobytes() == expected, seed
 
 
@@ -74,13 +75,15 @@ def test_random_forests_cover_every_path_of_the_scan() -> None:
 
     assert len(paths) == 8
     assert {one.is_oblivious for one in scans if one and len(one.tables)} == {False, True}
+    assert {one.is_oblivious for one in scans if one and BIT_SET in one.columns[:, 1]} == {False, True}
 
 
+@pytest.mark.parametrize("trees", [1, 9, 64, 130])
 @pytest.mark.parametrize("categories", [30, 31, 40, 1000, 50_000])
-def test_forest_is_scanned_with_any_number_of_categories(categories: int) -> None:
+def test_forest_is_scanned_with_any_number_of_categories(categories: int, trees: int) -> None:
     random = np.random.default_rng(categories)
     codes = np.append(random.integers(categories, size=40), categories - 1)
-    stumps = [stump(categories={0: set(random.choice(codes, 8).tolist())}) for _ in range(130)]
+    stumps = [stump(categories={0: set(random.choice(codes, 8).tolist())}) for _ in range(trees)]
     forest = [
         [replace(one, feature=[n % 2] * 3, missing_right=[n % 3] * 3, value=np.array([[0], [0], [n]]))]
         for n, one in enumerate(stumps)
@@ -110,7 +113,10 @@ def test_forest_is_walked_if_a_scan_would_exceed_its_price() -> None:
     assert compile_forest([[oblivious]]).is_oblivious
     assert compile_forest([[replace(oblivious, threshold=nodes)]]) is None  # too many splits
     assert compile_forest([[stump()]] * 600) is None  # too many sums
-    assert compile_forest([[stump(categories={0: [500_000]})]]) is None  # a table 32 times as large as the file
+
+
+def test_single_long_set_gets_no_table_that_would_be_32_times_as_large() -> None:
+    assert compile_forest([[stump(categories={0: [500_000]})]]).tables.size == 0
     rows = np.float32([[500_000], [1]])
     assert run_forest(load_kernels(), [[stump(categories={0: [500_000]})]], rows).tolist() == [[2], [1]]
 

@@ -69,10 +69,13 @@ _SIGNATURES: Final = {
     "combine": "sppsp",
     "sum_trees": "ppssppsppppssp",
     "list_splits": "pspppps",
-    "fill_tables": "pppspp",
-    "scan_trees": "psppppppppp",
+    "assign_slots": "ppspsppp",
+    "fill_tables": "ppsppppp",
+    "scan_trees": "pspppppppppp",
     "index_keys": "psp",
     "look_up": "pspspspsp",
+    "rank_keys": "psp",
+    "look_up_ranks": "pspsppsp",
 }
 
 

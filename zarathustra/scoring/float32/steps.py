@@ -14,17 +14,20 @@ import numpy as np
 
 from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.ops.float32_prices import PROJECTED_ROWS, RECURRENT_OPS
+from zarathustra.formats.ops.trees import read_forest
 from zarathustra.formats.ops.windows import Window
 from zarathustra.scoring.float32.arena import Call
-from zarathustra.scoring.float32.native import NO_BORDERS, Ending, to_sizes
+from zarathustra.scoring.float32.native import NO_BORDERS, Ending, NativeKernels, to_sizes
 from zarathustra.scoring.float32.ops import EPSILON, Layer, read_windows, split_padding, to_image
 from zarathustra.scoring.float32.planner import Planner, choose_order
 from zarathustra.scoring.float32.reference import LANES, Array, compute_attention_scale, flush
+from zarathustra.scoring.float32.trees import build_walk, compile_scan
 from zarathustra.scoring.float32.values import Order, Step, Value, move_last, plain
 
 ZERO: Final = np.zeros((), np.float32)
 MAX_PADDED_WIDTH: Final = 64  # as in depthwise.c
 SHORT_RUN: Final = 8  # floats; writing fewer at a time wastes most of each cache line
+BITS_PER_KEY: Final = 16  # at most, in a Lookup's bitmap, which then takes no more memory than its buckets would
 
 
 def _describe_windows(samples: int, down: Window, across: Window, groups: int, channels: int) -> tuple[int, ...]:
@@ -228,6 +231,15 @@ def _plan_rows(planner: Planner, x: Value, axis: int, kernel: str, *options: obj
     )
 
 
+def plan_trees(planner: Planner, layer: Layer, x: Value) -> Value:
+    forest, kernels = read_forest(layer.arguments, layer.tensors), planner.kernels
+    values = planner.arrange(x, plain(1)), Value.create(layer.shape)
+    if scan := compile_scan(kernels, forest):
+        return planner.add(Step(values, lambda *arrays: [scan.bind(kernels, *arrays)], lambda _: scan.workspace))
+    walk = build_walk(kernels, forest)
+    return planner.add(Step(values, lambda x, y: [lambda: np.copyto(y, walk(x))]))
+
+
 def plan_mean_pool(planner: Planner, layer: Layer, x: Value) -> Value | None:
     return _plan_average(planner, x, x.order, layer["dim"] - 1, 1).reshape(layer.shape)
 
@@ -292,11 +304,22 @@ def plan_gather(planner: Planner, layer: Layer, x: Value) -> Value:
 
 def plan_lookup(planner: Planner, layer: Layer, x: Value) -> Value:
     keys, values = np.ascontiguousarray(layer.tensors["key"], np.float32), layer.flush(layer.tensors["value"])
-    starts, kernels = np.zeros(len(keys), np.int32), planner.kernels
-    largest = kernels.bind("index_keys", keys, len(keys), starts)()
-    table = keys, len(keys), starts, largest, np.ascontiguousarray(values), values.shape[1]
+    kernel, index = _index_keys(planner.kernels, keys)
+    table = keys, len(keys), *index, np.ascontiguousarray(values), values.shape[1]
     given = planner.arrange(x, plain(len(x.shape))), Value.create(layer.shape)
-    return planner.add(Step(given, lambda x, y: [kernels.bind("look_up", x, x.size, *table, y)]))
+    return planner.add(Step(given, lambda x, y: [planner.kernels.bind(kernel, x, x.size, *table, y)]))
+
+
+def _index_keys(kernels: NativeKernels, keys: Array) -> tuple[str, tuple[object, ...]]:
+    """Return the name of the fastest kernel for a Lookup's sorted keys, and the index that it needs."""
+    low, high = int(keys[0]), int(keys[-1])
+    if max(-low, high) <= 2**24 and high - low <= BITS_PER_KEY * len(keys):
+        bitmap = np.zeros(((high + 1 - low) // 32 + 1, 2), np.uint32)
+        if kernels.bind("rank_keys", keys, len(keys), bitmap)():
+            return "look_up_ranks", (bitmap,)
+        del bitmap  # the price covers the memory of one index
+    starts = np.zeros(len(keys), np.int32)
+    return "look_up", (starts, kernels.bind("index_keys", keys, len(keys), starts)())
 
 
 def _count_inner_elements(shape: Shape, order: Order, axis: int) -> int:
@@ -327,6 +350,7 @@ PLANNERS: Final[Mapping[str, Callable[..., Value | None]]] = {
     **dict.fromkeys(RECURRENT_OPS, plan_recurrent_layer),
     **dict.fromkeys(("LayerNorm", "RMSNorm"), plan_layer_norm),
     "Softmax": plan_softmax,
+    "Trees": plan_trees,
     "MeanPool": plan_mean_pool,
     "AdaptiveAvgPool2d": plan_adaptive_average_pool,
     "Transpose": plan_transpose,

@@ -103,12 +103,20 @@ def test_input_of_the_wrong_shape_is_rejected(op: str, shape: tuple[int, ...]) -
 @pytest.mark.parametrize("width", [1, 3, 17])
 @pytest.mark.parametrize(
     "keys",
-    [[0], range(400), np.arange(-99, 99) ** 3, [-3e38, *range(77), 3e38], [-1e9, *np.linspace(1, 1.001, 50)]],
-    ids=["one", "codes", "uneven", "extreme", "crowded at the end"],
+    [
+        pytest.param([0], id="one"),
+        pytest.param(range(400), id="codes"),
+        pytest.param([-40, *range(-9, 50, 2), *range(150, 216)], id="codes with gaps"),
+        pytest.param(range(2**24 - 31, 2**24 + 1), id="largest codes"),
+        pytest.param([*range(30), 30.5], id="one fraction"),
+        pytest.param(np.arange(-99, 99) ** 3, id="uneven"),
+        pytest.param([-3e38, *range(77), 3e38], id="extreme"),
+        pytest.param([-1e9, *np.linspace(1, 1.001, 50)], id="crowded at the end"),
+    ],
 )
 def test_lookup_kernel_matches_the_definition_however_the_keys_are_spread(keys, width: int) -> None:
     keys = np.array(keys, np.float32)
-    x = np.concatenate([keys, np.nextafter(keys, -np.inf), np.nextafter(keys, np.inf), [-0.0, *SPECIAL]])
+    x = np.concatenate([keys, keys + 1, np.nextafter(keys, -np.inf), np.nextafter(keys, np.inf), [-0.0, *SPECIAL]])
     inputs = list_inputs(x[None])
     values = np.arange((len(keys) + 1) * width, dtype=np.float32).reshape(-1, width)
     y = lookup(declare_input(inputs[0]), keys, values[:-1], default=values[-1])

@@ -78,12 +78,14 @@ void sum_trees(const float *x, const unsigned *codes, Size rows, Size features, 
 // Scanning: a block of rows takes every test of a tree with vector instructions. trees.py prepares the tables.
 enum { BLOCK = 32, LEAF_LANES = 8 };
 enum { CODES = 30, MISSING = 1U << (unsigned)CODES }; // a mask has a bit for each category code, and one for NaN
-enum { MISSING_LEFT, MISSING_RIGHT, CATEGORIES, TABLE, ENCODINGS };
+enum { MISSING_LEFT, MISSING_RIGHT, CATEGORIES, TABLE, BIT_SET, ENCODINGS };
 
-#ifdef __AVX512F__ // one instruction selects from 16 floats, which beats a load for each row
-enum { MAX_SHUFFLED_LEAVES = 256 };
+#ifdef __AVX512F__ // one instruction selects from a register of floats, which beats a load for each row
+enum { MAX_SHUFFLED_LEAVES = 256, SHUFFLED = 16 };
+#elif defined __AVX2__
+enum { MAX_SHUFFLED_LEAVES = 32, SHUFFLED = 8 };
 #else
-enum { MAX_SHUFFLED_LEAVES = 0 };
+enum { MAX_SHUFFLED_LEAVES = 0, SHUFFLED = 16 };
 #endif
 
 typedef int Keys __attribute__((ext_vector_type(BLOCK), aligned(4)));
@@ -94,6 +96,7 @@ typedef double LeafSum __attribute__((ext_vector_type(LEAF_LANES), aligned(8)));
 
 // Larger sets of categories share a TABLE, which has a bit for each set. From `start` on, it has the keys of `codes`
 // categories, then that of all other numbers, and that of NaN, each `step` after the last.
+// A BIT_SET is one set, which begins at byte `start` of the forest's members. Its key is 1 for a member, and 2 for NaN.
 typedef struct {
     int feature, encoding, start, step, codes;
 } Column;
@@ -151,14 +154,53 @@ void list_splits(const Node *nodes, Size count, const BitSet *sets, const unsign
     }
 }
 
-// Adds each set's mask to the keys of its members, in the table that begins at its start.
-void fill_tables(const BitSet *sets, const int *starts, const int *masks, Size count, const unsigned char *members,
-                 int *tables) {
+enum { TABLE_SETS = 31, SET_LENGTHS = 17 }; // the bits of a positive key; the bit lengths of a set's size in bytes
+
+// `column` is as in a Split, and finally -1 if the table is not built.
+typedef struct {
+    int column, sets, codes, start;
+} Table;
+
+// Gives each of the splits `at` a slot: its table · TABLE_SETS + its bit. A feature's sets of similar lengths share a
+// table. Otherwise they keep their order, so that a key is used while it is cached. This is a counting sort, with
+// `next` (features × SET_LENGTHS) as workspace. `next` and `tables` must be zero. Returns the number of tables.
+Size assign_slots(const Split *splits, const Size *at, Size count, const BitSet *sets, Size features, int *next,
+                  int *slots, Table *tables) {
+    for (Size i = 0; i < count; i++) {
+        Split split = splits[at[i]];
+        slots[i] = split.column / ENCODINGS * SET_LENGTHS + 32 - __builtin_clz(sets[split.threshold].count / 8);
+        next[slots[i]]++;
+    }
+    int total = 0;
+    for (int *own = next; own < next + features * SET_LENGTHS; own += SET_LENGTHS) {
+        for (int length = 0; length < SET_LENGTHS; length++)
+            total += own[length], own[length] = total - own[length];
+        total = (total + TABLE_SETS - 1) / TABLE_SETS * TABLE_SETS;
+    }
+    for (Size i = 0; i < count; i++) {
+        slots[i] = next[slots[i]]++;
+        Table *table = tables + slots[i] / TABLE_SETS;
+        int codes = (int)sets[splits[at[i]].threshold].count;
+        *table = (Table){splits[at[i]].column, table->sets + 1, codes > table->codes ? codes : table->codes, 0};
+    }
+    return total / TABLE_SETS;
+}
+
+// Sets each split's bit in its table's keys for all that goes right, and makes the split test that bit.
+void fill_tables(Split *splits, const Size *at, Size count, const BitSet *sets, const unsigned char *members,
+                 const int *slots, const Table *tables, int *keys) {
     typedef int Octet __attribute__((ext_vector_type(8), aligned(4)));
     const Octet bits = {1, 2, 4, 8, 16, 32, 64, 128};
     for (Size i = 0; i < count; i++) {
-        for (unsigned bit = 0; bit < sets[i].count; bit += 8)
-            *(Octet *)(tables + starts[i] + bit) |= ((bits & members[(sets[i].first + bit) / 8]) != 0) & masks[i];
+        Table table = tables[slots[i] / TABLE_SETS];
+        if (table.column < 0) continue;
+        Split *split = splits + at[i];
+        BitSet set = sets[split->threshold];
+        int mask = (int)(1U << (unsigned)slots[i] % TABLE_SETS);
+        for (unsigned bit = 0; bit < set.count; bit += 8)
+            *(Octet *)(keys + table.start + bit) |= ((bits & members[(set.first + bit) / 8]) != 0) & mask;
+        keys[table.start + table.codes + 1] += split->mask * mask;
+        split->column = table.column, split->mask = mask, split->threshold = 0;
     }
 }
 
@@ -169,6 +211,16 @@ INLINE void read_table(Floats x, Column column, const int *tables, int *keys) {
 #pragma clang loop vectorize(disable) unroll_count(8)
     for (int row = 0; row < BLOCK; row++)
         keys[row] = (tables + column.start)[keys[row]];
+}
+
+INLINE void read_set(Floats x, Column column, const unsigned char *members, int *keys) {
+    Keys code = __builtin_convertvector(x >= 0 && x < (float)column.codes ? x : (Floats)0, Keys);
+    Keys is_missing = x != x; // NOLINT(misc-redundant-expression)
+    *(Keys *)keys = code >> 3;
+#pragma clang loop vectorize(disable) unroll_count(8)
+    for (int row = 0; row < BLOCK; row++)
+        keys[row] = (members + column.start)[keys[row]];
+    *(Keys *)keys = __builtin_convertvector(code, Floats) == x ? *(Keys *)keys >> (code & 7) & 1 : is_missing & 2;
 }
 
 // Returns integers that are ordered as the numbers are, or for CATEGORIES the bit of each number's category.
@@ -200,10 +252,14 @@ INLINE Keys find_leaves(Tree tree, const Split *splits, const Keys *keys, Size i
     return leaves;
 }
 
-// Returns the lanes of x at `indices` modulo LANES.
+// Returns the lanes of x at `indices` modulo SHUFFLED.
 INLINE Vector shuffle(Vector x, Integers indices) {
 #ifdef __AVX512VL__ // clang does not find this instruction by itself
     return __builtin_ia32_permvarsf512(x, indices);
+#elif defined __AVX2__ && !defined __AVX512F__
+    x.hi = __builtin_ia32_permvarsf256(x.lo, indices.hi);
+    x.lo = __builtin_ia32_permvarsf256(x.lo, indices.lo);
+    return x;
 #else
     return __builtin_shufflevector(x, indices);
 #endif
@@ -211,9 +267,9 @@ INLINE Vector shuffle(Vector x, Integers indices) {
 
 // Returns the values of a tree's leaves. Reads up to LANES - 1 floats beyond its last leaf.
 INLINE Vector shuffle_leaves(Tree tree, Integers leaves, const float *values) {
-    Vector found = 0;
     leaves -= tree.first_leaf;
-    for (int start = 0; start < tree.leaves; start += LANES) {
+    Vector found = shuffle(*(const Vector *)(values + tree.first_leaf), leaves);
+    SCALAR for (int start = SHUFFLED; start < tree.leaves; start += SHUFFLED) {
         Vector part = *(const Vector *)(values + tree.first_leaf + start);
         found = leaves >= start ? shuffle(part, leaves) : found;
     }
@@ -245,9 +301,21 @@ INLINE void add_leaves(Tree tree, Keys leaves, Size rows, const float *restrict 
     }
 }
 
+// Like store_sums, for LANES rows of leaves with one value.
+INLINE void store_columns(double *sums, Size groups, float *y) {
+    for (Size group = 0; group < groups; group++, sums += BLOCK) {
+        Vector rounded = flush(__builtin_convertvector(*(Sums *)sums, Vector));
+        *(Sums *)sums = 0;
+        UNROLL for (int row = 0; row < LANES; row++) y[row * groups + group] = rounded[row];
+    }
+}
+
 // Rounds the sums (groups × BLOCK × stride) into y (rows × groups × width), and resets them to zero.
 INLINE void store_sums(double *sums, Size rows, Scan scan, float *y) {
-    for (Size row = 0; row < rows; row++) {
+    Size row = 0;
+    for (; scan.width == 1 && row + LANES <= rows; row += LANES, y += LANES * scan.groups)
+        store_columns(sums + row, scan.groups, y);
+    for (; row < rows; row++) {
         for (Size group = 0; group < scan.groups; group++) {
             double *sum = sums + (group * BLOCK + row) * scan.stride;
             for (Size column = 0; column < scan.width; column++) {
@@ -259,10 +327,13 @@ INLINE void store_sums(double *sums, Size rows, Scan scan, float *y) {
     }
 }
 
-// `keys` and `sums` are workspace for one block. `sums` must be zero.
+// `keys` and `sums` are workspace for one block.
 void scan_trees(const float *x, Size rows, const Scan *shape, const Column *columns, const Tree *trees,
-                const Split *splits, const int *tables, const float *values, Keys *keys, double *sums, float *y) {
+                const Split *splits, const int *tables, const unsigned char *members, const float *values, Keys *keys,
+                double *sums, float *y) {
     Scan scan = *shape;
+    for (Size i = 0; i < BLOCK * scan.groups * scan.stride; i += LANES)
+        *(Sums *)(sums + i) = 0;
     for (Size first = 0; first < rows; first += BLOCK) {
         Size count = min(BLOCK, rows - first);
         float numbers[BLOCK];
@@ -276,6 +347,8 @@ void scan_trees(const float *x, Size rows, const Scan *shape, const Column *colu
             }
             if (columns[column].encoding == TABLE)
                 read_table(*(Floats *)numbers, columns[column], tables, (int *)(keys + column));
+            else if (columns[column].encoding == BIT_SET)
+                read_set(*(Floats *)numbers, columns[column], members, (int *)(keys + column));
             else
                 keys[column] = encode(*(Floats *)numbers, columns[column].encoding);
         }

@@ -78,6 +78,7 @@ def test_imported_xgboost_model_predicts_the_same(table: str, target: str, optio
     [
         ("filled", "price", {"cat_features": [*TEXTS, "flaws", "is_deep"], "max_ctr_complexity": 3, "iterations": 40}),
         rare("filled", "cut", {"iterations": 210}),
+        rare("filled", "price", {"max_ctr_complexity": 1}),
         rare("filled", "cut", {"loss_function": "MultiClassOneVsAll", "one_hot_max_size": 10}),
         rare("filled", "is_ideal", {"grow_policy": "Depthwise", "simple_ctr": ["Buckets", "BinarizedTargetMeanValue"]}),
         rare(

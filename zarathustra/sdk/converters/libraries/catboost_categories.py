@@ -5,7 +5,7 @@ hashes. All combinations that the project's columns can form are enumerated, and
 """
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import reduce
 from math import prod
@@ -15,18 +15,21 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.sdk.converters.arithmetic import add, affine
+from zarathustra.scoring.float32.steps import BITS_PER_KEY
+from zarathustra.sdk.converters.arithmetic import add, linear
 from zarathustra.sdk.converters.builder import Array, Value, require
 from zarathustra.sdk.converters.columns import Columns
 from zarathustra.sdk.converters.features import FILL, Feature, Frame, compute_features, to_frame
+from zarathustra.sdk.converters.forests import Tree
 from zarathustra.sdk.converters.names import MISSING_LABELS, MISSING_WORDS
-from zarathustra.sdk.converters.shaping import lookup, take
-from zarathustra.sdk.converters.splits import Forest, convert_forest, make_stump
+from zarathustra.sdk.converters.shaping import concatenate, lookup, take
+from zarathustra.sdk.converters.splits import Forest, convert_forest
 
 MULTIPLIER: Final = np.uint64(0x4906BA494954CB65)  # of CatBoost's hash of a combination
 EMPTY_SLOT: Final = 2**64 - 1
 UNSEEN_HASH: Final = 2**31 - 1
 MAX_COMBINATIONS: Final = 2**24  # float32 holds all integers up to here
+KEY_TREES: Final = 448  # in one node; the engine has a slower kernel for forests with over 500 outputs
 SMALL_NUMBERS: Final = range(-1, 1024)  # tried as categories of a numeric column, besides those in the project's rows
 
 Dump = Mapping[str, Any]
@@ -133,16 +136,17 @@ def _read_ctr_table(dump: Dump, ctr: Dump) -> tuple[Array, Array]:
 class _Combination:
     """A lookup table of CatBoost's target statistics (CTRs) for one combination of categorical features.
 
-    Each feature's value is numbered from 0. The table's key is the dot product of those numbers with `strides`, and is
-    less than `size`. `present` lists the keys that occurred in training. `bins` has a row for each of these keys with
-    the bin index of every statistic, and a last row for unseen keys.
+    Each element's value is numbered from 0. The table's key is the dot product of those digits with `strides`, and is
+    less than `size`. `default` has each statistic's bin index for an unseen key. `keys` lists the keys with other bins,
+    and `bins` has a row for each of them, relative to the default.
     """
 
     ctrs: Sequence[Dump]
-    strides: Array
+    strides: Mapping[str, int]  # by the element's repr
     size: int
-    present: Array
+    keys: Array
     bins: Array
+    default: Array
 
 
 def compute_counters(
@@ -155,96 +159,90 @@ def compute_counters(
     groups: dict[str, list[Dump]] = defaultdict(list)
     for ctr in ctrs:
         groups[repr(ctr["elements"])].append(ctr)
-    elements = {repr(element): element for ctr in ctrs for element in ctr["elements"]}
-    digits = dict(
-        zip(elements, _convert_key_digits(dump, list(elements.values()), frame, hashed, columns), strict=True)
-    )
-    combinations = [_enumerate_combination(dump, group, digits) for group in groups.values()]
-    digit_values, found = compute_features([digit for digit, _ in digits.values()]), {}
-    for pack in _group_into_lookups(combinations):
-        features = iter(to_frame(_look_up_ctr_bins(pack, digit_values)).features)
+    elements = {repr(element): element for ctr in ctrs for element in ctr["elements"] if "border" not in element}
+    digits = {name: _number_categories(element, hashed) for name, element in elements.items()}
+    packs = _group_into_lookups([_enumerate_combination(dump, group, digits) for group in groups.values()])
+    numeric = _sum_numeric_digits(dump, [one for pack in packs for one in pack], frame, columns)
+    categorical, found, start = compute_features([digit for digit, _ in digits.values()]), {}, 0
+    for pack in packs:
+        offsets = np.cumsum([0, *(one.size for one in pack[:-1])])
+        keys = linear(categorical, [[one.strides.get(name, 0) for name in digits] for one in pack], offsets)
+        keys, start = add(take(numeric, start + np.arange(len(pack))), keys), start + len(pack)
+        features = iter(to_frame(_look_up_ctr_bins(pack, keys, offsets)).features)
         for one in pack:
-            for ctr, default in zip(one.ctrs, one.bins[-1], strict=True):
-                found[id(ctr)] = (
-                    replace(next(features), is_encoded=True),
-                    np.arange(len(ctr["borders"])) + 0.5 - default,
-                )
+            for ctr, default in zip(one.ctrs, one.default, strict=True):
+                borders = np.arange(len(ctr["borders"])) + 0.5 - default
+                found[id(ctr)] = replace(next(features), is_encoded=True), borders
     return [found[id(ctr)] for ctr in ctrs]
+
+
+def _number_categories(element: Dump, hashed: Sequence[Feature]) -> tuple[Feature, Array]:
+    """Return a feature that numbers the values of a categorical element, and what CatBoost hashes for each number."""
+    feature = hashed[element["cat_feature_index"]]
+    values = np.equal(feature.values, element["value"]) if "value" in element else feature.tabulate()
+    distinct, positions = np.unique(values, return_inverse=True)
+    return feature.encode(positions.astype(np.float64)), distinct
 
 
 def _enumerate_combination(
     dump: Dump, ctrs: Sequence[Dump], digits: Mapping[str, tuple[Feature, Array]]
 ) -> _Combination:
     names = [repr(element) for element in ctrs[0]["elements"]]
-    parts = [digits[name][1] for name in names]
+    parts = [digits[name][1] if name in digits else np.arange(2) for name in names]
     sizes = list(map(len, parts))
     why = "a combination of CatBoost's categorical features has too many values: lower max_ctr_complexity"
     require(prod(sizes) <= MAX_COMBINATIONS, why)
-    strides = np.array([prod(sizes[names.index(name) + 1 :]) if name in names else 0 for name in digits])
-    return _Combination(ctrs, strides, prod(sizes), *_tabulate_ctr_bins(dump, ctrs, _hash_combinations(parts)))
+    strides = {name: prod(sizes[position + 1 :]) for position, name in enumerate(names)}
+    keys, bins = _tabulate_ctr_bins(dump, ctrs, _hash_combinations(parts))
+    relative = bins[:-1] - bins[-1]
+    is_needed = relative.any(axis=1) | (keys == keys[0])  # a table cannot be empty
+    return _Combination(ctrs, strides, prod(sizes), keys[is_needed], relative[is_needed], bins[-1])
 
 
 def _group_into_lookups(combinations: Sequence[_Combination]) -> list[list[_Combination]]:
     """Group CatBoost's feature combinations so that each group fits one Lookup node.
 
-    A model has hundreds of combinations, and the number of graph nodes is limited.
+    A model has hundreds of combinations, and the number of graph nodes is limited. The engine needs no search in a
+    table whose keys are dense, so sparse combinations get their own tables.
     """
     packs: list[list[_Combination]] = []
-    for one in sorted(combinations, key=lambda one: (len(one.ctrs), one.size)):
-        last = packs[-1] if packs and len(packs[-1][0].ctrs) == len(one.ctrs) else []
-        if last and sum(other.size for other in last) + one.size <= MAX_COMBINATIONS:
-            last.append(one)
-        else:
-            packs.append([one])
+    width = size = keys = 0  # of the last pack
+    for one in sorted(combinations, key=lambda one: (len(one.ctrs), one.size / len(one.keys))):
+        turns_sparse = size <= BITS_PER_KEY * keys and size + one.size > BITS_PER_KEY * (keys + len(one.keys))
+        if len(one.ctrs) != width or size + one.size > MAX_COMBINATIONS or turns_sparse:
+            packs.append([])
+            size = keys = 0
+        packs[-1].append(one)
+        width, size, keys = len(one.ctrs), size + one.size, keys + len(one.keys)
     return packs
 
 
-def _look_up_ctr_bins(pack: Sequence[_Combination], digits: Value) -> Value:
-    """Add one Lookup node that gives the bin indices of several CatBoost target statistics (CTRs).
-
-    Each index is relative to the bin for an unseen category, so the lookup's default is 0.
-    """
-    offsets = np.cumsum([0, *(one.size for one in pack[:-1])])
-    keys = np.concatenate([one.present + offset for one, offset in zip(pack, offsets, strict=True)])
-    rows = np.concatenate([one.bins[:-1] - one.bins[-1] for one in pack])
-    is_needed = rows.any(axis=1) | (keys == keys[0])  # a table cannot be empty
-    strides = np.array([one.strides for one in pack])
-    bins = lookup(_compute_keys(digits, strides, offsets), keys[is_needed], rows[is_needed])
+def _look_up_ctr_bins(pack: Sequence[_Combination], keys: Value, offsets: Array) -> Value:
+    """Add one Lookup node that gives the relative bin indices of several CatBoost target statistics (CTRs)."""
+    known = np.concatenate([one.keys + offset for one, offset in zip(pack, offsets, strict=True)])
+    bins = lookup(keys, known, np.concatenate([one.bins for one in pack]))
     return bins.reshape((bins.size,))
 
 
-def _compute_keys(digits: Value, strides: Array, offsets: Array) -> Value:
-    """Return digits · stridesᵀ + offsets. A combination has only a few of hundreds of digits, so these are gathered."""
-    used = np.argsort(-strides, axis=1, kind="stable")[:, : np.count_nonzero(strides, axis=1).max()]
-    factors, columns = np.take_along_axis(strides, used, axis=1).T, [take(digits, one) for one in used.T]
-    return reduce(add, map(affine, columns[1:], factors[1:]), affine(columns[0], factors[0], offsets))
+def _sum_numeric_digits(dump: Dump, combinations: Sequence[_Combination], frame: Frame, columns: Columns) -> Value:
+    """Return the part of each combination's key that comes from comparing numeric features with borders."""
+    groups = [[_build_key_tree(dump, one)] for one in combinations]
+    forests = [Forest(groups[start : start + KEY_TREES]) for start in range(0, len(groups), KEY_TREES)]
+    return concatenate([convert_forest(forest, frame, columns) for forest in forests])
 
 
-def _convert_key_digits(
-    dump: Dump, elements: Sequence[Dump], frame: Frame, hashed: Sequence[Feature], columns: Columns
-) -> Iterator[tuple[Feature, Array]]:
-    """Number the values of each feature in a CatBoost feature combination, for building the key of a lookup table.
-
-    Yields a pair for each feature: a new feature that holds the numbers, and an array with the value that CatBoost
-    hashes for each number.
-    """
-    floats = dump["features_info"].get("float_features", ())
-    stumps = [
-        make_stump(one["flat_feature_index"], np.float32(element["border"]).item(), missing_right=is_high)
-        for element in elements
-        if "border" in element
-        for one in [floats[element["float_feature_index"]]]
-        for is_high in [one["nan_value_treatment"] == "AsTrue"]
-    ]
-    bits = iter(to_frame(convert_forest(Forest([[one] for one in stumps]), frame, columns)).features if stumps else ())
-    for element in elements:
-        if "border" in element:
-            yield next(bits), np.arange(2)
-            continue
-        feature = hashed[element["cat_feature_index"]]
-        values = np.equal(feature.values, element["value"]) if "value" in element else feature.tabulate()
-        distinct, positions = np.unique(values, return_inverse=True)
-        yield feature.encode(positions.astype(np.float64)), distinct
+def _build_key_tree(dump: Dump, combination: _Combination) -> Tree:
+    """Return an oblivious tree with a level for each border. A leaf is the sum of the exceeded borders' strides."""
+    splits: list[tuple[int, float, bool]] = []
+    leaves = [0]
+    for element in [one for one in combination.ctrs[0]["elements"] if "border" in one]:
+        info = dump["features_info"]["float_features"][element["float_feature_index"]]
+        is_high, stride = info["nan_value_treatment"] == "AsTrue", combination.strides[repr(element)]
+        splits += [(info["flat_feature_index"], np.float32(element["border"]).item(), is_high)] * len(leaves)
+        leaves = [leaf + step for leaf in leaves for step in (0, stride)]
+    left = np.array([*range(1, 2 * len(splits), 2), *[-1] * len(leaves)])
+    feature, threshold, missing_right = np.transpose([*splits, *[(0, 0, False)] * len(leaves)])
+    return Tree(left, left + 1, feature, threshold, missing_right, np.array([0] * len(splits) + leaves)[:, None])
 
 
 def _tabulate_ctr_bins(dump: Dump, ctrs: Sequence[Dump], combined: Array) -> tuple[Array, Array]:

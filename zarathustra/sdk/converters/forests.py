@@ -10,8 +10,9 @@ from numpy.typing import ArrayLike, NDArray
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.ops.open_ops import MAX_DEPTH, MAX_FLOAT32, MAX_SPLITS
+from zarathustra.formats.ops.open_ops import MAX_DEPTH, MAX_SPLITS
 from zarathustra.formats.ops.trees import CATEGORICAL, MISSING_RIGHT, NUMERIC
+from zarathustra.sdk.converters.precision import floor_to_float32
 
 MAX_CATEGORIES: Final = 8 * 65_535  # the bits of the longest set
 BAD_CODE: Final = f"a tree tests a category whose code is not from 0 to {MAX_CATEGORIES - 1:,}"
@@ -124,10 +125,8 @@ def _order_nodes(
 
 def _round_down(thresholds: NDArray[np.float64]) -> NDArray[np.float32]:
     """Return the largest float32 at or below each threshold, which splits all float32 inputs in the same way."""
-    bounded = np.clip(thresholds, -MAX_FLOAT32, MAX_FLOAT32)
-    nearest = bounded.astype(np.float32)
-    lower = np.where(nearest > bounded, np.nextafter(nearest, np.float32(-MAX_FLOAT32)), nearest)
-    return np.where(np.abs(lower) < MIN_NORMAL, np.where(bounded < 0, -MIN_NORMAL, np.float32(0)), lower)
+    lower = floor_to_float32(thresholds)
+    return np.where(np.abs(lower) < MIN_NORMAL, np.where(thresholds < 0, -MIN_NORMAL, np.float32(0)), lower)
 
 
 def pack_categories(categories: Categories) -> bytes:

@@ -75,6 +75,13 @@ class Evidence:
         return READINGS[self.attained.argmax()] if self.attained.max() >= 0.95 * self.at_values else read_as_decimal
 
 
+def floor_to_float32(thresholds: Array) -> Array:
+    """Return the largest finite float32 that does not exceed each threshold, or else the lowest one."""
+    bounded = np.clip(thresholds, -LARGEST, LARGEST)
+    nearest = bounded.astype(np.float32)
+    return np.where(nearest > bounded, np.nextafter(nearest, -LARGEST), nearest)
+
+
 def find_last(is_beyond: Callable[[Array], Array], count: int, *, near: Array | None = None) -> Array:
     """Return, for each of `count` monotone conditions, the largest float32 for which it is false. Uses bisection.
 

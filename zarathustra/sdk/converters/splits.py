@@ -16,7 +16,15 @@ from zarathustra.sdk.converters.builder import Array, Value, require
 from zarathustra.sdk.converters.columns import Columns
 from zarathustra.sdk.converters.features import FILL, Feature, Frame, map_values
 from zarathustra.sdk.converters.forests import Tree, pack_categories, pack_rows, stack_sets
-from zarathustra.sdk.converters.precision import READINGS, Reading, find_last, read_as_float32, round_to_digits
+from zarathustra.sdk.converters.precision import (
+    READINGS,
+    Reading,
+    find_last,
+    floor_to_float32,
+    read_as_decimal,
+    read_as_float32,
+    round_to_digits,
+)
 from zarathustra.sdk.converters.shaping import concatenate
 
 FAR: Final = 1e38  # moves a number past every threshold
@@ -41,8 +49,7 @@ class Forest:
 def convert_forest(forest: Forest, frame: Frame, columns: Columns) -> Value:
     """Convert a tree ensemble to a `Trees` node, and return its output: the sum of each group of trees."""
     splits = _Splits(forest, columns)
-    nodes = {index: np.flatnonzero(splits.feature == index) for index in np.unique(splits.feature) if index >= 0}
-    for index, at in nodes.items():
+    for index, at in _group_by_feature(splits.feature).items():
         feature, missing = frame.features[index], forest.missing.get(index, ())
         sets = [splits.categories[node] for node in at.tolist() if node in splits.categories]
         codes = np.flatnonzero(np.unpackbits(np.bitwise_or.reduce(stack_sets(sets)), bitorder="little")).tolist()
@@ -55,6 +62,14 @@ def convert_forest(forest: Forest, frame: Frame, columns: Columns) -> Value:
     largest = max(np.abs(tree.value).max() for group in forest.groups for tree in group)
     unit = 2.0 ** np.floor(np.log2(largest)) if 0 < largest < MIN_LEAF else 1.0
     return affine(sum_trees(concatenate(list(splits.offsets) or [columns.x]), splits.list_groups(unit)), unit)
+
+
+def _group_by_feature(features: Array) -> dict[int, Array]:
+    """Return the nodes that split on each feature. A leaf's feature is negative."""
+    nodes = np.flatnonzero(features >= 0)
+    nodes = nodes[np.argsort(features[nodes], kind="stable")]
+    indices, starts = np.unique(features[nodes], return_index=True)
+    return dict(zip(indices.tolist(), np.split(nodes, starts)[1:], strict=True))
 
 
 def make_stump(feature: int, threshold: float, *, missing_right: bool = False) -> Tree:
@@ -121,6 +136,8 @@ class _Splits:
         return feature.transform(read(x)).astype(self._forest.dtype).astype(np.float64)
 
     def _to_raw_thresholds(self, feature: Feature, thresholds: Array, read: Reading) -> Array:
+        if not feature.steps and read is not read_as_decimal:
+            return floor_to_float32(np.fmin(thresholds, np.inf))  # no number exceeds NaN either
         near = None if feature.steps else thresholds
         return find_last(lambda x: self._preprocess(feature, x, read) > thresholds, len(thresholds), near=near)
 

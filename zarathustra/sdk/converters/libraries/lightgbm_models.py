@@ -3,6 +3,8 @@
 import re
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 import numpy as np
@@ -48,12 +50,12 @@ def _get_booster(model: Any) -> Any:
 
 def convert(model: Any, frame: Frame, columns: Columns) -> Prediction:
     booster, frame = _get_booster(model), require_numbers(frame)
-    text = booster.model_to_string()
+    text = _dump(booster)
     header, *dumps = map(_parse_fields, text.partition("\nend of trees")[0].split("\nTree="))
     require(all(dump.get("is_linear", "0") == "0" for dump in dumps), "LightGBM's linear_tree is not supported")
     frame = _encode_categories(frame, booster.pandas_categorical or [], _list_categorical(header, text), columns)
-    trees, count = [_parse_tree(dump) for dump in dumps], int(header["num_tree_per_iteration"])
-    kinds = dict(pair for dump in dumps for pair in _list_missing_kinds(dump))
+    trees, count = _parse_trees(dumps), int(header["num_tree_per_iteration"])
+    kinds = _find_missing_kinds(dumps)
     zeros = {feature: (0.0,) for feature, kind in kinds.items() if kind == ZERO_MISSING}
     is_telling = not zeros and "[use_missing: 0]" not in text
     saw_gaps = {feature: kind != NOTHING_MISSING for feature, kind in kinds.items() if is_telling}
@@ -65,37 +67,54 @@ def convert(model: Any, frame: Frame, columns: Columns) -> Prediction:
     return label_prediction(model, value, kind)
 
 
+def _dump(booster: Any) -> str:
+    """Return the text dump. `model_to_string` would build a large one twice, the first time to learn its length."""
+    with TemporaryDirectory() as folder:
+        if not folder.isascii():  # LightGBM cannot open such a path on Windows
+            return str(booster.model_to_string())
+        booster.save_model(path := Path(folder, "model.txt"))
+        return path.read_bytes().decode()
+
+
 def _parse_fields(text: str) -> dict[str, str]:
     return {key: value for key, _, value in (line.partition("=") for line in text.split("\n"))}
 
 
-def _parse_array(dump: Mapping[str, str], name: str, dtype: type = np.int64) -> Array:
-    return np.fromstring(dump.get(name, ""), dtype, sep=" ")
+def _parse_array(dumps: Sequence[Mapping[str, str]], name: str, dtype: type = np.int64) -> Array:
+    """Parse a field of several trees into one array."""
+    return np.fromstring(" ".join(dump[name] for dump in dumps if dump.get(name)), dtype, sep=" ")
 
 
-def _parse_tree(dump: Mapping[str, str]) -> Tree:
-    """Parse one tree of the text dump, with splits before leaves. A negative child index c means leaf ~c."""
-    leaves, thresholds = _parse_array(dump, "leaf_value", float), _parse_array(dump, "threshold", float)
-    left, right = (_parse_array(dump, name) for name in ("left_child", "right_child"))
-    left, right = (np.where(child < 0, len(thresholds) + ~child, child) for child in (left, right))
-    decisions = _parse_array(dump, "decision_type")
+def _parse_trees(dumps: Sequence[Mapping[str, str]]) -> list[Tree]:
+    """Parse the trees of the text dump, each with splits before leaves. A negative child index c means leaf ~c."""
+    counts, thresholds = _parse_array(dumps, "num_leaves") - 1, _parse_array(dumps, "threshold", float)
+    left, right = (_parse_array(dumps, name) for name in ("left_child", "right_child"))
+    left, right = (np.where(child < 0, np.repeat(counts, counts) + ~child, child) for child in (left, right))
+    decisions = _parse_array(dumps, "decision_type")
     is_set = decisions & CATEGORICAL > 0
     missing_right = np.where(decisions >> 2 == NOTHING_MISSING, thresholds < 0, decisions & DEFAULT_LEFT == 0)
-    words = _parse_array(dump, "cat_threshold").astype("<u4").tobytes()
-    sets = [words[start:stop] for start, stop in pairwise((4 * _parse_array(dump, "cat_boundaries")).tolist())]
     # LightGBM sends the members of a set left, and everything else right, so the children change places.
     left, right = np.where(is_set, right, left), np.where(is_set, left, right)
-    arrays = (left, right, _parse_array(dump, "split_feature"), thresholds, missing_right & ~is_set)
-    padding, values = np.full(len(leaves), -1), np.concatenate([np.zeros(len(thresholds)), leaves])
-    left, right, features, padded, missing_right = (np.concatenate([one, padding]) for one in arrays)
+    arrays = (left, right, _parse_array(dumps, "split_feature"), thresholds, missing_right & ~is_set, is_set)
+    leaf_positions, bounds = np.repeat(np.cumsum(counts), counts + 1), pairwise([0, *np.cumsum(2 * counts + 1)])
+    nodes = [np.insert(one, leaf_positions, False if one.dtype == bool else -1) for one in arrays]
+    nodes.append(np.insert(np.zeros(len(left)), leaf_positions, _parse_array(dumps, "leaf_value", float)))
+    return [_build_tree(dump, [one[a:b] for one in nodes]) for dump, (a, b) in zip(dumps, bounds, strict=True)]
+
+
+def _build_tree(dump: Mapping[str, str], nodes: Sequence[Array]) -> Tree:
+    left, right, features, thresholds, missing_right, is_set, values = nodes
+    words = _parse_array([dump], "cat_threshold").astype("<u4").tobytes()
+    sets = [words[start:stop] for start, stop in pairwise((4 * _parse_array([dump], "cat_boundaries")).tolist())]
     categories = {node: sets[int(thresholds[node])] for node in np.flatnonzero(is_set).tolist()}
-    return Tree(left, right, features, padded, missing_right, values[:, None], categories)
+    return Tree(left, right, features, thresholds, missing_right, values[:, None], categories)
 
 
-def _list_missing_kinds(dump: Mapping[str, str]) -> list[tuple[int, int]]:
-    """Return the feature of each numeric split, and what counts as missing in it."""
-    pairs = zip(_parse_array(dump, "split_feature").tolist(), _parse_array(dump, "decision_type").tolist(), strict=True)
-    return [(feature, decision >> 2) for feature, decision in pairs if not decision & CATEGORICAL]
+def _find_missing_kinds(dumps: Sequence[Mapping[str, str]]) -> dict[int, int]:
+    """Return what counts as missing in each feature that has a numeric split."""
+    features, decisions = _parse_array(dumps, "split_feature"), _parse_array(dumps, "decision_type")
+    is_numeric = decisions & CATEGORICAL == 0
+    return dict(zip(features[is_numeric].tolist(), (decisions[is_numeric] >> 2).tolist(), strict=True))
 
 
 def _list_categorical(header: Mapping[str, str], text: str) -> set[int]:

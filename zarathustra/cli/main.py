@@ -1,13 +1,4 @@
-"""Host machine-learning competitions, submit models, and run the network that scores them.
-
-Start with `zarathustra config init`, which saves the network and your key in a profile. The variables
-ZARATHUSTRA_NETWORK, ZARATHUSTRA_KEY_FILE and ZARATHUSTRA_KEY_PASSWORD_FILE override the profile, and options override
-both.
-
-A failed command prints a reason code and an explanation. The exit status is 0 for success, 1 for a failure (including a
-wrong setting or deployment), 2 for a usage error, 3 if a node or service did not respond (try again later), and 4 if a
-wait timed out.
-"""
+"""Host machine-learning competitions, submit models, and run the network that scores them."""
 
 import sys
 from collections.abc import Mapping, Sequence
@@ -52,6 +43,33 @@ PLACES: Final[Mapping[str, tuple[str, str]]] = MappingProxyType(
         ),
     }
 )
+# The shortest path of each role, in order. --help shows these before the other commands.
+FIRST_STEPS: Final[Mapping[str, Mapping[str, str]]] = MappingProxyType(
+    {
+        "To enter a competition": {
+            "network add NAME URL": "Save the network of a website.",
+            "project list": "Find a competition and its number.",
+            "project pull NUMBER": "Download its data and rules.",
+            "submission submit NUMBER FILE": "Enter. Add --pay-to WALLET for the prize.",
+            "submission list": "See your entries and their scores.",
+        },
+        "To host one": {
+            "config init --network URL": "Create the account that pays the prize.",
+            "project init FOLDER --data FILE": "Split your data; see its --help.",
+            "project publish FOLDER": "Deposit the prize, and open for entries.",
+            "project release-test-set NUMBER": "Publish the test set after the deadline.",
+            "project predict NUMBER FILE": "Predict with the winning model.",
+        },
+    }
+)
+EPILOG: Final = """\
+A profile saves the network and your key. The variables ZARATHUSTRA_NETWORK, ZARATHUSTRA_KEY_FILE and
+ZARATHUSTRA_KEY_PASSWORD_FILE override the profile, and options override both.
+
+A failed command prints a reason code and an explanation. The exit status is 0 for success, 1 for a failure (including a
+wrong setting or deployment), 2 for a usage error, 3 if a node or service did not respond (try again later), and 4 if a
+wait timed out.
+"""
 SILENT: Final = frozenset({"completion", "devnet", "reason", "run"})  # skip the logging setup, to start faster
 
 
@@ -70,6 +88,12 @@ class Messages(FileIO):
 class Program(click.Group):
     """The top-level click group."""
 
+    def format_help_text(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        super().format_help_text(ctx, formatter)
+        for title, steps in FIRST_STEPS.items():
+            with formatter.section(title):
+                formatter.write_dl(list(steps.items()), col_max=max(map(len, steps)))
+
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """List the commands with their summaries, without importing them."""
         with formatter.section("Commands"):
@@ -78,6 +102,7 @@ class Program(click.Group):
 
 @click.group(
     help=__doc__,
+    epilog=EPILOG,
     cls=Program,
     commands=LazyCommands(
         {name: f"zarathustra.cli.{module}:{name.replace('-', '_')}" for name, (module, _) in PLACES.items()}

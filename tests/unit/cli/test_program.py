@@ -7,7 +7,7 @@ import click
 import pytest
 
 from tests.kit.paths import ROOT
-from zarathustra.cli.main import PLACES, cli
+from zarathustra.cli.main import FIRST_STEPS, PLACES, cli
 
 HEAVY = {"aiohttp", "aiokafka", "eth_account", "eth_keyfile", "eth_utils", "numpy", "pydantic", "structlog", "torch"}
 
@@ -16,6 +16,17 @@ HEAVY = {"aiohttp", "aiokafka", "eth_account", "eth_keyfile", "eth_utils", "nump
 def test_each_listed_command_exists_and_its_summary_matches_its_help(name: str) -> None:
     command: click.Command = cli.commands[name]
     assert command.get_short_help_str(limit=200) == PLACES[name][1]
+
+
+@pytest.mark.parametrize("step", [step for steps in FIRST_STEPS.values() for step in steps])
+def test_help_starts_with_steps_that_their_commands_can_parse(step: str) -> None:
+    assert step in cli.get_help(click.Context(cli)).partition("Options:")[0]
+    group, name, *words = step.split()
+    command = cli.commands[group].commands[name]
+    values, surplus, _ = command.make_parser(click.Context(command)).parse_args(words)
+    required = [one.name for one in command.params if isinstance(one, click.Argument) and one.required]
+    assert surplus == []
+    assert all(isinstance(values[name], str) for name in required)
 
 
 @pytest.mark.parametrize(

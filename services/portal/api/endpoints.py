@@ -257,11 +257,15 @@ def build_api(database: Database, bodies: Bodies, endpoints: Sequence[Endpoint])
 
 
 def read_request(request: web.Request, *, has_parts: bool, options: Sequence[str] = ()) -> Question:
-    """Parse a request's parameters. Raises Invalid(BAD_ARGUMENT) for an invalid or unknown one."""
+    """Parse a request's parameters. Raises Invalid(BAD_ARGUMENT) for an invalid one.
+
+    Only the API rejects unknown ones, because newsletters and social networks add their own to links to a page.
+    """
     given = dict(request.query)
     after, limit = (given.pop(name, None) for name in PAGING) if has_parts else (None, None)
-    if unknown := given.keys() - options:
+    if (unknown := given.keys() - options) and request.path.startswith(API):
         raise Invalid(Reason.BAD_ARGUMENT, f"unknown options: {', '.join(sorted(unknown))[:64]}")
+    given = {name: given[name] for name in options if name in given}
     if any(len(text) > MAX_OPTION for text in given.values()):
         raise Invalid(Reason.BAD_ARGUMENT, f"an option is longer than {MAX_OPTION} characters")
     if limit is None:

@@ -50,7 +50,8 @@ class PageServer:
         async def handle(request: web.Request) -> web.Response:
             question = read_request(request, has_parts=has_parts, options=options)
             portal_url = self._find_url(request)  # part of the key: pages print it, and a portal can have several
-            body = await self._bodies.get(f"{portal_url}{request.path_qs}", partial(render_page, question, portal_url))
+            key = repr((portal_url, request.path, question.part, question.options))
+            body = await self._bodies.get(key, partial(render_page, question, portal_url))
             return respond(request, body, HTML)
 
         return handle

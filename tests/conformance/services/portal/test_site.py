@@ -139,6 +139,20 @@ async def test_invalid_api_request_returns_problem_json_with_a_reason(
     assert json.loads(body)["reason"] == reason
 
 
+async def test_shared_link_with_tracking_parameters_shows_the_same_page(site: Site) -> None:
+    for path, text in {"/?text=nothing&": b"0 found", "/?": b"1 open", "/projects/1/enter?": b"Enter"}.items():
+        status, _, body = await site.ask(f"{path}utm_source=news&fbclid={'x' * 500}")
+        assert (status, text in body, b"fbclid" in body) == (200, True, False), path
+
+
+async def test_home_page_explains_its_order_once_prizes_have_several_currencies(site: Site, chain: MarketChain) -> None:
+    await site.wait_for("/", "the highest prize first")
+    chain.records.clear()
+    chain.mine(*publish(2, token=bytes([5]) * 20))
+    site.publish(chain.records)
+    assert b"the highest prize first" not in await site.wait_for("/", "sorted within each currency, ETH first")
+
+
 async def test_api_rejects_all_methods_except_reads(site: Site) -> None:
     for method in ("post", "put", "delete", "patch"):
         async with site.session.request(method, f"{site.url}/v1/projects/1", data=b"{}") as response:

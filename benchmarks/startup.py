@@ -30,6 +30,7 @@ def main() -> None:
     """Measure and print."""
     cases: dict[str, tuple[str, ...]] = {"python -c pass": ("-c", "pass")}
     cases |= {f"zarathustra {text}": ("-m", "zarathustra.cli", *text.split()) for text in COMMANDS}
+    cases["imports of an entrant's script"] = ("-c", "from zarathustra import Zarathustra; import web3")
     cases |= {f"imports of {name}": ("-c", f"import services.{name}.wiring") for name in SERVICES}
     print(f"{'':<36}{'CPU s':>8}{'MiB':>8}")
     for name, arguments in cases.items():

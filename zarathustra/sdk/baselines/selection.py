@@ -1,7 +1,6 @@
 """Compares a competition's baseline candidates on validation folds, and trains the best one on all public rows."""
 
 from collections.abc import Mapping, Sequence
-from contextlib import nullcontext
 from typing import Final
 
 import numpy as np
@@ -49,9 +48,7 @@ def train_baseline(problem: Problem, *, is_linear: bool, progress: Progress) -> 
     """
     with threadpool_limits(THREADS):
         models, rows = _choose_candidates(problem, progress), _choose_training_rows(problem)
-        may_boost = not is_linear and _can_boost(problem)
-        with models.train_ahead() if may_boost and isinstance(models, TableCandidates) else nullcontext():
-            runs = _cross_validate(problem, models, REFERENCES if is_linear else models.names, progress)
+        runs = _cross_validate(problem, models, REFERENCES if is_linear else models.names, progress)
         ranked = sorted((name for name in models.eligible if name in runs), key=lambda name: -sum(runs[name]))
         name, *others = [LINEAR] if is_linear else ranked
         remark, warnings = " ".join([models.remark, *_describe_sampling(problem, models, rows)]).strip(), []
@@ -94,10 +91,6 @@ def _choose_candidates(problem: Problem, progress: Progress) -> Candidates:
     return NetworkCandidates(problem, progress)
 
 
-def _can_boost(problem: Problem) -> bool:
-    return len(problem.preprocessing.target.classes) <= MAX_BOOSTED_CLASSES
-
-
 def _choose_training_rows(problem: Problem) -> Rows:
     """Return all public rows, or a sample with a row of every class if the classes are too many for the memory."""
     rows = np.arange(len(problem.targets))
@@ -131,7 +124,7 @@ def _cross_validate(
         return models.predict(name, training, validation)
 
     names = [name for name in names if name in models.names]
-    if not _can_boost(problem):
+    if len(problem.preprocessing.target.classes) > MAX_BOOSTED_CLASSES:
         names = [name for name in names if name not in (BOOSTED, UNTUNED)]
     runs = {}
     for number, name in enumerate(names, start=1):

@@ -2,7 +2,7 @@
 
 import warnings
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 from math import ceil
 from typing import Any, Final
@@ -41,6 +41,7 @@ SMALL_WORK: Final = 1_000_000_000  # cells × rounds, for the first LARGE_TABLE 
 TOTAL_WORK: Final = 4_000_000_000  # for all rows
 ROUNDS: Final = (30, 300)  # minimum and maximum number of boosting rounds
 UNTUNED_ROUNDS: Final = 100
+LAST_ROUNDS: Final = 0.95  # a best round beyond this share of all rounds suggests that more would help
 SMALL_TREES: Final = {"max_leaf_nodes": 16, "min_samples_leaf": 10, "max_features": 0.5}  # these rarely overfit
 LARGE_TREES: Final = {"max_leaf_nodes": 63, "min_samples_leaf": 20, "max_features": 0.7}
 
@@ -70,32 +71,18 @@ class TableCandidates:
         affordable = min(SMALL_WORK // (min(rows, LARGE_TABLE) * cells), TOTAL_WORK // (rows * cells))
         self._max_rounds = int(np.clip(affordable, *ROUNDS))
         self._rounds: list[int] = []  # for each target, once they are tuned
+        self._needs_most_rounds = False
         self._final_trees: list[Any] = []  # for each target, on all rows and with all rounds, if trained ahead
-
-    @contextmanager
-    def train_ahead(self) -> Iterator[None]:
-        """Fit the boosted trees on all rows on a second core, while the candidates are validated in this block.
-
-        The best number of rounds is not known yet, so surplus trees are dropped later. This does not pay for a small
-        table, whose fits mostly hold the GIL, or for a sampled one, whose validation ends much sooner.
-        """
-        rows, tuning = np.arange(len(self._problem.targets)), self._choose_tuning(self._max_rounds)
-        if count_cores() == 1 or not LARGE_TABLE < len(rows) <= self.max_validation_rows:
-            yield
-            return
-
-        def fit() -> list[Any]:
-            with threadpool_limits(THREADS, "openmp"):  # each thread has its own limit
-                return [self._fit_trees(column, rows, tuning) for column in range(len(self._targets))]
-
-        with warnings.catch_warnings(action="ignore"):  # restores the global filters, which both threads change
-            fitting = run_in_background(fit)
-            yield
-            self._final_trees = fitting.result()
 
     def predict(self, name: str, training: Rows, validation: Rows) -> Array:
         """Fit a candidate on the training rows, and return its outputs on the validation rows."""
-        model = self._tune(training, validation) if name == BOOSTED and not self._rounds else self._fit(name, training)
+        if name == BOOSTED and not self._rounds:
+            with self._train_ahead() if self._needs_most_rounds else nullcontext():
+                model = self._tune(training, validation)
+        elif name == UNTUNED and self._can_train_ahead():
+            model = self._probe(training, validation)
+        else:
+            model = self._fit(name, training)
         return predict_outputs(model, self._problem.inputs[validation], self._problem.outputs)
 
     def build_baseline(self, name: str, rows: Rows) -> bytes:
@@ -121,15 +108,44 @@ class TableCandidates:
             tunings = [self._choose_tuning(min(self._max_rounds, ceil(growth * one))) for one in rounds]
         return self._combine([self._add_calendar(self._fit_trees(one, rows, tunings[one])) for one in columns])
 
+    @contextmanager
+    def _train_ahead(self) -> Iterator[None]:
+        """Fit the boosted trees on all rows on a second core, while this block finds how many of them to keep."""
+        rows, tuning = np.arange(len(self._problem.targets)), self._choose_tuning(self._max_rounds)
+
+        def fit() -> list[Any]:
+            with threadpool_limits(THREADS, "openmp"):  # each thread has its own limit
+                return [self._fit_trees(column, rows, tuning) for column in range(len(self._targets))]
+
+        with warnings.catch_warnings(action="ignore"):  # restores the global filters, which both threads change
+            fitting = run_in_background(fit)
+            yield
+            self._final_trees = fitting.result()
+
+    def _can_train_ahead(self) -> bool:
+        # A small table's fits mostly hold the GIL, and a sampled table's validation ends long before its final fit.
+        return count_cores() > 1 and LARGE_TABLE < len(self._problem.targets) <= self.max_validation_rows
+
+    def _probe(self, training: Rows, validation: Rows) -> Any:
+        """Fit untuned boosting. If it improves up to its last rounds, the baseline will keep most of its own too."""
+        rounds, columns = min(self._max_rounds, UNTUNED_ROUNDS), range(len(self._targets))
+        models = [self._fit_trees(column, training, {"max_iter": rounds}) for column in columns]
+        best = (self._find_best_round(models[column], column, validation) for column in columns)
+        self._needs_most_rounds = min(best) > LAST_ROUNDS * rounds
+        return self._combine(list(map(self._add_calendar, models)))
+
     def _tune(self, training: Rows, validation: Rows) -> Any:
         """Fit boosted trees, and keep the rounds up to the best one on the validation rows."""
-        models, inputs = [], self._widen(validation)
+        models = []
         for column in range(len(self._targets)):
             trees = self._fit_trees(column, training, self._choose_tuning(self._max_rounds))
-            targets, weights = self._prepare(column, validation)
-            self._rounds.append(find_best_round(trees, inputs, targets, metric=self._problem.metric, weights=weights))
+            self._rounds.append(self._find_best_round(trees, column, validation))
             models.append(self._keep_rounds(trees, self._rounds[-1]))
         return self._combine(models)
+
+    def _find_best_round(self, trees: Any, column: int, validation: Rows) -> int:
+        targets, weights = self._prepare(column, validation)
+        return find_best_round(trees, self._widen(validation), targets, metric=self._problem.metric, weights=weights)
 
     def _keep_rounds(self, trees: Any, rounds: int) -> Any:
         del trees._predictors[rounds:]  # fitting again would give the same trees

@@ -99,18 +99,23 @@ def build_problem(targets: np.ndarray, metric: str, *, max_bytes: int = 2**20, *
     return Problem(architecture, table, X[:, None].astype(np.float32), targets, metric, folds, **options)
 
 
-@pytest.mark.parametrize("metric", ["rmse", "cross_entropy"])
-def test_baseline_trained_on_a_second_core_is_the_same(monkeypatch: pytest.MonkeyPatch, metric: str) -> None:
+@pytest.mark.parametrize(
+    ("metric", "last_rounds", "threads"), [("rmse", 0, 1), ("cross_entropy", 0, 1), ("cross_entropy", 0.95, 0)]
+)
+def test_second_core_gives_the_same_baseline_and_is_unused_if_boosting_overfits(
+    monkeypatch: pytest.MonkeyPatch, metric: str, last_rounds: float, threads: int
+) -> None:
     values = (2 * np.abs(X) + NOISE).astype(np.float32)  # noisy, so that the last rounds are dropped
     problem = build_problem(values if metric == "rmse" else (values > 1.5).astype(np.int64), metric)
     monkeypatch.setattr(table_candidates, "LARGE_TABLE", ROWS - 1)
     monkeypatch.setattr(table_candidates, "ROUNDS", (40, 40))
+    monkeypatch.setattr(table_candidates, "LAST_ROUNDS", last_rounds)
     monkeypatch.setattr(table_candidates, "run_in_background", start := Mock(wraps=table_candidates.run_in_background))
     monkeypatch.setattr(table_candidates, "count_cores", Mock(side_effect=[1, 2]))
 
     one, two = (train_baseline(problem, is_linear=False, progress=lambda _: None) for _ in range(2))
 
-    assert (start.call_count, two[1].baseline) == (1, "boosted trees")
+    assert (start.call_count, two[1].baseline) == (threads, "boosted trees")
     assert one == two
 
 

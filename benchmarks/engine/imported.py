@@ -2,8 +2,8 @@
 
     python -m benchmarks.engine.imported [MODEL ...]
 
-Each model is imported into a project with the default ceilings for its input: those of `packages` as modules, and the
-others as ONNX files. The first run downloads these packages, and MiniLM from huggingface.co, into `.cache`.
+Each model is imported into a project with the default ceilings for its input: those of `packages` and `held_out` as
+modules, the others as ONNX files. The first run downloads the packages, and MiniLM from huggingface.co, into `.cache`.
 """
 
 import io
@@ -12,7 +12,7 @@ import statistics
 import sys
 import time
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -29,6 +29,7 @@ from numpy.typing import NDArray
 
 from benchmarks.engine.avx2 import repeat_with_avx2
 from benchmarks.engine.families import FAMILIES, VOCABULARY
+from benchmarks.engine.held_out import ELECTRA, HELD_OUT
 from benchmarks.engine.packages import PACKAGED
 from tools.models import HOME, MODELS, install_packages
 from zarathustra.formats.architecture import OPEN_FORMATS
@@ -43,6 +44,7 @@ from zarathustra.sdk.converters.onnx.torch_modules import ExportableCalls
 from zarathustra.sdk.templates.ceilings import describe_open_architecture, describe_pretrained_architecture
 
 TURNS: Final = 7
+MODULES: Final = {**PACKAGED, **HELD_OUT}
 MINILM: Final = "MiniLM"
 MINILM_REPOSITORY: Final = "Xenova/all-MiniLM-L6-v2"
 
@@ -66,35 +68,49 @@ def main(names: list[str]) -> None:
     print(f"CPU milliseconds on one thread, minimum of {TURNS} alternating turns; kernels: {load_kernels().name}\n")
     print("model            samples  float32  ONNX Runtime  ratio  work per sample  of the ceiling")
     sys.path.insert(0, str(install_packages()))
+    report(names or (*PACKAGED, *FAMILIES, MINILM))
+    if not names:
+        print("\nChosen after tuning:")
+        report(list(HELD_OUT))
+
+
+def report(names: Sequence[str]) -> None:
     ratios = []
-    for name in names or (*PACKAGED, *FAMILIES, MINILM):
+    for name in names:
         model = download_minilm() if name == MINILM else export_model(name)
+        ceiling = model.project.max_work
+        if name in HELD_OUT:  # a model that the default ceiling refuses is timed too, and shows more than 100 %
+            model = replace(model, project=replace(model.project, max_work=4 * ceiling))
         content, count = model.convert(), len(next(iter(model.samples.values())))
         (ours, theirs), usage = compare(model, content), measure_usage(model.project, content)
         ratios.append(ours / theirs)
         times = f"{ours:8.1f} {theirs:13.1f} {ratios[-1]:6.2f}"
-        print(f"{name:16} {count:7} {times} {usage.work:16,} {usage.work / usage.max_work:15.0%}", flush=True)
+        print(f"{name:16} {count:7} {times} {usage.work:16,} {usage.work / ceiling:15.0%}", flush=True)
     print(f"\nfloat32 / ONNX Runtime: geometric mean {statistics.geometric_mean(ratios):.2f}, worst {max(ratios):.2f}")
 
 
 def export_model(name: str) -> Model:
     torch.manual_seed(0)
-    build, shape = {**PACKAGED, **FAMILIES}[name]
+    build, shape = {**MODULES, **FAMILIES}[name]
     original = build()
     module, file = adapt_module(original, (), is_classifier=False).eval(), io.BytesIO()
-    has_tokens = isinstance(next(module.children()), torch.nn.Embedding)
+    has_tokens = name == ELECTRA or isinstance(next(module.children()), torch.nn.Embedding)
     x = torch.randint(VOCABULARY, shape) if has_tokens else torch.randn(shape)
     # The older exporter is deprecated, but many times faster. The packages' code bakes the batch size into its graph.
     with warnings.catch_warnings(action="ignore"), ExportableCalls() if name == "TabM" else nullcontext():
-        names = {"input_names": ["x"], "dynamic_axes": {} if name in PACKAGED else {"x": {0: "samples"}}}
-        example = x if name in PACKAGED else x[:1]
-        cast(Any, torch.onnx).export(module, (example,), file, opset_version=20, dynamo=False, **names)
+        names = {"input_names": ["x"], "dynamic_axes": {} if name in MODULES else {"x": {0: "samples"}}}
+        example = x if name in MODULES else x[:1]
+        if name == "PatchTST":  # the older exporter gives `unfold` along a negative axis the wrong shape
+            program = cast(Any, torch.onnx).export(module, (x,), input_names=["x"], dynamo=True, verbose=False)
+            file.write(program.model_proto.SerializeToString())
+        else:
+            cast(Any, torch.onnx).export(module, (example,), file, opset_version=20, dynamo=False, **names)
     item, outputs = Input("x", shape[1:], has_tokens, VOCABULARY), [Output("y", tuple(module(x[:1]).shape[1:]))]
     if has_tokens or len(item.shape) == 3:
         project = describe_pretrained_architecture(item, outputs, OPEN_FORMATS)
     else:
         project = describe_open_architecture([item], outputs, OPEN_FORMATS)
-    imported = original if name in PACKAGED else None
+    imported = original if name in MODULES else None
     return Model(file.getvalue(), {"x": x.numpy()}, parse_open_architecture(project), imported)
 
 

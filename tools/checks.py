@@ -66,6 +66,7 @@ NIGHTLY_TESTS = {
     "slow-converters": ["unit/sdk"],
     "portal-histories": ["property/services/portal"],
     "float32-bits": ["property/scoring/test_float32_bits.py"],
+    "float32-arm": ["property/scoring/test_float32_arm.py"],
     "float32-sanitizers": ["property/scoring/test_float32_sanitizers.py"],
     "float32-other": ["property/scoring"],
     "slow-other": ["."],

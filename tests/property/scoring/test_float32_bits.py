@@ -8,19 +8,10 @@ import json
 import numpy as np
 import pytest
 
-from benchmarks.exact import arm
 from benchmarks.exact.networks import SPECIALS, build_network
-from tests.kit.scoring.float32 import (
-    FAMILIES,
-    FORESTS,
-    SAMPLES,
-    WIDE_TILES,
-    compute_bits,
-    digest_in_subprocess,
-    digest_network,
-)
+from tests.kit.scoring.float32 import FAMILIES, SAMPLES, WIDE_TILES, compute_bits, digest_network
 from tests.kit.scoring.fused_graphs import RULES
-from tests.kit.sizes import NIGHTLY_NETWORKS, on_random_networks
+from tests.kit.sizes import on_random_networks
 from tools.kernels import FLAGS, LIBRARIES, TARGETS, compile_kernels
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Seed
@@ -126,14 +117,3 @@ def score_network(seed: int, *, workers: int) -> object:
     except Invalid as error:
         return error.reason
     return sum((run.scores for run in runs), ()), np.concatenate([run.losses for run in runs]).tobytes()
-
-
-@pytest.mark.usefixtures("emulated_arm")
-@pytest.mark.parametrize(("family", "share"), [("small", 20), ("large", 500), ("fused", 20), (FORESTS, 20)])
-def test_graph_is_bit_identical_on_emulated_arm(family: str, share: int) -> None:
-    count = NIGHTLY_NETWORKS // share
-
-    run = digest_in_subprocess(arm.COMMAND, LIBRARIES / "kernels-neon.so", family, range(count), {})
-
-    assert run.returncode == 0, run.stderr
-    assert run.stdout.splitlines() == [digest_network(seed, family, load_kernels()) for seed in range(count)]
